@@ -12,7 +12,14 @@ import { HoldfastError } from '../errors.js';
 import { mkdirPrivateSync } from '../files/private-files.js';
 import { DirectoryLock } from '../log/directory-lock.js';
 import { syncDirectory } from '../log/durable-file.js';
-import { RECOVERY_STAGING, readIdentity, readName, storeFiles } from '../log/identity.js';
+import {
+  IDENTITY_FILE,
+  RECOVERY_STAGING,
+  readFounding,
+  readIdentity,
+  readName,
+  storeFiles,
+} from '../log/identity.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
 import { open } from '../open/open.js';
 import { renameSync } from '../platform/files.js';
@@ -22,9 +29,6 @@ import { printLine } from './common/output.js';
 import { entryTable, tableOf } from './common/table.js';
 import { consistencyRows } from './rdb/consistency.js';
 import { unsupportedLines } from './rdb/unsupported.js';
-
-/** Exists in the staging directory while its store is being moved into the data directory. */
-const MOVING = 'moving';
 
 /** Options of `holdfast recover`. */
 export interface RecoverCommandOptions extends CredentialFlags, SurvivorArchiveFlags {
@@ -89,10 +93,18 @@ function salvageLine({ shard, salvage }: RecoveredShard): string[] {
   ];
 }
 
+/** Returns the marker that exists in `staging` while the store that has its identity in `home` is being moved. */
+function markerOf(staging: string, home: string): string {
+  return join(staging, `moving-${readFounding(home)?.clusterId}`);
+}
+
 /** Moves the store out of the staging directory, and removes that. A peer refuses to start for as long as it exists. */
 function moveStore(staging: string, dir: string): void {
-  mkdirPrivateSync(join(staging, MOVING));
+  mkdirPrivateSync(markerOf(staging, staging));
   syncDirectory(staging);
+  // The identity goes first, because it shows whose files follow.
+  renameSync(join(staging, IDENTITY_FILE), join(dir, IDENTITY_FILE));
+  syncDirectory(dir);
   for (const name of storeFiles(staging)) renameSync(join(staging, name), join(dir, name));
   syncDirectory(dir);
   // The staging directory and its marker must disappear in one step, or neither a start nor a repetition would work.
@@ -103,10 +115,16 @@ function moveStore(staging: string, dir: string): void {
   rmSync(done, { recursive: true });
 }
 
-/** Deletes the files that an interrupted {@link moveStore} has left in `dir`. Without the marker, they are somebody's data. */
+/**
+ * Deletes the files that an interrupted {@link moveStore} has left in `dir`. An operator may have copied another store in
+ * since then, so the marker must name the cluster in `dir`. The identity goes last, so that this step can be repeated too.
+ */
 function removePartialMove(staging: string, dir: string): void {
-  if (!existsSync(join(staging, MOVING))) return;
-  for (const name of storeFiles(dir)) rmSync(join(dir, name), { recursive: true });
+  if (!existsSync(staging) || !existsSync(markerOf(staging, dir))) return;
+  for (const name of storeFiles(dir))
+    if (name !== IDENTITY_FILE) rmSync(join(dir, name), { recursive: true });
+  syncDirectory(dir);
+  rmSync(join(dir, IDENTITY_FILE));
   syncDirectory(dir);
 }
 

@@ -134,17 +134,19 @@ interface IdentityRecord {
 
 const FORMAT = 1;
 /** The file contains JSON. With that ending, tools such as nodemon would restart the application at each write. */
-const fileName = 'identity';
+export const IDENTITY_FILE = 'identity';
 const shardName = /^shard-[0-9]+$/;
 
 /** Returns the names of the identity and of the shards in a data directory, which need not exist. */
 export function storeFiles(dir: string): string[] {
-  return existsSync(dir) ? readdirSync(dir).filter((name) => name === fileName || shardName.test(name)) : [];
+  return existsSync(dir)
+    ? readdirSync(dir).filter((name) => name === IDENTITY_FILE || shardName.test(name))
+    : [];
 }
 
 /** Whether a data directory has the file with the identity. */
 export function hasIdentity(dir: string): boolean {
-  return existsSync(join(dir, fileName));
+  return existsSync(join(dir, IDENTITY_FILE));
 }
 
 /** Returns the directory of a shard inside a data directory. */
@@ -184,7 +186,7 @@ export class Identity {
    */
   static open(dir: string, options: IdentityOptions): Identity {
     refuseUnfinishedRecovery(dir);
-    const path = join(dir, fileName);
+    const path = join(dir, IDENTITY_FILE);
     const found = readRecord(path);
     const bootId = options.bootId ?? readBootId();
     if (found === undefined) refuseLogs(dir, `${path} is missing`, () => true);
@@ -225,7 +227,7 @@ export class Identity {
     dir: string,
     { name, incarnation, founding, nowMs }: Replacement,
   ): { identity: Identity; lostPath: string } {
-    const path = join(dir, fileName);
+    const path = join(dir, IDENTITY_FILE);
     const before = readableFounding(path);
     // Only `logId` is compared. If the cluster was recovered from another survivor, it has a new cluster id,
     // but it still continues this log.
@@ -439,12 +441,12 @@ function readRecord(path: string): IdentityRecord | undefined {
 
 /** Returns the founding record in a data directory, or undefined if it has none. Changes no file. */
 export function readFounding(dir: string): FoundingRecord | undefined {
-  return readRecord(join(dir, fileName))?.founding ?? undefined;
+  return readRecord(join(dir, IDENTITY_FILE))?.founding ?? undefined;
 }
 
 /** Returns the name of the peer in a data directory, or undefined if it has no identity. Changes no file. */
 export function readName(dir: string): string | undefined {
-  return readRecord(join(dir, fileName))?.name;
+  return readRecord(join(dir, IDENTITY_FILE))?.name;
 }
 
 /** The member of a data directory, as a process without the lock sees it. */
@@ -459,7 +461,7 @@ export interface StoredIdentity extends Pick<Member, 'name' | 'id'> {
  * @throws HoldfastError `FOREIGN` if `options` contradict the directory; `CORRUPT`; `VERSION`; `IO`.
  */
 export function readIdentity(dir: string, options?: IdentityOptions): StoredIdentity | undefined {
-  const record = readRecord(join(dir, fileName));
+  const record = readRecord(join(dir, IDENTITY_FILE));
   if (!record?.founding) return undefined;
   if (options !== undefined) refuseForeign(dir, record, options);
   const { name, incarnation, founding, members } = record;
@@ -486,7 +488,8 @@ function readableFounding(path: string): FoundingRecord | undefined {
 function refuseLogs(dir: string, reason: string, matters: (log: string) => boolean): void {
   const logs = readdirSync(dir).filter((name) => shardName.test(name) || lostName.test(name));
   const log = logs.map((name) => join(dir, name)).find(matters);
-  if (log !== undefined) throw beyondRepair(`${join(dir, fileName)}, offset 0: ${reason}, but ${log} exists`);
+  if (log !== undefined)
+    throw beyondRepair(`${join(dir, IDENTITY_FILE)}, offset 0: ${reason}, but ${log} exists`);
 }
 
 /**
@@ -521,7 +524,7 @@ function checkLogs(dir: string, { founding, ends, lost }: IdentityRecord, isLoss
   if (lost !== undefined && !isLossy) throw new HoldfastError('LOST_STATE', lost);
   if (founding === null) {
     // A crash during the first start can leave logs that were never used.
-    refuseLogs(dir, `${join(dir, fileName)} belongs to no cluster`, (log) => LogFile.isUsed(log));
+    refuseLogs(dir, `${join(dir, IDENTITY_FILE)} belongs to no cluster`, (log) => LogFile.isUsed(log));
     return;
   }
   for (const shard of shardsOf(founding)) checkLogEnd(shardDirectory(dir, shard), ends[shard]);

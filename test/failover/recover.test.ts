@@ -111,8 +111,8 @@ test('an RDB file becomes a new cluster when no peer is left, even after a kill'
   await Promise.all(['k1', 'k2', 'k3'].map((key) => cluster.store('b').set(key, key)));
   await cluster.store('b').save(saved);
   const peers = cluster.names.map((name) => `${name}=${cluster.address(name)}`).join();
-  const restore = (file = saved, env = {}) =>
-    run(['recover', cluster.dir('a'), '--name', 'a', '--rdb', file, '--peers', peers, '--shards', '2'], env);
+  const restore = (file = saved, env = {}, dir = cluster.dir('a')) =>
+    run(['recover', dir, '--name', 'a', '--rdb', file, '--peers', peers, '--shards', '2'], env);
   const destroy = async (name: string) => {
     await cluster.stop(name);
     rmSync(cluster.dir(name), { recursive: true });
@@ -122,12 +122,19 @@ test('an RDB file becomes a new cluster when no peer is left, even after a kill'
     exitCode: 1,
     stderr: expect.stringContaining('b, c can be reached'),
   });
-  await Promise.all(['b', 'c'].map(destroy));
+  await cluster.stop('b');
+  const copiedIn = `${cluster.dir('a')}.copy`;
+  cpSync(cluster.dir('b'), copiedIn, { recursive: true });
+  rmSync(cluster.dir('b'), { recursive: true });
+  await destroy('c');
   expect((await restore(`${saved}.missing`)).stderr).toContain('ENOENT');
   await expect(cluster.start('a')).rejects.toThrow('`holdfast recover --rdb` has not finished');
   await restore(saved, { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(KILL_IN_MOVE)}` });
   expect(readdirSync(cluster.dir('a')).filter((name) => name.startsWith('shard-'))).toHaveLength(1);
   await expect(cluster.start('a')).rejects.toThrow('`holdfast recover --rdb` has not finished');
+  // An operator has found another store, and has copied it over the remains of the move.
+  cpSync(cluster.dir('a'), copiedIn, { recursive: true, force: false });
+  expect((await restore(saved, {}, copiedIn)).stderr).toContain('contains a store');
   expect(await restore()).toMatchObject({ exitCode: 0, stdout: expect.stringContaining('Loaded 3 keys') });
   expect(await restore()).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('contains a store') });
 
