@@ -173,7 +173,7 @@ export interface StoreEvents {
   emptyArchive: [{ readonly message: string }];
   /**
    * `open()` restores `shard` from `timeline` of the archive. It is emitted once a second, and with `isDone` at the end of each
-   * shard. The sizes are sums over the shards that have begun. With `isDone`, `lastEntryAt` is the time of the shard's last restored
+   * shard. The sizes are uncompressed, and are sums over the shards that have begun. With `isDone`, `lastEntryAt` is the time of the shard's last restored
    * entry in ISO 8601 format, unless it has none. Without a listener and without `logger`, the process gets one warning with the code
    * `HOLDFAST_RESTORED` and that time. `skippedTimeline` is set if the newest timeline is not restored, because its store was lost
    * after a `recover` or `take-over`, before it had uploaded a first snapshot of every shard. The writes of that store are lost.

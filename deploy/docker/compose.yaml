@@ -6,7 +6,7 @@ x-environment: &environment
   HOLDFAST_SECRET_FILE: /run/secrets/secret
   HOLDFAST_RESP_PASSWORD_FILE: /run/secrets/password
   # All peers must share the archive. A volume is lost with this machine, so use s3://bucket/prefix in production.
-  # The volume also shares its disk with the data, and keeps 7 days of writes: up to 330 GB at 1,000 writes per second.
+  # The volume also shares its disk with the data, and keeps 7 days of writes: up to 235 GB at 1,000 small JSON writes per second.
   # A full disk stops all writes. HOLDFAST_BACKUP_RETENTION_MS shortens that time.
   HOLDFAST_BACKUP_TO: /archive
   HOLDFAST_MAX_MEMORY: 1gb

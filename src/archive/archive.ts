@@ -70,7 +70,7 @@ export interface Chain {
   readonly tipCrc: number;
   /** Whether all objects are there that the state at `tip` needs. */
   readonly isRestorable: boolean;
-  /** The size of the snapshot with which a restore would begin, and the log objects after it. */
+  /** The size of the snapshot with which a restore would begin, and the uncompressed size of the log objects after it. */
   readonly snapshotBytes: number;
   readonly logBytes: number;
   readonly logCount: number;
@@ -285,7 +285,7 @@ export class Archive {
       isRestorable:
         steps !== undefined && (sample === undefined || (await areIntact(objects, steps, sample))),
       snapshotBytes: snapshot?.sizeBytes ?? 0,
-      logBytes: logs.reduce((sum, { bytes }) => sum + bytes, 0),
+      logBytes: logs.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
       logCount: logs.length,
       startCount: steps?.filter((step) => step.kind === 'start').length ?? 0,
       sinceMs: (snapshot ?? logs[0])?.wallMs,

@@ -5,7 +5,7 @@
  *     timelines/N                                  a Timeline
  *     grants/N-CLUSTER                             the operator allows this cluster to begin timeline N
  *     history/N/status/NUMBER                      an OwnerStatus
- *     history/N/shard-S/log/END-FROM-TIME-…        the entries after FROM up to END
+ *     history/N/shard-S/log/END-FROM-TIME-…        the entries after FROM up to END, as one LZ4 block
  *     history/N/shard-S/snapshots/END-TIME-…       a snapshot at END, stored after its parts
  *     history/N/shard-S/parts/ID-NUMBER            8 MiB of the RDB file of a snapshot
  */
@@ -17,6 +17,8 @@ import { ARCHIVE_ID, METADATA_BYTES_MAX, type StoredObject } from './storage/sto
 
 /** The size at which a log object or a part of a snapshot ends. */
 export const OBJECT_BYTES = 8 * 1024 * 1024;
+/** The size limit for the entries of a log object. It ends with the entry that crosses its usual size. */
+const LOG_BYTES_MAX = OBJECT_BYTES + limits.frameBytesMax;
 /** The most parts in all snapshots of a shard in one timeline: 8 TiB. The names of the parts are computed from this count. */
 const PARTS_MAX = 2 ** 20;
 /** The owner stores a status after this many intervals. */
@@ -89,6 +91,8 @@ export interface LogFacts {
   readonly wallMs: number;
   /** The CRC-32 of its last entry (rule B3). */
   readonly endCrc: number;
+  /** The uncompressed size of its entries. `bytes` in a listing is the stored size. */
+  readonly sizeBytes: number;
 }
 
 /** What the name of a snapshot says. */
@@ -167,8 +171,8 @@ export const names = {
   afterHistory: (timeline: number) => `${historyOf(timeline)}~~`,
   /** Sorts just before the log objects that end at `mark`. */
   beforeLog: (place: Place, mark: SnapshotMark) => `${folders.log(place)}${markText(mark)}`,
-  log: (place: Place, { from, end, wallMs, endCrc }: LogFacts) =>
-    `${folders.log(place)}${markText(end)}-${from.term}-${from.index}-${wallMs}-${endCrc}`,
+  log: (place: Place, { from, end, wallMs, endCrc, sizeBytes }: LogFacts) =>
+    `${folders.log(place)}${markText(end)}-${from.term}-${from.index}-${wallMs}-${endCrc}-${sizeBytes}`,
   snapshot: (place: Place, { end, wallMs, endCrc, id, parts, sizeBytes }: SnapshotFacts) =>
     `${folders.snapshots(place)}${markText(end)}-${wallMs}-${endCrc}-${id}-${parts}-${sizeBytes}`,
   part: (place: Place, id: number, number: number) => `${folders.parts(place)}${id}-${padded(number, 8)}`,
@@ -179,11 +183,18 @@ export function partsOf(snapshot: SnapshotObject): string[] {
   return Array.from({ length: snapshot.parts }, (_, number) => names.part(snapshot, snapshot.id, number));
 }
 
-/** Returns the size limit for the content of an object. A log object ends with the entry that crosses its usual size. */
+/** Returns the uncompressed size of a log object, or undefined if `name` is not a valid name for one. */
+export function logSizeOf(name: string): number | undefined {
+  const [object] = objectsIn([{ name, bytes: 0, storedAtMs: 0 }]);
+  return object?.kind === 'log' ? object.sizeBytes : undefined;
+}
+
+/** Returns the limit for the stored size of an object, without its checksum. */
 export function bytesMaxOf(name: string): number {
-  const [, kind] = /^history\/\d+\/shard-\d+\/(log|parts)\//.exec(name) ?? [];
-  if (kind === undefined) return METADATA_BYTES_MAX;
-  return kind === 'log' ? OBJECT_BYTES + limits.frameBytesMax : OBJECT_BYTES;
+  const logBytes = logSizeOf(name);
+  // Incompressible data grows by at most this much (`LZ4_COMPRESSBOUND`).
+  if (logBytes !== undefined) return logBytes + Math.floor(logBytes / 255) + 16;
+  return /^history\/\d+\/shard-\d+\/parts\//.test(name) ? OBJECT_BYTES : METADATA_BYTES_MAX;
 }
 
 /** Returns the numbers in the last part of a name, or undefined if it does not consist of `count` safe integers. */
@@ -220,10 +231,12 @@ export function timelinesIn(listing: readonly StoredObject[]): number[] {
 /** Returns the log objects of one shard in a listing. */
 export function logsIn(listing: readonly StoredObject[], { timeline, shard }: Place): LogObject[] {
   return listing.flatMap((object) => {
-    const numbers = numbersOf(object, 6);
-    const [term = 0, index = 0, fromTerm = 0, fromIndex = 0, wallMs = 0, endCrc = 0] = numbers ?? [];
+    const numbers = numbersOf(object, 7);
+    const [term = 0, index = 0, fromTerm = 0, fromIndex = 0, wallMs = 0, endCrc = 0, sizeBytes = 0] =
+      numbers ?? [];
     // An object without entries would be its own predecessor.
     if (numbers === undefined || fromIndex >= index || wallMs > limits.dateMsMax) return [];
+    if (sizeBytes > LOG_BYTES_MAX) return [];
     const from = { term: fromTerm, index: fromIndex };
     const log: LogObject = {
       ...object,
@@ -234,6 +247,7 @@ export function logsIn(listing: readonly StoredObject[], { timeline, shard }: Pl
       end: { term, index },
       wallMs,
       endCrc,
+      sizeBytes,
     };
     return names.log(log, log) === object.name ? log : [];
   });

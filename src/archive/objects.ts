@@ -1,11 +1,13 @@
-/** Stores and reads the objects of one archive, each with a checksum. */
+/** Stores and reads the objects of one archive, each with a checksum. Log objects are compressed. */
 import { crc32 } from 'node:zlib';
 import type { Shape } from '../base/json-shape.js';
 import { codeOf, messageOf } from '../base/kinds.js';
 import { HoldfastError } from '../errors.js';
+import { native } from '../native/addon.js';
 import {
   bytesMaxOf,
   folders,
+  logSizeOf,
   names,
   numbered,
   type OwnerStatus,
@@ -16,7 +18,7 @@ import { OWNER_STATUS, parseJson, timelineShape } from './shapes.js';
 import type { ObjectStorage } from './storage/storage.js';
 
 /** Each object ends with a line of eight hexadecimal digits, so that the small ones remain readable text. */
-const CHECKSUM_BYTES = 10;
+export const CHECKSUM_BYTES = 10;
 
 /** The newest status of a timeline. */
 export interface StoredStatus extends OwnerStatus {
@@ -64,16 +66,33 @@ export class Objects {
 
   /** Resolves to false if an object with this name has another content. */
   async put(name: string, content: Uint8Array): Promise<boolean> {
+    const logBytes = logSizeOf(name);
     // The upload must fail rather than the restore.
-    if (content.length > bytesMaxOf(name))
+    if (logBytes === undefined ? content.length > bytesMaxOf(name) : content.length !== logBytes)
       throw archiveError(
         `${this.to}/${name} would have ${content.length} bytes, which a restore would refuse`,
       );
-    return this.storage.put(name, Buffer.concat([content, this.#checksum(name, content)]));
+    if (logBytes === undefined) return this.#putStored(name, content);
+    if (await this.#putStored(name, native.lz4Compress(content))) return true;
+    // A peer on another platform or release may have compressed the same entries to different bytes.
+    return (await this.find(name).catch(unlessDamaged))?.equals(content) ?? false;
   }
 
-  /** Resolves to undefined if the object does not exist. Rejects with `ARCHIVE` if it is damaged. */
+  #putStored(name: string, stored: Uint8Array): Promise<boolean> {
+    return this.storage.put(name, Buffer.concat([stored, this.#checksum(name, stored)]));
+  }
+
+  /** Resolves to the uncompressed content, or undefined if the object does not exist. Rejects with `ARCHIVE` if it is damaged. */
   async find(name: string): Promise<Buffer | undefined> {
+    const stored = await this.#findStored(name);
+    const logBytes = logSizeOf(name);
+    if (stored === undefined || logBytes === undefined) return stored;
+    const content = native.lz4Decompress(stored, logBytes);
+    if (content !== null) return content;
+    throw archiveError(`${this.to}/${name} is damaged: it does not decompress to ${logBytes} bytes`);
+  }
+
+  async #findStored(name: string): Promise<Buffer | undefined> {
     const bytes = await this.storage.get(name, bytesMaxOf(name) + CHECKSUM_BYTES);
     if (bytes === undefined) return undefined;
     const content = bytes.subarray(0, Math.max(0, bytes.length - CHECKSUM_BYTES));

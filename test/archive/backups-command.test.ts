@@ -200,7 +200,7 @@ describe('an archive with a snapshot', () => {
   let filled: Promise<string[]> | undefined;
   /** Returns the name of the log object in which `step` got this value. */
   const logOf = (archive: TestArchive, value: string) =>
-    archive.names(/\/log\//).find((name) => readFileSync(join(archive.path, name)).includes(value)) ?? '';
+    archive.names(/\/log\//).find((name) => archive.entries(name)?.includes(value)) ?? '';
 
   async function fill(): Promise<string[]> {
     await using store = await original.open();

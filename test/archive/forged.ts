@@ -94,10 +94,12 @@ export async function forge(): Promise<Forged> {
   const log: Forged['log'] = async (writes, timeline = 1, from = last) => {
     const term = from.term || 1;
     last = { term, index: from.index + writes.length };
-    const facts = { from, end: last, wallMs: Math.max(...writes.map(wallMsOf)), endCrc: 0 };
-    const name = names.log({ timeline, shard: 0 }, facts);
     const entries = writes.map((write, at) => entryOf(write, { term, index: from.index + 1 + at }));
-    await objects.put(name, Buffer.concat(entries));
+    const content = Buffer.concat(entries);
+    const wallMs = Math.max(...writes.map(wallMsOf));
+    const facts = { from, end: last, wallMs, endCrc: 0, sizeBytes: content.length };
+    const name = names.log({ timeline, shard: 0 }, facts);
+    await objects.put(name, content);
     return { name, end: last };
   };
   return { to, archive, objects, log };

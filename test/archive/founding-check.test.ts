@@ -26,7 +26,7 @@ async function survivor(to: string, recoveries = 0) {
   const { archiveId } = await archive.look();
   const owner = { clusterId: founding.clusterId, name: 'a', runId: 'run', intervalMs: options.intervalMs };
   await archive.begin(archiveId, { ...founding, number: 1, owner, start: 'empty' });
-  const facts = { from: NO_ENTRY, end: { index: 5, term: 1 }, wallMs: 1, endCrc: 0 };
+  const facts = { from: NO_ENTRY, end: { index: 5, term: 1 }, wallMs: 1, endCrc: 0, sizeBytes: 0 };
   await archive.put(archiveId, names.log({ timeline: 1, shard: 0 }, facts), new Uint8Array());
   const seen = { nowMs: 0, failure: '', outage: undefined as (() => Promise<never>) | undefined };
   const look = archive.look.bind(archive);

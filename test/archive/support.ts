@@ -3,6 +3,9 @@ import { cpSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type BackupOptions, type OpenOptions, open, type Store, type StoreEvents } from 'holdfast';
 import { expect } from 'vitest';
+import { logSizeOf } from '../../dist/archive/layout.js';
+import { CHECKSUM_BYTES } from '../../dist/archive/objects.js';
+import { native } from '../../dist/native/addon.js';
 import { temporaryDirectory } from '../support/cluster.js';
 
 export const INTERVAL_MS = 100;
@@ -51,6 +54,12 @@ export class TestArchive implements Disposable {
     return Object.fromEntries(
       this.names().map((name) => [name, readFileSync(join(this.path, name), 'base64')]),
     );
+  }
+
+  /** Returns the uncompressed entries of a log object, or undefined if it is damaged. */
+  entries(name: string): Buffer | undefined {
+    const block = readFileSync(join(this.path, name)).subarray(0, -CHECKSUM_BYTES);
+    return native.lz4Decompress(block, logSizeOf(name) ?? 0) ?? undefined;
   }
 
   /** Returns a copy, which no store may be changing. */

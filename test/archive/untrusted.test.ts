@@ -1,7 +1,9 @@
 /** Nothing in an archive leads a process out of it, or makes it use unbounded memory or time. */
 import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
@@ -16,7 +18,9 @@ import {
 import { Objects } from '../../dist/archive/objects.js';
 import { withPinnedPaths } from '../../dist/archive/storage/directory-files.js';
 import { openStorage } from '../../dist/archive/storage/index.js';
-import { entriesOf } from '../../dist/cluster/backup/replay.js';
+import { bytesOf, entriesOf } from '../../dist/cluster/backup/replay.js';
+import { batchesOf } from '../../dist/cluster/backup/tools/archived-shard.js';
+import { native } from '../../dist/native/addon.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { repetitions } from '../support/effort.js';
 import { forge, statusAt, TIMELINE } from './forged.js';
@@ -24,7 +28,7 @@ import { forge, statusAt, TIMELINE } from './forged.js';
 const PLACE = { timeline: 1, shard: 0 };
 const END = { term: 1, index: 5 };
 const SNAPSHOT = { end: END, wallMs: 1, endCrc: 0, id: 7, parts: 1, sizeBytes: 1 };
-const LOG = { from: NO_ENTRY, end: END, wallMs: 1, endCrc: 0 };
+const LOG = { from: NO_ENTRY, end: END, wallMs: 1, endCrc: 0, sizeBytes: 1 };
 const BYTES = Buffer.from('x');
 const RUNS = { numRuns: repetitions(300, 30_000) };
 
@@ -121,7 +125,7 @@ describe('an object', () => {
     [names.timeline(1), 1],
     [names.status(1, 1), 1],
     [names.part(PLACE, 7, 0), 9],
-    [names.log(PLACE, LOG), 529],
+    [names.log(PLACE, LOG), 1],
   ])('named %s is refused unread at %i MiB', async (name, mebibytes) => {
     const { to, objects } = await forge();
     await objects.put(name, BYTES);
@@ -135,10 +139,73 @@ describe('an object', () => {
     await expect(objects.put(names.part(PLACE, 7, 0), zeros)).rejects.toMatchObject(
       refusal('a restore would refuse'),
     );
-    await objects.put(names.log(PLACE, LOG), zeros);
+    const name = names.log(PLACE, { ...LOG, sizeBytes: zeros.length });
+    await objects.put(name, zeros);
     let count = 0;
-    for (const _ of entriesOf(await objects.get(names.log(PLACE, LOG)), NO_ENTRY)) count++;
+    for (const _ of entriesOf(await objects.get(name), NO_ENTRY)) count++;
     expect(count).toBe(Math.ceil(OBJECT_BYTES / 12));
+  });
+});
+
+describe('a compressed log object', () => {
+  const nameOf = (sizeBytes: number) => names.log(PLACE, { ...LOG, sizeBytes });
+  const blockOfZeros = (bytes: number) => native.lz4Compress(Buffer.alloc(bytes));
+
+  /** Stores `block` as it is, with a valid checksum. */
+  async function putBlock({ storage, id }: Objects, name: string, block: Buffer): Promise<void> {
+    const sum = crc32(block, crc32(`${id}/${name}`));
+    await storage.put(name, Buffer.concat([block, Buffer.from(`\n${sum.toString(16).padStart(8, '0')}\n`)]));
+  }
+
+  test.each([
+    ['expands far beyond the size in its name', 100_000, blockOfZeros(20_000_000)],
+    ['is one byte too long', 999, blockOfZeros(1_000)],
+    ['is one byte too short', 1_001, blockOfZeros(1_000)],
+    ['announces 500 MB in a few bytes', 500_000_000, blockOfZeros(1_000)],
+    ['is truncated', 1_000, blockOfZeros(1_000).subarray(0, -1)],
+    ['copies from before its start', 6, Buffer.from([0x10, 0, 0xff, 0xff, 0x10, 0])],
+  ])('is damaged if it %s', async (_, sizeBytes, block) => {
+    const { archive, objects } = await forge();
+    const name = nameOf(sizeBytes);
+    await putBlock(objects, name, block);
+    await expect(archive.get(objects.id, name)).rejects.toMatchObject(
+      refusal(`${name} is damaged: it does not decompress`),
+    );
+    const sample = { seed: 0, objects: 1, bytes: 1 };
+    expect(await archive.chain(objects.id, PLACE)).toMatchObject({ isRestorable: true });
+    expect(await archive.chain(objects.id, PLACE, sample)).toMatchObject({ isRestorable: false });
+  });
+
+  test('is ignored if its name announces more than the limit', () => {
+    const listing = [528 * 2 ** 20, 528 * 2 ** 20 + 1].map((bytes) => listed(nameOf(bytes)));
+    expect(logsIn(listing, PLACE).map(({ sizeBytes }) => sizeBytes)).toEqual([528 * 2 ** 20]);
+  });
+
+  test('counts with its uncompressed size for the next snapshot and for concurrent downloads', async () => {
+    const { archive, objects } = await forge();
+    await objects.put(nameOf(OBJECT_BYTES), Buffer.alloc(OBJECT_BYTES));
+    expect(await archive.chain(objects.id, PLACE)).toMatchObject({ logBytes: OBJECT_BYTES });
+    const steps = await archive.stepsTo(objects.id, 0, { timeline: 1, end: END, index: END.index });
+    expect(bytesOf(steps)).toBe(OBJECT_BYTES);
+    const large = logsIn([listed(nameOf(500_000_000)), listed(nameOf(500_000_001))], PLACE);
+    expect([...batchesOf(large)]).toHaveLength(2);
+  });
+
+  test('can be incompressible', async () => {
+    const { objects } = await forge();
+    const content = randomBytes(1_000_000);
+    await objects.put(nameOf(content.length), content);
+    expect((await objects.get(nameOf(content.length))).equals(content)).toBe(true);
+  });
+
+  test('can be stored again if another encoder has compressed the same entries', async () => {
+    const { objects } = await forge();
+    const content = Buffer.alloc(100);
+    const onlyLiterals = Buffer.concat([Buffer.from([0xf0, 100 - 15]), content]);
+    await putBlock(objects, nameOf(100), onlyLiterals);
+    expect(await objects.put(nameOf(100), content)).toBe(true);
+    expect(await objects.put(nameOf(100), Buffer.alloc(100, 1))).toBe(false);
+    await expect(objects.put(nameOf(101), content)).rejects.toMatchObject(refusal('a restore would refuse'));
   });
 });
 

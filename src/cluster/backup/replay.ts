@@ -13,7 +13,7 @@ import type { MachineState, StateMachine } from '../shard/state-machine.js';
 import { SnapshotStore } from '../snapshot/snapshot-store.js';
 
 const ENTRY_HEADER_BYTES = 12;
-/** How much is downloaded in advance. Small objects are limited by their number, because each one is a request. */
+/** How much is downloaded in advance, in uncompressed bytes. Small objects are limited by their number, because each one is a request. */
 const AHEAD = { bytes: 4 * OBJECT_BYTES, objects: 16 } as const;
 /** How long entries are executed before the thread attends to its connections. */
 const SLICE_MS = 20;
@@ -65,15 +65,16 @@ export interface ReplayDeps {
   readonly onProgress: (bytes: number) => void;
 }
 
-/** Returns how many bytes the replay of these steps downloads. */
+/** Returns how many uncompressed bytes the replay of these steps reads. */
 export function bytesOf(steps: readonly Step[]): number {
   return objectsOf(steps).reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
-/** Returns the objects that the replay of these steps downloads, in their order. */
+/** Returns the objects that the replay of these steps downloads, in their order, with their uncompressed sizes. */
 export function objectsOf(steps: readonly Step[]): { readonly name: string; readonly bytes: number }[] {
   return steps.flatMap((step) => {
-    if (step.kind !== 'snapshot') return step.kind === 'log' ? [step] : [];
+    if (step.kind !== 'snapshot')
+      return step.kind === 'log' ? [{ name: step.name, bytes: step.sizeBytes }] : [];
     return partsOf(step).map((name, at) => ({
       name,
       bytes: Math.min(OBJECT_BYTES, step.sizeBytes - at * OBJECT_BYTES),

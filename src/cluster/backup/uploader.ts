@@ -480,7 +480,8 @@ export class Uploader {
     const { bytes, lastIndex, wallMs } = excerpt;
     const end = { index: lastIndex, term: host.raft.termAt(lastIndex) ?? 0 };
     const [cutAtMs, currentAtMs] = [clock.now(), this.#currentAtMs];
-    const name = names.log({ ...chain.target, shard }, { from, end, wallMs, endCrc: this.#crcAt(lastIndex) });
+    const facts = { from, end, wallMs, endCrc: this.#crcAt(lastIndex), sizeBytes: bytes.length };
+    const name = names.log({ ...chain.target, shard }, facts);
     chain.isLarge = bytes.length > LARGE_BYTES;
     await this.#put(chain, name, bytes).finally(() => {
       chain.isLarge = false;

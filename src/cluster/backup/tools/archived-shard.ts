@@ -214,16 +214,16 @@ export class ArchivedShard {
 
 /**
  * Splits objects into batches for concurrent downloads. The first batch has up to `width` objects, and that limit then doubles.
- * Large objects end a batch early, because one log object can have 500 MiB.
+ * Large objects end a batch early, because one log object can expand to 500 MiB.
  */
-export function* batchesOf<T extends { readonly bytes: number }>(
+export function* batchesOf<T extends { readonly sizeBytes: number }>(
   objects: readonly T[],
   width = DOWNLOADS_MAX,
 ): Generator<T[]> {
   let batch: T[] = [];
   let [bytes, countMax] = [0, width];
   for (const object of objects) {
-    bytes += object.bytes;
+    bytes += object.sizeBytes;
     if (batch.push(object) < countMax && bytes < DOWNLOADS_MAX * OBJECT_BYTES) continue;
     yield batch;
     [batch, bytes, countMax] = [[], 0, Math.min(2 * countMax, DOWNLOADS_MAX)];
