@@ -1,34 +1,35 @@
 /**
- * Decides which of two processes continues if they were started from copies of one directory (rule I6). Both have the same
- * incarnation, and so the same vote. Each would otherwise serve its own version of the data.
+ * Decides which of two processes keeps running if both were started from copies of one data directory (rule I6). The
+ * copies have the same incarnation, and so the same Raft id. If both ran, each would serve its own version of the data.
  */
 import { HoldfastError } from '../../errors.js';
 import type { Hello, Served } from '../../net/handshake.js';
 import type { Refusal } from '../../net/link.js';
 
-/** A smaller difference between two durations can come from the delay of a handshake. */
+/** Served times that differ by less than this count as a tie, because handshake latency could explain the gap. */
 const CLEAR_LEAD_MS = 10_000;
 const NEVER: Served = { forMs: 0, sinceMs: Number.MAX_SAFE_INTEGER };
 
 /**
- * Whether `one` continues, and `other` stops.
+ * Whether `one` keeps running and `other` must stop.
  *
- * A working majority of several voters comes first (rule I9). Otherwise a forgotten copy that has idled for longer would stop
- * a cluster, and so would the old process of a partitioned node whose volume the platform has attached to another one.
+ * A process in a working majority of several voters wins regardless of served time (rule I9). Otherwise a forgotten
+ * copy that has been idling for longer could stop a live cluster. So could the old process on a partitioned node whose
+ * volume the platform has reattached to another node.
  */
 export function prevails(one: Hello, other: Hello): boolean {
   if (hasMajority(one) !== hasMajority(other)) return hasMajority(one);
-  // While both wait for a majority, their durations stand still, so even a small difference is reliable.
+  // While neither has a majority, their served times do not advance, so even a small difference is reliable.
   const areWaiting = [one, other].every((hello) => hasPeers(hello) && !hasMajority(hello));
   return hasServedLonger(one, other, areWaiting ? 0 : CLEAR_LEAD_MS);
 }
 
 /**
- * Whether `loser` must keep running although `winner` prevails for now.
+ * Whether `loser` must keep running although `winner` currently prevails.
  *
- * A copy that has grown into a cluster of its own has no majority during a restart or an election. If it stopped then,
- * it would take its followers with it, and a forgotten copy would win by lucky timing. It acknowledges no write without a
- * majority, so it can safely wait. The next handshake after it has a majority again decides.
+ * A copy that has grown into its own cluster has no majority during a restart or an election. Stopping it then would
+ * also stop its followers, and a forgotten copy would win by lucky timing. Waiting is safe, because `loser` cannot
+ * acknowledge writes without a majority. The first handshake after it regains its majority decides.
  */
 export function awaitsMajority(loser: Hello, winner: Hello): boolean {
   return loser.historyId !== winner.historyId && hasPeers(loser) && !hasMajority(loser);
@@ -38,10 +39,11 @@ const hasPeers = ({ cluster }: Hello): boolean => (cluster?.members.length ?? 0)
 const hasMajority = (hello: Hello): boolean => hasPeers(hello) && hello.cluster?.isServing === true;
 
 /**
- * Whether `one` has served longer than `other`. For two different runs, exactly one order is true.
+ * Whether `one` has served longer than `other`. For two different runs, this is true in exactly one direction.
  *
- * The durations need no synchronized clocks, but they keep growing. If they are almost equal, two concurrent handshakes
- * could order them differently, and both processes would stop. `sinceMs` is constant for a run, so it decides close cases.
+ * Comparing `forMs` needs no synchronized clocks, but the values keep growing. If they are almost equal, two concurrent
+ * handshakes could order them differently, and both processes would stop. So close cases are decided by `sinceMs`,
+ * which is constant during a run.
  */
 function hasServedLonger(one: Hello, other: Hello, clearLeadMs: number): boolean {
   const [{ served: ours = NEVER }, { served: theirs = NEVER }] = [one, other];
@@ -49,7 +51,7 @@ function hasServedLonger(one: Hello, other: Hello, clearLeadMs: number): boolean
   return ours.sinceMs === theirs.sinceMs ? one.runId < other.runId : ours.sinceMs < theirs.sinceMs;
 }
 
-/** Returns the error with which `own` stops, because `winner` continues. */
+/** Returns the error that stops the process `own` after it has lost to `winner`. */
 export function clonedDirectoryError(own: Hello, winner: Hello): HoldfastError {
   const reason = hasMajority(winner) ? 'has a working majority' : 'has served longer';
   return new HoldfastError(
@@ -61,7 +63,7 @@ export function clonedDirectoryError(own: Hello, winner: Hello): HoldfastError {
   );
 }
 
-/** The code of {@link followedCloneError} on the connection. The receiver is faulted with `FOREIGN`. */
+/** The error code that {@link followedCloneError} has on the wire. The receiver fails with `FOREIGN`. */
 export const CLONED = 'CLONED';
 
 /** Returns the error for the standbys and followers of a copy that has lost against `winner`. */

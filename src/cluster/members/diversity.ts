@@ -2,19 +2,19 @@
 import { splitAddress } from '../../net/address.js';
 import type { Member } from '../../raft/configuration.js';
 
-/** Returns a number that grows with the different zones of the members, and for equal zones with their different hosts. */
+/** Scores a set of members by its number of distinct zones, with the number of distinct hosts as the tie-breaker. */
 export function diversityOf(members: readonly Member[]): number {
   const zones = new Set(members.flatMap(({ zone }) => zone ?? []));
   const hosts = new Set(members.flatMap(({ address }) => (address === '' ? [] : splitAddress(address).host)));
   return zones.size * (members.length + 1) + hosts.size;
 }
 
-/** Returns the most diverse of `choices`, and of equal ones the first. */
+/** Returns the most diverse of `choices`. On a tie, the first one wins. */
 export function mostDiverse(choices: readonly (readonly Member[])[]): readonly Member[] | undefined {
   return choices.toSorted((one, other) => diversityOf(other) - diversityOf(one))[0];
 }
 
-/** Returns `members` with as many of `spares` as are needed to reach `count`. */
+/** Adds `spares` to `members`, greedily maximizing diversity, until there are `count` members or no spares left. */
 export function filledUp(
   members: readonly Member[],
   spares: readonly Member[],

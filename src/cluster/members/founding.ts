@@ -1,4 +1,4 @@
-/** Creates founding records, and checks those that other peers send. */
+/** Creates and validates the `FoundingRecord`: the cluster id, initial members and settings fixed at bootstrap. */
 import { randomBytes } from 'node:crypto';
 import {
   boolean,
@@ -20,15 +20,15 @@ import { firstConfiguration, type Member, votersOf } from '../../raft/configurat
 import type { MemberId, Timers } from '../../raft/types.js';
 import { processClock } from '../clock.js';
 
-/** The most ancestors in a founding record. They are part of each hello, whose size is limited. */
+/** Caps the ancestor cluster ids in a `FoundingRecord`, because they are sent in the size-limited handshake. */
 const ANCESTORS_MAX = 8;
 
-/** Returns 128 random bits in hexadecimal digits. */
+/** Returns 128 random bits as a hex string. */
 export function newId(): string {
   return randomBytes(16).toString('hex');
 }
 
-/** Creates the founding record of a new cluster. */
+/** Creates the bootstrap record of a new cluster, with a fresh cluster id. */
 export function foundingOf(
   members: readonly Member[],
   settings: Pick<FoundingRecord, 'shards' | 'timers' | 'limits' | 'version' | 'isDurable'>,
@@ -38,7 +38,7 @@ export function foundingOf(
   return { clusterId, logId: clusterId, hashSecret: newId(), foundedAtMs, members, ...settings };
 }
 
-/** Returns the record of the cluster that continues with the logs of a survivor (section 2.17). */
+/** Returns the record of a cluster recovered from a survivor's logs (section 2.17). It gets a new cluster id. */
 export function recoveredFounding(
   previous: FoundingRecord,
   members: readonly Member[],
@@ -48,14 +48,14 @@ export function recoveredFounding(
   return { ...kept, clusterId, ancestors: ancestorsAfter(previous), members };
 }
 
-/** Returns the ancestors of the cluster that follows a recovery. */
+/** Returns the ancestors of a cluster recovered from this one: the ids of the clusters it replaces, newest first. */
 export function ancestorsAfter({ clusterId, ancestors = [] }: FoundingRecord): string[] {
   return [clusterId, ...ancestors].slice(0, ANCESTORS_MAX);
 }
 
 /**
- * Returns the shards of a new cluster for which a founder campaigns at once. The founders take them in turn. Otherwise the
- * first leaders would wait for an election timeout, and be spread by chance.
+ * Returns the shards for which `self` campaigns immediately after bootstrap. The initial voters share the shards
+ * round-robin. Otherwise every shard would wait for an election timeout, and leaders would be distributed at random.
  */
 export function firstLedBy(self: MemberId, founding: FoundingRecord): ShardId[] {
   const led = new Map<MemberId, ShardId[]>();
@@ -68,7 +68,7 @@ export function firstLedBy(self: MemberId, founding: FoundingRecord): ShardId[] 
   return ledBy(self);
 }
 
-/** Throws `FOREIGN` if the application has set a timer that differs from the one of the cluster. */
+/** Throws `FOREIGN` if the application has set a timer to a different value than the cluster was created with. */
 export function checkTimers({ timers }: FoundingRecord, given: Partial<Timers>): void {
   const own = Object.entries({ ...timers, ...given });
   const differing = own.find(([name, value]) => timers[name as keyof Timers] !== value);
@@ -109,7 +109,7 @@ const FOUNDING = objectOf<FoundingRecord>({
   recovery: optional(FIRST_SHARD_RECOVERY),
 });
 
-/** Decodes a record from another peer, and keeps the fields of later releases. Throws `PROTOCOL` if it is malformed. */
+/** Decodes a record sent by a peer, preserving fields from newer releases. Throws `PROTOCOL` if it is malformed. */
 export function decodeFounding(body: Uint8Array): FoundingRecord {
   return decodeJson(body, FOUNDING, 'description of the cluster');
 }

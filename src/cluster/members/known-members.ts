@@ -1,8 +1,8 @@
 /**
- * What a process knows about the members of its cluster, and so which processes it connects to. The log is the best source,
- * but a process can read it only through a leader. Until then it depends on its options, its directory, and on what other
- * processes report. Those reports matter because each deployment can change all addresses: the leader may be at an address
- * that only the running members know.
+ * Tracks what this process knows about the cluster's members, which determines whom it dials. The log is the best
+ * source, but catching up on it requires a leader. Until then the process relies on its options, its data directory and
+ * reports from other processes. Those reports matter because a rollout can change every address: the leader may be at
+ * an address that only the running members know.
  */
 import type { LinkTarget } from '../../net/link-targets.js';
 import { type Configuration, type Member, revisionOf } from '../../raft/configuration.js';
@@ -10,21 +10,21 @@ import type { MemberId } from '../../raft/types.js';
 import type { PeerList } from '../discovery/peer-list.js';
 import type { PeerInfo } from '../protocol.js';
 
-/** A running process, and whether it belongs to no cluster yet. */
+/** A running process. `isEmpty` means that it has not joined a cluster yet. */
 export type KnownProcess = Member & Pick<PeerInfo, 'isEmpty' | 'isReplica' | 'isStandby' | 'processes'>;
 
-/** The sources of the members, from the options to the log. */
+/** Merges the sources of membership information: the options, the data directory, peer reports and the log. */
 export class KnownMembers {
   readonly #self: Member;
   readonly #listen: string | undefined;
   readonly #isRestarted: boolean;
   readonly #list: Pick<PeerList, 'fixed' | 'targets'>;
-  /** From the directory or the founding record. */
+  /** The members stored in the data directory or the bootstrap record. Undefined before joining a cluster. */
   #stored: readonly Member[] | undefined;
   #heard: { readonly from: MemberId; readonly configuration: Configuration } | undefined;
-  /** The members that shard 0 has committed, as far as this process has its log. */
+  /** The committed configuration of shard 0, according to the local copy of its log. */
   committed: Configuration | undefined;
-  /** The newest members in that log. They differ from `committed` during a change. */
+  /** The latest configuration in the log of shard 0. Differs from `committed` during a membership change. */
   expected: Configuration | undefined;
 
   /**
@@ -51,15 +51,12 @@ export class KnownMembers {
     return own === undefined || (heard !== undefined && revisionOf(heard) > revisionOf(own)) ? heard : own;
   }
 
-  /** The members that this process reports to its application. */
+  /** The members shown to the application. */
   get members(): readonly Member[] | undefined {
     return (this.committed ?? this.newest)?.members;
   }
 
-  /**
-   * Records that this process belongs to a new cluster with these first members, and forgets those of any
-   * other one.
-   */
+  /** Called on joining or bootstrapping a cluster. Stores its initial members and forgets all previous ones. */
   founded(members: readonly Member[]): void {
     this.#stored = members;
     this.#heard = undefined;
@@ -67,9 +64,7 @@ export class KnownMembers {
     this.expected = undefined;
   }
 
-  /**
-   * Records the members that another process has reported, unless an earlier report has a higher revision.
-   */
+  /** Records the configuration that a peer has reported, unless an earlier report had a higher revision. */
   heard(from: MemberId, configuration: Configuration): void {
     const before = this.#heard?.configuration;
     if (before === undefined || revisionOf(configuration) >= revisionOf(before))
@@ -77,27 +72,28 @@ export class KnownMembers {
   }
 
   /**
-   * Called when a connection has closed. A process without a cluster forgets the members that `id` has
-   * reported. That cluster may have ended, and this process would otherwise keep waiting for its members.
+   * Called when the connection to `id` closes. A process that has not joined a cluster forgets the members that `id`
+   * reported: that cluster may be gone, and this process would otherwise keep waiting for its members.
    */
   down(id: MemberId): void {
     if (this.#stored === undefined && this.#heard?.from === id) this.#heard = undefined;
   }
 
   /**
-   * Returns the processes to connect to. The option `peers` counts until the committed members are known from
-   * the log, because a deployment may have changed all addresses since the members were stored.
+   * Returns the processes to dial. The `peers` option is included until the log provides the committed members, because
+   * a rollout may have changed every address since the members were stored.
    *
-   * @param needsList - Whether it also counts afterwards, because any listed process can get a vote or hold a roll call.
+   * @param needsList - Keep including `peers` afterwards, because any listed process may become a voter or hold a roll
+   * call.
    */
   targets(needsList: boolean): LinkTarget[] {
-    // I6: a single member keeps dialing its list, where copies of its directory may run.
+    // I6: a single member keeps dialing `peers`, to detect processes that run on copies of its directory.
     const isInCluster = this.committed !== undefined && this.committed.members.length > 1;
     const listed = isInCluster && !needsList ? [] : this.#list.targets();
-    // I5: members that an empty process has only heard of may belong to another application.
+    // I5: do not dial reported members before joining a cluster. They may belong to another application.
     const known = this.#stored === undefined ? [] : [this.newest, this.expected];
     const members = known.flatMap((configuration) => configuration?.members ?? []);
-    // A discovered member is where the list has found it, and not where it was when it got its vote.
+    // For a discovered member, prefer its current address in the peer list to the one it had when it became a voter.
     const elsewhere = members.filter((member) => listed.every(({ id }) => id !== member.id));
     const all = [
       ...listed.filter((target) => target.id !== undefined || target.name !== this.#self.name),
@@ -109,9 +105,9 @@ export class KnownMembers {
   /**
    * Whether dialing a member would only reach this process.
    *
-   * A member with our name is another process if it has a vote and a different address. Its successor has to connect to
-   * it, because it may be the leader (rule C14). A member with our id can be the process whose directory ours was copied
-   * from (rule I6). So a restarted named peer dials its own address too, unless it is bound to exactly that address.
+   * A voter with our name but a different address is the process that we are replacing. We must connect to it, because
+   * it may be the leader (rule C14). A member with our id may be the process whose directory ours was copied from (rule
+   * I6). So a restarted named peer also dials its own address, unless it is bound to exactly that address.
    */
   #isSelf({ name, address, id }: Member): boolean {
     const self = this.#self;
@@ -121,8 +117,8 @@ export class KnownMembers {
   }
 
   /**
-   * Returns the members, followed by the other running processes. `processes` includes this one. `errorOf` returns why the
-   * last connection to a name failed.
+   * Returns the members, followed by the running non-members. `processes` includes this process. `errorOf` returns why
+   * the last connection attempt to the named peer failed.
    */
   describe(processes: readonly KnownProcess[], errorOf: (name: string) => string | undefined): PeerInfo[] {
     const founders = (this.#list.fixed ?? []).map(({ name, address }) => {
@@ -130,7 +126,7 @@ export class KnownMembers {
     });
     const members: readonly Member[] = this.members ?? founders;
     const described = members.map(({ hasLeft: _, ...member }): PeerInfo => {
-      // A process can return at another address before the log has it.
+      // A process can restart at a new address before the log records it, so the running process takes precedence.
       const running = processes.find(({ id }) => id === member.id);
       const hasVote = member.id !== 0 && this.members !== undefined;
       const error = running === undefined ? errorOf(member.name) : undefined;

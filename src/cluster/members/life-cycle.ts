@@ -1,6 +1,7 @@
 /**
- * What `open()` and `close()` wait for, so that a deployment needs no other signal (rules C12 to C14, C17 and C19).
- * The shard worker runs both. They only look at the shards and wait, so the simulator runs the same code.
+ * The conditions that `open()` and `close()` wait for, so that a rollout needs no signal besides readiness and process
+ * exit (rules C12 to C14, C17 and C19). Both waits run on the shard worker. They reach the shards only through
+ * `LifeCycleDeps`, so the simulator can run the same code.
  */
 
 import { delay, within } from '../../base/wait.js';
@@ -14,10 +15,10 @@ import { describeSplit, type Mesh } from './mesh.js';
 const ASK_EVERY_MS = 10;
 const NO_REPLY: MemberReply = { done: false, reason: 'the leader has not replied' };
 
-/** C19: the result of {@link leave} begins with this if no other process is known to have the data. */
+/** C19: prefix of the reason that {@link leave} returns if no other process is known to have the data. */
 export const LAST_COPY = 'no successor has taken over the data';
 
-/** The access to the shards of this process. Its promises reject if the store is faulted or has ended. */
+/** Access to the shards of this process. The promises reject if the store has faulted or closed. */
 export interface LifeCycleDeps {
   readonly clock: Pick<Clock, 'now' | 'after'>;
   /** Returns the state of all shards. */
@@ -26,7 +27,7 @@ export interface LifeCycleDeps {
   peers(): readonly PeerInfo[];
   /** Returns the connections among the processes. */
   mesh(): Pick<Mesh, 'splitAmong' | 'blocksNextStop'>;
-  /** Whether the peers have no names, so that any spare can take the vote of this process. Default: false. */
+  /** Whether the peers are discovered rather than named, so any spare can replace this voter. Default: false. */
   readonly isDiscovered?: boolean;
   /** C19: whether {@link leave} reports that the last voter exits without a successor. Default: false. */
   readonly guardsLastCopy?: boolean;
@@ -36,19 +37,22 @@ export interface LifeCycleDeps {
   ask(request: LeaveRequest): Promise<MemberReply>;
 }
 
-/** In which shards a process has to gain or pass on a vote. */
+/** Defines in which shards a process must become a voter when it opens, and hand over its vote when it closes. */
 export interface VoteRules {
-  /** Returns the standings that count for `open()`. */
+  /** Returns the per-shard `Standing` values that `open()` must consider. */
   standings(shards: readonly ShardStanding[]): Standing[];
-  /** Whether the process `id` has a vote in a shard, or can receive one. */
+  /** Whether the process `id` is a voter in the shard, or may become one. */
   concerns(shard: ShardStanding, id: MemberId): boolean;
-  /** Whether its vote in a shard is that of `revision`, and no change of it is under way. */
+  /** Whether the vote of `id` in the shard matches `revision`, with no change to that vote in progress. */
   isSettled(shard: ShardStanding, id: MemberId, revision: number | undefined): boolean;
-  /** Returns the shards that still need the process after shard 0 has decided `revision`. The first one decides whether to wait. */
+  /**
+   * Returns the shards that still need the process `id` after shard 0 has committed `revision`. `close()` uses the
+   * first of them to check whether a majority is still reachable.
+   */
   waiting(shards: readonly ShardStanding[], id: MemberId, revision: number): ShardStanding[];
 }
 
-/** Each member votes in all shards. */
+/** The rules for full replication, where every member votes in every shard. */
 const ALL_SHARDS: VoteRules = {
   standings: (shards) => shards.map(({ standing }) => standing),
   concerns: () => true,
@@ -56,9 +60,9 @@ const ALL_SHARDS: VoteRules = {
   waiting: (shards, _, revision) => shards.filter((shard) => shard.revision < revision),
 };
 
-/** A process that closes. */
+/** A process that is closing. */
 export interface Leaving extends Departure {
-  /** Whether another process has its directory open. That one continues as the member, so the vote stays on the disk (rule W7). */
+  /** Whether another process has the directory open. It takes over as the member, so the vote stays put (W7). */
   readonly isShared?: boolean;
 }
 
@@ -67,20 +71,21 @@ export interface LeaveLimits {
   readonly timeoutMs: Milliseconds;
   /** How long the process may be cut off from the majority before it stops waiting. */
   readonly isolatedMs: Milliseconds;
-  /** C19: called once when the last voter begins to wait for a successor. Without it, the last voter does not wait. */
+  /** C19: called once when the last voter starts waiting for a successor. If unset, the last voter does not wait. */
   readonly onAwaitingSuccessor?: (() => void) | undefined;
 }
 
 /**
- * C13: resolves when this process has a committed vote in all shards, or when none is due to it. The data alone is not
- * sufficient: a deployment stops the next peer as soon as this one is open, and the rest must then be a connected majority.
+ * C13: resolves once this process is a committed voter in every shard, or is a spare that is not about to become one.
+ * Having the data is not enough: a rollout stops the next peer as soon as this process is ready, and the remaining
+ * voters must then form a connected majority.
  */
 export async function joined(deps: LifeCycleDeps): Promise<void> {
   for (;;) {
     const shards = await deps.status();
     const standings = new Set((deps.rules ?? ALL_SHARDS).standings(shards));
-    // The list of the members is updated a moment after the commit. The application may read it right after
-    // `open()`, and must find its own vote there.
+    // `peers()` is updated shortly after the commit. The application may read the member list right after `open()`, and
+    // must see this process as a voter there.
     const isListed = deps.peers().some(({ id, hasVote }) => hasVote && id === shards[0]?.id);
     const isVoter = standings.has('voter') && isListed;
     const hasJoined = standings.size === 1 && (standings.has('spare') || isVoter);
@@ -90,8 +95,8 @@ export async function joined(deps: LifeCycleDeps): Promise<void> {
 }
 
 /**
- * C12: waits until the cluster can do without this process. Returns undefined then. Otherwise returns why the process
- * exits although the cluster needs it.
+ * C12: waits until the cluster no longer needs this process. Resolves to undefined if exiting is safe, and otherwise to
+ * the reason why it is not.
  */
 export async function leave(
   deps: LifeCycleDeps,
@@ -107,15 +112,16 @@ export async function leave(
     const split = await othersConnected(deps, self, deadlineMs);
     return split && `${split} after ${timeoutMs} ms`;
   }
-  // When a voter without a directory departs, the leader also drops the voters that it cannot reach. So this process waits
-  // for their connections first, and keeps half of its time for the departure.
+  // When a voter without a directory leaves, the leader may also demote the voters that it cannot reach. So wait for
+  // the other voters to connect to each other first, reserving half of the timeout for the departure itself.
   await othersConnected(deps, self, deadlineMs - timeoutMs / 2);
   return (deps.guardsLastCopy ? passLastVoteOn : passVoteOn)(deps, self, limits, deadlineMs);
 }
 
 /**
- * C17: waits while the other voters are a majority, but depend on this process because they are not connected to each other.
- * Returns that reason at the deadline. Voters that are down are not waited for, so a whole cluster can stop one by one.
+ * C17: waits while the other running voters are numerous enough for a majority, but cannot form one without this
+ * process because they are not connected to each other. Returns a description of that problem if it persists at the
+ * deadline. Does not wait for voters that are down, so a whole cluster can be stopped one process at a time.
  */
 async function othersConnected(
   deps: LifeCycleDeps,
@@ -133,8 +139,8 @@ async function othersConnected(
 }
 
 /**
- * C19: repeats {@link passVoteOn} for as long as this process still has a vote, which only the last voter does.
- * When all pods of a Deployment are deleted together, their replacements start while this one waits.
+ * C19: retries {@link passVoteOn} while this process is still a voter, which means that it is the last one. When all
+ * pods of a Deployment are deleted together, this wait gives their replacements time to start and copy the data.
  */
 async function passLastVoteOn(
   deps: LifeCycleDeps,
@@ -147,7 +153,7 @@ async function passLastVoteOn(
     const own = (await deps.status()).filter(({ voters }) => voters.includes(self.id));
     if (unsafe !== undefined)
       return own.some(({ voters }) => voters.length === 1) ? `${LAST_COPY}: ${unsafe}` : unsafe;
-    // A process that still replays the log can find itself in an old configuration.
+    // A process that is still replaying its log may only appear to be a voter, in an old configuration.
     if (!own.some(({ ready }) => ready)) return undefined;
     if (limits.onAwaitingSuccessor === undefined || deps.clock.now() >= deadlineMs) return LAST_COPY;
     if (isFirst) limits.onAwaitingSuccessor();
@@ -155,7 +161,10 @@ async function passLastVoteOn(
   }
 }
 
-/** Logs the departure, and waits until a successor has the vote, if there is one. Returns why that has failed. */
+/**
+ * Asks the leader to log our departure, and waits until a successor, if there is one, has taken over our vote. Returns
+ * undefined if exiting is safe, and otherwise the reason why it is not.
+ */
 async function passVoteOn(
   deps: LifeCycleDeps,
   self: Departure,
@@ -169,8 +178,8 @@ async function passVoteOn(
     const shards = (await deps.status()).filter((shard) => rules.concerns(shard, self.id));
     const peers = deps.peers();
     const isWaitedFor = hasSuccessor(peers, deps.isDiscovered ?? false);
-    // A process with its vote on disk has nothing to pass on, unless a new process waits for a vote. It needs no leader to
-    // know this, so all peers with directories can stop at once, without waiting for elections.
+    // A voter with a directory keeps its vote across restarts, so it has nothing to hand over unless a successor is
+    // waiting. Checking that needs no leader, so all such peers can stop together without waiting for elections.
     const keepsVote =
       self.isDurable && shards.every((shard) => rules.isSettled(shard, self.id, shards[0]?.revision));
     if (shards.length === 0 || peers.length === 1 || (keepsVote && !isWaitedFor)) return undefined;
@@ -182,9 +191,9 @@ async function passVoteOn(
       if (hasVote && !self.isDurable) await othersInformed(deps, shards, deadlineMs);
       return undefined;
     }
-    // Without a majority, no departure can be recorded, so waiting is useless. But a process that has just
-    // started has not heard a leader yet, and could receive a vote right then. So it stops only after
-    // `isolatedMs`, or if no other process is connected.
+    // Without a majority the departure cannot commit, so waiting is pointless. But a process that has just started has
+    // not heard from a leader yet, and could be made a voter at any moment. So give up only after `isolatedMs`, or if
+    // no other process is connected.
     if (late.hasMajority || waiting.some(mayAbort)) reachedAtMs = clock.now();
     else if (clock.now() - reachedAtMs >= isolatedMs || peers.every(({ id, up }) => id === self.id || !up))
       return self.isDurable ? undefined : lossWithoutMajority(deps, late, hasVote);
@@ -197,8 +206,8 @@ async function passVoteOn(
 }
 
 /**
- * Returns what is lost with a process without a directory that reaches no majority. If the voters have died, a
- * spare may have the last copy, with which a roll call would have continued.
+ * Returns why it is unsafe for a process without a directory to exit while it cannot reach a majority, or undefined if
+ * it is safe. Even a spare matters: if the voters have died, it may hold the last copy that a roll call could use.
  */
 function lossWithoutMajority(
   deps: LifeCycleDeps,
@@ -211,9 +220,10 @@ function lossWithoutMajority(
 }
 
 /**
- * Lets the last voter wait until the other processes have the entries that were committed in `shards`. When all voters close
- * at once, the leader commits the end of their votes with the help of one of them, and then by itself. If it ended right away,
- * a slower one would still find its vote in its log, with nobody left to ask, and would report an unsafe close.
+ * Makes the last voter wait until the other processes have replicated the entries committed in `shards`. When all
+ * voters close together, the leader commits their removal with the help of one follower, and then on its own. If the
+ * leader exited immediately, a slower follower would still be a voter according to its own log, would have nobody left
+ * to ask, and would report an unsafe close.
  */
 async function othersInformed(
   deps: LifeCycleDeps,
@@ -230,14 +240,15 @@ async function othersInformed(
 }
 
 /**
- * Whether the process leads a shard in the middle of a change. If the new voters are lost, it soon aborts the change and has its
- * majority back (rule C11), or else resigns. A later leader may not abort the change, so this one must not end before that.
+ * Whether this process leads a shard that is in a joint configuration. If the new voters are lost, the leader soon
+ * aborts the change and regains its majority (rule C11), or else resigns. A later leader is not allowed to abort the
+ * change, so this process must not exit before then.
  */
 function mayAbort({ role, joint }: ShardStanding): boolean {
   return role === 'leader' && joint !== undefined;
 }
 
-/** Resolves to undefined at the deadline, so that the caller reports the reason in the last reply. */
+/** Sends the leave request. Resolves to undefined at the deadline, so the caller reports the last reply's reason. */
 function askUntil(
   { clock, ask, peers }: LifeCycleDeps,
   self: Departure,
@@ -245,11 +256,11 @@ function askUntil(
 ): Promise<MemberReply | undefined> {
   const connected = peers().flatMap(({ id, up }) => (up && id !== self.id ? [id] : []));
   const reply = ask({ action: 'leave', ...self, connected });
-  // On the leader, `ask` does its work at once, and the deadline can pass meanwhile. Node.js warns of a negative delay.
+  // On the leader, `ask` runs synchronously, so the deadline may have passed. Node.js warns about negative delays.
   return within(reply, Math.max(0, deadlineMs - clock.now()), { clock });
 }
 
-/** Whether a running process waits for the vote of another one: one of the same name, or with discovery any spare. */
+/** Whether a running process is waiting to replace a voter: one with the same name or, with discovery, any spare. */
 export function hasSuccessor(peers: readonly PeerInfo[], isDiscovered: boolean): boolean {
   if (isDiscovered && peers.some(({ isMember, isReplica }) => !isMember && !isReplica)) return true;
   return new Set(peers.map(({ name }) => name)).size < peers.length;

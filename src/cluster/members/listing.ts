@@ -1,16 +1,16 @@
 /**
- * Decides whether a process may have a vote, as far as the list of peers is concerned (rule C8).
+ * Decides whether the peer list (the addresses that the `peers` option yields) allows a process to vote (rule C8).
  *
- * A roll call takes each process outside the list for dead. Suppose that d and e had votes, although the lists of a, b and c
- * lack them. When a, b and c start again while d and e pause, they found a second cluster. So where the list is trusted,
- * only a listed process gets a vote.
+ * A roll call assumes that every unlisted process is dead. Suppose that d and e were voters although a, b and c do not
+ * list them. If a, b and c restarted while d and e were paused, they would bootstrap a second cluster. So wherever the
+ * list is trusted to be complete, only listed processes become voters.
  */
 
 import type { Milliseconds } from '../../raft/types.js';
 import type { PeerList } from '../discovery/peer-list.js';
 import type { Listing, Unlisted } from '../transport.js';
 
-/** The time that a process gets to reach itself at a listed address, beyond the lag of the list. */
+/** Extra time, on top of `listLagMs`, for a process to find itself by probing the listed addresses. */
 const OWN_ADDRESS_MS = 5_000;
 
 /** The options that determine what a process expects of its list. */
@@ -21,7 +21,7 @@ export interface ListOptions {
   readonly voters?: number | undefined;
 }
 
-/** A process, with its listing if it has reported one. */
+/** A process, with the description of its peer list if it has reported one. */
 export interface ListedProcess {
   readonly name: string;
   readonly address: string;
@@ -29,8 +29,8 @@ export interface ListedProcess {
 }
 
 /**
- * Returns the listing of this process. Named peers with directories hold no roll call, and their votes follow the names. Their
- * list only helps to find the members, so it is not trusted to be complete.
+ * Describes the peer list of this process, for its reports. Named peers with directories never hold a roll call, and
+ * their votes are tied to names. They only use the list to find members, so it is not trusted to be complete.
  */
 export function listingOf(
   { fixed, constant, ownAddress }: PeerList,
@@ -40,12 +40,12 @@ export function listingOf(
   return { address: ownAddress, isTrusted, addresses: dir === undefined ? constant : undefined, voters };
 }
 
-/** Returns the time by which the list shows what was true at `sinceMs`, and its addresses have been probed. */
+/** Returns the time by which the peer list reflects the state at `sinceMs` and its addresses have been probed. */
 export function caughtUpByMs({ listLagMs }: ListOptions, sinceMs: Milliseconds): Milliseconds {
   return sinceMs + listLagMs + OWN_ADDRESS_MS;
 }
 
-/** Returns why `process` cannot vote beside `voters`, or undefined if it can. */
+/** Returns why the peer lists keep `process` from joining `voters`, or undefined if they allow it. */
 export function whyUnlisted(process: ListedProcess, voters: readonly ListedProcess[]): Unlisted | undefined {
   const lister = voters.find((voter) => !lists(voter, process));
   if (lister !== undefined) return { reason: notListed(lister, process) };

@@ -1,6 +1,6 @@
 /**
- * Shows the requests in the log of a stopped peer. An entry that ends the process leaves no event, so this is how an
- * operator finds the index for `holdfast recover --before`.
+ * Lists the requests in the log of a stopped peer. An entry that crashes the process emits no event, so this is how an
+ * operator finds the index to pass to `holdfast recover --before`.
  */
 
 import { HoldfastError } from '../../errors.js';
@@ -10,11 +10,11 @@ import type { Entry } from '../../raft/types.js';
 import { decodeArguments, decodeCommands } from '../../resp-codec/request-parser.js';
 import { requestsOf, timeOf } from '../entry-payload.js';
 
-/** Number of different commands that are shown for an entry, and characters for each of them. */
+/** Limits on the example commands shown per entry: how many, and how many characters of each. */
 const EXAMPLES_MAX = 3;
 const EXAMPLE_CHARACTERS_MAX = 100;
 
-/** A log entry with requests of callers. */
+/** A log entry that contains client requests. */
 export interface ListedEntry {
   readonly shard: number;
   readonly index: number;
@@ -46,7 +46,7 @@ export function lastEntries(dir: string, count: number): ListedEntry[] {
   });
 }
 
-/** Describes those of `entries` that contain requests of callers. */
+/** Describes the `entries` that contain client requests, and skips the rest. */
 export function listEntries(shard: number, entries: readonly Entry[]): ListedEntry[] {
   return entries.flatMap(({ index, kind, data }) => {
     return (kind === 'configuration' ? undefined : listEntry(shard, index, data)) ?? [];
@@ -54,9 +54,9 @@ export function listEntries(shard: number, entries: readonly Entry[]): ListedEnt
 }
 
 /**
- * Describes the entry with this payload. Returns undefined if it has no request of a caller.
+ * Describes the entry with this payload. Returns undefined if it contains no matching client request.
  *
- * @param command - Only requests with this command count as a match and as an example, also if it is in a transaction.
+ * @param command - If set, only requests that contain this command match, including transactions.
  */
 export function listEntry(
   shard: number,

@@ -1,7 +1,8 @@
 /**
- * Changes the members of one shard, on its leader (rules C2 to C8 and C12). Shard 0 decides: its leader makes the changes
- * that operators request, and those that `Succession` derives from the running processes. The leaders of the other shards
- * follow its committed members. Each step only depends on the log, so the next leader can repeat it.
+ * Runs the membership changes of one shard, on its leader (rules C2 to C8 and C12). The leader of shard 0 decides: it
+ * makes the changes that operators request, and those that `Succession` derives from the running processes. The leaders
+ * of the other shards copy the configuration that shard 0 has committed. Each step depends only on the log, so a new
+ * leader can resume an interrupted change.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -31,7 +32,7 @@ import { remedyOf } from './remedy.js';
 import { type RunningProcess, Succession } from './succession.js';
 
 const DONE: MemberReply = { done: true };
-/** C8: after this number of election timeouts without a connection, a voter is given up, unless its vote is kept for its name. */
+/** C8: election timeouts after which a disconnected voter is presumed dead, if `#givesUpTheDead` applies. */
 const DEAD_AFTER_TIMEOUTS = 4;
 
 /** Dependencies of {@link MemberChanges}. */
@@ -43,32 +44,32 @@ export interface MemberChangesDeps {
   readonly host: Pick<ShardHost, 'leads' | 'ready' | 'change' | 'recover' | 'transfer' | 'raft'>;
   readonly network: Network;
   readonly clock: Clock;
-  /** Rule C8: how long a member may be away before a spare replaces it. Undefined: for ever. */
+  /** C8: how long a member may be disconnected before a spare replaces it. Undefined means forever. */
   readonly replaceAfterMs?: number | undefined;
-  /** With discovery, the option `voters`. */
+  /** The `voters` option. Undefined for named peers. */
   readonly voters?: number | undefined;
-  /** Whether the voters have no directories, so that one which has ended never returns. Default: false. */
+  /** Whether the voters run without directories, so a voter that has exited can never return. Default: false. */
   readonly isVolatile?: boolean;
 }
 
 /**
- * The members of one shard: changes them while this process leads, and reports whether this process has a vote.
- * With the option `copies`, `SpreadMembers` extends it.
+ * Manages the membership of one shard: drives changes while this process leads, and reports whether it is a voter.
+ * `SpreadMembers` extends this class for partial replication (the `copies` option).
  */
 export class MemberChanges {
   readonly #deps: MemberChangesDeps;
-  /** Since when this leader has had no connection to a process with the name of a member. */
+  /** By member name: when this leader first noticed that no eligible process with that name is connected. */
   #awaySinceMs = new Map<string, number>();
-  /** The members after a recovery, until they are in the log. */
+  /** The configuration requested by a recovery, until it has been appended to the log. */
   #recovered: Configuration | undefined;
-  /** The departures that this leader has been asked for, and has not logged yet. */
+  /** Departures that closing processes have requested from this leader, and that are not in the log yet. */
   readonly #departing = new Map<MemberId, Departure>();
 
   constructor(deps: MemberChangesDeps) {
     this.#deps = deps;
   }
 
-  /** Makes the next step, if there is one. */
+  /** Publishes the current members and, on the leader, advances any membership change by one step. */
   tick(): void {
     const { shard, host, network, clock } = this.#deps;
     // The Raft core refuses a recovery while it loads a snapshot, so each tick tries again.
@@ -78,39 +79,43 @@ export class MemberChanges {
     const { configuration, committed } = host.raft.members;
     if (shard === 0 && host.ready) network.expectMembers?.(configuration);
     if (!committed) return;
-    // A peer that replays its log passes through old configurations, so it publishes its members only when it
-    // has caught up. Published members replace the option `peers`, which may have the only current addresses.
+    // A peer that is replaying its log passes through old configurations, so it publishes members only once it has
+    // caught up. Published members supersede the `peers` option, which may hold the only current addresses.
     if (shard === 0 && host.ready && configuration.outgoing.length === 0) network.setMembers(configuration);
     this.#noteAbsent(host.leads ? configuration.members : [], clock.now());
     if (!host.leads) return;
     this.lead(configuration);
   }
 
-  /** Makes the next step on the leader, whose members are committed. */
+  /** Advances membership by one step. Called only on the leader, and only when `current` is committed. */
   protected lead(current: Configuration): void {
     const { shard, network } = this.#deps;
-    // A committed joint configuration is always completed first, whichever leader has begun it (rule C1).
+    // C1: always complete a committed joint configuration first, even if a previous leader started it.
     if (current.outgoing.length > 0) this.change(current, { ...current, outgoing: [] });
     else if (shard === 0) this.decide(current);
     else this.#follow(current, network.members);
   }
 
-  /** Makes the next change of shard 0, and returns whether one has begun. Departures come first, so that no vote goes to a process that closes. */
+  /**
+   * Starts the next membership change of shard 0, and returns whether one was started. Departures are logged first, so
+   * that a closing process is never made a voter.
+   */
   protected decide(current: Configuration): boolean {
     return this.#logDepartures(current) || this.start(current, this.#nextMembers(current))?.done === false;
   }
 
-  /** Section 2.17: replaces the members without a majority. All shards get the same configuration. */
+  /** Section 2.17: forces a new configuration after the majority is lost. All shards get the same one. */
   recover(configuration: Configuration): void {
     this.#recovered = configuration;
     this.tick();
   }
 
   /**
-   * L5: continues as the only voter, after all listed processes have voted for this one.
+   * L5: makes this process the only voter, after every listed process has voted for it in a roll call.
    *
-   * The lost entries of shard 0 can contain decisions that other shards have followed. Those shards would ignore each new
-   * decision until it has a higher revision (rule C7). The term of a roll call is above all revisions before it.
+   * Shard 0 may have lost entries with configurations that other shards have already adopted. Those shards would ignore
+   * new configurations until the revision overtook theirs (rule C7). So the revision jumps to the roll call's term,
+   * which is higher than every earlier revision.
    */
   winRollCall(): void {
     const { shard, host } = this.#deps;
@@ -124,20 +129,20 @@ export class MemberChanges {
     });
   }
 
-  /** Returns what brings the majority of this shard back, or undefined if it is connected. */
+  /** Returns advice on how to restore this shard's majority, or undefined if a majority is connected. */
   remedy(): string | undefined {
     const { host, self, network, isVolatile } = this.#deps;
     return remedyOf(host.raft.members.configuration, self.id, network, !isVolatile);
   }
 
-  /** This process, with the address that it may have found only after its start. */
+  /** This process with its current address, which a discovered process only learns after startup. */
   get #self(): RunningProcess {
     const { self, network } = this.#deps;
     const { listing } = network;
     return listing === undefined ? self : { ...self, address: listing.address, listing };
   }
 
-  /** Returns what `open()` and `close()` wait for. */
+  /** Returns the membership state that `open()` and `close()` poll. */
   status(): Pick<
     HostStatus,
     'standing' | 'unlisted' | 'givenUp' | 'revision' | 'hasMajority' | 'awaitsVoter'
@@ -164,22 +169,21 @@ export class MemberChanges {
     if (!host.ready) return 'joining';
     const { outgoing, members } = committed;
     const member = members.find(({ name }) => name === self.name);
-    // I6: the only voter needs nobody else to serve, so each copy of its directory would open too.
+    // I6: a sole voter can serve on its own, and so could every copy of its directory. Check for copies first.
     const isOnlyVoter = isDeepStrictEqual(votersOf(committed), [self.id]);
     if (isOnlyVoter && !this.#deps.isVolatile && network.isCheckingForClones) return 'joining';
-    // A new voter counts only after the second entry of its change, so `open()` does not resolve on a joint
-    // one (rule C13).
+    // C13: a new voter counts only once the joint configuration has been left, so `open()` must wait until then.
     if (member?.id === self.id)
       return outgoing.length === 0 || outgoing.includes(self.id) ? 'voter' : 'joining';
-    // A single store that was opened under a new name is a voter, but its member has the old name for a moment.
+    // A single store that was reopened under a new name is a voter, but the log briefly still has its old name.
     if (votersOf(committed).includes(self.id)) return 'joining';
     return network.awaitsListing || this.succession(committed).isVoteDue ? 'joining' : 'spare';
   }
 
   /**
-   * Starts a requested change, on the leader of shard 0. Returns whether it is complete in this shard.
+   * Starts or advances a requested change, on the leader of shard 0. The reply says whether it is complete in shard 0.
    *
-   * @throws HoldfastError `NOT_ALLOWED` or `NOT_FOUND` if it can never be made; `ABORTED` if it was cancelled.
+   * @throws HoldfastError `NOT_ALLOWED` or `NOT_FOUND` if the change is impossible; `ABORTED` if it was cancelled.
    */
   request(request: Exclude<MemberRequest, { action: 'upgrade' | 'transfer' }>): MemberReply {
     if (request.action !== 'leave' && !('name' in request))
@@ -198,7 +202,7 @@ export class MemberChanges {
     return reply.done ? { done: true, revision: revisionOf(configuration) } : reply;
   }
 
-  /** Only committed members show that a change has begun, because a change of the leader can discard newer ones. */
+  /** Derives `hasBegun` from committed members only, because a new leader can discard an uncommitted change. */
   #advance(committed: Configuration, request: MemberChange): MemberReply {
     const hasBegun = isRecorded(request, committed.members.filter(this.stays));
     if (request.hasBegun && !hasBegun)
@@ -211,12 +215,12 @@ export class MemberChanges {
   }
 
   /**
-   * C12: logs all requested departures in one entry, and returns whether there were any. So the processes that an
-   * autoscaler stops together do not wait for each other. A process without a vote is logged as well. Otherwise it could
-   * catch up and receive a vote in the moment in which it ends.
+   * C12: logs all pending departures in one entry, and returns whether there were any. Batching means that processes
+   * which an autoscaler stops together do not queue behind each other. Non-voters are logged too, because one could
+   * otherwise catch up and be made a voter just as it exits.
    */
   #logDepartures(current: Configuration): boolean {
-    // A request stays until it is seen in the log, because a new leader refuses changes before its first commit.
+    // Keep each request until it appears in the log, because a new leader refuses changes before its first commit.
     for (const { id, runId } of current.departures ?? [])
       if (this.#departing.get(id)?.runId === runId) this.#departing.delete(id);
     if (this.#departing.size === 0) return false;
@@ -225,7 +229,7 @@ export class MemberChanges {
     return true;
   }
 
-  /** C12: returns whether a process may end. After its departure is logged, {@link tick} passes its vote on. */
+  /** C12: replies whether a closing process may exit. Once its departure is logged, {@link tick} moves its vote. */
   #leave(configuration: Configuration, { id, isDurable, connected }: LeaveRequest): MemberReply {
     if (this.#logDepartures(configuration)) return waiting('a majority has not confirmed its exit yet');
     const succession = this.succession(configuration);
@@ -233,21 +237,22 @@ export class MemberChanges {
     if (!votersOf(configuration).includes(id)) return DONE;
     if (!isDeepStrictEqual(this.#nextMembers(configuration), members))
       return waiting('the other voters have not taken over yet');
-    // A new process is open as soon as the leader has given it the data. If that leader closes next, the following
-    // one may not be connected to the new process yet. It would find no successor, and let the vote go.
+    // A new process is ready as soon as it has the leader's data. If that leader closes next, the next leader may not
+    // be connected to the new process yet. It would find no successor, and drop the vote instead of moving it.
     if (!connected.every((other) => succession.isRunning(other)))
       return waiting('the leader is not connected to all processes yet');
-    // No change is due, so the process keeps its vote: on its disk, or as the last copy. If the others have
-    // no majority without it, no vote can be replaced after its end. So it waits for all new processes that
-    // still copy the data. It always waits for its own successor, because a deployment stops the next voter
-    // right afterwards, and that one may not know yet that a vote is vacant.
+    // No change is pending, so the process keeps its vote: on disk, or as the last copy. If the other voters have no
+    // majority without it, no voter can be replaced after it exits, so it waits for every successor that is still
+    // copying data. It always waits for its own successor, because a rollout stops the next voter right afterwards, and
+    // that voter may not know yet that a vote is vacant.
     const isDispensable =
       isDurable && this.groupsOf(configuration).every((group) => succession.keepsMajority(group, id));
     const [successor] = members
       .filter((member) => (isDispensable ? member.id === id : succession.isVacant(member)))
       .flatMap((member) => succession.successorsOf(member));
     if (successor !== undefined) return waiting(`the new process of ${successor.name} is copying the data`);
-    // The last copy takes the only vote with it, although other processes have the data. Its application must learn that.
+    // Without a directory, the last voter's vote dies with it. If other processes have the data but cannot take over
+    // because they are not in the peer list, the application must be told.
     const unlisted = isDurable ? undefined : succession.whyUnlisted(() => true);
     return unlisted === undefined ? DONE : waiting(unlisted.reason);
   }
@@ -263,7 +268,7 @@ export class MemberChanges {
     return this.carryOut(configuration, request, member);
   }
 
-  /** Makes the next step of a valid request about `member`. */
+  /** Performs the next step of a validated request. `member` is the member that it names, if one exists. */
   protected carryOut(
     configuration: Configuration,
     request: MemberChange,
@@ -272,8 +277,7 @@ export class MemberChanges {
     if (request.action === 'add') return this.#add(configuration, request, member);
     if (request.action === 'promote') return this.#promote(configuration, request.name, member);
     if (request.action === 'replace') return this.#replace(configuration, request, member);
-    // A peer with a later release may request an action that this one lacks. It must not be taken for a
-    // removal (rule V3).
+    // V3: a peer on a newer release may request an action that we do not know. It must not be mistaken for a removal.
     if (request.action !== 'remove')
       throw new HoldfastError('VERSION', `the release of the leader does not support ${request.action}`);
     if (member === undefined) return DONE;
@@ -281,7 +285,7 @@ export class MemberChanges {
     return this.remove(configuration, member);
   }
 
-  /** Removes `member`. The process `heir` takes its place. */
+  /** Starts removing `member`. If `heir` is given, that process replaces it in the same change. */
   protected remove(configuration: Configuration, member: Member, heir?: Member): MemberReply {
     return this.startWhenConnected(
       configuration,
@@ -295,8 +299,8 @@ export class MemberChanges {
     member: Member | undefined,
   ): MemberReply {
     const process = this.processOf(name);
-    // The member is added without a vote, which needs no joint configuration. Its process receives the vote
-    // in a later tick, when it has the data (rule C3).
+    // Add the member without a vote, which needs no joint configuration. A later tick makes its process a voter once it
+    // has caught up (rule C3).
     if (member === undefined) {
       const added = { name, address: address ?? process?.address ?? '', id: 0 };
       this.start(configuration, [...configuration.members, added]);
@@ -304,7 +308,7 @@ export class MemberChanges {
     return this.awaitProcess(name);
   }
 
-  /** Returns the reply while the member `name` waits for its vote. */
+  /** Returns a reply that explains why the member `name` is not a voter yet. */
   protected awaitProcess(name: string): MemberReply {
     return waiting(
       this.processOf(name) === undefined ? this.#whyMissing(name) : `${name} is copying the data`,
@@ -333,8 +337,8 @@ export class MemberChanges {
     member: Member | undefined,
   ): MemberReply {
     const heir = configuration.members.find((other) => other.name === by);
-    // The caller repeats its request until it is done. If `name` is gone and `by` votes, an earlier call has
-    // made the change.
+    // The caller retries until the reply is `done`. If `name` is gone and `by` is a voter, an earlier attempt has
+    // already made the change.
     if (member === undefined && heir !== undefined && heir.id !== 0) return DONE;
     if (member === undefined) throw new HoldfastError('NOT_FOUND', `${name} is not a member`);
     if (heir !== undefined) throw refused(`${by} is a member already`);
@@ -344,18 +348,18 @@ export class MemberChanges {
     return this.remove(configuration, member, process);
   }
 
-  /** Returns why no process of this name can get a vote. */
+  /** Returns why no process with this name is available to become a voter. */
   #whyMissing(name: string): string {
     const unlisted = this.succession().whyUnlisted((process) => process.name === name);
     return unlisted?.reason ?? `${name} is not connected. Start it with the addresses of the members`;
   }
 
-  /** Whether no removal of a member has begun. Here a removal takes a single change, after which the member is gone. */
+  /** Whether a member is not being removed. Always true here, because a removal is a single change. */
   protected stays(this: void, _member: Member): boolean {
     return true;
   }
 
-  /** Returns the groups of members that each need a majority. */
+  /** Returns the groups of members that must each keep a majority. With full replication there is only one. */
   protected groupsOf({ members }: Configuration): readonly (readonly Member[])[] {
     return [members];
   }
@@ -374,7 +378,7 @@ export class MemberChanges {
     });
   }
 
-  /** C8: the names of the members that have been away for too long. A follower hears them from its leader. */
+  /** C8: names of the members that have been disconnected for too long. Followers get them from the leader. */
   get #givenUp(): readonly string[] {
     const { host, network, clock } = this.#deps;
     if (!host.leads) return network.connected.get(host.raft.leader)?.givenUp ?? [];
@@ -383,15 +387,16 @@ export class MemberChanges {
   }
 
   /**
-   * C8: whether the vote of a process that has exited goes to any spare. Named peers keep it for the name instead if they have
-   * `dir` or `recovery: 'manual'`. A discovered directory may die with its pod, so it is not waited for.
+   * C8: whether any spare may take over the vote of a process that has exited. Named peers with `dir` or `recovery:
+   * 'manual'` reserve the vote for the same name instead. Discovered peers never wait, even with `dir`, because a
+   * directory may be deleted together with its pod.
    */
   get #givesUpTheDead(): boolean {
     const { isVolatile = false, voters, network } = this.#deps;
     return voters !== undefined || (isVolatile && network.listing?.isTrusted === true);
   }
 
-  /** C8: how long a member may be away before it is given up. */
+  /** C8: how long a member may be disconnected before a spare may replace it. */
   get #patienceMs(): Milliseconds {
     const { host, replaceAfterMs = Number.POSITIVE_INFINITY } = this.#deps;
     return this.#givesUpTheDead ? DEAD_AFTER_TIMEOUTS * host.raft.electionTimeoutMs : replaceAfterMs;
@@ -401,19 +406,18 @@ export class MemberChanges {
   #nextMembers(configuration: Configuration): readonly Member[] {
     const { self, peers } = this.#deps;
     const [first, second] = configuration.members;
-    // A store that has never had an address is opened with peers. Its user expects a cluster of all of them. Later, the
-    // option must not add members, because it would undo a removal.
+    // A standalone store has been reopened with `peers` for the first time, so its user expects a cluster of all of
+    // them. At any later time the option must not add members, because that would undo a removal.
     if (second === undefined && first?.address === '' && self.address !== '')
       return peers.map(({ name, address }) => ({ name, address, id: name === self.name ? self.id : 0 }));
     return this.succession(configuration).next();
   }
 
   /**
-   * Makes the change that shard 0 has committed, unless it is older than this shard's members (rule C7).
+   * Adopts the configuration that shard 0 has committed, unless it is older than this shard's own (rule C7).
    *
-   * `decided` comes from the copy of shard 0 in this process, which can lag. A previous leader of this shard
-   * may already have followed a newer decision. Without the comparison of revisions, this shard would return
-   * the vote to a process that has left and ended.
+   * `decided` comes from the local copy of shard 0, which can lag, and a previous leader of this shard may already have
+   * adopted a newer one. Without the revision check, this shard could restore the vote of a process that has exited.
    */
   #follow(current: Configuration, decided: Configuration | undefined): void {
     if (decided === undefined || revisionOf(decided) < revisionOf(current)) return;
@@ -421,11 +425,11 @@ export class MemberChanges {
     this.adopt(current, next);
   }
 
-  /** Begins the change from `current` to the members that shard 0 has decided. */
+  /** Starts the change from `current` to `next`, the configuration that shard 0 has decided on. */
   protected adopt(current: Configuration, next: Configuration): void {
     if (hasReached(current, next) || this.begin(current, next)) return;
-    // A new voter has the data of shard 0, but still copies this shard, which can take minutes. A process without a
-    // directory cannot wait that long to end. So it leaves first, and the new voter follows in a second step.
+    // A new voter has caught up on shard 0 but is still copying this shard, which can take minutes. A closing process
+    // without a directory cannot wait that long. So remove it now, and add the new voter in a second change.
     const voters = votersOf(current);
     const leaves = ({ id, isDurable }: Departure) =>
       !isDurable && voters.includes(id) && !votersOf(next).includes(id);
@@ -443,14 +447,14 @@ export class MemberChanges {
     return this.succession().processOf(name);
   }
 
-  /** Starts a change of shard 0 if it is safe. Returns undefined if it is not, or not yet. */
+  /** Starts a membership change in shard 0. Returns undefined if the change is not safe yet. */
   protected start(current: Configuration, members: readonly Member[]): MemberReply | undefined {
     if (isDeepStrictEqual(members, current.members)) return DONE;
     const hasBegun = this.begin(current, { ...current, members, revision: revisionOf(current) + 1 });
     return hasBegun ? waiting('the members are being changed') : undefined;
   }
 
-  /** Appends `next`, as a joint configuration if it has other voters. Returns false if this is not safe. */
+  /** Appends `next`, as a joint configuration if the voters differ. Returns false if the change is not safe. */
   protected begin(current: Configuration, next: Configuration): boolean {
     const [before, after] = [votersOf(current), votersOf(next)];
     const isEqual = before.length === after.length && before.every((id) => after.includes(id));
@@ -460,9 +464,9 @@ export class MemberChanges {
   }
 
   /**
-   * Whether the new voters have the data, and a majority of all voters after the change is current (rule C3).
-   * A change takes effect when it is appended. If the new majority needed a process that still copies a
-   * snapshot, no write could commit until it has finished.
+   * Whether every added voter, and a majority of the resulting voters, has caught up (rule C3). A configuration takes
+   * effect as soon as it is appended. If the new majority needed a process that is still receiving a snapshot, no write
+   * could commit until that transfer finished.
    */
   #isSafe(before: readonly MemberId[], after: readonly MemberId[]): boolean {
     const { host, self } = this.#deps;
@@ -472,10 +476,9 @@ export class MemberChanges {
   }
 
   /**
-   * Appends `next`. If it removes this leader, the leadership is transferred to a member that stays, and that
-   * member makes the change. Otherwise the shard would have no leader from the commit until the next election
-   * timeout (rule C6). Without such a member, this leader appends only the joint configuration, in which a
-   * new voter can then take over.
+   * Appends `next`. If `next` removes this leader, transfers leadership to a remaining voter instead, which then makes
+   * the change. Otherwise the shard would be leaderless from the commit until the next election timeout (rule C6). If
+   * no such voter is connected, this leader appends only the joint configuration, in which a new voter can take over.
    */
   protected change(current: Configuration, next: Configuration): void {
     const { host, network, self } = this.#deps;
@@ -499,7 +502,7 @@ export function hasReached(current: Configuration, next: Configuration): boolean
   return revisionOf(next) === revisionOf(current) && isDeepStrictEqual(next.members, current.members);
 }
 
-/** Whether `members` contain the change, although votes and shards may still have to follow. */
+/** Whether `members` reflect the change, even if votes and other shards have not caught up with it yet. */
 function isRecorded(change: MemberChange, members: readonly Member[]): boolean {
   const stays = (name: string) => members.some((member) => member.name === name);
   if (change.action === 'replace') return !stays(change.name) && stays(change.by);
@@ -508,6 +511,6 @@ function isRecorded(change: MemberChange, members: readonly Member[]): boolean {
 
 export const waiting = (reason: string): MemberReply => ({ done: false, reason });
 export const IS_CHANGING = waiting('another change is in progress');
-/** The reply to a recovery while the archive is read, which may have newer writes. */
+/** The reply to a recovery request while the backup archive, which may have newer writes, is being read. */
 export const READING_ARCHIVE = waiting('the archive has not replied yet');
 export const refused = (message: string): HoldfastError => new HoldfastError('NOT_ALLOWED', message);

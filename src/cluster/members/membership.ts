@@ -1,12 +1,12 @@
 /**
- * Decides which processes belong to the cluster, founds it, and admits new processes (rules I1 to I6, C4).
+ * Decides which processes belong to the cluster, bootstraps it, and admits new processes (rules I1 to I6, C4).
  *
- * A cluster is founded once, by the winner of a roll call among processes that belong to no cluster. It creates the
- * founding record, with a cluster id and the first voters. A process without a record that meets a working cluster is offered
- * the record of this cluster, and accepts it if that is the cluster in its option `peers`.
- * It follows the logs without a vote, until it receives one from the leaders (`member-changes.ts`).
+ * A cluster is bootstrapped once, by the winner of a roll call among processes that have no cluster. The winner creates
+ * the bootstrap record (`FoundingRecord`), with the cluster id and initial voters. A working cluster offers this record
+ * to each new process, which accepts it if its `peers` option describes that cluster. The process then replicates the
+ * logs as a non-voter until the leaders promote it (`member-changes.ts`).
  *
- * A process that may have lost its data founds no cluster, and keeps its files until it receives the record (rule C10).
+ * A process that may have lost data never bootstraps, and keeps its files until it receives the record (rule C10).
  */
 
 import { shortageOf } from '../../base/shortage.js';
@@ -38,14 +38,14 @@ const OTHER_HISTORY =
 const LISTED_RIVAL =
   ', but has been in peers for longer than listLagMs. If each lists the other, the newer cluster refuses all calls';
 
-/** Dependencies of a {@link Membership}, with the facts that it repeats in each handshake. */
+/** Dependencies of a {@link Membership}, including the constant fields of its handshakes. */
 export interface MembershipDeps
   extends Omit<Hello, 'clusterId' | 'name' | 'address' | 'clusterVersion' | 'cluster' | 'served'> {
-  /** Returns this process. With discovery, it learns its address only after its start. */
+  /** Returns this process. A discovered process learns its address only after startup. */
   readonly self: () => LinkPeer;
-  /** Returns how long the directory of this process has been in use, or undefined without one. */
+  /** Returns how long the data directory has served with a majority, or undefined without a directory. */
   readonly served: () => Served | undefined;
-  /** I5: judges the cluster of these connected processes by the option `peers`. */
+  /** I5: decides whether these connected processes belong to the cluster that the `peers` option describes. */
   readonly relationTo: (processes: readonly MemberId[], hasSamePeers: boolean) => Relation;
   /** Whether this process has a directory. */
   readonly isDurable: boolean;
@@ -55,19 +55,19 @@ export interface MembershipDeps
   readonly members: () => readonly Member[];
   /** Returns this process and the connected ones, as they would appear in a configuration. */
   readonly running: () => readonly Member[];
-  /** With discovery: whether the list has had a process for longer than `listLagMs`. */
+  /** With discovery: whether a process has been in the peer list for longer than `listLagMs`. */
   readonly isLongListed: (id: MemberId) => boolean;
-  /** The founding record in the data directory. */
+  /** The bootstrap record in the data directory, if there is one. */
   readonly founding: FoundingRecord | undefined;
-  /** Called if this process can never take part, for example because the cluster uses a later version (rule V5). */
+  /** Called if this process can never take part, for example because the cluster version is too new (rule V5). */
   readonly fail: (error: HoldfastError) => void;
-  /** C16: reports a process of another cluster, once the list has had it for longer than `listLagMs`. */
+  /** C16: reports a process of another cluster that has been in the peer list for longer than `listLagMs`. */
   readonly reportRival?: (name: string, error: HoldfastError) => void;
-  /** Creates a founding record for these members and this cluster version. */
+  /** Creates a bootstrap record for these members and this cluster version. */
   readonly found: (members: readonly Member[], version: number) => FoundingRecord;
   /** Makes the record durable. Throws if it cannot. */
   readonly store: (founding: FoundingRecord) => void;
-  /** Returns the process with the lock of our directory, while this process is a standby. */
+  /** If this process is a standby, returns the process that holds the lock on our directory. */
   readonly holder?: () => MemberId | undefined;
   /** Replaces the durable record of the same cluster. Throws if it cannot. */
   readonly update: (founding: FoundingRecord) => void;
@@ -76,22 +76,22 @@ export interface MembershipDeps
   readonly disconnect: (id: MemberId, error: HoldfastError) => void;
   /** Whether a majority of the members serves all shards. */
   readonly isServing: () => boolean;
-  /** Called when this process belongs to a cluster. */
+  /** Called once this process has joined or bootstrapped a cluster. */
   readonly founded: (founding: FoundingRecord) => void;
 }
 
-/** The cluster of one process. With the option `copies`, `SpreadMembership` extends it. */
+/** Tracks which cluster this process belongs to. `SpreadMembership` extends it for partial replication. */
 export class Membership {
   readonly #deps: MembershipDeps;
-  /** The connected processes, each with the cluster id that it has stated last. */
+  /** The connected processes, each with the cluster id that it last reported. */
   readonly #connected = new Map<MemberId, Hello>();
-  /** The connected processes that were sent the founding record. */
+  /** The connected processes to which we have sent the bootstrap record. */
   readonly #admitted = new Set<MemberId>();
-  /** The founding records that connected processes have offered, while this process has none. */
+  /** Bootstrap records offered by connected processes, kept until this process joins a cluster. */
   readonly #offers = new Map<MemberId, FoundingRecord>();
   /** The names of members that belonged to another cluster when they were last reached. */
   readonly #foreignMembers = new Set<string>();
-  /** C16: each process that was refused for its cluster, and is still listed. */
+  /** C16: processes refused for belonging to another cluster. `#listedRivals` prunes them. */
   readonly #rivals = new Map<MemberId, { readonly hello: Hello; isReported: boolean }>();
   #hasYielded = false;
   #hasListened = false;
@@ -103,7 +103,7 @@ export class Membership {
     this.#founding = deps.founding;
   }
 
-  /** The founding record, or undefined before this process belongs to a cluster. */
+  /** The bootstrap record, or undefined until this process belongs to a cluster. */
   get founding(): FoundingRecord | undefined {
     return this.#founding;
   }
@@ -114,24 +114,24 @@ export class Membership {
   }
 
   /**
-   * Whether this process takes part in a founding now.
+   * Whether this process is currently willing to bootstrap a cluster.
    *
-   * A listed process with a record prevents a founding, because it takes no part in the roll call. A connected voter does
-   * so even if it is not listed, because a new cluster would hide its data. An unlisted replica or spare must not (rule C15),
-   * and neither must a voter of another application that has dialed a reused address (rule I5).
+   * A listed process that already has a cluster blocks a bootstrap by staying out of the roll call. A connected voter
+   * blocks it even if unlisted, because a new cluster would hide that voter's data. An unlisted replica or spare must
+   * not block it (rule C15), nor must a voter of another application that has dialed a reused address (rule I5).
    */
   get mayFound(): boolean {
     if (this.hasRecord || !this.#hasListened || this.#deps.lostData) return false;
     return this.#clustersWithVoters().every((clusterId) => this.#relationTo(clusterId) === 'foreign');
   }
 
-  /** Returns the ids of the clusters of which a voter is connected. */
+  /** Returns the ids of the clusters that have a voter connected to this process. */
   #clustersWithVoters(): string[] {
     const voters = [...this.#connected.values()].filter(({ cluster }) => cluster?.isVoter);
     return [...new Set(voters.map(({ clusterId }) => clusterId))];
   }
 
-  /** I5: whether the option `peers` describes this cluster, as far as its connected processes show. */
+  /** I5: whether the `peers` option describes this cluster, judging by its connected processes. */
   isOwnCluster(clusterId: string): boolean {
     return this.#relationTo(clusterId) === 'own';
   }
@@ -145,12 +145,12 @@ export class Membership {
     );
   }
 
-  /** The connected processes whose founding record this process has not accepted. */
+  /** The connected processes that have offered a bootstrap record which this process has not accepted. */
   get offeredBy(): MemberId[] {
     return [...this.#offers.keys()];
   }
 
-  /** I6: whether this process has lost against a copy of its directory. */
+  /** I6: whether this process is stopping in favor of one that runs on a copy of the same directory. */
   get hasYielded(): boolean {
     return this.#hasYielded;
   }
@@ -160,7 +160,7 @@ export class Membership {
     return this.#founding?.clusterId ?? zeroId;
   }
 
-  /** This cluster version is committed. */
+  /** Records a committed cluster version. The version never decreases. */
   setVersion(version: number): void {
     this.#version = Math.max(this.#version, version);
   }
@@ -208,10 +208,11 @@ export class Membership {
   }
 
   /**
-   * C16: returns the cluster ids of the rivals that are listed for longer than `listLagMs`, and reports each such rival once.
+   * C16: returns the ids of other clusters that have a process in our peer list for longer than `listLagMs`, and
+   * reports each such process once.
    *
-   * The report cannot wait for the next refusal. If the rival has listed this cluster first, it yields as soon as a hello
-   * names its cluster. That handshake ends with the code `IO`, which is not reported, and no further one follows.
+   * The report cannot wait for the next refusal. If the rival listed us first, it shuts down as soon as our hello names
+   * its cluster. That handshake fails with `IO`, which is not reported, and no further handshake follows.
    */
   #listedRivals(): string[] {
     for (const [id, rival] of this.#rivals) {
@@ -225,14 +226,14 @@ export class Membership {
     return [...new Set([...this.#rivals.values()].map(({ hello }) => hello.clusterId))];
   }
 
-  /** Returns the identity of a connected process, with the cluster that it has stated last. */
+  /** Returns the handshake of a connected process, updated with the cluster that it last reported. */
   helloOf(id: MemberId): Hello | undefined {
     return this.#connected.get(id);
   }
 
   /**
-   * I3: whether a connected process has stated that it belongs to this cluster. Two processes can connect before one of
-   * them has a cluster, and then join different ones. So only this statement allows messages of the shards.
+   * I3: whether a connected process has reported our cluster id. Two processes can connect before they have a cluster,
+   * and then join different ones. So shard messages are only accepted once this is true.
    */
   sharesCluster(id: MemberId): boolean {
     return this.#founding !== undefined && this.#connected.get(id)?.clusterId === this.#founding.clusterId;
@@ -241,7 +242,7 @@ export class Membership {
   /** Returns why a process is refused, or undefined if it is accepted. */
   checkPeer(hello: Hello): Refusal | undefined {
     const { shards, copies, limits, peersDigest, voters } = this.#deps;
-    // A recovery keeps the incarnation, so C16 must decide between a recovered directory and its old self.
+    // Check the cluster first: a recovery keeps the incarnation, so C16 must decide between old and recovered copies.
     if (this.#isForeign(hello)) return this.meetRival(hello);
     const cloned = this.#checkDirectory(hello);
     if (cloned !== undefined) return cloned;
@@ -256,7 +257,7 @@ export class Membership {
     }
     if (hello.role === 'replica' && this.#deps.members().some(({ name }) => name === hello.name))
       return foreign(hello, `is a replica with the name of a member; ${replicaAdvice(hello.name)}`);
-    // A roll call would take a stopped voter with a directory for dead, and it could return with a majority.
+    // A roll call would presume a stopped voter dead, but one with a directory could return and form a second majority.
     if (
       hello.role === 'member' &&
       this.#deps.role === 'member' &&
@@ -277,7 +278,7 @@ export class Membership {
     return this.#checkVersions(hello);
   }
 
-  /** I6: refuses a process that was started from a copy of a directory. Stops this process if it is that copy. */
+  /** I6: refuses a process started from a copied directory. Stops this process instead if it is the losing copy. */
   #checkDirectory(hello: Hello): Refusal | undefined {
     const id = memberIdOf(hello.incarnation);
     if (hello.incarnation === this.#deps.incarnation) {
@@ -286,7 +287,7 @@ export class Membership {
       if (awaitsMajority(own, hello)) return { ...cloneRefusal(own, hello), isMutual: true };
       this.#deps.fail(clonedDirectoryError(own, hello));
       this.#hasYielded = true;
-      // Standbys would take over this directory, and followers of our own history would keep serving it.
+      // Stop our dependents too: standbys would take over this directory, and followers of our fork would serve it.
       const isFork = hello.historyId !== own.historyId;
       const dependent = [...this.#connected].filter(([other, { waiting }]) => {
         return waiting?.holder === id || (isFork && this.sharesCluster(other));
@@ -296,15 +297,15 @@ export class Membership {
     }
     if (this.#hasOtherHistory(hello)) {
       const refusal = foreign(hello, `has other data under the same cluster id, ${OTHER_HISTORY}`);
-      // The standby of another member may be about to learn the history id. The code `IO` makes it retry soon.
+      // A standby of another member may be about to learn the history id. The code `IO` makes it retry soon.
       return hello.waiting && hello.historyId === undefined ? { ...refusal, code: 'IO' } : refusal;
     }
-    // The original may be down, while its copy is started under another name. Only a single store may change its name.
+    // Catches a copy started under another name while the original is down. Only a single store may be renamed.
     const members = this.hasRecord ? this.#deps.members() : [];
     const member = members.length > 1 ? members.find((one) => one.id === id) : undefined;
     if (member !== undefined && member.name !== hello.name) return cloneRefusal(hello, member);
-    // The connected run keeps its connection until the two have settled which one continues. A restart looks the same until
-    // the connection of the previous run has closed, so the code `IO` makes the process retry soon.
+    // Keep the existing connection until the two runs have settled which one continues. A plain restart looks the same
+    // until the previous run's connection closes, so refuse with `IO`, which makes the process retry soon.
     const connected = this.#connected.get(id);
     if (connected === undefined || connected.runId === hello.runId) return undefined;
     const reason = `another process with the directory of ${hello.name}, or with a copy of it, is still connected`;
@@ -312,11 +313,12 @@ export class Membership {
   }
 
   /**
-   * I6: whether a process has our cluster id, but goes back to another copy of the first directory.
+   * I6: whether a process has our cluster id, but descends from a different copy of the first data directory.
    *
-   * A hello from our own history can omit the history id in two cases. First, the run that chose the id may have sent the hello
-   * just before that, on another connection than the record. The history id is the id of that run, so we recognize it.
-   * Second, our own standby may have read the record before the id was added, and is about to learn it from us.
+   * A hello from our own history may omit the history id in two cases. First, the run that chose the id may have sent
+   * its hello just before that, on a different connection than the record. We recognize that run, because the history
+   * id is its run id. Second, our own standby may have read the record before the id was added, and will learn it from
+   * us.
    */
   #hasOtherHistory({ clusterId, historyId, runId, waiting }: Hello): boolean {
     const own = this.#founding?.historyId;
@@ -324,7 +326,7 @@ export class Membership {
     return historyId !== undefined || waiting?.holder !== memberIdOf(this.#deps.incarnation);
   }
 
-  /** I6: a standby takes the history id from the process with the lock, which has stored it in their directory. */
+  /** I6: a standby adopts the history id of the lock holder, which has stored it in their shared directory. */
   #adoptHistory(from: MemberId, historyId: string | undefined): void {
     if (this.#founding === undefined || historyId === undefined || from !== this.#deps.holder?.()) return;
     this.#founding = { ...this.#founding, historyId };
@@ -335,8 +337,8 @@ export class Membership {
   }
 
   /**
-   * Whether this process, or another empty one, already has the name in `hello`. A founding record has one
-   * process for each name.
+   * Whether the name in `hello` is already used by this process, or by another one that has no cluster yet. Names in a
+   * bootstrap record must be unique.
    */
   #hasEmptyNamesake({ name, incarnation }: Hello): boolean {
     const empty = [...this.#connected.values()].filter(({ clusterId }) => clusterId === zeroId);
@@ -346,25 +348,25 @@ export class Membership {
     );
   }
 
-  /** C16: refuses a process of another cluster, and ends this process if that cluster has taken the place of its own. */
+  /** C16: refuses a process of another cluster, and stops this process if that cluster has superseded ours. */
   protected meetRival(rival: Hello): Refusal {
     const own = this.hello();
-    // This counts from the next handshake on, so that this process has reported the rival before either one yields.
+    // The entry takes effect with the next handshake, so that the rival is reported before either side shuts down.
     this.#rivals.set(memberIdOf(rival.incarnation), { hello: rival, isReported: hasListed(own, rival) });
     const reason = reasonToYield(own, rival) ?? this.#leftBehind(own, rival);
     if (reason !== undefined) this.#deps.fail(reason);
-    // If the rival must yield, it stops and is started again, without a cluster. After a refusal with
-    // `FOREIGN`, this process would dial it only seconds later. By then the new process could have founded
-    // yet another cluster. The code `IO` makes this process dial again soon.
+    // If the rival is the one that must stop, it will be restarted without a cluster. After a `FOREIGN` refusal we
+    // would redial only seconds later, by which time the new process could have bootstrapped yet another cluster. The
+    // code `IO` makes us redial soon.
     const code = reasonToYield(rival, own) === undefined ? 'FOREIGN' : 'IO';
     const isSecond = hasListed(own, rival) ? LISTED_RIVAL : '';
     return { ...foreign(rival, `belongs to another cluster${isSecond}`), code, isMutual: true };
   }
 
   /**
-   * Returns an error if this process has no vote, and a majority of its members now belongs to another
-   * cluster (rule C15). A replica or spare does not prevent a founding. So when all members restart without
-   * data, they start a new cluster while it still runs. It would otherwise serve the old data for ever.
+   * C15: returns an error if this process is a non-voter and a majority of its members has moved to another cluster. A
+   * replica or spare does not block a bootstrap, so members that all restart without data can form a new cluster while
+   * it is still running. Without this check, it would serve the old data forever.
    */
   #leftBehind({ cluster }: Hello, rival: Hello): HoldfastError | undefined {
     const names = this.#deps.members().map(({ name }) => name);
@@ -377,9 +379,9 @@ export class Membership {
   }
 
   /**
-   * C15: whether the cluster of a discovered process has taken the place of this one. Made-up names never return, so the list
-   * has to show that. It has had `rival` for too long to be a reused address, and a cluster without directories is only
-   * founded when no listed process belongs to another one.
+   * C15: whether the cluster of the discovered process `rival` has replaced ours. Generated names are never reused, so
+   * the evidence must come from the peer list. `rival` has been listed for too long to be a reused address, and a
+   * cluster without directories only bootstraps when no listed process belongs to another cluster.
    */
   #hasSucceeded(rival: Hello): boolean {
     const isAlone = [...this.#connected.keys()].every((id) => !this.sharesCluster(id));
@@ -388,9 +390,9 @@ export class Membership {
   }
 
   /**
-   * Returns why the versions of two processes do not fit, or undefined. If the cluster uses a version that
-   * this release lacks, this process stops (rule V5). In the opposite case the other process is not refused.
-   * It must complete the handshake to verify that this one knows the secret, and then stops by itself.
+   * Returns a refusal if the two processes have incompatible versions. If the cluster uses a version that this release
+   * does not support, this process stops (rule V5). If the peer is the outdated one, it is not refused for that: it
+   * must complete the handshake to verify that we know the secret, and then stops by itself.
    */
   #checkVersions(hello: Hello): Refusal | undefined {
     const { versions, fail } = this.#deps;
@@ -409,7 +411,7 @@ export class Membership {
     return { code: 'VERSION', message };
   }
 
-  /** A process that was accepted is connected. */
+  /** Called when a process that passed {@link checkPeer} has connected. */
   up(hello: Hello): void {
     const id = memberIdOf(hello.incarnation);
     this.#connected.set(id, hello);
@@ -419,7 +421,7 @@ export class Membership {
     this.admit();
   }
 
-  /** A connected process has stated its cluster. */
+  /** Called when a connected process reports which cluster it belongs to. */
   stated(id: MemberId, { clusterId, historyId }: Pick<Hello, 'clusterId' | 'historyId'>): void {
     const hello = this.#connected.get(id);
     if (hello === undefined || (hello.clusterId === clusterId && hello.historyId === historyId)) return;
@@ -429,17 +431,17 @@ export class Membership {
   }
 
   /**
-   * Sends the founding record to connected processes without one. Called regularly.
+   * Offers the bootstrap record to connected processes that have no cluster. Called periodically.
    *
-   * C15: only a working cluster admits a process that is not among its founders. A process with the record of a cluster
-   * without a majority could neither vote there nor found a new one. It would also pass the record on.
+   * C15: apart from the initial members, processes are admitted only while the cluster has a majority. Otherwise they
+   * could neither vote in this cluster nor bootstrap a new one, and would spread the dead cluster's record further.
    */
   admit(): void {
     const founders = this.#founding?.members.map(({ id }) => id) ?? [];
     this.#admit((id) => founders.includes(id) || this.#deps.isServing());
   }
 
-  /** L3: sends the record although the cluster does not work, because a roll call needs the votes of these processes. */
+  /** L3: offers the record even without a majority, because a roll call needs the votes of these processes. */
   admitListed(ids: readonly MemberId[]): void {
     this.#admit((id) => ids.includes(id));
   }
@@ -455,10 +457,12 @@ export class Membership {
     }
   }
 
-  /** I6: returns the record for another process. Undefined if its history id cannot be stored; the next call tries again. */
+  /**
+   * I6: returns the record, first persisting a history id if needed. Undefined if that fails; the next call retries.
+   */
   #withHistoryId(): FoundingRecord | undefined {
     if (this.#founding === undefined || this.#founding.historyId !== undefined) return this.#founding;
-    // Only the process with the lock can store the id. If a standby chose another one, the two would refuse each other.
+    // Only the lock holder can persist the id. If a standby chose its own, the two would refuse each other.
     if (this.#deps.holder?.() !== undefined) return undefined;
     const founding = { ...this.#founding, historyId: this.#deps.runId };
     try {
@@ -471,27 +475,27 @@ export class Membership {
     return founding;
   }
 
-  /** A process is no longer connected. */
+  /** Called when a process disconnects. */
   down(peer: MemberId): void {
     this.#connected.delete(peer);
     this.#admitted.delete(peer);
     this.#offers.delete(peer);
   }
 
-  /** An existing cluster has had the time to reach this process, so it takes part in a founding from now on. */
+  /** Allows bootstrapping from now on. Called once an existing cluster has had time to contact this process. */
   start(): void {
     this.#hasListened = true;
   }
 
-  /** Notes the founding record that another process has offered. {@link join} decides about it. */
+  /** Remembers a bootstrap record that another process has offered. {@link join} decides whether to accept it. */
   received(from: MemberId, founding: FoundingRecord): void {
     this.stated(from, founding);
     if (!this.hasRecord && this.#connected.has(from)) this.#offers.set(from, founding);
   }
 
   /**
-   * I5: joins an offered cluster if it is the one in the option `peers`, and returns the process that has offered it.
-   * Called again whenever the list or a report changes, because an offer can arrive before the evidence for it.
+   * I5: joins an offered cluster if the `peers` option describes it, and returns the process that made the offer.
+   * Retried whenever the peer list or a report changes, because an offer can arrive before the evidence for it.
    */
   join(): MemberId | undefined {
     const accepted = [...this.#offers].find(([, founding]) => this.#mayJoin(founding));
@@ -510,20 +514,19 @@ export class Membership {
     return this.isOwnCluster(clusterId) && !relations.includes('own');
   }
 
-  /** Continues as a new cluster after a recovery, and ends all contact with the previous one. The record is stored. */
+  /** Switches to the new cluster id after a recovery and drops the old cluster. The caller persists the record. */
   refound(founding: FoundingRecord): void {
     this.#founding = founding;
-    // A process that was sent the previous record may not have stated it yet, so `#disconnectForeign` would
-    // take it for an empty one.
+    // A process that was sent the old record may not have reported it yet. `#disconnectForeign` would assume that it
+    // has no cluster, and keep the connection.
     for (const id of [...this.#admitted])
       this.#deps.disconnect(id, new HoldfastError('IO', 'the cluster was recovered'));
     this.#disconnectForeign();
   }
 
   /**
-   * Disconnects the processes that have turned out to belong to another cluster. The code `IO` lets them
-   * connect again at once. That handshake has the facts of both clusters, so it reports the reason and
-   * applies rule C16.
+   * Disconnects processes that turn out to belong to another cluster. The code `IO` lets them reconnect immediately.
+   * The new handshake describes both clusters, so it can report the reason and apply rule C16.
    */
   #disconnectForeign(): void {
     for (const [id, hello] of [...this.#connected]) {
@@ -532,7 +535,7 @@ export class Membership {
     }
   }
 
-  /** Founds a cluster, after this process has won a roll call of `founders`. Does nothing if one of them has just ended. */
+  /** Bootstraps a cluster after winning a roll call among `founders`. Does nothing if one of them has disconnected. */
   found(founders: readonly MemberId[]): void {
     const running = this.#deps.running().filter(({ id }) => founders.includes(id));
     if (running.length < founders.length) return;
@@ -547,8 +550,8 @@ export class Membership {
   }
 
   /**
-   * Joins the cluster of `founding`. The record is stored before it is used or sent. A founder that crashed
-   * after sending it would otherwise found a second cluster at its next start.
+   * Joins the cluster of `founding`. The record is persisted before it is used or sent. Otherwise a process that
+   * crashed after sending it would bootstrap a second cluster on restart.
    */
   #setFounding(founding: FoundingRecord): void {
     const { versions } = this.#deps;

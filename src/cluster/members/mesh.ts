@@ -1,9 +1,9 @@
 /**
- * Which processes are connected to each other, according to their reports (rules C17 and C18).
+ * Tracks which processes are connected to each other, according to their reports (rules C17 and C18).
  *
- * The connections of one process say nothing about those between the others. In a rolling update, b and c restart at new
- * IP addresses, and each DNS cache still has the old address of the other one. Both reach a, so to a all looks well. But if a
- * stops, b and c cannot elect a leader until a cache expires.
+ * A process's own connections say nothing about those between its peers. In a rolling update, b and c restart at new IP
+ * addresses, and each still has the other's old address in its DNS cache. Both reach a, so from a everything looks
+ * healthy. But if a stops, b and c cannot elect a leader until a cache entry expires.
  */
 
 import { isIP } from 'node:net';
@@ -24,7 +24,7 @@ export interface MeshDeps {
   readonly sharesCluster: (id: MemberId) => boolean;
 }
 
-/** The connections among the processes that may vote, as far as one process knows them. */
+/** The connection graph of the processes that may vote, as seen by this process. */
 export class Mesh {
   readonly #deps: MeshDeps;
 
@@ -53,8 +53,8 @@ export class Mesh {
   }
 
   /**
-   * C17: returns those of `remaining` that are missing a connection to another one, if that is what keeps them from forming
-   * a connected majority. Returns none if they form one, and also if they are too few for any majority.
+   * C17: if missing connections keep `remaining` from forming a fully connected majority, returns the voters that are
+   * missing one. Returns an empty array if they do form such a majority, or if they are too few for any majority.
    */
   splitAmong(electorate: Electorate, remaining: readonly MemberId[]): MemberId[] {
     const isMajority = (ids: readonly MemberId[]) => hasQuorum(electorate, (id) => ids.includes(id));
@@ -65,7 +65,7 @@ export class Mesh {
   /** C13: whether a missing connection of this process would leave no connected majority if one more voter stopped. */
   blocksNextStop(electorate: Electorate): boolean {
     const { self, connected } = this.#deps;
-    // A standby that has just taken over has the data already, but must reconnect before it can know.
+    // A standby that has just taken over already has the data, but cannot tell until it reconnects and gets a report.
     const hasNoReport = [...connected.values()].every(({ role, links }) => role === 'replica' || !links);
     if (hasNoReport && electorate.voters.length > 1 && electorate.voters.includes(self)) return true;
     const unreached = electorate.voters.filter((id) => this.isOnlyReachedByOthers(id));

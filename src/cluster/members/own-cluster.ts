@@ -1,9 +1,9 @@
 /**
- * Decides whether a cluster that an empty process has met is the one that its option `peers` describes (rule I5).
+ * Decides whether a cluster that a new process has contacted is the one that its `peers` option describes (rule I5).
  *
  * The secret does not prove that, because two applications can share it. Neither does a connection, because platforms
- * reuse addresses: our list can still contain an address that now belongs to another application, and the list of that
- * application can still contain ours.
+ * reuse addresses: our peer list can still contain an address that now belongs to another application, and that
+ * application's list can still contain ours.
  */
 import type { LinkTarget } from '../../net/link-targets.js';
 import type { Member } from '../../raft/configuration.js';
@@ -18,19 +18,19 @@ import type { ConnectedPeer } from '../transport.js';
  */
 export type Relation = 'own' | 'undecided' | 'foreign';
 
-/** The options of the empty process. */
+/** The options of the process that wants to join a cluster. */
 export interface Applicant {
   readonly list: PeerList;
   readonly listLagMs: Milliseconds;
   readonly isReplica: boolean;
-  /** Whether it accepts connections. */
+  /** Whether the process accepts incoming connections. */
   readonly listens: boolean;
 }
 
 /** A cluster, as seen through its connected processes. */
 export interface MetCluster {
   readonly processes: readonly ConnectedPeer[];
-  /** Whether one of them has the same option `peers` as the applicant. All functions count as the same. */
+  /** Whether one of `processes` has the same `peers` option as the applicant. Any two functions count as equal. */
   readonly hasSamePeers: boolean;
 }
 
@@ -40,7 +40,10 @@ export function refersTo(target: LinkTarget, process: Member): boolean {
   return target.name === process.name && (isSameId || target.address === process.address);
 }
 
-/** What an empty process knows about one cluster. The getters are public so that the simulator can break each one on purpose. */
+/**
+ * What a process that wants to join knows about one cluster. The getters are public so that the simulator can inject a
+ * bug into each one.
+ */
 export class Evidence {
   readonly #applicant: Applicant;
   readonly #cluster: MetCluster;
@@ -64,9 +67,9 @@ export class Evidence {
 
   get #isOwn(): boolean {
     if (this.isCurrent) return this.overlaps || (this.isMutual && (this.hasSamePeers || this.#isAlone));
-    // Each listed address of this cluster may be left over from a process of our own that has exited. Waiting for
-    // `listLagMs` would settle that, but would delay every rollout that closely follows another. So all other signs must
-    // agree instead. A replica is never listed, and has to do without that sign.
+    // Every listed address of this cluster may be a stale entry for one of our own processes that has exited. Waiting
+    // for `listLagMs` would settle that, but would delay every rollout that closely follows another. So require all
+    // other evidence to agree instead. Replicas are never listed, so they are exempt from `isMutual`.
     return this.hasSamePeers && this.overlaps && (this.isMutual || this.#applicant.isReplica);
   }
 
@@ -75,8 +78,9 @@ export class Evidence {
   }
 
   /**
-   * Whether our list means this cluster, rather than the previous owner of an address. An answer is at most `listLagMs`
-   * old (rule M5), so that holds for a process which had its address even earlier. A fixed list never catches up.
+   * Whether our peer list really refers to this cluster, rather than to the previous owner of an address. A lookup
+   * result is at most `listLagMs` out of date (rule M5), so this holds if a process of the cluster has had its address
+   * for longer than that. A fixed list is always taken as current, because waiting would not change it.
    */
   get isCurrent(): boolean {
     const { list, listLagMs } = this.#applicant;
@@ -92,7 +96,7 @@ export class Evidence {
   /** Whether we list a process of the cluster, and that process lists us. */
   get isMutual(): boolean {
     return this.#cluster.processes.some((process) => {
-      // A discovered cluster lists whoever runs at an address, so only a named one can mean us by name.
+      // A discovered cluster lists whoever runs at an address. Only a cluster of named peers lists us specifically.
       const isNamed = process.listing !== undefined && process.listing.voters === undefined;
       return process.listsUs && (this.#isAlone ? isNamed : this.#lists(process));
     });
@@ -104,8 +108,9 @@ export class Evidence {
   }
 
   /**
-   * Whether our list contains most members of the cluster. Replicas and named peers may list only some of the members, so
-   * for them it is also enough that most of their list belongs to the cluster. One reused address among several is neither.
+   * Whether our peer list contains most members of the cluster. Replicas and named peers may list only some members, so
+   * for them it is also enough that most of their list belongs to the cluster. One reused address among several
+   * satisfies neither condition.
    */
   get overlaps(): boolean {
     const { list, isReplica } = this.#applicant;
@@ -118,7 +123,7 @@ export class Evidence {
       const isMostOfList = 2 * inCluster.length > otherAddresses.length;
       if (isMostOfList && (isReplica || list.fixed !== undefined)) return true;
       const listed = members.filter((member) => this.#lists(member)).length;
-      // Without names, one reused address is all it takes to list "most members" of a single store.
+      // With discovery, one reused address would be enough to list "most members" of a single-member cluster.
       const isEnough = listed > 1 || list.fixed !== undefined || isMostOfList || this.isMutual;
       return 2 * listed > members.length && isEnough;
     });
@@ -129,8 +134,8 @@ export class Evidence {
   }
 
   /**
-   * A process that accepts no connections has dialed each connected process at its listed address. That address can
-   * differ from the one that the process states, for example behind NAT.
+   * Whether `target` leads to `process`. An applicant that does not listen has dialed each connected process at its
+   * listed address, so a matching name is enough. The address that the process advertises may differ, as behind NAT.
    */
   #leadsTo(target: LinkTarget, process: Member): boolean {
     if (refersTo(target, process)) return true;

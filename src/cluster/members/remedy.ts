@@ -1,4 +1,4 @@
-/** Tells the caller of a call that has failed with `NO_QUORUM` how the cluster comes back. */
+/** Builds the advice in `NO_QUORUM` errors: how to bring the cluster back. */
 import { lockHolder } from '../../log/directory-lock.js';
 import { type Configuration, quorumOf } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
@@ -6,9 +6,10 @@ import { withDeadNodeAdvice } from '../../status/kubernetes.js';
 import type { Network } from '../transport.js';
 
 /**
- * Returns the next step, or undefined if a majority of the voters is connected.
+ * Returns what the operator should do, or undefined if a majority of the voters is connected.
  *
- * @param hasDirectories - Whether the voters have directories. Without them, a trusted list allows a roll call.
+ * @param hasDirectories - Whether the voters have `dir`. If not, and the peer list is trusted, a roll call can restore
+ * the cluster automatically.
  */
 export function remedyOf(
   configuration: Configuration,
@@ -34,7 +35,7 @@ export function remedyOf(
     : `${state}. If they have died, ${recover}`;
 }
 
-/** Explains `NO_QUORUM` to a process that shares `dir` with the only member. Its user has no peers that could be missing. */
+/** Explains `NO_QUORUM` for a process that shares `dir` with the only member, where no peer can be missing. */
 export function silentHolderOf(
   dir: string,
   takeOverFailure: string | undefined,

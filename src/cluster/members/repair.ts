@@ -1,30 +1,30 @@
 /**
- * Decides when `open()` starts a peer once more, with a new incarnation. A member that has lost data repairs itself this
- * way (rule C10): when the cluster works without it, it moves its old files away and copies the data. A process without
- * a directory gets rid of the record of a cluster that has ended (rule C15).
+ * Decides when `open()` retries starting a peer, with a new incarnation. This is how a member that has lost data
+ * repairs itself (rule C10): once the cluster works without it, it moves its old files aside and copies the data. It is
+ * also how a process without a directory discards the record of a cluster that no longer exists (rule C15).
  */
 
 import { codeOf } from '../../base/kinds.js';
 import type { HoldfastError } from '../../errors.js';
 import type { CheckedOptions } from '../../options/open.js';
 
-/** Errors of a peer that may have lost acknowledged data. */
+/** Error codes which mean that a peer may have lost acknowledged data. */
 const LOST_CODES: ReadonlySet<unknown> = new Set(['CORRUPT', 'LOST_STATE']);
 
-/** One start of a peer within a call of `open()`. */
+/** One attempt to start a peer within a call of `open()`. */
 export interface Attempt {
-  /** The part of `openTimeoutMs` that earlier attempts have left. */
+  /** What remains of `openTimeoutMs` after earlier attempts. */
   readonly timeoutMs: number;
-  /** Why the data in the directory cannot be used. It is copied from the other peers. */
+  /** Why the data in the directory is unusable. If set, this attempt copies the data from other peers. */
   readonly lost?: HoldfastError;
 }
 
 /**
- * Ends an attempt if its cluster, or the process with the lock of its directory, has ended before this process had the data.
- * It never reaches the application.
+ * Aborts an attempt if the cluster, or the process holding the directory lock, goes away before this process has the
+ * data. The application never sees this error.
  */
 export class OrphanedError extends Error {
-  /** The part of `openTimeoutMs` that is left. The waits for the list of peers have not counted. */
+  /** What remains of `openTimeoutMs`. Time spent waiting for the peer list does not count against it. */
   readonly leftMs: number;
 
   constructor(leftMs: number) {
@@ -34,9 +34,9 @@ export class OrphanedError extends Error {
 }
 
 /**
- * Returns the attempt that follows one that has failed after `tookMs`, or undefined if `open()` rejects with `error`.
+ * Returns the attempt to make after one has failed in `tookMs`, or undefined if `open()` should reject with `error`.
  *
- * @param hasLock - False if another process has had the lock of the directory. The error then says nothing about the files.
+ * @param hasLock - False if another process held the directory lock. The error then says nothing about the files.
  */
 export function nextAttempt(
   { self, peers, isDiscovered, dir }: CheckedOptions,
@@ -45,7 +45,7 @@ export function nextAttempt(
   hasLock: boolean,
   tookMs = 0,
 ): Attempt | undefined {
-  // With a directory, the attempt has met another process there, which may have repaired the files since.
+  // With a directory, forget `lost`: another process was using the directory, and may have repaired the files.
   if (error instanceof OrphanedError) return { ...(dir === undefined && failed), timeoutMs: error.leftMs };
   // A repair needs other peers to copy from, and is tried only once in each call of `open()`.
   const hasOthers = isDiscovered || peers.some(({ name }) => name !== self.name);

@@ -1,7 +1,7 @@
 /**
- * Decides what happens when processes of two different clusters meet (rule C16). They always refuse each other. But if
- * one cluster has taken the place of the other, both could acknowledge writes for the same application. So the process of
- * the wrong one must also stop.
+ * Decides what happens when processes of two different clusters connect (rule C16). They always refuse each other. But
+ * if one cluster has superseded the other, both could acknowledge writes for the same application (split brain). So the
+ * process of the superseded cluster must also stop.
  */
 
 import { digestOf } from '../../base/digest.js';
@@ -9,19 +9,20 @@ import { HoldfastError } from '../../errors.js';
 import type { ClusterFacts, Hello } from '../../net/handshake.js';
 import type { LinkPeer } from '../../net/link.js';
 
-/** Returns what a hello contains for each member of its cluster. */
+/** Returns the short hash of name and address that identifies a member in a handshake. */
 export function memberDigest({ name, address }: LinkPeer): string {
   return digestOf([name, address]).slice(0, 12);
 }
 
-/** Returns why `process` must stop after it has met `rival`, or undefined if it may continue. Both sides compute this alike. */
+/** Returns why `process` must stop in favor of `rival`, or undefined if it need not. Both sides compute this. */
 export function reasonToYield(process: Hello, rival: Hello): HoldfastError | undefined {
   const [own, other] = [process.cluster, rival.cluster];
   if (own === undefined || !other?.isServing) return undefined;
   const [ownAncestors, otherAncestors] = [own.ancestors ?? [], other.ancestors ?? []];
   if (ownAncestors.includes(rival.clusterId)) return undefined;
-  // If two survivors of one cluster were recovered, neither has the better claim. The number of recoveries decides before the
-  // ids do. Otherwise a cluster could lose against a twin which itself loses against an ancestor of that cluster.
+  // Two clusters recovered from different survivors of one cluster have an equal claim. Compare the number of
+  // recoveries first, and then the ids. With ids alone, a cluster could lose to a twin that in turn loses to an
+  // ancestor of that cluster.
   const isTwin = ownAncestors.some((id) => otherAncestors.includes(id));
   const lead = otherAncestors.length - ownAncestors.length;
   const isBeaten = isTwin && (lead === 0 ? rival.clusterId < process.clusterId : lead > 0);
@@ -33,8 +34,8 @@ export function reasonToYield(process: Hello, rival: Hello): HoldfastError | und
     );
   }
   if (isTwin) return undefined;
-  // A replica takes its cluster for working until the last reports of the leaders are two seconds old. Within that time, all
-  // voters can have died and their successors can have founded a cluster. Only a living voter shows that this has not happened.
+  // Only trust `isServing` from a voter. A replica believes that its cluster works until the last leader reports are
+  // two seconds old. In that time all voters may have died, and their replacements may have bootstrapped a cluster.
   if (!other.isVoter) return undefined;
   const isYounger =
     own.foundedAtMs === other.foundedAtMs
@@ -51,23 +52,23 @@ export function reasonToYield(process: Hello, rival: Hello): HoldfastError | und
 }
 
 /**
- * Whether each member of `cluster` has voted in `other`, with its name and address. It was then founded by members of
- * `other` that had lost their data. A single equal member proves nothing: two clusters from one template have the same
- * names, and a platform can give the address of a process of one cluster to a process of the other.
+ * Whether every member of `cluster` is also a voter of `other`, by name and address. That means that `cluster` was
+ * bootstrapped by members of `other` that had lost their data. A single match proves nothing: two clusters deployed
+ * from one template have the same names, and a platform can reassign an address from one cluster to the other.
  */
 function isInPlaceOf(cluster: ClusterFacts, other: ClusterFacts): boolean {
   return cluster.members.length > 0 && cluster.members.every((member) => other.members.includes(member));
 }
 
 /**
- * Whether the list of a discovered process has had the cluster of `rival` for longer than `listLagMs`. A reused address is
- * gone from a list by then. So if this holds in both directions, the two clusters serve the same application.
+ * Whether a discovered process has had the cluster of `rival` in its peer list for longer than `listLagMs`. A stale,
+ * reused address would be gone by then. So if this holds in both directions, both clusters serve the same application.
  */
 export function hasListed({ cluster }: Hello, rival: Hello): boolean {
   return cluster?.rivals?.includes(rival.clusterId) === true;
 }
 
-/** Returns the error of a process without a vote, after its members have started a new cluster without it. */
+/** Returns the error for a non-voter whose members have bootstrapped a new cluster without it. */
 export function leftBehindError(names: readonly string[]): HoldfastError {
   return new HoldfastError(
     'FOREIGN',

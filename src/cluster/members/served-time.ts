@@ -1,6 +1,6 @@
 /**
- * Counts how long a data directory has served with a majority, over all runs (rule I6). The uptime of one run would not do: after a
- * restart, a store with a month of data would lose against a stale copy that started a minute earlier.
+ * Counts how long a data directory has served with a majority, summed over all runs (rule I6). Process uptime would not
+ * work: after a restart, a store with a month of data would lose to a stale copy that started a minute earlier.
  */
 import { closeSync, readFileSync, write } from 'node:fs';
 import { join } from 'node:path';
@@ -12,9 +12,9 @@ import { OPEN_OR_CREATE } from '../../platform/files.js';
 import { processClock } from '../clock.js';
 
 const SERVED_FILE = 'served';
-/** The time between two updates is a twentieth of the run so far, within these limits. A crash forgets at most that much. */
+/** Bounds on the save interval, which is a twentieth of the uptime. A crash loses at most one interval. */
 const UPDATE_MS = { min: 1_000, max: 60_000 } as const;
-/** With a fixed length, each update overwrites the whole previous one. */
+/** The count is zero-padded to a fixed width, so that each write fully overwrites the previous one. */
 const DIGITS = 15;
 
 /**
@@ -26,9 +26,9 @@ export class ServedTime {
   readonly #incarnation: string;
   readonly #startedAtMs = processClock.now();
   readonly #startedAtWallMs = Math.floor(processClock.wall());
-  /** Milliseconds in earlier runs. */
+  /** Time served in earlier runs. */
   #beforeMs = 0;
-  /** Milliseconds in this run, until the last sample. */
+  /** Time served in this run, up to the last sample. */
   #servedMs = 0;
   #sample = { atMs: this.#startedAtMs, isServing: false };
   readonly #isServing: () => boolean;
@@ -47,7 +47,7 @@ export class ServedTime {
     this.#schedule();
   }
 
-  /** What a handshake states about the directory. */
+  /** Takes a sample, and returns the served time to send in a handshake. */
   get served(): Served {
     this.#open();
     const [before, sample] = [this.#sample, { atMs: processClock.now(), isServing: this.#isServing() }];
@@ -72,7 +72,7 @@ export class ServedTime {
     return this.#closing;
   }
 
-  /** Retried on each use, so that a moment without free descriptors does not make an old store look new. */
+  /** Retried on each use, so that briefly running out of file descriptors does not make an old store look new. */
   #open(): void {
     if (this.#fd !== undefined || this.#closing !== undefined) return;
     let fd: number | undefined;

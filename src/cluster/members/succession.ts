@@ -1,9 +1,10 @@
 /**
- * Decides which processes vote (rules C4, C8 and C12). The leader of shard 0 asks this before each change. The result
- * depends only on the configuration and on the processes that are connected now.
+ * Decides which processes should be voters (rules C4, C8 and C12). The leader of shard 0 consults it before each
+ * membership change. The result depends only on the configuration and on the currently connected processes.
  *
- * A vote that its process cannot use any more goes to a process of the same name, or else to a spare. With named peers, the
- * operator decides how many members there are. With discovery, the members are simply the `voters` processes that vote.
+ * When a voter exits or disconnects, its vote goes to a process with the same name, or else to a spare (a non-member
+ * that is eligible to vote). With named peers, the operator decides how many members there are. With discovery, the
+ * `voters` option does, and the members are simply the processes that vote.
  */
 import {
   type Configuration,
@@ -21,7 +22,7 @@ import type { ConnectedPeer, Unlisted } from '../transport.js';
 import { diversityOf, filledUp, mostDiverse } from './diversity.js';
 import { whyUnlisted } from './listing.js';
 
-/** Departures that stay in the configuration although their processes are not connected. */
+/** How many of the newest departures stay in the configuration even if their processes are disconnected. */
 const DEPARTURES_KEPT = 16;
 
 /** A running process, without the details of its connection. */
@@ -30,25 +31,25 @@ export type RunningProcess = Pick<
   'id' | 'name' | 'address' | 'role' | 'runId' | 'zone' | 'listing'
 >;
 
-/** What one process sees at one moment, besides the configuration. */
+/** The inputs of {@link Succession} besides the configuration: this process's current view of the cluster. */
 export interface Situation {
   readonly self: RunningProcess;
   readonly connected: Iterable<RunningProcess>;
-  /** With discovery, the option `voters`. Undefined for named peers. */
+  /** The `voters` option. Undefined for named peers. */
   readonly voters: number | undefined;
-  /** Whether a process that closes passes its vote to a spare. Otherwise only a process of its name can take it. */
+  /** Whether any spare may replace a closing voter. Otherwise only a process with the same name may. */
   readonly passesToSpares: boolean;
-  /** Whether the voters have no directories, so that one which is overdue never returns. */
+  /** Whether the voters run without directories, so an overdue voter is not expected to return. */
   readonly isVolatile: boolean;
-  /** Whether a process has almost the whole log. Only a leader knows it. */
+  /** Whether a process has nearly caught up on the log. Only the leader knows this. */
   readonly hasData: (id: MemberId) => boolean;
-  /** Whether no process with the name of a member has been connected for so long that it is given up. */
+  /** Whether a member's name has been disconnected for so long that a spare may replace the member. */
   readonly isOverdue: (member: Member) => boolean;
-  /** Whether no removal of a member has begun. */
+  /** Whether a member is not being removed. */
   readonly stays: (member: Member) => boolean;
 }
 
-/** The members of a configuration and the running processes, as one process sees them at one moment. */
+/** Matches the members of a configuration against the processes that are running at one moment. */
 export class Succession {
   readonly #configuration: Configuration;
   readonly #situation: Situation;
@@ -65,8 +66,8 @@ export class Succession {
   }
 
   /**
-   * Returns the departure of a process. A process with a directory keeps its id when it starts again, so the
-   * departure applies only to the run that has requested it.
+   * Returns the logged departure of a process, if any. A process with a directory keeps its id across restarts, so a
+   * departure applies only to the run that requested it.
    */
   departureOf(id: MemberId): Departure | undefined {
     const running = this.#processes.find((process) => process.id === id);
@@ -76,9 +77,9 @@ export class Succession {
   }
 
   /**
-   * Returns the departures with new ones, and without those that are no longer needed. A departure must stay
-   * for as long as its process runs, or that process could receive a vote just before it ends. A new leader
-   * may not be connected to it yet, so the newest departures stay in any case.
+   * Returns the logged departures plus `added`, pruning obsolete ones. A departure must stay while its process is
+   * running, or that process could be made a voter just before it exits. A new leader may not be connected to the
+   * process yet, so the newest departures are always kept.
    */
   withDepartures(added: readonly Departure[]): Departure[] {
     const { departures = [] } = this.#configuration;
@@ -90,8 +91,8 @@ export class Succession {
   }
 
   /**
-   * Returns the process with this name that has the vote or may get it. During a deployment there can be
-   * several (rule C14). The voter is preferred, and then one that has the data.
+   * Returns the process with this name that is a voter or may become one. During a rollout there can be several (rule
+   * C14). Prefers the current voter, and then a process that has caught up.
    */
   processOf(name: string): Member | undefined {
     const candidates = this.#candidates().filter((process) => process.name === name);
@@ -103,12 +104,12 @@ export class Succession {
     );
   }
 
-  /** Whether the vote of a member waits for a successor, because its process is gone or closes. */
+  /** Whether a member needs a successor, because its process is disconnected or closing. */
   isVacant({ id }: Member): boolean {
     return !this.isRunning(id) || this.departureOf(id) !== undefined;
   }
 
-  /** C8: returns why the list of peers keeps a process that `matches` from voting, or undefined if there is none. */
+  /** C8: returns why the peer list keeps a matching process from becoming a voter, or undefined if it does not. */
   whyUnlisted(matches: (process: RunningProcess) => boolean): Unlisted | undefined {
     return this.#willing()
       .filter(matches)
@@ -116,8 +117,8 @@ export class Succession {
   }
 
   /**
-   * With discovery, the number of votes that the cluster should have. While a deployment changes the option `voters`, the
-   * lowest value among the voters counts. So all processes agree, and none waits for a vote that the leader does not give.
+   * With discovery, the target number of voters. While a rollout changes the `voters` option, the lowest value among
+   * this process and the voters wins. That way no process waits for a promotion that the leader will not make.
    */
   get #wantedVotes(): number | undefined {
     const { voters } = this.#situation;
@@ -130,10 +131,10 @@ export class Succession {
   }
 
   /**
-   * I9: whether this process will get a vote as soon as the leader finds it current.
+   * I9: whether the leader will make this process a voter as soon as it has caught up.
    *
-   * A voter that is not connected counts, although the leader gives up on it only a moment later. If its successor reported
-   * ready meanwhile, a rollout would stop the next voter, and the cluster would lose its majority.
+   * A disconnected voter already counts as vacant, although the leader only gives up on it a moment later. If its
+   * successor reported ready in between, a rollout would stop the next voter, and the cluster would lose its majority.
    */
   get isVoteDue(): boolean {
     const { self, passesToSpares, isOverdue, stays } = this.#situation;
@@ -148,14 +149,14 @@ export class Succession {
     return vacant.some((member) => isForSpares(member) && (passesToSpares || isOverdue(member)));
   }
 
-  /** Whether `group` has a majority without the vacant members, or does not have the process `id`. */
+  /** Whether `group` keeps a majority without its vacant members. Trivially true if `id` is not a voter in it. */
   keepsMajority(group: readonly Member[], id: MemberId): boolean {
     const voters = group.filter((member) => member.id !== 0);
     const staying = voters.filter((member) => !this.isVacant(member));
     return voters.every((member) => member.id !== id) || staying.length >= majority(voters.length);
   }
 
-  /** Returns the processes that can take the vote of a member as soon as they have the data, those of its name first. */
+  /** Returns the processes that can replace `member` once they have caught up, those with the same name first. */
   successorsOf(member: Member): Member[] {
     const namesakes = this.#candidates().filter(({ name, id }) => name === member.name && id !== member.id);
     const isGivenUp =
@@ -165,7 +166,7 @@ export class Succession {
     return isGivenUp ? [...namesakes, ...this.#spares()] : namesakes;
   }
 
-  /** Returns the members after all steps that are possible now. */
+  /** Returns the members after applying every change that is currently possible. */
   next(): readonly Member[] {
     const voters = this.#wantedVotes;
     const { members } = this.#configuration;
@@ -174,12 +175,12 @@ export class Succession {
     return voters === undefined ? staying : this.#withVoterCount(staying, voters);
   }
 
-  /** The processes that would take a vote. */
+  /** The processes that are neither replicas nor closing. */
   #willing(): RunningProcess[] {
     return this.#processes.filter(({ id, role }) => role !== 'replica' && this.departureOf(id) === undefined);
   }
 
-  /** The processes that have a vote or may get one. */
+  /** The processes that are voters or may become voters. */
   #candidates(): Member[] {
     return this.#willing()
       .filter((process) => this.#whyUnlisted(process) === undefined)
@@ -192,18 +193,18 @@ export class Succession {
     return this.#candidates().filter(({ name }) => members.every((member) => member.name !== name));
   }
 
-  /** A voter keeps its vote whatever the list answers later, so that a failing name server changes no working cluster. */
+  /** Existing voters are exempt from the peer list check, so that a DNS failure cannot change a working cluster. */
   #whyUnlisted(process: RunningProcess): Unlisted | undefined {
     const voters = this.#voters();
     return voters.includes(process) ? undefined : whyUnlisted(process, voters);
   }
 
-  /** C12: whether a process closes and offers its vote to any spare. */
+  /** C12: whether a process is closing and any spare may take over its vote. */
   #passesOn(id: MemberId): boolean {
     return this.#situation.passesToSpares && this.departureOf(id) !== undefined;
   }
 
-  /** C4: returns the members with the process that should vote at position `at`, under its present name and address. */
+  /** C4: returns `members` with position `at` set to the process that should vote, by current name and address. */
   #withVoterAt(members: readonly Member[], at: number): readonly Member[] {
     const member = members[at] as Member;
     const withVoter = (voter: Member) => members.with(at, inPlaceOf(member, voter));
@@ -217,10 +218,10 @@ export class Succession {
   }
 
   /**
-   * Returns the members without the votes of closing processes that have no directory (rule C12). Their logs
-   * end with them, so each later majority would otherwise have to do without a voter that never returns.
+   * C12: returns `members` with the votes of closing processes without a directory removed. Their logs vanish when they
+   * exit, so every later quorum would otherwise count a voter that can never return.
    *
-   * If all running voters close, the leader stays the last voter.
+   * If all running voters are closing, the leader remains as the last voter.
    */
   #withoutDeparted(members: readonly Member[]): readonly Member[] {
     const leaves = (id: MemberId) => this.departureOf(id)?.isDurable === false;
@@ -229,29 +230,29 @@ export class Succession {
     if (leaving.length === 0) return members;
     const staying = members.filter((member) => member.id !== 0 && !leaving.includes(member));
     const absent = staying.filter(({ id }) => !this.isRunning(id));
-    // Of three voters, one has crashed and another one closes. The two that stay would have no majority, so the absent
-    // one loses its vote in the same change. It gets the vote back when it returns.
+    // Suppose that one of three voters has crashed and another is closing. The two remaining voters would have no
+    // majority, so the crashed one is demoted in the same change. It becomes a voter again when it returns.
     if (staying.length - absent.length < majority(staying.length)) leaving.push(...absent);
     return members.map((member) => (leaving.includes(member) ? withoutVote(member) : member));
   }
 
   /**
-   * C8: returns members of a discovered cluster that are closer to `count` votes in different zones and on different hosts.
-   * A member that no process can return to goes. A directory can return, so it keeps its vote until a spare takes it.
+   * C8: moves a discovered cluster toward `count` voters, spread over as many zones and hosts as possible. An overdue
+   * member without a directory is dropped. One with a directory may return, so it stays until a spare replaces it.
    */
   #withVoterCount(all: readonly Member[], count: number): readonly Member[] {
     const { self, hasData, isOverdue, isVolatile } = this.#situation;
     const members = all.filter((member) => member.id !== 0 && !(isVolatile && isOverdue(member)));
     const spares = this.#spares().filter(({ id }) => hasData(id));
     if (members.length < count) return filledUp(members, spares, count);
-    // Among equal choices the first one is taken, so the leader comes last.
+    // Ties go to the first choice, so sort the leader last to avoid removing it.
     const order = members.toSorted((one, other) => Number(one.id === self.id) - Number(other.id === self.id));
     const vacant = order.filter((member) => this.isVacant(member));
     const fewer = (vacant.length > 0 ? vacant : order).map((gone) =>
       members.filter((member) => member !== gone),
     );
     if (members.length > count) return mostDiverse(fewer) ?? members;
-    // Each exchange must increase the diversity, or the votes would move for ever.
+    // Only swap a healthy voter if that strictly increases diversity, or votes would keep moving forever.
     const exchanged =
       vacant.length > 0 ? undefined : mostDiverse(fewer.map((rest) => filledUp(rest, spares, count)));
     return exchanged?.length === count && diversityOf(exchanged) > diversityOf(members) ? exchanged : members;

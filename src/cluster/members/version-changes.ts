@@ -14,7 +14,7 @@ import type { ConnectedPeer, Network } from '../transport.js';
 export interface VersionChangesDeps {
   readonly shard: ShardId;
   readonly self: { readonly id: MemberId; readonly name: string };
-  /** The versions of this release. */
+  /** The cluster versions that this release supports. */
   readonly versions: VersionRange;
   readonly rollbackWindowMs: Milliseconds;
   readonly host: Pick<ShardHost, 'leads' | 'applied' | 'raft'>;
@@ -24,8 +24,8 @@ export interface VersionChangesDeps {
 }
 
 /**
- * Raises the cluster version of one shard (rule V4). The leader of shard 0 begins the rollback window and
- * decides the rise. The leaders of the other shards follow its committed decision (rule C7).
+ * Upgrades the cluster version of one shard (rule V4). The leader of shard 0 opens the rollback window and decides when
+ * to upgrade. The leaders of the other shards follow its committed decision (rule C7).
  */
 export class VersionChanges {
   readonly #deps: VersionChangesDeps;
@@ -34,7 +34,7 @@ export class VersionChanges {
     this.#deps = deps;
   }
 
-  /** Makes the next step, if there is one. */
+  /** On the leader, advances the upgrade by one step. Throws `VERSION` if the shard's version is unsupported. */
   tick(): void {
     const { shard, host, network, versions } = this.#deps;
     const current = host.raft.version;
@@ -48,7 +48,8 @@ export class VersionChanges {
   }
 
   /**
-   * Raises the version without the rollback window, on the leader of shard 0. Returns whether this shard has it.
+   * Upgrades immediately, skipping the rollback window, on the leader of shard 0. The reply says whether shard 0 has
+   * applied the new version.
    *
    * @throws HoldfastError `NOT_FOUND` if a name in `without` is not a member.
    */
@@ -105,9 +106,9 @@ export class VersionChanges {
   }
 
   /**
-   * Begins, cancels or ends the rollback window (rule V4). A connected process with an older release cancels
-   * it, because the deployment is being rolled back. Beginning and end both need all members, because an
-   * absent one may return with an older release and could then never join.
+   * Opens, cancels or completes the rollback window (rule V4). A connected process on an older release cancels it,
+   * because that indicates a rollback. Opening and completing both require all members to be connected, because an
+   * absent member might return on an older release and could then never rejoin.
    */
   #decide(current: number): void {
     const { host, groupClock, rollbackWindowMs } = this.#deps;
@@ -121,7 +122,7 @@ export class VersionChanges {
     }
   }
 
-  /** Does nothing during another change (rule C2). The next tick of the host stores and sends the entries. */
+  /** Does nothing during another configuration change (C2). The host's next tick persists and sends the entries. */
   #propose(version: ClusterVersion): void {
     const { host, clock, groupClock } = this.#deps;
     const { configuration } = host.raft.members;
