@@ -1,4 +1,4 @@
-/** The messages of a roll call. They are rare, so they are JSON in frames of one kind. */
+/** Roll call messages. They are rare, so they are encoded as JSON and share one frame kind. */
 import {
   boolean,
   count,
@@ -15,28 +15,28 @@ import { FrameKind } from '../../net/codec/frame.js';
 import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
 import type { MemberId, Position, Term } from '../../raft/types.js';
 
-/** What a roll call elects: the leader of the shard with this number, or the founder of a cluster. */
+/** What a roll call elects: the leader of the shard with this number, or the process that bootstraps the cluster. */
 export type Subject = number | 'founding';
 
-/** What a process states about itself in a roll call (rule L1). */
+/** The state that a process reports when polled in a roll call (rule L1). */
 export interface Answer {
   /** Whether the process belongs to a cluster. */
   readonly hasRecord: boolean;
-  /** Whether its shards are open, so that it can vote in them. Until then, its logs are empty. */
+  /** Whether the process has opened its shards and can vote in them. Until then, it reports empty logs. */
   readonly isOpen: boolean;
-  /** False for a replica. It must vote like any listed process, but its log does not count. */
+  /** False for a replica, which must vote like any listed process but can never be the candidate. */
   readonly mayLead: boolean;
-  /** Its term in roll calls for a founding. `null` if it takes part in none, for example because it has a record. */
+  /** The process's term in bootstrap elections. `null` if it will not bootstrap, as when it already has a cluster. */
   readonly founding: Position | null;
-  /** For each shard, its term and the end of its log. `null` if it takes no part, for example because it has a leader. */
+  /** Per shard, the term and last log position. `null` if the process abstains, as when the shard has a leader. */
   readonly shards: readonly (Position | null)[];
-  /** With a fixed list: its addresses, and those of the voters in its logs. The round needs their answers, too. */
+  /** With a fixed peer list: its addresses, plus those of the voters in the logs. All of them must answer too. */
   readonly addresses: readonly string[];
-  /** The highest term of the cluster when it admitted this process. Missing if no roll call had been held by then. */
+  /** The cluster's highest term when it admitted this process. Undefined if no roll call had been held by then. */
   readonly admittedInTerm?: Term | undefined;
 }
 
-/** Asks for the vote of a process that has answered with `position` (rule L3). `roll` has the processes of the round. */
+/** Vote request (rule L3). `position` echoes the receiver's answer, and `roll` lists the processes in the round. */
 export interface Call {
   readonly type: 'call';
   readonly subject: Subject;
@@ -45,7 +45,7 @@ export interface Call {
   readonly roll: readonly MemberId[];
 }
 
-/** Any message of a roll call. `round` counts the rounds of the process that asks. */
+/** Any roll call message. `round` is the sequence number of the polling process's round. */
 export type RollCallMessage =
   | { readonly type: 'ask'; readonly round: number }
   | { readonly type: 'answer'; readonly round: number; readonly answer: Answer }
@@ -53,7 +53,7 @@ export type RollCallMessage =
   | Call
   | { readonly type: 'vote'; readonly subject: Subject; readonly term: Term };
 
-/** Returns the frame of a message. */
+/** Encodes a message as a frame. */
 export function encodeRollCall(message: RollCallMessage): Buffer {
   return encodeJson(FrameKind.rollCall, message);
 }

@@ -1,14 +1,15 @@
 /**
- * The roll call: an election that needs the vote of every listed process (rules L1 to L7).
+ * The roll call: an election that needs the vote of every process in the peer list (rules L1 to L7). It restores a
+ * cluster without directories after a majority of its voters has died.
  *
- * A voter without a directory never returns, so the living processes may continue without it. But no process can tell a
- * dead voter from one that is cut off. The platform can: it removes a dead process from the list, or starts another one at
- * its address. So when every address of the list answers and none has a leader, no other part of the cluster exists.
+ * A dead voter without a directory never returns, so the survivors may continue without it. No process can tell a dead
+ * voter from a partitioned one, but the platform can: it removes a dead process from the peer list, or starts another
+ * one at its address. So if every listed address answers and none has a leader, no other part of the cluster exists.
  *
- *     ask all  ->  the same answers for listLagMs  ->  the best log calls for votes  ->  all vote  ->  it leads alone
+ *     poll all  ->  answers unchanged for listLagMs  ->  best log requests votes  ->  all vote  ->  it leads alone
  *
- * A founding is the same election among processes that have no log. One round of questions serves all shards, but each shard
- * has its own candidate and its own votes.
+ * Bootstrap is the same election among processes that have no log. One polling round covers all shards, but each shard
+ * has its own candidate and votes.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -23,38 +24,44 @@ import { type Answer, type Call, encodeRollCall, type RollCallMessage, type Subj
 import { type Positions, type ProcessesAt, positionsIn, type Roll, Round } from './round.js';
 import { RollCallRules } from './rules.js';
 
-/** How often a process looks at its shards: while a roll call may be near, and otherwise. */
+/** Tick interval: `active` while a roll call may be imminent, and `idle` otherwise. */
 const TICK_MS = { active: 100, idle: 500 } as const;
-/** After this time without an answer, the question is repeated. */
+/** How long to wait for an answer before resending the `ask` message. */
 const ASK_AGAIN_MS = 500;
-/** L2: the number of election timeouts that ordinary elections get, before a roll call interrupts them. */
+/** L2: how many election timeouts normal Raft elections get before a roll call interrupts them. */
 const ELECTION_TIMEOUTS = 10;
 
 const NO_LOG: Position = { term: 0, last: { index: 0, term: 0 } };
 
 /** What a roll call needs of an open shard. */
 export interface RollCallShard {
-  /** Its term and the end of its log. Undefined while it has a leader or loads a snapshot. */
+  /** The current term and last log position. Undefined while the shard has a leader or is loading a snapshot. */
   readonly position: Position | undefined;
-  /** The leader that it knows, or 0. */
+  /** The known leader, or 0. */
   readonly leader: MemberId;
   readonly electionTimeoutMs: Milliseconds;
   /** The addresses of the voters in its newest configuration. */
   readonly voterAddresses: readonly string[];
-  /** Enters `term`. The vote needs no record: a second candidate would name a position that this process has left. */
+  /**
+   * Enters `term`. No vote needs to be recorded: the new term changes our position, so a second candidate's request no
+   * longer matches and is refused.
+   */
   vote(term: Term): void;
-  /** Continues as the only voter. */
+  /** Makes this process the shard's only voter. */
   win(): void;
 }
 
-/** What a roll call needs of the founding. */
+/** The part of `Membership` that a roll call uses to bootstrap a cluster and admit processes. */
 export type RollCallFounding = Pick<Membership, 'hasRecord' | 'mayFound' | 'found' | 'admitListed'>;
 
-/** What a roll call asks with the option `backup`. Each process asks, so that each can report why it waits or gives up. */
+/**
+ * The checks that a roll call makes against the backup archive, if the `backup` option is set. Every process runs them,
+ * not just the candidate, so that each can report why it is waiting or giving up.
+ */
 export interface RollCallArchive {
-  /** Whether these other founders have the same archive. */
+  /** Whether the other bootstrapping processes are configured with the same archive. */
   agrees(founders: readonly MemberId[]): boolean;
-  /** Whether they do, and the archive says what the cluster starts with. */
+  /** Whether {@link agrees} holds, and the archive has determined the new cluster's initial data. */
   mayFound(founders: readonly MemberId[]): boolean;
   /** Whether a shard may continue with a log that ends at `last`. */
   mayContinue(shard: ShardId, last: SnapshotMark): boolean;
@@ -65,10 +72,10 @@ export interface RollCallDeps {
   readonly self: MemberId;
   /** False for a process with `replica: true`. */
   readonly mayLead: boolean;
-  /** Whether this process takes part in roll calls of shards. Each process takes part in a founding. */
+  /** Whether this process takes part in roll calls for leaderless shards. Bootstrap does not depend on this. */
   readonly heals: boolean;
   readonly shardCount: number;
-  /** The option `voters`. Undefined for a fixed list, of which each process must be a founder. */
+  /** The `voters` option. Undefined for named peers, which must all take part in the bootstrap. */
   readonly voters: number | undefined;
   readonly listLagMs: Milliseconds;
   readonly list: PeerList;
@@ -78,11 +85,11 @@ export interface RollCallDeps {
   /** Returns a shard, or undefined until all shards are open. */
   readonly shard: (shard: ShardId) => RollCallShard | undefined;
   readonly archive?: () => RollCallArchive | undefined;
-  /** L4: closes all connections and attempts but those to these processes, and drops their unread messages. */
+  /** L4: closes all connections and connection attempts except those to `ids`, and drops their unread messages. */
   readonly keepOnly: (ids: readonly MemberId[]) => void;
-  /** A shard in which this process has voted has a leader again. */
+  /** Called when a shard in which this process has voted has a leader again. */
   readonly onContinued: (shard: ShardId, leader: MemberId) => void;
-  /** Runs the work of a timer. An exception faults the store. */
+  /** Runs a timer callback. An exception faults the store. */
   readonly guard: (work: () => void) => void;
 }
 
@@ -91,19 +98,19 @@ export type RollCallWait = { readonly isFounding: boolean } & (
   | { readonly for: 'list' | 'ownAddress' }
   | { readonly for: 'answers'; readonly addresses: readonly string[] }
   | { readonly for: 'processes'; readonly count: number; readonly needed: number }
-  /** All have answered, and only the time is missing. `untilMs` is a time of the lease clock. */
+  /** Everyone has answered, and only the L2 waiting period remains. `untilMs` is on the lease clock. */
   | { readonly for: 'lag'; readonly untilMs: Milliseconds }
 );
 
-/** The roll calls of one process: those that it holds, and those in which it answers and votes. */
+/** Runs the roll call protocol for one process, both as a candidate and as a voter. */
 export class RollCall {
   readonly #deps: RollCallDeps;
   readonly #rules = new RollCallRules();
   #round: Round | undefined;
   #rounds = 0;
-  /** For each subject, the newest positions of a complete round, and when the first round with them had ended. */
+  /** Per subject, the positions in the latest complete round, and when a round first completed with them. */
   readonly #steady = new Map<Subject, { readonly positions: Positions; readonly sinceMs: Milliseconds }>();
-  /** The calls of this process that wait for votes. */
+  /** Our own vote requests that are still collecting votes. */
   readonly #calls = new Map<Subject, Pick<Call, 'term' | 'roll'> & { readonly votes: Set<MemberId> }>();
   /** The shards in which this process has voted, until they have a leader. */
   readonly #voted = new Set<ShardId>();
@@ -132,7 +139,7 @@ export class RollCall {
     this.#cancelTimer?.();
   }
 
-  /** Makes the next step. Its own timer calls it, and the owner does after a change of the connections or the list. */
+  /** Advances the roll call. Called by its own timer, and by the owner when connections or the peer list change. */
   tick(): void {
     if (!this.#isRunning) return;
     const { clock, guard, heals, founding } = this.#deps;
@@ -150,11 +157,12 @@ export class RollCall {
   }
 
   /**
-   * L3: tells a process the highest term of the cluster, just before it gets the founding record. `terms` are those of the
-   * shards of this process.
+   * L3: sends a new process the cluster's highest term, just before it is sent the bootstrap record. `terms` are the
+   * terms of our shards.
    *
-   * Suppose that all others die before the new process has heard a leader. Its own term is 0, so its roll call would begin the
-   * first generation once more. A replica could have other entries with the same indexes and terms, and would take them for equal.
+   * Suppose that all other voters die before the new process hears from a leader. Its own term is still 0, so its roll
+   * call would reuse the terms of the first roll call. A replica could then hold different entries with the same
+   * indexes and terms, and would mistake them for the new leader's entries.
    */
   admit(to: MemberId, terms: readonly Term[]): void {
     const term = Math.max(this.#admittedInTerm ?? 0, ...terms);
@@ -172,7 +180,7 @@ export class RollCall {
     else if (message.round === this.#round?.number && this.#round.askedAtMs.has(from)) {
       const { answers, askedAtMs } = this.#round;
       answers.set(from, message.answer);
-      // Each look at a round visits all addresses, so a cluster of a hundred processes cannot afford one for each answer.
+      // Evaluating a round visits every address, which is too expensive to do per answer with a hundred processes.
       if (answers.size >= askedAtMs.size) this.#ask();
     }
   }
@@ -195,8 +203,8 @@ export class RollCall {
   }
 
   /**
-   * Processes that the voters do not list can have fixed lists in which only they appear. They follow the cluster without a
-   * vote, and must not take its voters for dead when they are cut off from them.
+   * Returns the addresses that must answer in any round that includes this process. A non-voter may have a fixed peer
+   * list that omits the voters. Adding the voters from its log keeps it from presuming them dead during a partition.
    */
   #requiredAddresses(): string[] {
     const { list, shardCount, shard } = this.#deps;
@@ -205,7 +213,7 @@ export class RollCall {
     return [...new Set([...list.constant, ...ofVoters])];
   }
 
-  /** A process that has a leader takes no part, so a roll call never interrupts a shard that works. */
+  /** Returns undefined to abstain. A process with a leader abstains, so a working shard is never interrupted. */
   #positionIn(subject: Subject): Position | undefined {
     const { founding, heals, shard } = this.#deps;
     if (subject === 'founding')
@@ -226,14 +234,14 @@ export class RollCall {
     this.#steady.clear();
   }
 
-  /** L1: asks the listed processes that have not answered yet, and decides when all have. */
+  /** L1: polls the listed processes that have not answered yet, and evaluates the round once all have. */
   #ask(): void {
     const { answer } = this.#deps.list;
     if (answer === undefined) {
       this.#waitFor({ for: 'list' });
       return;
     }
-    // A round with the address of a dead process would never end, so it lasts only as long as its list.
+    // A round that includes a dead process's address would never complete, so start over when the peer list changes.
     if (this.#round === undefined || !isDeepStrictEqual(this.#round.list.addresses, answer.addresses))
       this.#round = new Round(++this.#rounds, answer, this.#deps.clock.now());
     const round = this.#round;
@@ -241,7 +249,7 @@ export class RollCall {
     this.#sendQuestions(round);
     const roll = round.roll();
     if (roll === undefined) {
-      // Each round lacks answers for a moment. That must not replace the reason of a longer wait.
+      // Every round is briefly missing answers. Do not let that overwrite the reported reason for a longer wait.
       const isLate = this.#deps.clock.now() - round.beganAtMs >= ASK_AGAIN_MS;
       if (isLate || this.#wait === undefined) this.#waitFor({ for: 'answers', addresses: round.missing });
       return;
@@ -254,7 +262,7 @@ export class RollCall {
   #sendQuestions(round: Round): void {
     const { self, clock, network } = this.#deps;
     const now = clock.now();
-    // The list in the answer of a process that has ended must not keep the round open.
+    // Drop the answers of disconnected processes, so that the addresses they required do not keep the round open.
     for (const id of round.answers.keys()) if (!network.connected.has(id)) round.answers.delete(id);
     for (const id of round.processes) {
       if (id === self) round.answers.set(id, this.#answer());
@@ -265,7 +273,7 @@ export class RollCall {
     }
   }
 
-  /** Returns a lookup for the present connections. A process states its address, or was found at a discovered one. */
+  /** Maps addresses to the processes now running there, by advertised address or by the result of a probe. */
   #processesByAddress(): ProcessesAt {
     const { self, list, network } = this.#deps;
     const { connected } = network;
@@ -287,7 +295,7 @@ export class RollCall {
     this.#wait = isFounding || this.#deps.heals ? { ...wait, isFounding } : undefined;
   }
 
-  /** L2: holds each roll call that a complete round allows. `askedAtMs`: when the list of this round was asked. */
+  /** L2: starts each election that a complete round allows. `askedAtMs` is when the round's peer list was requested. */
   #decide(roll: Roll, askedAtMs: Milliseconds): void {
     const { voters, shardCount } = this.#deps;
     const isFounding = [...roll.values()].every(({ hasRecord }) => !hasRecord);
@@ -303,7 +311,7 @@ export class RollCall {
     }
   }
 
-  /** L2: whether earlier rounds have had the same positions for long enough. */
+  /** L2: whether the positions have been unchanged across rounds for long enough. */
   #hasWaited(subject: Subject, positions: Positions, askedAtMs: Milliseconds): boolean {
     const { listLagMs, clock, shard, list } = this.#deps;
     const isFounding = subject === 'founding';
@@ -313,7 +321,7 @@ export class RollCall {
     this.#steady.set(subject, { positions, sinceMs });
     const electionsMs = isFounding ? 0 : ELECTION_TIMEOUTS * (shard(subject)?.electionTimeoutMs ?? 0);
     const untilMs = sinceMs + Math.max(listLagMs, electionsMs);
-    // A process that is alone in a fixed list has nobody to ask twice, and each first start of a single store comes this way.
+    // A process that is alone in a fixed list has nobody to wait for. Every first start of a single store gets here.
     if (isFounding && list.fixed?.length === 1) return true;
     if (isSteady && clock.now() >= untilMs && this.#rules.coversLag(askedAtMs, sinceMs, listLagMs))
       return true;
@@ -322,7 +330,7 @@ export class RollCall {
     return false;
   }
 
-  /** L3: asks for the votes, if this process is the candidate. */
+  /** L3: requests the votes, if this process is the candidate. */
   #call(subject: Subject, roll: Roll, positions: Positions): void {
     const { self, founding } = this.#deps;
     const ids = [...roll.keys()];
@@ -330,7 +338,7 @@ export class RollCall {
     const candidate = this.#rules.candidateOf(eligible);
     if (!this.#isAllowedByArchive(subject, roll, positions.get(candidate ?? 0))) return;
     if (subject !== 'founding' && ids.some((id) => !roll.get(id)?.isOpen)) {
-      // A process that has replaced a dead one has no founding record, and votes only when it has opened its shards.
+      // A replacement for a dead process has no bootstrap record yet, and can only vote after opening its shards.
       founding.admitListed(ids);
       return;
     }
@@ -345,8 +353,9 @@ export class RollCall {
   }
 
   /**
-   * B5 and B6. This comes before an admission, or processes that give their cluster up would pass its record back and forth.
-   * A founder that still restores its shards has no log yet, which says nothing about the data.
+   * B5 and B6: whether the backup archive allows this election. Must be checked before admitting processes, or those
+   * that abandon their cluster would keep passing its record back and forth. The check is skipped while a process is
+   * still restoring its shards, because its empty log says nothing about the data.
    */
   #isAllowedByArchive(subject: Subject, roll: Roll, best: Position | undefined): boolean {
     const { archive, founding } = this.#deps;
@@ -361,7 +370,7 @@ export class RollCall {
   }
 
   #vote(candidate: MemberId, call: Call): void {
-    // A candidate without the option `backup` would found an empty cluster, and ignore the archive.
+    // A candidate without the `backup` option would bootstrap an empty cluster and ignore the archive.
     if (
       call.subject === 'founding' &&
       this.#deps.archive?.()?.agrees(this.#otherMembers(call.roll)) === false
@@ -371,10 +380,11 @@ export class RollCall {
   }
 
   /**
-   * L3 and L4: enters the term of a call. Returns false if this process refuses.
+   * L3 and L4: enters the term of a vote request. Returns false if this process refuses to vote.
    *
-   * A process outside the round is dead, but its last messages can still be under way. One of them can have a term or a
-   * founding record that no living process knows, and would undo the roll call. So those connections are closed.
+   * Processes outside the round are presumed dead, but their last messages may still be in flight. Such a message could
+   * carry a term or a bootstrap record that no live process knows, and undo the roll call. So their connections are
+   * closed.
    */
   #enter({ subject, term, position, roll }: Call): boolean {
     const shard = subject === 'founding' ? undefined : this.#deps.shard(subject);
@@ -388,7 +398,7 @@ export class RollCall {
     return true;
   }
 
-  /** L5: counts a vote. The call is void if this process has entered a later term or has found a leader meanwhile. */
+  /** L5: counts a vote. Ignores it if this process has since entered a later term or found a leader. */
   #count(from: MemberId, { subject, term }: Pick<Call, 'subject' | 'term'>): void {
     const { self, mayLead, network, founding, shard } = this.#deps;
     const call = this.#calls.get(subject);

@@ -1,24 +1,24 @@
-/** One round of questions to all listed processes, and what their answers allow (rules L1 and L2). */
+/** Collects the answers of all listed processes in one polling round of a roll call (rules L1 and L2). */
 import type { MemberId, Milliseconds, Position } from '../../raft/types.js';
 import type { ListAnswer } from '../discovery/peer-list.js';
 import type { Answer, Subject } from './messages.js';
 
-/** Returns the running processes at an address: this one, or those that are connected. */
+/** Returns the processes known to run at an address: this process or connected ones. */
 export type ProcessesAt = (address: string) => readonly MemberId[];
 
-/** The answers of all listed processes, by their ids in ascending order. */
+/** The answers of all listed processes, keyed by id in ascending order. */
 export type Roll = ReadonlyMap<MemberId, Answer>;
 
-/** The answers to one question. */
+/** The state of one polling round. */
 export class Round {
   readonly number: number;
-  /** The list, which was read before any process was asked. */
+  /** The peer list, as read before any process was polled. */
   readonly list: ListAnswer;
   readonly answers = new Map<MemberId, Answer>();
   /** When each process was last asked. */
   readonly askedAtMs = new Map<MemberId, Milliseconds>();
   readonly beganAtMs: Milliseconds;
-  /** Who runs at an address now. The owner renews it before each use of the round. */
+  /** Resolves addresses to running processes. `RollCall` refreshes it before each use of the round. */
   processesAt: ProcessesAt = () => [];
 
   constructor(number: number, list: ListAnswer, beganAtMs: Milliseconds) {
@@ -28,8 +28,9 @@ export class Round {
   }
 
   /**
-   * The addresses that must answer. Fixed lists differ while a cluster grows. A process with a short list must not
-   * continue without a voter that only the longer lists have, so the lists of all that have answered count.
+   * The addresses that must answer: our peer list, plus the addresses in every answer. Fixed lists differ while a
+   * cluster grows, and a process with a short list must not continue without a voter that only the longer lists
+   * contain.
    */
   get addresses(): string[] {
     const others = [...this.answers.values()].flatMap(({ addresses }) => addresses);
@@ -42,8 +43,8 @@ export class Round {
   }
 
   /**
-   * The addresses without an answer. Neither silence nor a closed port shows that no process is there: it may be cut off,
-   * and still serve with a majority that this process cannot see.
+   * The addresses that have not answered. Neither silence nor a closed port proves that a process is dead: it may be
+   * partitioned from us, and still be serving with a majority that we cannot see.
    */
   get missing(): string[] {
     return this.addresses.filter((address) => {
@@ -63,10 +64,10 @@ export class Round {
   }
 }
 
-/** The positions of all listed processes in one subject, by their ids in ascending order. */
+/** The positions of all listed processes for one subject, keyed by id in ascending order. */
 export type Positions = ReadonlyMap<MemberId, Position>;
 
-/** Returns the positions in a subject, or undefined if a process takes no part in it. */
+/** Returns the positions for a subject, or undefined if any process abstains. */
 export function positionsIn(roll: Roll, subject: Subject): Positions | undefined {
   const positions = new Map<MemberId, Position>();
   for (const [id, answer] of roll) {
@@ -77,7 +78,7 @@ export function positionsIn(roll: Roll, subject: Subject): Positions | undefined
   return positions;
 }
 
-/** Whether two positions have the same term and the same end of the log. */
+/** Whether two positions have the same current term and the same last log index and term. */
 export function isSamePosition(one: Position, other: Position | undefined): boolean {
   return one.term === other?.term && one.last.term === other.last.term && one.last.index === other.last.index;
 }

@@ -4,32 +4,32 @@ import type { MemberId, Milliseconds, Position, Term } from '../../raft/types.js
 import { isSamePosition, type Positions } from './round.js';
 
 /**
- * The decisions of a roll call that safety depends on, as pure functions. The simulator replaces each one by a wrong
- * version, and its checkers must find the violation.
+ * The safety-critical decisions of a roll call, as pure functions. The simulator replaces each with a broken version,
+ * to verify that its checkers catch the violation.
  */
 export class RollCallRules {
   /**
-   * I9: returns how many processes that may vote have to take part. Some platforms violate M5: a process that is partitioned
-   * from the others sees a list with only itself, and would overrule the majority that keeps working.
-   * A fixed list never shrinks.
+   * I9: returns the minimum number of non-replica processes in a roll call. On platforms that violate M5, a partitioned
+   * process sees a peer list with only itself, and would otherwise overrule the majority that is still working. A fixed
+   * list never shrinks, so it needs no minimum.
    *
-   * @param voters - The option `voters`, or undefined for named peers.
+   * @param voters - The `voters` option, or undefined for named peers.
    */
   quorumOf(voters: number | undefined): number {
     return voters === undefined ? 1 : Math.max(2, majority(voters));
   }
 
   /**
-   * L2: whether a list that was asked at `askedAtMs` has all processes of a moment after `steadySinceMs`. An older list
-   * can lack a process that has started since, has received a vote, and still serves behind a cut.
+   * L2: whether a peer list requested at `askedAtMs` is certain to reflect a moment after `steadySinceMs`. An older
+   * list may be missing a process that has since started, become a voter, and is still serving behind a partition.
    */
   coversLag(askedAtMs: Milliseconds, steadySinceMs: Milliseconds, listLagMs: Milliseconds): boolean {
     return askedAtMs >= steadySinceMs + listLagMs;
   }
 
   /**
-   * L2: returns the process with the most up-to-date log, and of several such processes the one with the lowest id. Its
-   * log contains each entry that any of the others has applied.
+   * L2: returns the process with the most up-to-date log. The lowest id wins a tie. That log contains every entry that
+   * any of the other processes has applied.
    */
   candidateOf(positions: Positions): MemberId | undefined {
     const [best] = [...positions].sort(([oneId, { last: one }], [otherId, { last: other }]) => {
@@ -38,14 +38,14 @@ export class RollCallRules {
     return best?.[0];
   }
 
-  /** L3: returns the term of the votes. It is in a new generation, so that the fence of rule L4 applies to each voter. */
+  /** L3: returns the election's term, which starts a new generation. That fences off older logs on each voter (L4). */
   termAfter(terms: readonly Term[]): Term {
     return nextRollCallTerm(Math.max(...terms));
   }
 
   /**
-   * L3: whether a process may vote. If its position is not the one that it has answered, it has followed a leader or
-   * another candidate meanwhile, and may have applied entries that this candidate lacks.
+   * L3: whether a process may vote. If its position has changed since it answered, it has followed a leader or another
+   * candidate in the meantime, and may have applied entries that this candidate does not have.
    */
   mayVote(answered: Position, present: Position | undefined): boolean {
     return isSamePosition(answered, present);

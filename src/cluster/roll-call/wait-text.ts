@@ -5,7 +5,7 @@ import type { PeerList } from '../discovery/peer-list.js';
 import type { ListWait, WorkerSetup } from '../protocol.js';
 import type { RollCallWait } from './roll-call.js';
 
-/** The most addresses that a text names. */
+/** Maximum number of addresses to name in a message. */
 const NAMED_MAX = 10;
 
 const RECOVER = 'run `holdfast recover --peer` with the address of a process that has the data';
@@ -13,8 +13,8 @@ const RECOVER = 'run `holdfast recover --peer` with the address of a process tha
 type Settings = Pick<WorkerSetup['settings'], 'voters' | 'listLagMs' | 'backup'>;
 
 /**
- * Returns the reason and the next step. `refusalAt` returns why the process at an address and this one refuse each other,
- * if they do. `mayBeLate` is true until a working list must have caught up with the start of this process.
+ * Returns why the roll call is waiting and what the user can do. `refusalAt` returns why the handshake with an address
+ * was refused, if it was. `mayBeLate` is true while a healthy peer list may still not reflect our own startup.
  */
 export function describeWait(
   wait: RollCallWait,
@@ -32,7 +32,7 @@ export function describeWait(
   return { ...description, step: `${normal}. ${capitalized(description.step)}` };
 }
 
-/** Whether a correct setup causes this wait, too, because its list is empty at first and then grows. */
+/** Whether this wait also occurs in a correct setup, where the peer list starts out empty and then grows. */
 function isNormalAtFirstStart(wait: RollCallWait, list: PeerList): boolean {
   const isListBroken = list.problem !== undefined && !list.isEmpty;
   return wait.isFounding && wait.for !== 'answers' && list.constant === undefined && !isListBroken;
@@ -115,8 +115,9 @@ function adviceForSilence(
 }
 
 /**
- * A process that refuses this one is alive, and may belong to a working cluster. If the user removed its address from
- * `peers`, as is right for a dead process, this one would found a second cluster. So a refusal gets other advice.
+ * A process that refuses the handshake is alive, and may belong to a working cluster. The advice for a dead process, to
+ * remove its address from `peers`, would make this process bootstrap a second cluster. So refusals get different
+ * advice.
  */
 function describeRefusals(
   addresses: readonly string[],
@@ -132,7 +133,7 @@ function describeRefusals(
 
 function namesOf(addresses: readonly string[], detailAt: (address: string) => string | undefined): string {
   const named = addresses.slice(0, NAMED_MAX).map((address) => {
-    // The error of a failed connection has the address both before and after its code.
+    // A connection error repeats the address before and after its code. Strip both.
     const detail = detailAt(address)?.replace(/^\S+: (connect E[A-Z]+) \S+$/, '$1');
     return detail === undefined ? address : `${address} (${detail})`;
   });
