@@ -1,11 +1,11 @@
-/** What the sources of addresses have in common. */
+/** The interface and validation shared by all sources of peer addresses. */
 import { formatAddress, isDialable, parseAddress } from '../../net/address.js';
 import { linkPeersMax } from '../../net/limits.js';
 
 /** Each process that can connect may be listed with an IPv4 and an IPv6 address. */
 export const ADDRESSES_MAX = 2 * linkPeersMax;
 
-/** The source has answered, but lists no process. Caches cause this for a while after the first processes have started. */
+/** The lookup succeeded but returned no address. DNS caches cause this for a while after the first processes start. */
 export class EmptyListError extends RangeError {}
 
 /** A source of the addresses of all processes. */
@@ -15,16 +15,16 @@ export interface AddressReader {
   /** The addresses, if they are written in the option and so never change. */
   readonly constant?: readonly string[];
   /**
-   * Resolves to the complete list as it is after this call has begun, or rejects with the reason. It also rejects as soon as
-   * `signal` is aborted. Only one call runs at a time.
+   * Resolves to the complete list, looked up after this call began, or rejects with the reason. Also rejects as soon as
+   * `signal` is aborted. Calls never overlap.
    */
   read(signal: AbortSignal): Promise<readonly string[]>;
   close?(): void;
 }
 
 /**
- * Returns the addresses of an answer in order, without duplicates. Throws if any part of it is invalid, because a roll call
- * would overlook the process behind an entry that was skipped.
+ * Validates a lookup result, and returns its addresses sorted and deduplicated. Throws if any entry is invalid, because
+ * skipping the entry would make a roll call overlook the process behind it.
  */
 export function checkAddresses(answer: unknown): string[] {
   if (!Array.isArray(answer)) throw new TypeError('the result is not an array of host:port');

@@ -1,7 +1,7 @@
 /**
- * The list of peers without names. It reads the addresses again and again, and finds out who runs at each of them by a
- * probe: a handshake that authenticates both sides, and grants no rights. The `Link` then connects to these processes
- * by their names, as it does to those of a fixed list.
+ * Peer discovery. Polls a source of addresses, and identifies the process at each address with a probe: a handshake
+ * that authenticates both sides but grants no access. The `Link` then connects to these processes by name, just as it
+ * does to named peers.
  */
 import { isIPv6 } from 'node:net';
 import { messageOf } from '../../base/kinds.js';
@@ -22,54 +22,54 @@ import type { FoundProcess, ListAnswer, PeerList } from './peer-list.js';
 
 /** What a {@link DiscoveredList} needs from its process. */
 export interface DiscoveryDeps {
-  /** The id of this start of the process, by which it recognizes itself at an address. */
+  /** The run id of this process, by which it recognizes that a probe has reached itself. */
   readonly runId: string;
   /** Called for each probe, because certificates can change. */
   credentials(): PeerCredentials;
-  /** Whether a process counts only if it is at the listed address itself (rule I10). */
+  /** I10: whether to reject a process that is reached through a relay rather than at the listed address itself. */
   readonly refusesForwarding: boolean;
   /** Whether the `Link` is connected to a process. */
   isUp(id: MemberId): boolean;
-  /** Whether this process waits for the list, so that it is read and probed more often. */
+  /** Whether this process is blocked on the peer list, in which case lookups and probes run more often. */
   isUrgent(): boolean;
-  /** The list has been read, with or without success, or a probe has had a new result. */
+  /** Called after each lookup, successful or not, and whenever the result of a probe changes. */
   onChange(): void;
-  /** A probe was refused, as for a wrong secret. Called again for each attempt. */
+  /** Called for every probe that is refused, for example because of a wrong secret. */
   onRefused(error: HoldfastError): void;
-  /** The simulator replaces the clock, and the handshake that asks who runs at an address. */
+  /** Overrides for the simulator: the clock, and the probe handshake. */
   readonly clock?: Pick<Clock, 'now' | 'after'>;
   readonly probe?: (address: string) => Promise<Hello>;
 }
 
-/** How often a {@link DiscoveredList} acts, in milliseconds. */
+/** The intervals and timeout of a {@link DiscoveredList}, in milliseconds. */
 export interface Pace {
-  /** From one question to the next. */
+  /** Interval between lookups. */
   readonly askMs: Milliseconds;
   readonly urgentAskMs: Milliseconds;
-  /** How long a question may take. */
+  /** Timeout of a lookup. */
   readonly answerMs: Milliseconds;
-  /** From one probe of an address to the next. Unless the list is urgent, it doubles each time, up to `askMs`. */
+  /** Interval between probes of an address. Unless `isUrgent()`, it backs off exponentially up to `askMs`. */
   readonly probeMs: Milliseconds;
 }
 
 const PACE: Pace = { askMs: 5_000, urgentAskMs: 1_000, answerMs: 10_000, probeMs: 250 };
-/** Probes that run at once. A long list must not take the descriptors of the application. */
+/** Maximum number of concurrent probes, so that a long list cannot exhaust the application's file descriptors. */
 const PROBES_MAX = 32;
-/** The errors of a process that is away or overloaded. Any other one means that it refuses this process. */
+/** Transient errors, from a process that is down or overloaded. Any other code means that it refuses us. */
 const PASSING_CODES: ReadonlySet<string> = new Set(['IO', 'BUSY', 'CLOSING']);
 
-/** An address of the newest answer, and what its probes have found. */
+/** An address from the latest lookup, and the results of probing it. */
 class Listed {
   readonly address: string;
   /** For an address with a host name: keeps slow lookups from piling up. */
   readonly lookup = hostLookup();
   process: (FoundProcess & Pick<Hello, 'name' | 'runId'>) | undefined;
   error: HoldfastError | undefined;
-  /** Set while a probe runs. */
+  /** Set while a probe is in flight. */
   probe: AbortController | undefined;
-  /** When the last probe has ended. */
+  /** When the last probe finished. */
   probedAtMs = Number.NEGATIVE_INFINITY;
-  /** The probes since the process at this address was last connected. */
+  /** Number of probes since the process at this address was last connected. Drives the backoff. */
   attempts = 0;
 
   constructor(address: string) {
@@ -85,7 +85,7 @@ class Listed {
   }
 }
 
-/** The processes at the addresses that a DNS name, a function or a list without names gives. */
+/** A peer list whose addresses come from DNS, a function, or a constant array without names. */
 export class DiscoveredList implements PeerList {
   readonly fixed = undefined;
   answer: ListAnswer | undefined;
@@ -97,10 +97,10 @@ export class DiscoveredList implements PeerList {
   readonly #pace: Pace;
   readonly #clock: Pick<Clock, 'now' | 'after'>;
   #listed = new Map<string, Listed>();
-  /** Set while a question runs. */
+  /** Set while a lookup is in flight. */
   #question: AbortController | undefined;
   #askedAtMs = Number.NEGATIVE_INFINITY;
-  /** The running question and probes, for which {@link close} waits. */
+  /** The in-flight lookup and probes, which {@link close} waits for. */
   #asking: Promise<void> | undefined;
   readonly #probes = new Set<Promise<void>>();
   #stopTicks: (() => void) | undefined;
@@ -122,14 +122,14 @@ export class DiscoveredList implements PeerList {
     return this.answer !== undefined && all.every(({ probedAtMs }) => Number.isFinite(probedAtMs));
   }
 
-  /** Begins to read the list. The `Link` should listen already, so that the first probe finds this process. */
+  /** Starts polling. The `Link` should already be listening, so that the first probe finds this process. */
   start(): void {
     if (this.#isClosed || this.#stopTicks !== undefined) return;
     this.#stopTicks = repeat(this.#clock, this.#pace.probeMs, () => this.#tick());
     this.#tick();
   }
 
-  /** Ends the question and the probes. No callback is called afterwards. Idempotent. */
+  /** Aborts the in-flight lookup and probes. No callback is called afterwards. Idempotent. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#stopTicks?.();
@@ -221,7 +221,7 @@ export class DiscoveredList implements PeerList {
   #delayOf({ isRefused, attempts }: Listed, isUrgent: boolean): Milliseconds {
     const { probeMs, askMs } = this.#pace;
     const delayMs = isUrgent ? probeMs : Math.min(askMs, probeMs * 2 ** attempts);
-    // Both sides log each refusal.
+    // Retry refused probes slowly, because both sides log every refusal.
     return isRefused ? Math.max(delayMs, limits.linkRefusedRetryMs) : delayMs;
   }
 
@@ -233,8 +233,8 @@ export class DiscoveredList implements PeerList {
       const hello = await (this.#deps.probe?.(address) ?? this.#handshake(listed, signal));
       if (!signal.aborted) this.#found(listed, hello);
     } catch (error) {
-      // The previous process may have moved away, and connect from elsewhere. It must then not pass for the unknown
-      // process that has this address now.
+      // Forget the process that was here. It may have moved and reconnected from elsewhere, and must not be mistaken
+      // for the unknown process that has this address now.
       listed.process = undefined;
       listed.error = error as HoldfastError;
     }
@@ -259,8 +259,9 @@ export class DiscoveredList implements PeerList {
     const id = memberIdOf(incarnation);
     listed.error = undefined;
     if (listed.process?.runId === runId) return;
-    // A process with `dir` keeps its id when it restarts at another address. Its old address would look connected, and
-    // the next process there would never be found. But another process with our own id is a copy (rule I6), and must stay.
+    // A process with `dir` keeps its id when it restarts at another address. Clear its old address, which would
+    // otherwise look connected and never be probed again. The exception is our own id: another process with that id
+    // runs on a copy of our directory (rule I6), and must stay listed.
     for (const other of runId === this.#deps.runId ? [] : this.#listed.values()) {
       if (other.process?.id === id && ![runId, this.#deps.runId].includes(other.process.runId))
         other.process = undefined;
@@ -270,8 +271,9 @@ export class DiscoveredList implements PeerList {
   }
 
   /**
-   * Returns whether the own address has become known. Of two, that of IPv4 is preferred, because Redis clients are sent to
-   * the same host, and `resp.host` is often `0.0.0.0`. So the choice waits for the first probe of each such address.
+   * Sets `ownAddress` once a probe has reached this process, and returns whether this call set it. IPv4 is preferred,
+   * because Redis clients are redirected to the same host and `resp.host` is often `0.0.0.0`. So an IPv6 address is
+   * chosen only after every IPv4 address has been probed once.
    */
   #findOwnAddress(): boolean {
     if (this.ownAddress !== '') return false;

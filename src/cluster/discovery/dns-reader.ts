@@ -18,13 +18,13 @@ import { ADDRESSES_MAX, type AddressReader, EmptyListError } from './addresses.j
 /** Where names are looked up. */
 export interface NameService {
   readonly hostsFile: string;
-  /** Its lines `search`, `domain` and `options ndots` are used. */
+  /** Path of `resolv.conf`. Only its `search`, `domain` and `options ndots` settings are used. */
   readonly resolvConf?: string | undefined;
   /** As for `dns.setServers`. Default: the name servers of the system. */
   readonly servers?: readonly string[];
 }
 
-/** The second attempt waits twice as long. The defaults of c-ares would spend more than a minute on one query. */
+/** The retry waits twice as long as the first try. With the c-ares defaults, one query could take over a minute. */
 const QUERY_OPTIONS = { timeout: 1_500, tries: 2 } as const;
 /** The name server has replied that there is no such name, or no such record. */
 const NO_RECORDS: ReadonlySet<unknown> = new Set(['ENOTFOUND', 'ENODATA']);
@@ -63,7 +63,7 @@ export function dnsReader(
   };
 }
 
-/** Some name servers always fail the query for one address family. No retry helps then, so the error names a way out. */
+/** Some name servers always fail queries for one address family. Retries cannot help, so suggest a workaround. */
 function partialAnswer(cause: unknown): Error {
   const problem = `${messageOf(cause)}, so the list of addresses may be incomplete`;
   const hasIpv4Failed = (cause as NodeJS.ErrnoException).syscall === 'queryA';
@@ -89,12 +89,12 @@ async function linesOf(path: string, signal: AbortSignal): Promise<string[][]> {
   );
 }
 
-/** The queries for one answer. */
+/** The DNS queries for one lookup of the peer list. */
 class Lookup {
   readonly #resolver: Resolver;
   readonly #hosts: readonly string[][];
   readonly #domains: readonly string[];
-  /** A name with at least as many dots is tried as it is before the search domains, and any other name after them. */
+  /** A name with at least this many dots is tried as is before the search domains, and other names after them. */
   readonly #ndots: number;
 
   constructor(resolver: Resolver, hosts: readonly string[][], resolvConf: readonly string[][]) {
@@ -126,9 +126,9 @@ class Lookup {
   }
 
   /**
-   * Returns the records of the first full name that has any. Like the resolver of glibc, it goes on if a name server
-   * refuses a search domain, but not if it is silent. If only some of the queries for a name fail, the records of the
-   * others are incomplete, so it rejects.
+   * Tries `name` with each search domain, and returns the first records found. Like glibc's resolver, moves on if the
+   * name server refuses a domain, but rejects on a timeout. Also rejects if one query for a name returns records and
+   * another fails, because the result would be incomplete.
    */
   async #search<T>(name: string, queries: (full: string) => Promise<T[]>[]): Promise<T[]> {
     let refusal: unknown;

@@ -1,6 +1,6 @@
 /**
- * Reads the addresses of all processes from a function of the application. The function cannot be copied to the shard worker,
- * so the worker asks the application's thread through a port of its own.
+ * Reads peer addresses from a function supplied by the application. Functions cannot be sent to the shard worker, so
+ * the worker calls the application's thread over a dedicated `MessagePort`.
  */
 
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
@@ -13,19 +13,19 @@ import { type AddressReader, checkAddresses, EmptyListError } from './addresses.
 
 type Reply = { readonly addresses: readonly string[] } | { readonly problem: string };
 
-/** The functions of the application's thread. */
+/** The calls that the shard worker can make to the application's thread. */
 interface ListCalls {
   ask(): Promise<Reply>;
-  /** Aborts the running `ask`, which then rejects at once. */
+  /** Aborts the in-flight `ask`, which then rejects immediately. */
   cancel(): void;
 }
 
-/** The error of an HTTP client can contain a whole page, and the problem is repeated in logs. */
+/** Error messages are truncated, because an HTTP client's error can contain a whole page and is logged repeatedly. */
 const PROBLEM_LENGTH_MAX = 300;
 
 /**
- * Runs on the application's thread. Returns the port for {@link functionReader}. When that port is closed or its thread
- * ends, a running call of `listPeers` is aborted, and nothing remains.
+ * Runs on the application's thread. Returns the port for {@link functionReader}. When that port closes or its thread
+ * exits, any in-flight call of `listPeers` is aborted, and nothing needs to be cleaned up.
  */
 export function serveListPeers(listPeers: ListPeers): MessagePort {
   const { port1: port, port2 } = new MessageChannel();
@@ -48,7 +48,7 @@ async function replyOf(listPeers: ListPeers, signal: AbortSignal): Promise<Reply
     return { addresses: checkAddresses(await listPeers(signal)) };
   } catch (error) {
     try {
-      // The other thread rejects an empty list, too, and tells it apart from a failure.
+      // Pass an empty list on. The worker rejects it with its own `EmptyListError`, distinct from a failure.
       if (error instanceof EmptyListError) return { addresses: [] };
       return { problem: withoutCredentials(messageOf(error)).slice(0, PROBLEM_LENGTH_MAX) };
     } catch {
@@ -64,8 +64,8 @@ export function functionReader(port: MessagePort): AddressReader {
   return {
     label: 'the function in peers',
     async read(signal) {
-      // The reply to a cancelled question is too old for this one. Waiting for it also keeps questions from piling up
-      // while the application's thread is blocked.
+      // Wait out the previous call: the reply to a cancelled call would be too old for this one. This also keeps calls
+      // from piling up while the application's thread is blocked.
       await untilAborted(previous, signal);
       const asking = link.call('ask');
       previous = asking.catch(() => {});

@@ -1,56 +1,56 @@
 /**
- * The list of processes that the option `peers` describes: fixed addresses, or those that a DNS name or a function returns.
- * The platform keeps this list, so it is the arbiter of who is living. A roll call needs the vote of each listed process,
- * and only a listed process gets a vote.
+ * The peer list: the processes that the `peers` option describes, as fixed addresses or through a DNS name or a
+ * function. The platform maintains this list, which makes it the authority on which processes are alive. A roll call
+ * needs the vote of every listed process, and where the list is trusted, only listed processes become voters.
  */
 import type { LinkPeer, LinkTarget } from '../../net/link-targets.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 
-/** One answer of the list. */
+/** The result of one lookup of the peer list. */
 export interface ListAnswer {
   /** Each as `host:port`, without duplicates. Several of them can lead to one process. */
   readonly addresses: readonly string[];
-  /** When the list was asked, by the lease clock. The addresses are those of a moment at most `listLagMs` before. */
+  /** When the lookup started, on the lease clock. The addresses were at most `listLagMs` out of date then. */
   readonly askedAtMs: Milliseconds;
 }
 
-/** The list, as one process reads it. */
+/** This process's view of the peer list. */
 export interface PeerList {
-  /** The names and addresses in the option, if they never change. Undefined for a DNS name or a function. */
+  /** The names and addresses in the option, if the peers are named. Undefined for discovered peers. */
   readonly fixed: readonly LinkPeer[] | undefined;
-  /** The addresses in the option, with or without names, if they never change. Other processes may have other ones. */
+  /** The addresses in the option, named or not, if they never change. Other processes may list different ones. */
   readonly constant: readonly string[] | undefined;
-  /** The newest answer. An attempt that fails or returns no address leaves it as it is. Undefined before the first one. */
+  /** The latest successful lookup, if any. A failed or empty lookup leaves it unchanged. */
   readonly answer: ListAnswer | undefined;
-  /** Why the last attempt to read the list has failed, as a sentence for users. Undefined after a success. */
+  /** Why the last lookup failed, as a message for users. Undefined after a success. */
   readonly problem: string | undefined;
-  /** Whether that attempt has failed only because the list has no address. */
+  /** Whether the last lookup failed only because it returned no address. */
   readonly isEmpty?: boolean;
   /** The address of this process. Empty until the process has found itself in the list. It never changes afterwards. */
   readonly ownAddress: string;
-  /** Whether there is an answer, and each of its addresses has been probed at least once. Names need no probe. */
+  /** Whether a lookup has succeeded and each address has been probed at least once. Always true for named peers. */
   readonly isProbed: boolean;
-  /** The other processes of the list, to which this one connects. */
+  /** The listed processes to dial. A list of named peers can include this process. */
   targets(): readonly LinkTarget[];
-  /** Returns the process that has proved the secret at a discovered address, which can be this one. */
+  /** Returns the authenticated process that a probe found at a discovered address. It may be this process. */
   processAt(address: string): FoundProcess | undefined;
   /** Returns why the last attempt to reach a discovered address has failed. */
   errorAt(address: string): string | undefined;
-  /** Like {@link errorAt}, but only if a process runs there and refuses this one, as for a wrong secret. */
+  /** Like {@link errorAt}, but only if a process runs there and refuses us, for example over a wrong secret. */
   refusalAt(address: string): string | undefined;
 }
 
 /** A process that was reached at an address of the list. */
 export interface FoundProcess {
   readonly id: MemberId;
-  /** Since when each answer has had this address, with this process behind it. By the lease clock. */
+  /** When a probe first found this process at the address, which has been listed ever since. On the lease clock. */
   readonly sinceMs: Milliseconds;
-  /** When the process began to listen, at the latest. By the lease clock. */
+  /** An upper bound on when the process started listening, on the lease clock. */
   readonly startedAtMs: Milliseconds;
 }
 
-/** The list of the option `peers` with names and addresses. Each process knows its own address, and states it to the others. */
+/** The peer list of named peers. Each process knows its own address, and advertises it to the others. */
 export class FixedList implements PeerList {
   readonly fixed: readonly LinkPeer[];
   readonly constant: readonly string[];
