@@ -1,6 +1,6 @@
 /**
- * Requests about the members, on the shard worker. The leader of shard 0 changes the members. The
- * leaders of all shards report their voters, so that each process knows which peer may stop.
+ * Handles membership requests on the shard worker, and routes them to the leader of shard 0. Also collects the voters
+ * that the leader of each shard reports, so that any process can tell whether a peer is safe to stop.
  */
 
 import { count, either, objectOf, string } from '../../base/json-shape.js';
@@ -22,12 +22,12 @@ import type { Failure, PeerInfo, ShardReport } from '../protocol.js';
 import type { Network } from '../transport.js';
 import { MEMBER_REPLY, MEMBER_REQUEST } from './member-shapes.js';
 
-/** A report that is older than this does not count. Leaders report twice a second. */
+/** Leader reports expire after this time. Leaders report twice a second. */
 const REPORT_MS_MAX = 2_000;
-/** The range of the time that the leader may take to reply. After it, the caller repeats its request. */
+/** Bounds of the adaptive timeout for a forwarded request. After a timeout, the caller retries. */
 const REPLY_MS = { min: 1_000, max: 8_000 } as const;
 
-/** For how long a peer that was allowed to stop counts as absent while it still runs. */
+/** How long a peer that was cleared to stop counts as absent, even though it is still running. */
 const RESERVED_MS = 10_000;
 
 /** The reply of another process, or the error with which it refuses the request. */
@@ -44,7 +44,7 @@ export interface MemberServiceDeps {
   readonly shardCount: number;
   readonly network: Pick<Network, 'send' | 'members' | 'connected'>;
   readonly mesh: Pick<Mesh, 'splitAmong'>;
-  /** Whether the peers are discovered and have no `dir`, so that the last one must hand its data to a successor (rule C19). */
+  /** Whether the peers are discovered and have no `dir`, so the last one must hand its data to a successor (C19). */
   readonly needsSuccessor: boolean;
   /** Returns the leader of shard 0. `'self'` is this process, 0 is none. */
   readonly leader: () => MemberId | 'self';
@@ -57,9 +57,9 @@ export interface MemberServiceDeps {
   readonly clock: Pick<Clock, 'now' | 'after'>;
 }
 
-/** Passes requests about the members to the leader of shard 0, and collects the reports of all leaders. */
+/** Forwards membership requests to the leader of shard 0, and collects the reports of all shard leaders. */
 export class MemberService {
-  /** Whether this process has finished its work, and stays only as long as another one needs its vote. */
+  /** Whether this process has finished its work, and only keeps running while other processes need its vote. */
   isStopping = false;
   /** The connected processes that have reported {@link isStopping}. */
   readonly stopping = new Set<MemberId>();
@@ -67,7 +67,7 @@ export class MemberService {
   /** What the leaders have reported, including this process. */
   readonly reports: LeaderReports;
   readonly #pending = new Map<number, { readonly to: MemberId; readonly end: (reply: Answer) => void }>();
-  /** On the leader of shard 0: until when the stop of each peer is reserved, by its name. */
+  /** On the leader of shard 0: when each peer's reservation to stop expires, by peer name. */
   readonly #reservedUntilMs = new Map<string, Milliseconds>();
   #lastId = 0;
   #replyMs: Milliseconds = REPLY_MS.min;
@@ -79,7 +79,7 @@ export class MemberService {
     this.reports = new LeaderReports(deps.clock);
   }
 
-  /** Requests a change from the leader. Rejects with `NOT_ALLOWED` or `NOT_FOUND` if it can never be made. */
+  /** Requests a change from the leader. Rejects with `NOT_ALLOWED` or `NOT_FOUND` if the change is impossible. */
   async request(request: MemberRequest): Promise<MemberReply> {
     if (request.action === 'stop') return this.#mayStop(request);
     if (request.action === 'recover') return this.deps.recover(request);
@@ -132,21 +132,21 @@ export class MemberService {
   replied(body: Buffer): void {
     const { id, reply } = decodeJson(body, REPLY, 'member reply');
     const pending = this.#pending.get(id);
-    // A reply without a waiting request came after the time limit. With the same limit, each repetition would
-    // time out as well, so the limit doubles (rule E13).
+    // No pending request means that the reply arrived after the timeout. Every retry would time out as well, so double
+    // the timeout (rule E13).
     const tookMs = pending === undefined ? this.#replyMs : this.deps.clock.now() - this.#askedAtMs;
     this.#replyMs = Math.min(Math.max(2 * tookMs, REPLY_MS.min), REPLY_MS.max);
     pending?.end(reply);
   }
 
-  /** A process is no longer connected, so it will not reply. */
+  /** Called when a process disconnects. Releases its reservation, and resolves requests to it as not `done`. */
   down(peer: MemberId): void {
     this.stopping.delete(peer);
     for (const { id, name } of this.deps.peers()) if (id === peer) this.#reservedUntilMs.delete(name);
     for (const { to, end } of this.#pending.values()) if (to === peer) end(noLeader);
   }
 
-  /** Returns the voters of each shard for which `matters` holds, or the reason why they are unknown. */
+  /** Returns the leader reports of the shards that `matters` selects, or the reason why their voters are unknown. */
   #voters(matters: (shard: ShardId) => boolean = () => true): readonly ShardReport[] | string {
     const shards = [...Array(this.deps.shardCount).keys()].filter(matters);
     const missing = shards.find((shard) => !this.#hasLeader(shard));
@@ -162,7 +162,7 @@ export class MemberService {
     );
   }
 
-  /** Returns the voters that a shard has when it has followed `decided`, which is a configuration of shard 0. */
+  /** Returns the voters that a shard will have once it has adopted `decided`, a configuration of shard 0. */
   protected dueVoters(decided: Configuration, _shard: ShardId): readonly MemberId[] {
     return votersOf(decided);
   }
@@ -205,8 +205,10 @@ export class MemberService {
   }
 
   /**
-   * Suppose that all three members are stopped together. The first one closes, because the other two are a majority. Each
-   * of those would then keep its vote for the other one until its time limit, although neither has any work left.
+   * Replies whether the named peer may stop. A stopping process may always stop if all its peers are stopping too.
+   * Suppose that all three members are stopped together. The first closes, because the other two are a majority.
+   * Without that shortcut, the other two would each wait for the other until they timed out, although neither has work
+   * left.
    */
   async #mayStop(request: MemberRequest & { action: 'stop' }): Promise<MemberReply> {
     const { name, isStopping = false, reserves } = request;
@@ -222,8 +224,9 @@ export class MemberService {
   }
 
   /**
-   * C17: allows one stop after another. When a StatefulSet's rollout is undone, two pods run their `preStop` hooks at the same
-   * time, and each sees the other one running. A closing peer may be a previous leader, which has reserved its own stop.
+   * C17: serializes stops by granting reservations on the leader of shard 0. When a StatefulSet rollout is undone, two
+   * pods run their `preStop` hooks at the same time, and each sees the other still running. Closing peers count as
+   * reserved too, because one may be a previous leader that granted its own reservation.
    */
   #reserve(name: string): MemberReply {
     const { clock, network, peers, leader } = this.deps;
@@ -244,7 +247,7 @@ export class MemberService {
     const peers = this.deps.peers().map((peer) => (isLeaving(peer) ? { ...peer, up: false } : peer));
     if (peers.every((peer) => peer.name !== name))
       throw new HoldfastError('NOT_FOUND', `there is no peer ${name}`);
-    // A store without peers has no other process to wait for. Its replicas share its directory, and take over.
+    // A store without peers has nobody to wait for. Its replicas are standbys on the same directory, and take over.
     const isAlone = peers[0]?.address === '' && peers.slice(1).every(({ isReplica }) => isReplica);
     if (peers.length === 1 && this.deps.needsSuccessor)
       return waiting(`${name} has the only copy of the data`);
@@ -255,13 +258,13 @@ export class MemberService {
     return reason === undefined ? { done: true } : waiting(reason);
   }
 
-  /** Returns why one shard cannot do without the peer `name`, or undefined if it can. */
+  /** Returns why a shard still needs the peer `name`, or undefined if it does not. */
   #whyNeeded(name: string, report: ShardReport, peers: readonly PeerInfo[]): string | undefined {
-    // A report can be up to two seconds old. A voter that it lists as current may have ended since, so only
+    // A report can be up to two seconds old. A voter that it lists as caught up may have exited since, so only
     // connected voters count.
     const isUp = (voter: MemberId) => peers.some((peer) => peer.id === voter && peer.up);
-    // A process that has just started may know only the previous ids of the members. A voter with an unknown
-    // id could be the very peer that is about to stop, so it does not count as another one.
+    // A process that has just started may only know outdated member ids. A voter with an unknown id could be the very
+    // peer that is about to stop, so it does not count as remaining.
     const isOther = (voter: MemberId) => peers.some((peer) => peer.id === voter && peer.name !== name);
     const { shard, voters } = report;
     if (voters.every(isOther)) return undefined;

@@ -1,4 +1,4 @@
-/** The shapes of the requests about members, and of their replies. */
+/** Validators for the JSON of membership requests and their replies. */
 import {
   boolean,
   count,

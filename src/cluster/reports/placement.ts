@@ -1,21 +1,21 @@
 /**
- * Decides which shards this peer should transfer (rules G5 and G7). A leader transfers a shard to a peer that
- * reaches more members, so that a single failed connection does not exclude a member. Otherwise it transfers
- * a shard to a peer that leads at least two fewer. The caller makes the transfers, and passes the time of the
- * lease clock.
+ * Decides which shard leaderships this peer should transfer (rules G5 and G7). A leader first transfers a shard to a
+ * better-connected peer, so that a single broken connection does not cut a member off. Otherwise it balances load, by
+ * transferring a shard to a peer that leads at least two fewer. The caller performs the transfers, and supplies times
+ * from the lease clock.
  */
 
 import type { ShardId } from '../../engine/router.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { HostStatus } from '../protocol.js';
 
-/** A connection must have lasted this long before its peer receives a shard for balance. */
+/** How long a peer must have been connected before it receives a shard for load balancing. */
 const SETTLED_MS = 10_000;
-/** Time between two transfers for balance. */
+/** Minimum interval between load-balancing transfers. */
 const BALANCE_EVERY_MS = 5_000;
 /**
- * How long another member must reach more members before the shards move there. A peer that restarts connects
- * to one member before the next, and that short difference must not move any leader.
+ * How long another member must be better connected before shards move to it. A restarting peer connects to the members
+ * one after another, and that brief difference must not move any leader.
  */
 const DETOUR_AFTER_MS = 1_500;
 
@@ -25,18 +25,18 @@ export interface Move {
   readonly to: MemberId;
 }
 
-/** The view of one process. */
+/** Tracks the connectivity of the members, and picks the leadership transfers for this process. */
 export class Placement {
   /**
-   * Set when this process will close soon. It then reports that it reaches no member. It has handed over its shards,
-   * and would otherwise look like the best target for the next transfer.
+   * Set when this process is about to close, which makes it report a reach of 0. Having handed over its shards, it
+   * would otherwise look like the best target for the next transfer.
    */
   isLeaving = false;
   /** Connected members, and since when. */
   readonly #up = new Map<MemberId, Milliseconds>();
   /** How many members each connected member reaches, as it reported. */
   readonly #reach = new Map<MemberId, number>();
-  /** Since when another member has reached more members than this one. */
+  /** When a better-connected member was first seen. Undefined while there is none. */
   #detourSinceMs: Milliseconds | undefined;
   #balancedAtMs = 0;
 
@@ -45,12 +45,12 @@ export class Placement {
     return this.isLeaving ? 0 : this.#up.size;
   }
 
-  /** A member is connected. */
+  /** Called when a member connects. */
   up(peer: MemberId, nowMs: Milliseconds): void {
     this.#up.set(peer, nowMs);
   }
 
-  /** A member is no longer connected. */
+  /** Called when a member disconnects. */
   down(peer: MemberId): void {
     this.#up.delete(peer);
     this.#reach.delete(peer);
@@ -99,9 +99,9 @@ export class Placement {
       .map(([peer]) => peer)
       .filter((peer) => leads(peer) <= leads(self) - 2)
       .sort((a, b) => leads(a) - leads(b));
-    // The shard with the highest number moves. Shard 0 stays, because Sentinel clients reconnect when its
-    // leader changes. A target can take only the shards in which it votes.
-    // A shard that the target still replays would stop until that has ended (rule G9).
+    // Move the highest-numbered shard. Shard 0 stays, because Sentinel clients reconnect when its leader changes. The
+    // target must be a voter in the shard, and must not be replaying its log: the shard would stall until the replay
+    // finished (rule G9).
     const descending = led.filter(({ shard }) => shard > 0).sort((a, b) => b.shard - a.shard);
     for (const to of targets) {
       const found = descending.find(

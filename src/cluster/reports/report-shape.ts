@@ -1,4 +1,4 @@
-/** The shape of a `Report`. */
+/** The validator for the JSON of a `Report`. */
 import { isIP } from 'node:net';
 import { APPLIED } from '../../archive/shapes.js';
 import {
@@ -25,7 +25,7 @@ import type { Report } from './reports.js';
 const IDS = listOf(count);
 const NON_EMPTY_ADDRESS = shapeOf<string>((value) => value !== '' && ADDRESS(value) === undefined);
 const IP_ADDRESS = shapeOf<string>((value) => typeof value === 'string' && isIP(value) !== 0);
-/** A later release may have further policies. */
+/** Accepts any string, because a newer release may add policies. */
 const POLICY = string as Shape<MaxMemoryPolicy>;
 
 const COPYING = objectOf<Copying>({

@@ -1,4 +1,4 @@
-/** The reports that each process sends to all connected ones: its shards, the members that it knows, and its ports. */
+/** The status reports that each process sends to all connected peers: its shards, known members and RESP address. */
 
 import { isDeepStrictEqual } from 'node:util';
 import { FrameKind } from '../../net/codec/frame.js';
@@ -22,30 +22,30 @@ import type { Roster } from './roster.js';
 
 /** What a process reports about itself to all connected ones. */
 export interface Report extends SpreadReport {
-  /** The cluster that it belongs to now. It may have joined or founded one after the handshake. */
+  /** The sender's current cluster. It may have joined or bootstrapped one since the handshake. */
   readonly clusterId: string;
   readonly historyId?: string | undefined;
   /** See `ConnectedPeer.hasJoined`. */
   readonly hasJoined?: boolean;
-  /** How many other members it reaches. A process that is closing reports 0. */
+  /** How many other members the sender is connected to. A closing process reports 0. */
   readonly reach: number;
-  /** Its connections to the processes that may vote (rules C17 and C18). */
+  /** The sender's connections to non-replica processes (rules C17 and C18). */
   readonly links?: readonly ReportedLink[];
-  /** The shards that it leads. */
+  /** The shards that the sender leads. */
   readonly shards: readonly ShardReport[];
-  /** Its port for Redis clients. */
+  /** The address of the sender's RESP server. */
   readonly resp: RespPort | undefined;
   /** See {@link MemberService.isStopping}. */
   readonly isStopping?: boolean;
-  /** The newest members that it knows. Only in the first report of a connection, and after a change. */
+  /** The newest members known to the sender. Only in the first report of a connection, and after a change. */
   readonly members?: Configuration | undefined;
-  /** Its address and its list of peers. It is sent together with `members`. */
+  /** The sender's address and peer list. Sent together with `members`. */
   readonly listing?: Listing | undefined;
-  /** The connected processes without a cluster that its option `peers` or its members contain (rule I5). */
+  /** I5: connected processes outside the sender's cluster that appear in its `peers` option or among its members. */
   readonly listedEmpty?: readonly MemberId[] | undefined;
-  /** On the leader of shard 0: the names of the members that it has given up (rule C8). */
+  /** C8: from the leader of shard 0, the members that have been disconnected for long enough to be replaced. */
   readonly givenUp?: readonly string[] | undefined;
-  /** Missing if it lacks the option `backup`. */
+  /** Undefined if the sender does not have the `backup` option. */
   readonly backup?: BackupReport | undefined;
   /** See {@link Roster.processes}. */
   readonly processes?: ConnectedPeer['processes'];
@@ -59,7 +59,7 @@ export interface ReportsOwner {
   status(): readonly HostStatus[];
   /** C13: whether `open()` has finished waiting for the cluster. */
   hasJoined(): boolean;
-  /** Another peer has reported the shards that it leads. */
+  /** Called when another peer reports the shards that it leads. */
   reported(shards: readonly ShardReport[]): void;
   backups(): Pick<Backups, 'rollCall' | 'report' | 'heard'>;
   emit(event: HostEvent): void;
@@ -67,7 +67,7 @@ export interface ReportsOwner {
   noteFeeds(reported?: number): number | undefined;
 }
 
-/** The parts of a process that a report is made from, and that learn from the reports of others. */
+/** The components that supply the content of outgoing reports and consume incoming ones. */
 export interface ReportsDeps {
   readonly self: MemberId;
   readonly network: Pick<Network, 'send' | 'listing'>;
@@ -83,28 +83,27 @@ export interface ReportsDeps {
   readonly dialMembers: () => void;
 }
 
-/** Sends the reports of this process, and passes on the content of those that it receives. */
+/** Sends the reports of this process, and dispatches the reports that it receives. */
 export class Reports {
   protected readonly deps: ReportsDeps;
-  /** What all connected processes have received. Undefined if the next report must be complete. */
+  /** The serialized state last sent to all peers, for change detection. Undefined forces a complete report. */
   #sentState: string | undefined;
-  /** Rule S6: when a process of the cluster last had a change feed, if that is recent. Each process passes this on. */
+  /** S6: when any process in the cluster last had a change feed, if recently. Every process gossips this value. */
   feedReadAtMs: number | undefined;
 
   constructor(deps: ReportsDeps) {
     this.deps = deps;
   }
 
-  /** Sends a report that also has the members and the listing. */
+  /** Sends a complete report, which includes `members` and `listing`. */
   sendComplete(): void {
     this.#sentState = undefined;
     this.send();
   }
 
   /**
-   * Sends this process's report to all connected ones. A leader sends it regularly, because receivers discard
-   * an old one. Any other process sends it only after a change, or if a connection was too full for the last
-   * one.
+   * Sends this process's report to all connected peers. A process that leads a shard sends on every call, because
+   * leader reports expire. Other processes send only after a change, or if a full connection dropped the last report.
    */
   send(statuses = this.deps.owner.status()): void {
     const { self, network, connected, owner, membership, known, service, placement, roster } = this.deps;
@@ -146,12 +145,12 @@ export class Reports {
     return empty.filter((peer) => targets.some((target) => refersTo(target, peer))).map(({ id }) => id);
   }
 
-  /** Returns further fields for the report of this process. */
+  /** Hook for subclasses to add fields to outgoing reports. */
   protected ownFields(): Partial<Report> {
     return {};
   }
 
-  /** This process has reported the shards that it leads. */
+  /** Called after sending a report, with the shards that this process leads. */
   protected sent(shards: readonly ShardReport[]): void {
     this.deps.service.reports.add(shards);
   }
@@ -183,11 +182,11 @@ export class Reports {
     placement.reported(from, reach);
     this.heard(from, report);
     if (isStopping === true) service.stopping.add(from);
-    // A process without a cluster uses the members of a voter or of a working cluster. If only a replica is
-    // left of a cluster that has ended, its members are outdated, and are ignored.
+    // A process without a cluster only trusts members reported by a voter or by a working cluster. If a replica is all
+    // that remains of a dead cluster, its member list is outdated.
     const { isVoter, isServing } = membership.helloOf(from)?.cluster ?? {};
     const isOwn = !membership.founding && (isVoter || isServing) && membership.isOwnCluster(clusterId);
-    // The evidence for a cluster can come later than its members, so an empty process also uses those of earlier reports.
+    // The evidence that this is our cluster can arrive after its members, so fall back on those of an earlier report.
     const heard = isOwn ? (members ?? sender.members) : members;
     if (heard !== undefined && (isOwn || membership.sharesCluster(from))) {
       known.heard(from, heard);
@@ -195,7 +194,7 @@ export class Reports {
     }
     if (hasNewLinks) this.deps.dialMembers();
     if (hasNewPort || hasNewProcesses || listing !== undefined || before !== clusterId) roster.announce();
-    // A process can ignore the members in a report until it belongs to the cluster, so the next report repeats them.
+    // A process may have ignored our members until it joined the cluster, so resend them in the next report.
     if (before !== clusterId) this.#sentState = undefined;
     if (!membership.sharesCluster(from)) return;
     if (report.feedReadAtMs !== undefined) this.feedReadAtMs = owner.noteFeeds(report.feedReadAtMs);
@@ -206,9 +205,9 @@ export class Reports {
 
   /** Called with each report of a connected process. */
   protected heard(_from: MemberId, _report: Report): void {}
-  /** A process is no longer connected. */
+  /** Hook for subclasses, called when a process disconnects. */
   down(_id: MemberId): void {}
-  /** Called regularly. */
+  /** Hook for subclasses, called periodically. */
   tick(): void {}
 }
 

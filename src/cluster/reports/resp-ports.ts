@@ -1,4 +1,4 @@
-/** The ports for Redis clients that the processes have reported. They are not in the log, because a restart can change them. */
+/** The RESP server addresses that processes have reported. They are not in the log, as a restart can change them. */
 
 import { formatAddress, isAnyAddress, parseAddress } from '../../net/address.js';
 import type { MemberId } from '../../raft/types.js';
@@ -8,8 +8,8 @@ import type { PeerInfo } from '../protocol.js';
 type Process = Pick<PeerInfo, 'id' | 'name'>;
 
 /**
- * A discovered process can open its port before it knows its own address, so it reports a port on all addresses as such.
- * Returns that port at the host of the process, or undefined while the host is unknown.
+ * A discovered process can start its RESP server before it knows its own address, so it may report a wildcard host such
+ * as `0.0.0.0`. Replaces the wildcard with the process's host. Returns undefined while that host is unknown.
  */
 function reachablePort(resp: RespPort, { address }: PeerInfo): RespPort | undefined {
   const { host, port } = parseAddress(resp.address);
@@ -18,18 +18,18 @@ function reachablePort(resp: RespPort, { address }: PeerInfo): RespPort | undefi
   return { ...resp, address: formatAddress({ host: parseAddress(address).host, port }) };
 }
 
-/** The ports for Redis clients of this process and of the others, as far as they have reported them. */
+/** The RESP server addresses of this process and of the peers that have reported one. */
 export class RespPorts {
   readonly #open = new Map<MemberId, RespPort>();
-  /** By name. Remains when a member is disconnected. */
+  /** The last known address by peer name. Kept while a member is disconnected. */
   readonly #last = new Map<string, RespPort>();
 
-  /** Returns the port of this process, or of a connected one. */
+  /** Returns the RESP address of this process or of a connected one. */
   of(id: MemberId): RespPort | undefined {
     return this.#open.get(id);
   }
 
-  /** Records the port of a process. Returns whether it has changed. */
+  /** Records the RESP address of a process. Returns whether it has changed. */
   set({ id, name }: Process, resp: RespPort | undefined): boolean {
     const before = this.#open.get(id);
     if (resp === undefined) return this.#open.delete(id);
@@ -38,12 +38,12 @@ export class RespPorts {
     return before?.address !== resp.address || before.isTls !== resp.isTls;
   }
 
-  /** A process is no longer connected. */
+  /** Called when a process disconnects. */
   down(id: MemberId): void {
     this.#open.delete(id);
   }
 
-  /** Returns `peers`, the members and all connected processes, with their ports. Forgets the ports of all other names. */
+  /** Returns `peers` (all members and connected processes) with their RESP addresses. Forgets all other names. */
   addTo(peers: readonly PeerInfo[]): PeerInfo[] {
     for (const name of this.#last.keys())
       if (peers.every((peer) => peer.name !== name)) this.#last.delete(name);

@@ -12,7 +12,7 @@ export interface RosterDeps {
   /** Returns this process. Its address can change. */
   readonly self: () => Member;
   readonly isReplica: boolean;
-  /** Whether another process has the lock of the directory. */
+  /** Whether another process holds the lock on the data directory. */
   readonly isStandby: boolean;
   readonly connected: Network['connected'];
   readonly membership: Pick<Membership, 'clusterId' | 'helloOf'>;
@@ -23,7 +23,7 @@ export interface RosterDeps {
   readonly onChange: (peers: readonly PeerInfo[]) => void;
 }
 
-/** The members and the other running processes, as the status and the events of the application show them. */
+/** Builds the list of members and other running processes that the application sees in the status and in events. */
 export class Roster {
   readonly respPorts = new RespPorts();
   readonly #deps: RosterDeps;
@@ -33,7 +33,7 @@ export class Roster {
     this.#deps = deps;
   }
 
-  /** W8: this process and those that wait for its lock. Undefined if none waits. */
+  /** W8: this process and the standbys waiting for its directory lock. Undefined if there are no standbys. */
   get processes(): PeerInfo['processes'] {
     const { self, connected } = this.#deps;
     const others = [...connected.values()].flatMap(({ waiting }) =>
