@@ -1,6 +1,6 @@
 /**
- * `holdfast recover`: makes a new cluster of one surviving peer, after a majority of the members is lost
- * (section 2.17). It works on the directory of the stopped peer.
+ * `holdfast recover`: creates a new cluster from one surviving peer after a majority of the members is lost (section
+ * 2.17). It operates on the data directory while that peer is stopped.
  */
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -39,16 +39,16 @@ export interface RecoverOptions extends PeerCredentials {
   readonly name: string;
   /** How long to wait for each of the other members. */
   readonly timeoutMs: number;
-  /** The members of the new cluster, if the directory was made of an RDB file. Default: the previous ones. */
+  /** The members of the new cluster, if the directory was created from an RDB file. Default: the previous members. */
   readonly members?: readonly Member[];
   /** With `members`: the option `copies` of the new cluster. The survivor has all shards at first. */
   readonly copies?: number | undefined;
   /**
-   * For some shards, the index of a log entry that ends or blocks each peer which applies it. This entry and all later
-   * ones of its shard are dropped.
+   * By shard, the index of a poison entry: one that crashes or hangs every peer that applies it. That entry and all
+   * later entries of the shard are dropped.
    */
   readonly before?: ReadonlyMap<number, number> | undefined;
-  /** Called before anything changes. It rejects if the cluster must not continue from these logs. */
+  /** Called before anything is modified. Rejects to veto recovering from these logs. */
   readonly check?: (founding: FoundingRecord, shards: readonly RecoveredShard[]) => Promise<void>;
 }
 
@@ -66,11 +66,11 @@ export interface RecoveredShard {
 }
 
 /**
- * Assigns a new cluster id to the directory. Its peer becomes the only voter. The other names remain members
- * without a process: each takes its place when it starts with an empty directory.
+ * Assigns a new cluster id to the directory, and makes its peer the only voter. The other names remain members without
+ * a vote, and each rejoins when it is started with an empty directory.
  *
- * @throws HoldfastError `HAS_QUORUM` if a majority can still work; `IO`, `CORRUPT` or `FOREIGN` if the directory
- * cannot be used. Nothing has changed then, unless a write failed. An interrupted call must be repeated.
+ * @throws HoldfastError `HAS_QUORUM` if a majority is still available; `IO`, `CORRUPT` or `FOREIGN` if the directory
+ * cannot be used. Nothing has been modified then, unless a write failed. An interrupted call must be run again.
  */
 export async function recoverCluster(options: RecoverOptions): Promise<readonly RecoveredShard[]> {
   const { dir, name } = options;
@@ -82,7 +82,7 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
     const previous = awaitedMembers(options) ?? identity.members;
     await refuseMajority(previous, options);
     const id = memberIdOf(identity.incarnation);
-    // A survivor that was no member has no address in the list. It reports one when it starts.
+    // A survivor that was not a member has no recorded address. It reports one when it starts.
     const { address = '' } = previous.find((member) => member.name === name) ?? {};
     const members = withOnlyVoter(previous, { name, address, id });
     const unknown = [...(options.before?.keys() ?? [])].find((shard) => shard >= founding.shards);
@@ -96,9 +96,8 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
     }
     const tables = await tablesOf(options, founding, members, id);
     await options.check?.(founding, shards);
-    // The new cluster id is stored first. After a crash in the other order, the peer would start as the only
-    // voter of the previous cluster. It could then accept writes while it is connected to the previous
-    // members.
+    // Persist the new cluster id before changing the logs. In the opposite order, a crash in between would restart the
+    // peer as the only voter of the old cluster. It could then accept writes while connected to the old members.
     identity.refound({ ...recoveredFounding(founding, members), ...tables }, members);
     for (const end of shards)
       changeMembers(dir, end, founding, { members, outgoing: [], ...(end.shard === 0 && tables) });
@@ -110,9 +109,9 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
 }
 
 /**
- * Throws `HAS_QUORUM` if the survivor and the reachable members form a majority, or, for an RDB file, `NOT_ALLOWED` if any member is
- * reachable. The previous cluster could then continue beside the recovered one, and both would acknowledge
- * writes.
+ * Throws `HAS_QUORUM` if the survivor and the reachable members form a majority. When recovering from an RDB file,
+ * throws `NOT_ALLOWED` if any other member is reachable. In both cases the old cluster could keep running alongside the
+ * recovered one, and both would acknowledge writes.
  */
 export async function refuseMajority(members: readonly Member[], options: RecoverOptions): Promise<void> {
   const { name, timeoutMs } = options;
@@ -153,7 +152,7 @@ interface ReadLogOptions {
   readonly dir: string;
   readonly shard: number;
   readonly founding: FoundingRecord;
-  /** The end of the log at the last clean shutdown. */
+  /** Where the log ended at the last clean shutdown. */
   readonly closedAt: LogPosition | undefined;
   /** The directory that will receive the previous files. */
   readonly lost: string;
@@ -186,7 +185,7 @@ async function isIntact(snapshot: string): Promise<boolean> {
   }
 }
 
-/** Returns the end of a log without the entries from `before` on. */
+/** Describes where a log will end once the entries from index `before` onward are dropped. */
 function readEnd(
   dir: string,
   shard: number,
@@ -217,7 +216,7 @@ function readEnd(
   };
 }
 
-/** Writes the new members after `lastIndex`. This removes all later entries in the same step (rule R1). */
+/** Appends the new configuration after `lastIndex`, which atomically truncates all later entries (rule R1). */
 function changeMembers(
   dir: string,
   { shard, lastIndex, salvage }: RecoveredShard,
