@@ -1,16 +1,16 @@
-/** Passes the messages of the shard worker to the threads that need them. */
+/** Routes messages from the shard worker to the application thread and the RESP worker. */
 
 import type { ShardId } from '../engine/router.js';
 import { CallerId, type FromWorker, type ToShard } from './protocol.js';
 
-/** Sends a message to the thread of a caller. */
+/** Posts a message to one calling thread. */
 export type Caller = (message: FromWorker) => void;
 
-/** The threads that send requests. With the option `copies`, `SpreadCallers` extends it. */
+/** The threads that send requests to the shard worker. `SpreadCallers` extends this class for partial replication. */
 export class Callers {
   protected readonly application: Caller;
   protected readonly respWorker: Caller;
-  /** For each shard, the caller of each pending read barrier. */
+  /** For each shard, the thread that issued each pending read barrier, oldest first. */
   readonly #barriers: Record<ShardId, Caller[]> = [];
 
   constructor(application: Caller, respWorker: Caller) {
@@ -18,7 +18,9 @@ export class Callers {
     this.respWorker = respWorker;
   }
 
-  /** Records a message of a caller, before its shard handles it. */
+  /**
+   * Records which thread issued a read barrier, so that its result can be routed back. Call before the shard sees it.
+   */
   accept(caller: Caller, message: ToShard): void {
     if (message.type !== 'barrier') return;
     const pending = this.#barriers[message.shard] ?? [];

@@ -6,10 +6,7 @@ import { realTimers, type TimerSource } from '../base/wait.js';
 import { native } from '../native/addon.js';
 import type { Milliseconds } from '../raft/types.js';
 
-/**
- * After this uptime, the wall clock is accepted even if the kernel does not report it as synchronized (rule
- * D3).
- */
+/** Uptime after which the wall clock is trusted even if the kernel does not report it as synchronized (rule D3). */
 const ACCEPTED_UPTIME_MS = 10 * 60 * 1000;
 
 /**
@@ -17,21 +14,21 @@ const ACCEPTED_UPTIME_MS = 10 * 60 * 1000;
  * seed determines the whole run.
  */
 export interface Clock extends TimerSource {
-  /** The lease clock: time since the system was booted. */
+  /** The lease clock: monotonic time since boot, which keeps running while the system is suspended. */
   now(): Milliseconds;
   /** A clock that stops while the system is suspended. */
   awake(): Milliseconds;
   /** The wall clock: Unix time in milliseconds, with fractions. */
   wall(): number;
-  /** Whether the wall clock is accepted (rule D3). */
+  /** Whether the wall clock can be trusted: it is synchronized, or the system has been up for 10 minutes (rule D3). */
   isWallAccepted(): boolean;
   /** Returns 32 random bits. */
   random32(): number;
-  /** Runs `work` after the I/O of this turn of the event loop. */
+  /** Runs `work` after the I/O phase of the current event loop iteration, like `setImmediate`. */
   defer(work: () => void): void;
 }
 
-/** The last answer of the kernel, and until when it is used. Each step of the logs needs it, and it costs a system call. */
+/** Caches the kernel's clock synchronization status, which costs a system call and is needed for every log step. */
 let synchronized = { value: false, untilMs: 0 };
 
 function isWallAccepted(): boolean {
@@ -52,7 +49,7 @@ export const processClock: Clock = {
   after: realTimers.after,
 };
 
-/** Runs `work` every `ms`. Returns a function that ends this, which `work` may also call. */
+/** Runs `work` every `ms`. Returns a cancel function, which is safe to call from within `work`. */
 export function repeat(clock: TimerSource, ms: Milliseconds, work: () => void): () => void {
   const run = (): void => {
     cancel = clock.after(ms, run);

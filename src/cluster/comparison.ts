@@ -1,9 +1,9 @@
 /**
- * Detects peers with different keys after the same log entries (rule D6).
+ * Detects peers whose data has diverged although they applied the same log entries (rule D6).
  *
- * The leader regularly appends an entry for comparison. A peer that applies it reports the digest of a part
- * of its keys to the leader. A peer that differs from the majority must not be read or copied, so its store
- * is faulted. `native/src/keyspace/comparison.rs` selects the part, and the host sends the reports.
+ * The leader periodically appends a comparison entry. Each peer that applies the entry sends the leader a digest of one
+ * part of its keyspace. A peer that disagrees with the majority must not serve reads or snapshots, so its store is
+ * faulted. `native/src/keyspace/comparison.rs` selects the part, and `shard/digests.ts` sends the reports.
  */
 import { boolean, count, objectOf, optional, string } from '../base/json-shape.js';
 import { HoldfastError } from '../errors.js';
@@ -11,22 +11,22 @@ import { decodeJson } from '../net/codec/json-body.js';
 import { majority } from '../raft/quorum.js';
 import type { LogIndex, MemberId } from '../raft/types.js';
 
-/** Entries between two comparisons. The work of each is limited, so it adds a fixed share to the cost of an entry. */
+/** Log entries between two comparisons. A comparison does bounded work, so the overhead per entry is constant. */
 export const COMPARE_EVERY_ENTRIES = 1024;
-/** Number of comparisons that wait for reports. Older ones are dropped. */
+/** Maximum number of comparisons for which reports are collected. The oldest one is dropped first. */
 const OPEN_MAX = 8;
 
-/** The digest of a part of the keys at one entry, or the leader's reply. */
+/** A peer's digest of part of its keyspace at log index `index`, or the leader's verdict on that peer. */
 export interface DigestReport {
   readonly index: LogIndex;
   readonly digest: string;
-  /** Sent by the leader: the digest of the receiver differs from that of a majority. */
+  /** Set by the leader: the recipient's digest differs from the majority's. */
   readonly differs?: boolean;
-  /** Sent by the leader: the receiver has lost an entry that it had acknowledged (rule I4). */
+  /** Set by the leader: the recipient has lost an entry that it had acknowledged (rule I4). */
   readonly lost?: boolean;
 }
 
-/** The keys of this peer differ from those of a majority after the same entries. */
+/** This peer's data differs from the majority's, although both applied the same entries. */
 export class DivergenceError extends HoldfastError {
   constructor(shard: number, index: LogIndex) {
     const text = `the keys of shard ${shard} on this peer differ from those on most other peers (log entry ${index})`;
@@ -42,19 +42,19 @@ export function lostEntryError(shard: number, index: LogIndex): HoldfastError {
   return new HoldfastError('LOST_STATE', message);
 }
 
-/** The message of a peer that has applied an entry which the leader lacks (rule P4). */
+/** The error message for a peer that has applied an entry which is missing from the leader's log (rule P4). */
 export const LOST_COMMIT =
   'this peer has applied writes that the cluster has lost. The cause can be a crash of most voters without dir, ' +
   "or a power failure with fsync: 'everysec'. " +
   'When it is opened again, it copies the data from the others';
 
-/** The comparisons of a leader that are in progress. */
+/** Collects digest reports on the leader, by log index. */
 export class Comparisons {
   readonly #open = new Map<LogIndex, Map<MemberId, string>>();
 
   /**
-   * Adds the report of a peer. Returns the peers that differ from a majority of the voters. Until a majority
-   * agrees, it returns none, because any of the peers could be the wrong one, including the leader.
+   * Records a peer's digest, and returns the peers that disagree with a majority of the voters. Returns an empty array
+   * until a majority agrees, because until then any peer could be the wrong one, including the leader.
    */
   add(from: MemberId, { index, digest }: DigestReport, voters: readonly MemberId[]): readonly MemberId[] {
     const reports = this.#reports(index);
@@ -66,7 +66,7 @@ export class Comparisons {
     return [...reports].filter(([, other]) => other !== agreed).map(([member]) => member);
   }
 
-  /** Called when the leader changes. */
+  /** Discards all collected reports. Called when the leader changes. */
   clear(): void {
     this.#open.clear();
   }

@@ -13,22 +13,22 @@ const RUN_HEADER_BYTES = 28;
 export const LENGTH_BYTES = 4;
 
 /**
- * The id of a session: 48 random bits, which a JavaScript number represents exactly. 0 is used for requests
- * of the leader itself.
+ * A client session id: 48 random bits, so it fits a JavaScript number exactly. Session 0 marks requests that the leader
+ * generates itself.
  */
 export type SessionId = number;
 
-/** The clocks in log entries, heartbeats and snapshots. */
+/** The clock readings carried by log entries, heartbeats and snapshots. */
 export type GroupTime = NativeGroupTime;
 
 export const readU64 = (view: DataView, at: number): number =>
   view.getUint32(at + 4, true) * 0x1_0000_0000 + view.getUint32(at, true);
 
-/** Returns a Buffer with the same memory. */
+/** Wraps `bytes` in a Buffer without copying. */
 export const asBuffer = (bytes: Uint8Array): Buffer =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
-/** Encodes a request chunk: the requests of one turn of the event loop, each as `length, RESP array(s)`. */
+/** Encodes a request chunk: the requests of one event loop iteration, each as `length, RESP array(s)`. */
 export class RequestWriter {
   readonly #encoder = new RequestEncoder();
   #count = 0;
@@ -43,7 +43,7 @@ export class RequestWriter {
     return this.#encoder.bytes;
   }
 
-  /** The memory that begins with the chunk. */
+  /** The underlying buffer. The chunk occupies its first `bytes` bytes. */
   get memory(): Buffer {
     return this.#encoder.memory;
   }
@@ -55,7 +55,7 @@ export class RequestWriter {
     this.#end(start);
   }
 
-  /** Adds several commands as one request, which is atomic. */
+  /** Adds several commands as one atomic request. */
   writeTransaction(requests: readonly (readonly Argument[])[]): void {
     const start = this.#encoder.skip(LENGTH_BYTES);
     this.#encoder.transaction(requests);
@@ -76,8 +76,8 @@ export class RequestWriter {
   }
 
   /**
-   * Removes the last request, which may be incomplete. `bytes` and `count` are the size and number of the
-   * requests before it. Returns its RESP as a view, which the next request overwrites.
+   * Removes the last request, which may be only partly written. `bytes` and `count` are the chunk's size and request
+   * count before that request. Returns a view of the removed RESP bytes, valid until the next write.
    */
   removeLast(bytes: number, count: number): Buffer {
     const request = this.#encoder.view(bytes + LENGTH_BYTES);
@@ -86,7 +86,7 @@ export class RequestWriter {
     return request;
   }
 
-  /** Returns the chunk in its own memory, and starts a new one. */
+  /** Returns a copy of the chunk, and starts a new chunk. */
   take(): Uint8Array<ArrayBuffer> {
     const chunk = new Uint8Array(this.#encoder.bytes);
     chunk.set(this.#encoder.view(0));
@@ -100,20 +100,20 @@ export class RequestWriter {
     this.#count = 0;
   }
 
-  /** Writes the length of the request that begins at `start` into the space before it. */
+  /** Fills in the length prefix of the request that begins at `start`. */
   #end(start: number): void {
     this.#encoder.setUint32(start - LENGTH_BYTES, this.#encoder.bytes - start);
     this.#count++;
   }
 }
 
-/** Returns the newest clocks in these entries, or undefined. Configurations contain none. */
+/** Returns the clock readings of the newest entry, skipping configuration entries, which carry none. */
 export function newestTime(entries: readonly Entry[]): GroupTime | undefined {
   const newest = entries.findLast(({ kind }) => kind !== 'configuration');
   return newest && timeOf(newest.data);
 }
 
-/** Returns the leader's clocks in an entry payload, or undefined if it is too short. */
+/** Returns the leader's clock readings from an entry payload, or undefined if the payload is too short. */
 export function timeOf(payload: Uint8Array): GroupTime | undefined {
   if (payload.length < PAYLOAD_HEADER_BYTES) return undefined;
   const view = viewOf(payload);
@@ -126,7 +126,7 @@ export function timeOf(payload: Uint8Array): GroupTime | undefined {
   };
 }
 
-/** Returns the requests of callers in an entry payload, each as RESP. Omits those of the leader itself. */
+/** Returns the client requests in an entry payload as RESP. Skips requests that the leader generated itself. */
 export function requestsOf(payload: Uint8Array): Buffer[] {
   const buffer = asBuffer(payload);
   const view = viewOf(payload);

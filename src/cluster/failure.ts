@@ -6,7 +6,7 @@ import type { Failure } from './protocol.js';
 /** Codes of native errors, which are not instances of `HoldfastError`. */
 const NATIVE_CODES: ReadonlySet<unknown> = new Set(['CLOSED', 'CORRUPT', 'FAULTED', 'OOM', 'VERSION']);
 
-/** Converts an error so that it can be sent to another thread. */
+/** Converts an error to a plain `{ code, message }` object that can be posted to another thread. */
 export function failureOf(error: unknown): Failure {
   if (error instanceof HoldfastError) return { code: error.code, message: error.message };
   if (!isError(error)) return { code: 'FAULTED', message: `internal error: ${String(error)}` };

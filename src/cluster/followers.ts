@@ -1,18 +1,18 @@
-/** Questions that a leader asks about its followers. */
+/** Helpers that inspect the replication progress of a leader's followers. */
 import { electorateOf, votersOf } from '../raft/configuration.js';
 import type { Electorate } from '../raft/quorum.js';
 import type { Raft } from '../raft/raft.js';
 import type { MemberId } from '../raft/types.js';
 import type { ShardTransport } from './transport.js';
 
-/** C3: a follower is current if it lacks at most this number of committed bytes. */
+/** A follower counts as caught up if it is missing at most this many bytes of committed entries (rule C3). */
 const BEHIND_BYTES_MAX = 1024 * 1024;
 
 type View = Pick<Raft, 'followers' | 'bytesAfter' | 'members' | 'status'>;
 
 /**
- * Whether a follower has almost all committed entries (rule C3). Uncommitted entries do not count. Under load
- * on a slow network, more than the limit is always in flight, so no follower would ever be current.
+ * Whether a follower is caught up, meaning that it has nearly all committed entries (rule C3). Uncommitted entries are
+ * ignored: under load on a slow network, more than the limit is always in flight, so no follower would ever qualify.
  */
 export function isCurrent(raft: View, id: MemberId): boolean {
   const follower = raft.followers().find((other) => other.id === id);
@@ -21,12 +21,12 @@ export function isCurrent(raft: View, id: MemberId): boolean {
 }
 
 /**
- * Returns a view of `raft` without the replicas. The log is kept, and writes slow down, only for members and
- * for processes that may become members. Any number of replicas can connect, and a slow one must not delay
+ * Returns a view of `raft` that hides replicas. The leader retains log entries and throttles writes only for members
+ * and for processes that may become members. Any number of replicas can connect, and a slow replica must not slow down
  * the cluster (rule C9).
  *
- * @param except - Replicas that stay in the view. The log is kept for those that were sent a snapshot.
- * They would otherwise need the next one as soon as they have loaded it.
+ * @param except - Replicas to keep in the view. A replica that was sent a snapshot needs the entries after it, or it
+ * would need another snapshot as soon as it has loaded the first.
  */
 export function withoutReplicas(
   raft: Raft,
@@ -40,7 +40,10 @@ export function withoutReplicas(
   };
 }
 
-/** Returns the voters, and those of them that are current or replay. Without the leadership or during a change, none is current. */
+/**
+ * Returns the voters, and which of them are caught up (`current`) or still applying a backlog (`replaying`). `current`
+ * is empty unless this peer is the leader and no membership change is in progress.
+ */
 export function votersStatus(raft: View): Electorate & Record<'current' | 'replaying', readonly MemberId[]> {
   const { id, role } = raft.status();
   const { configuration, committed } = raft.members;
@@ -55,22 +58,25 @@ export function votersStatus(raft: View): Electorate & Record<'current' | 'repla
 }
 
 /**
- * G9: whether a follower would keep the calls of its shard waiting if it became the leader now.
+ * Whether a follower has a large backlog of unapplied entries, and would stall the shard as its leader (rule G9).
  *
- * A new member can receive a log of many megabytes much faster than it applies the entries. It then has the whole log, and
- * wins an election. But it serves nothing until it has applied the first entry of its own term.
+ * A new member can receive megabytes of log much faster than it can apply them. With a complete log it can win an
+ * election, but it serves no requests until it has applied the first entry of its own term.
  */
 function isReplaying(raft: View, id: MemberId): boolean {
   return raft.followers().some((follower) => follower.id === id && follower.isReplaying);
 }
 
-/** Returns the first of `ids` that can lead at once. Without one, returns the first that is current (rule G9). */
+/**
+ * Returns the first of `ids` that is caught up and has no apply backlog. Falls back to the first that is caught up
+ * (rule G9).
+ */
 export function readiestOf(raft: View, ids: readonly MemberId[]): MemberId | undefined {
   const current = ids.filter((id) => isCurrent(raft, id));
   return current.find((id) => !isReplaying(raft, id)) ?? current[0];
 }
 
-/** Returns the voter that can take over the leadership soonest. Among equals, it is the one with the longest log. */
+/** Picks the target of a leadership transfer: the voter that could serve soonest. The longest log breaks ties. */
 export function heirOf(raft: View, isEligible = (_: MemberId) => true): MemberId | undefined {
   const voters = votersOf(raft.members.configuration).filter(isEligible);
   const candidates = raft

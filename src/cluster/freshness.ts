@@ -1,15 +1,19 @@
 /**
- * The freshness of a shard is the time on the lease clock before which this process has applied every acknowledged write
- * (section 2.6.4). It is 0 while unknown. On a leader without followers it is in the future, at the end of the lease (rule E14).
+ * A shard's freshness is a time on the lease clock: this process has applied every write that was acknowledged before
+ * that time (section 2.6.4). 0 means unknown. On a leader without followers, the freshness lies in the future, at the
+ * expiry of the lease (rule E14).
  */
 import type { Milliseconds } from '../raft/types.js';
 
-/** Returns the greatest possible age of a shard's memory, or undefined if it is unknown. */
+/** Returns an upper bound on how stale the local copy of a shard is, or undefined if that is unknown. */
 export function stalenessOf(freshAt: Milliseconds, now: Milliseconds): Milliseconds | undefined {
   return freshAt > 0 ? Math.max(0, now - freshAt) : undefined;
 }
 
-/** Lets the memory of a shard age from `now` on. Must be called whenever a lease changes. */
+/**
+ * Caps a shard's freshness at `now`. Must be called whenever the lease changes, because a freshness in the future is
+ * only valid under the lease that it came from.
+ */
 export function limitFreshness(freshness: Float64Array, shard: number, now: Milliseconds): void {
   freshness[shard] = Math.min(freshness[shard] ?? 0, now);
 }

@@ -3,7 +3,7 @@ import type { Milliseconds } from '../raft/types.js';
 import type { Clock } from './clock.js';
 import type { ShardReport } from './protocol.js';
 
-/** A shard without a report for this time has no leader that this process can reach. Leaders report twice a second. */
+/** Leaders report twice a second. After this long without a report, the shard has no reachable leader. */
 const SILENT_MS = 3_000;
 
 /** The newest report of the leader of each shard. */
@@ -17,7 +17,7 @@ export class LeaderReports {
     this.#startedAtMs = clock.now();
   }
 
-  /** A deposed leader may still report, so a lower term never replaces a higher one. */
+  /** Stores reports. A deposed leader may still send some, so a lower term never replaces a higher one. */
   add(reports: readonly ShardReport[]): void {
     const atMs = this.#clock.now();
     for (const report of reports)
@@ -25,17 +25,17 @@ export class LeaderReports {
         this.#reports.set(report.shard, { ...report, atMs });
   }
 
-  /** `atMs` is the time of its arrival. */
+  /** Returns the latest report for `shard`. `atMs` is when it arrived. */
   get(shard: ShardId): (ShardReport & { readonly atMs: Milliseconds }) | undefined {
     return this.#reports.get(shard);
   }
 
-  /** Whether a report is overdue. Right after the start, none is. */
+  /** Whether the shard's leader has not reported for `SILENT_MS`. Before the first report, counts from startup. */
   isSilent(shard: ShardId): boolean {
     return this.#clock.now() - (this.#reports.get(shard)?.atMs ?? this.#startedAtMs) > SILENT_MS;
   }
 
-  /** Forgets the reports of the previous cluster after a recovery. Their terms can be higher than the new ones. */
+  /** Discards the old cluster's reports after a recovery, because their terms may be higher than the new ones. */
   clear(): void {
     this.#reports.clear();
   }

@@ -25,24 +25,24 @@ import type {
 import type { ShardTimings } from './timings.js';
 import type { Unlisted } from './transport.js';
 
-/** The threads that send requests. Each has its own request ids, and its own queue of replies in the mailbox. */
+/** The threads that send requests. Each has its own request ids and its own reply queue in the mailbox. */
 export const CallerId = { application: 0, respWorker: 1 } as const;
 export type CallerId = number;
 
-/** Consecutive requests that get no reply. */
+/** A range of consecutive requests that failed without a reply. */
 export interface Abandoned extends Omit<NativeAbandoned, 'caller'> {
-  /** Names the shard and its members, if calls to other shards can still succeed. */
+  /** Identifies the shard and its members in the error message. Set if calls to other shards can still succeed. */
   readonly where?: string | undefined;
-  /** For `NO_QUORUM`: what has happened, if that is not a missing majority of the peers. */
+  /** For `NO_QUORUM`: the cause, if it is something other than an unreachable majority. */
   readonly reason?: string | undefined;
-  /** For `NO_QUORUM`: what brings the majority back. */
+  /** For `NO_QUORUM`: what the operator can do to restore the majority. */
   readonly remedy?: string | undefined;
 }
 
-/** From a calling thread to the shard worker, about one shard. Writes use the mailbox instead (`app/mailbox.ts`). */
+/** A per-shard message from a calling thread to the shard worker. Writes use `app/mailbox.ts` instead. */
 export type ToShard =
   | SpreadRequest
-  /** The callers have cancelled these writes. Those that are not sent yet have no effect. */
+  /** Cancels these writes. A write that has not been sent yet will never take effect. */
   | {
       readonly type: 'withdraw';
       readonly shard: ShardId;
@@ -54,77 +54,91 @@ export type ToShard =
 
 /** The functions of the shard worker, which other threads call through a `ThreadLink`. */
 export interface WorkerCalls {
-  /** Returns the status, and the bytes that wait to be sent to other peers. Throws `NOT_READY` before the shards are open. */
+  /** Returns the status and the size of the send queues. Throws `NOT_READY` until the shards are open. */
   status(): OpenedStatus & { readonly sendQueueBytes: number };
-  /** W8: returns the metrics of the other processes of the directory. */
+  /** Returns the metrics of the other processes that share this data directory (rule W8). */
   siblingMetrics(): Promise<readonly unknown[]>;
-  /** Returns the place of this process in each open shard. */
+  /** Returns the role and voting status of this process in each open shard. */
   standings(): readonly ShardStanding[];
-  /** Requests a change of the members from the leader of shard 0. */
+  /** Asks the leader of shard 0 for a membership change. */
   changeMembers(request: MemberRequest): Promise<MemberReply>;
-  /** Transfers the leadership of a shard. Returns false if this peer does not lead it, or if no peer can take over. */
+  /** Starts a leadership transfer. Returns false if this peer does not lead the shard, or no peer can take over. */
   transfer(shard: ShardId, to: MemberId | undefined): boolean;
-  /** The certificates have changed. */
+  /** Installs new TLS certificates. */
   setTls(tls: TlsMaterial): void;
-  /** The port for Redis clients is open, or about to close. */
+  /** Announces the address of the RESP server, or undefined when the server is about to close. */
   setResp(resp: RespPort | undefined): void;
-  /** This peer has caught up in all shards. */
+  /** Tells the worker that this peer has caught up in all shards. */
   caughtUp(): void;
-  /** C13: resolves when this process has its vote, or when none is due to it. */
+  /** Resolves once this process is a voter, or is not in line to become one (rule C13). */
   joined(): Promise<void>;
-  /** W3: this process has got the lock of its directory, and continues as the member. Returns why it remains a replica. */
+  /**
+   * Promotes this standby to member after it has acquired the directory lock (rule W3). Resolves to undefined on
+   * success, or to the reason why the process remains a replica.
+   */
   takeOver(setup: WorkerSetup): Promise<Failure | undefined>;
-  /** I7: this process is about to release the lock. Resolves when it has closed its files, and continues as a replica. */
+  /**
+   * Demotes this member so that it can release the directory lock (rule W7). Resolves once the worker has closed its
+   * files and runs as a replica.
+   */
   handOver(setup: WorkerSetup): Promise<void>;
-  /** The store is closing, so writes must fail during a shortage instead of waiting. Also handled during a take-over. */
+  /**
+   * Makes disk writes fail instead of retrying on a full disk or another resource shortage, because the store is
+   * closing. Unlike most calls, this is handled immediately even during a takeover.
+   */
   stopWaiting(): void;
-  /** I7: the differences to the other processes of the directory have changed. They are part of the status. */
+  /** Updates, for the status, which options differ between the processes that share the directory (rule I7). */
   setOptionDifferences(differences: readonly string[]): void;
-  /** I8: the file with the identity was deleted, and has to be written again. */
+  /** Rewrites the `identity` file after it was deleted (rule I8). */
   restoreIdentity(): void;
-  /** W3: the take-over has failed for this reason, which calls report until another process has the lock. */
+  /** Records why a takeover failed (rule W3). Call errors cite `reason` until another process holds the lock. */
   declined(reason: string): void;
-  /** The store closes. Resolves when this peer leads no shard and has no pending request. */
+  /** First step of `close()`. Resolves once leadership is transferred where possible and no request is pending. */
   drain(): Promise<void>;
-  /** C12: waits until the cluster can do without this process. Returns why it exits although the cluster needs it. */
+  /**
+   * Waits until the cluster no longer needs this process (rule C12). Resolves to undefined if exiting is safe, and
+   * otherwise to the reason why it is not.
+   */
   leave(isShared: boolean, timeoutMs: number): Promise<string | undefined>;
-  /** B8: makes the last uploads of a process that closes. Returns the reason if some are missing. */
+  /** Uploads the last writes to the archive on close (rule B8). Resolves to the reason if the upload is incomplete. */
   flush(timeoutMs: number, isLastCopy: boolean): Promise<string | undefined>;
-  /** Another thread has failed, so the store is faulted. */
+  /** Faults the store because another thread has failed. */
   fault(failure: Failure): void;
-  /** Ends the worker, which first sends the notice `stopped`. */
+  /** Shuts the worker down. The worker posts `stopped` before it exits. */
   stop(): void;
 }
 
 /** The functions of the application's thread, which the shard worker calls. */
 export interface ApplicationCalls {
-  /** Returns the metrics of this process alone. */
+  /** Returns the metrics of this process only. */
   metrics(): unknown;
 }
 
-/** This peer belongs to a cluster. */
+/** Announces that this peer has bootstrapped or joined a cluster, or is restarting in one. */
 export interface Founded {
   readonly type: 'founded';
   readonly founding: FoundingRecord;
   /** The id of this process. */
   readonly self: MemberId;
-  /** Rule E5: whether this incarnation ran before. */
+  /** Whether this member has run before, and so may have forgotten a lease promise (rule E5). */
   readonly restarted: boolean;
   readonly settledTerms?: SettledTerms;
-  /** Rule D3: whether the system has not restarted since the last run. */
+  /** Whether the host has not rebooted since the last run, so that its wall clock can be trusted (rule D3). */
   readonly isSameBoot: boolean;
-  /** Rule P2: whether the logs may lack their last second. */
+  /** Whether a power failure may have dropped the last second of the logs (rule P2). */
   readonly incomplete: boolean;
 }
 
 /**
- * The place of a process in a shard. `voter`: its vote is committed. `spare`: it has the data, and no vote is due to it,
- * because it is no member or another process votes under its name. `joining`: it waits for the data or for its vote.
- * `guest`: the placement table does not name the process for this shard.
+ * The voting status of a process in a shard.
+ *
+ * `voter`: a committed configuration lists it as a voter. `spare`: it has the data but is not in line for a vote,
+ * because it is not a member or another process votes under its name. `joining`: it is waiting for the data or for its
+ * vote. `guest`: with partial replication, the placement table does not assign the shard to this process.
  */
 export type Standing = 'voter' | 'spare' | 'joining' | 'guest';
 
-/** What `open()` and `close()` wait for. */
+/** The state of a shard that `open()` and `close()` check to decide whether they have to keep waiting. */
 export interface ShardStanding
   extends Pick<RaftStatus, 'id' | 'role' | 'leader' | 'commit'>,
     Electorate,
@@ -132,15 +146,18 @@ export interface ShardStanding
   readonly shard: ShardId;
   readonly ready: boolean;
   readonly standing: Standing;
-  /** For a spare: why the list of peers keeps it from getting a vote, if it does (rule C8). */
+  /** Set on a spare that cannot become a voter because of the peer list (rule C8). */
   readonly unlisted?: Unlisted;
-  /** On a leader: the names of the members that a spare may replace, if there are any (rule C8). */
+  /** On a leader: the names of the absent members that a spare may replace, if any (rule C8). */
   readonly givenUp?: readonly string[];
-  /** The revision of the committed members (rule C7), or 0 while they change. A follower also learns it from reports. */
+  /**
+   * The revision of the committed membership (rule C7), or 0 during a membership change. A follower may also learn it
+   * from the leader's reports.
+   */
   readonly revision: number;
-  /** Whether this peer is connected to the leader, or to a quorum of the voters. A slow peer still counts. */
+  /** Whether this peer is connected to the leader or to a quorum of the voters. Slow peers count as connected. */
   readonly hasMajority: boolean;
-  /** The last index that each follower has stored. Other peers than the leader know it from its reports. */
+  /** The match index of each follower. Followers learn these from the leader's reports. */
   readonly matches?: readonly (readonly [MemberId, number])[] | undefined;
 }
 
@@ -156,68 +173,71 @@ export interface HostStatus
       'leased' | 'hasReadLease' | 'silentMs' | 'logBytes' | 'snapshotIndex' | 'usedBytes' | 'connectedVoters'
     >,
     SpreadState {
-  /** The last entry of the log that this process has stored, committed or not. */
+  /** The index of the last entry that this process has stored, committed or not. */
   readonly durable?: number | undefined;
   readonly version: VersionStatus;
-  /** On the leader: the voters that are connected and have almost the whole log. Empty on other peers. */
+  /** On the leader: the voters that are connected and caught up. Empty on other peers. */
   readonly current: readonly MemberId[];
-  /** On the leader: the voters that still have to apply many entries (rule G9). */
+  /** On the leader: the voters with a large backlog of unapplied entries (rule G9). */
   readonly replaying?: readonly MemberId[];
-  /** With `backup`: the uploads of this shard. */
+  /** With `backup`: the upload progress of this shard. */
   readonly backup?: ShardBackup | undefined;
 }
 
-/** The parts of the public status that exist as soon as the shards are open. `id` is that of this process. */
+/** The parts of the public status that are available once the shards are open. `id` identifies this process. */
 export interface OpenedStatus
   extends Pick<StoreStatus, 'shards' | 'version' | 'backup' | 'optionDifferences'>,
     Pick<HostStatus, 'id' | 'moves' | 'storedTable'> {}
 
-/** How far the uploads of a shard have come. */
+/** The backup progress of one shard. */
 export interface ShardBackup {
-  /** Undefined while the cluster owns no timeline. */
+  /** Undefined while the cluster does not own a timeline in the archive. */
   readonly target: Target | undefined;
-  /** The last entry that is committed, and the last one that is in the archive. */
+  /** The last committed entry (`applied`), and the last entry in the archive (`archived`). */
   readonly applied: ShardMarks['applied'];
   readonly archived: SnapshotMark;
-  /** See `BackupStatus.ageMs`. */
+  /** The backup lag. See `BackupStatus.ageMs`. */
   readonly ageMs: number | undefined;
-  /** When `ageMs` was measured, by the wall clock. Another process learns from it how long the report has travelled. */
+  /** The wall-clock time at which `ageMs` was measured, so that a recipient can account for the report's delay. */
   readonly wallMs: number;
   readonly problem: Failure | undefined;
 }
 
 /** What a process with the option `backup` reports about itself. */
 export interface BackupReport {
-  /** Undefined until it has read its archive. */
+  /** Undefined until the process has read its archive. */
   readonly archiveId: string | undefined;
-  /** Its cluster, and its run if it may write to the archive. */
+  /** The cluster of the process. `runId` is set only if the process may write to the archive. */
   readonly clusterId: string | undefined;
   readonly runId: string | undefined;
-  /** The run that has stored the newest status, if it belongs to that cluster (rule B4). */
+  /** The run that wrote the newest status in the archive, if that status belongs to this cluster (rule B4). */
   readonly writer: string | undefined;
-  /** The timeline that its cluster owns there. */
+  /** The timeline that the cluster owns in the archive. */
   readonly timeline: number | undefined;
-  /** The number of the newest status that it has read in that timeline. A copy of the archive falls behind it (rule B1). */
+  /**
+   * The number of the newest status that the process has read in that timeline. A process that points at a copy of the
+   * archive sees this number fall behind (rule B1).
+   */
   readonly statusNumber: number | undefined;
-  /** Why it waits for the archive, if that makes progress. The others then keep waiting, too. */
+  /** Why the process is waiting for the archive, while that wait makes progress. Its peers then keep waiting too. */
   readonly progress: string | undefined;
   /**
-   * Set when it closes. With `begun`, it still needs leaders for its calls and its departure. With `uploaded`, the archive has
-   * all that it has acknowledged.
+   * Set while the process is closing. `begun`: it still needs leaders for its pending calls and to leave the cluster.
+   * `uploaded`: the archive has every write that the process has acknowledged.
    */
   readonly closing: 'begun' | 'uploading' | 'uploaded' | undefined;
-  /** Set when it gives its cluster up, because the archive has more (rule B6). */
+  /** Set when the process abandons its cluster because the archive has newer data (rule B6). */
   readonly outdated: (Failure & { readonly clusterId: string }) | undefined;
 }
 
 /** Why `open()` waits for the archive. */
 export interface ArchiveWait {
   readonly reason: string;
-  /** Whether the wait makes progress. It then does not count against `openTimeoutMs`. */
+  /** Whether the wait is making progress, in which case it does not count against `openTimeoutMs`. */
   readonly endsByItself: boolean;
 }
 
-/** The fields of its state that a leader reports unchanged. */
+/** The fields of {@link HostStatus} that a leader copies verbatim into its reports. */
 export const REPORTED_FIELDS = [
   'shard',
   'term',
@@ -238,18 +258,18 @@ export const REPORTED_FIELDS = [
 /** The voters and the version of a shard, as its leader reports them. */
 export type ShardReport = Pick<HostStatus, Exclude<(typeof REPORTED_FIELDS)[number], 'commit'>> & {
   readonly version: Pick<HostStatus['version'], 'current'>;
-  /** The commit index, for processes that lack the shard. */
+  /** The commit index, for processes that do not host the shard. */
   readonly commit?: number;
 };
 
 export type { PeerInfo };
 
-/** Why a process waits for the list of peers or for the processes in it. */
+/** Why a process is waiting for the peer list, or for the processes on that list. */
 export interface ListWait {
-  /** What it waits for, and what the user can do. */
+  /** User-facing text: what the process is waiting for (`reason`), and what the user can do about it (`step`). */
   readonly reason: string;
   readonly step: string;
-  /** Set if the wait ends by itself at this time of the lease clock. It then does not count against `openTimeoutMs`. */
+  /** When the wait is expected to be over, on the lease clock. If set, it does not count against `openTimeoutMs`. */
   readonly untilMs?: number;
 }
 
@@ -274,12 +294,12 @@ export type HostEvent =
   | SpreadEvent
   | { readonly event: 'repair'; readonly path: string }
   | { readonly event: 'rollCall'; readonly shard: ShardId; readonly leader: MemberId }
-  /** What a process without a leader or a vote expects of the listed processes. Undefined when that wait is over. */
+  /** Why a process without a leader or a vote is waiting for the listed peers. `wait` is undefined afterwards. */
   | { readonly event: 'listWait'; readonly wait: ListWait | undefined }
   | { readonly event: 'archiveWait'; readonly wait: ArchiveWait | undefined }
-  /** C19: `close()` has begun to wait for a process that can take over the last copy of the data. */
+  /** `close()` has started waiting for a process that can take over the last copy of the data (rule C19). */
   | { readonly event: 'awaitsSuccessor' }
-  /** The archive has more than the cluster. A fault follows, but a process that is still opening starts again instead. */
+  /** The archive has newer data than the cluster. An open store then faults, while a pending `open()` retries. */
   | { readonly event: 'outdated' };
 
 /** What the shard worker sends besides the replies to {@link WorkerCalls}. */
@@ -288,62 +308,63 @@ export type FromWorker =
   | {
       readonly type: 'abandoned';
       readonly shard: ShardId;
-      /** The thread that has sent these writes. Missing for reads. */
+      /** The thread that sent these writes. Absent for reads. */
       readonly caller?: CallerId;
       readonly abandoned: readonly Abandoned[];
     }
-  /** The first `count` pending barriers have ended or failed. */
+  /** The oldest `count` pending read barriers have completed, or have failed with `failure`. */
   | {
       readonly type: 'barriers';
       readonly shard: ShardId;
       readonly count: number;
       readonly failure: Failure | undefined;
     }
-  /** The processes that the worker knows. Sent after each change. */
+  /** All processes known to the worker. Sent whenever the list changes. */
   | { readonly type: 'peers'; readonly peers: readonly PeerInfo[] }
   | Founded
   | { readonly type: 'ready'; readonly shard: ShardId }
   | { readonly type: 'event'; readonly event: HostEvent }
   | { readonly type: 'fault'; readonly failure: Failure }
-  /** The worker no longer uses the directory or the keys, and is about to end. */
+  /** The worker no longer uses the directory or the keyspaces, and is about to exit. */
   | { readonly type: 'stopped' };
 
-/** Sends a message of a shard to the threads of its callers. */
+/** Posts a message from a shard to the calling threads. */
 export type PostFromShard = (message: FromWorker) => void;
 
-/** An error that is sent to another thread. */
+/** An error in a form that can be posted to another thread. */
 export interface Failure {
   readonly code: string;
   readonly message: string;
 }
 
-/** What the shard worker receives at its start: the options of the store, and the peer's resources. */
+/** What the shard worker receives at startup: the store's options and the peer's resources. */
 export interface WorkerSetup {
   readonly settings: WorkerSettings;
-  /** The random id of this start of the process (rule I3). */
+  /** A random id that changes each time the process starts (rule I3). */
   readonly runId: string;
   /**
-   * When this process had the lock of its directory, by the lease clock. No earlier run can have promised anything
-   * since then (rule E5). Most of that promise has passed when the threads have started and read their logs.
+   * A lease-clock time at which this process already held the directory lock. No earlier run can have made a lease
+   * promise after this time, so the wait for forgotten promises counts from here (rule E5). Most of that wait has
+   * passed by the time the threads have started and read their logs.
    */
   readonly lockedAtMs: number;
   /** All shards in order, with the ids of their keyspaces. */
   readonly shards: readonly { readonly shard: ShardId; readonly keyspace: number }[];
-  /** For each shard, until when the memory of this process is known to be complete, by the lease clock. See `freshness.ts`. */
+  /** For each shard, the lease-clock time up to which the local copy is known to be complete. See `freshness.ts`. */
   readonly freshness: Float64Array;
   /** The shared memory for the metrics, by shard. Without it, nothing is measured. */
   readonly timings?: readonly ShardTimings[];
   /** The shared memory for the latency of syncs. */
   readonly syncDurations?: Durations;
-  /** The port to the worker for Redis clients, if there is one. */
+  /** The message port to the RESP worker, if there is one. */
   readonly respPort?: MessagePort | undefined;
-  /** The port through which the worker calls the option `peers`, if that is a function. */
+  /** The message port through which the worker calls the `peers` option, if that is a function. */
   readonly listPort?: MessagePort | undefined;
   readonly secret?: string | undefined;
   readonly tls?: TlsMaterial | undefined;
-  /** Whether the files in the directory lack data. They are replaced when the cluster works without them. */
+  /** Whether the files in the directory have lost data. They are replaced once the cluster is working without them. */
   readonly lostData: boolean;
-  /** Set while another process has the lock of the directory. `settings` are then those of a replica (rule W1). */
+  /** Set on a standby, while another process holds the directory lock. `settings` then describe a replica (rule W1). */
   readonly joined?:
     | { readonly dir: string; readonly identity: StoredIdentity; readonly backup?: WorkerSettings['backup'] }
     | undefined;

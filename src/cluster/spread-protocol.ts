@@ -1,4 +1,4 @@
-/** What the option `copies` adds to the messages in `protocol.ts`. Without it, these messages and fields never occur. */
+/** Extends `protocol.ts` for partial replication. These messages and fields only occur with the `copies` option. */
 
 import type { MessagePort } from 'node:worker_threads';
 import type { ShardId } from '../engine/router.js';
@@ -9,9 +9,9 @@ import type { SaveFormat } from '../rdb/spread-files.js';
 import type { MoveProgress, MoveStatus, SpreadStatus } from '../status/spread.js';
 
 export type SpreadRequest =
-  /** A request chunk with reads that the leader executes (rule H2). Their request ids count separately. */
+  /** A chunk of reads to forward to the leader (rule H2). Reads have their own sequence of request ids. */
   | { readonly type: 'reads'; readonly shard: ShardId; readonly count: number; readonly requests: Uint8Array }
-  /** A caller begins or ceases to need this shard in the memory of this process. */
+  /** A caller starts (1) or stops (-1) needing a temporary local copy of this shard. */
   | { readonly type: 'borrow'; readonly shard: ShardId; readonly change: 1 | -1 }
   /** Offers {@link SaveCalls} on `port`. Closing the port aborts the save. */
   | { readonly type: 'save'; readonly shard: 0; readonly port: MessagePort };
@@ -25,20 +25,20 @@ export type SpreadNotice =
       readonly base: number;
       readonly outcomes: Uint8Array;
     }
-  /** This process has caught up with a shard, or ceases to follow it. */
+  /** This process has caught up with a shard, or has stopped replicating it. */
   | { readonly type: 'holds'; readonly shard: ShardId; readonly isHeld: boolean };
 
-/** Whether another process reaches more members than this one. */
+/** Reports whether this process is partly partitioned: another process can reach more members than it can. */
 export type SpreadEvent = { readonly event: 'cutOff'; readonly isCutOff: boolean };
 
-/** A save of all shards at the same moment (rule H12). */
+/** A save of all shards at one consistent point in time (rule H12). */
 export interface SaveJob {
   /** For each shard, the existing file that receives its keys. */
   readonly paths: readonly string[];
   readonly format: SaveFormat;
 }
 
-/** The functions at the two ends of the port of a {@link SaveJob}. `done` is a fraction of 1. */
+/** The functions on either side of the message port of a {@link SaveJob}. `done` ranges from 0 to 1. */
 export interface SaveCalls {
   readonly worker: { save(job: SaveJob): Promise<void> };
   readonly application: { progress(done: number): void };
@@ -46,54 +46,54 @@ export interface SaveCalls {
 
 export interface SpreadReport {
   /**
-   * How many members of shard 0 the process reaches, including itself if it is one. Unlike `reach`, it omits spares. Only
-   * members connect to a spare, so each replica would otherwise appear to be cut off.
+   * How many members of shard 0 the process can reach, including itself if it is a member. Unlike `reach`, this omits
+   * spares: only members connect to a spare, so every replica would otherwise look partitioned.
    */
   readonly voters?: number | undefined;
 }
 
 export interface SpreadStanding {
-  /** Whether this process has the keys and has caught up. */
+  /** Whether this process hosts the shard and has caught up. */
   readonly isHeld?: boolean;
   /**
-   * Whether the shard may need the vote of this process. That holds until its removal is committed (rule C5).
-   * It also holds while the process has the log and reaches the leader, which could make it a voter.
+   * Whether the shard may need this process as a voter. True until its removal is committed (rule C5), and also while
+   * the process has the log and can reach the leader, which could promote it.
    */
   readonly isEligible?: boolean;
   /** The names of the voters. */
   readonly copies?: readonly string[] | undefined;
-  /** Whether a running process still copies the shard, to receive a vote. */
+  /** Whether a running process is still copying the shard in order to become a voter. */
   readonly awaitsVoter?: boolean;
   /**
-   * Whether the shard moves away from this member, and still counts the vote of its previous process. Also
-   * true on a new process during the last step of any change that replaces a lost vote.
+   * Whether the shard is moving away from this member and still counts the member's previous process as a voter. On a
+   * new process, also true during the last step of any membership change that replaces a lost voter.
    */
   readonly awaitsMove?: boolean;
-  /** In shard 0: the moves that run or are planned. Empty until this process has caught up. */
+  /** In shard 0: the running and planned shard moves. Empty until this process has caught up. */
   readonly moves?: readonly MoveStatus[];
-  /** The snapshots that this process has begun to receive. */
+  /** The attempts to transfer a snapshot to this process. */
   readonly attempts?: TransferAttempts | undefined;
 }
 
 export interface SpreadState extends Pick<SpreadStatus, 'storedTable'> {
-  /** What this process could contribute to a recovery (rule H11). */
+  /** The end of the local log, which a recovery uses to choose the surviving copy (rule H11). */
   readonly logEnd?: LogEnd;
-  /** The memory limit of a shard that this process holds. `CONFIG SET` changes it in each shard by itself. */
+  /** The memory limit of a shard that this process hosts. `CONFIG SET` changes it separately in each shard. */
   readonly memoryLimit?: Pick<ShardMemory, 'maxMemory' | 'policy'> | undefined;
-  /** On the leader: the followers without a vote, which may receive one. */
+  /** On the leader: the non-voting followers that may be promoted. */
   readonly copying?: readonly Copying[] | undefined;
 }
 
-/** How often a process has begun to receive a snapshot of a shard, or the leader could not take one. */
+/** Counts the snapshot transfers started to a process, including attempts in which the leader could not take one. */
 export interface TransferAttempts {
   readonly count: number;
-  /** Why the last failed attempt has ended. */
+  /** Why the last failed attempt failed. */
   readonly refusal: string | undefined;
 }
 
-/** How far a follower without a vote has come. */
+/** The catch-up progress of a non-voting follower. */
 export interface Copying extends MoveProgress {
   readonly id: MemberId;
-  /** The number of the transfer that sends it a snapshot now. */
+  /** The number of the snapshot transfer in flight to this follower, if any. */
   readonly transfer?: number;
 }

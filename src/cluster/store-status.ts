@@ -1,4 +1,4 @@
-/** Fills in the public status of a store with a log. The shard worker knows processes by ids, and the status by names. */
+/** Builds the public status of a store with a log, translating the shard worker's member ids into names. */
 
 import type { MemberId } from '../raft/types.js';
 import type { PeerStatus, StoreStatus } from '../status/status.js';
@@ -11,7 +11,7 @@ export interface OwnOptions {
   readonly isDiscovered: boolean | undefined;
 }
 
-/** Returns the status of this process. `opened` is missing early in `open()`, and if the shard worker does not reply. */
+/** Returns the status of this process. `opened` is absent early in `open()`, or if the shard worker is unresponsive. */
 export function storeStatusOf(
   { name, copies, isDiscovered }: OwnOptions,
   peers: readonly PeerInfo[],
@@ -33,7 +33,7 @@ export function storeStatusOf(
   };
 }
 
-/** Returns the processes that the status shows as peers (rule W8). */
+/** Filters out standbys, so that processes which share a directory appear as a single peer (rule W8). */
 export function withoutWaiting(peers: readonly PeerInfo[]): PeerInfo[] {
   return peers.filter(({ isStandby }) => !isStandby);
 }
@@ -50,6 +50,6 @@ export function peerStatusOf({
 
 /** Returns the name of the process `id`, or undefined if it is neither a member nor connected. */
 export function nameAmong(peers: readonly PeerInfo[], id: MemberId): string | undefined {
-  // 0 stands for no process, and is also the id of each member without a vote.
+  // Id 0 means "no process". All members without a voter also have id 0, so a lookup would match one of them.
   return id === 0 ? undefined : peers.find((peer) => peer.id === id)?.name;
 }

@@ -1,7 +1,7 @@
 /** Measures commits and snapshots on a shard worker. The application's thread reads the results from shared memory. */
 import { type Durations, newDurations } from '../base/histogram.js';
 
-/** The durations of one shard. */
+/** The latency histograms of one shard: commits, snapshot saves and snapshot loads. */
 export type ShardTimings = Readonly<Record<'commit' | 'save' | 'load', Durations>>;
 
 /** Returns empty timings. */

@@ -11,75 +11,75 @@ import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../raft/types
 import type { PeerStatus } from '../status/status.js';
 import { type DigestReport, encodeDigestReport } from './comparison.js';
 
-/** What a process reports about its list of peers. */
+/** What a process reports about its peer list, the addresses that its `peers` option resolves to. */
 export interface Listing {
-  /** Where others reach the process. With discovery, it is empty until the process has found itself in the list. */
+  /** The advertised address. With discovery, it is empty until the process has found itself in the list. */
   readonly address: string;
-  /** Whether the process relies on its list to have all voters. */
+  /** Whether the process relies on its list containing every voter. */
   readonly isTrusted: boolean;
-  /** The addresses of a list that never changes. Missing for a DNS name or a function, and with `dir`. */
+  /** The addresses of a static list. Absent for a DNS name or a function, and with `dir`. */
   readonly addresses?: readonly string[] | undefined;
-  /** With discovery, its option `voters`. */
+  /** With discovery: the value of the process's `voters` option. */
   readonly voters?: number | undefined;
 }
 
-/** Why a process cannot vote. */
+/** Why the peer list prevents a process from becoming a voter. */
 export interface Unlisted {
   readonly reason: string;
   /**
-   * Set if the voters list the process, but its own fixed list lacks one of them. That happens when an operator shortens the
-   * lists before the members are removed. After further restarts, only the unlisted voters would be left, and the listed
-   * processes could found a second cluster without them. So such a process must not open.
+   * Set if the voters list the process, but the process's own static list omits a voter. That happens when an operator
+   * shortens the lists before removing the members. After more restarts, only the unlisted voters would be left, and
+   * the listed processes could bootstrap a second cluster without them. So `open()` must fail in such a process.
    */
   readonly lacksVoter?: true;
 }
 
-/** A connection of one process to another one that may vote, as the first one reports it. */
+/** A connection that a process reports having to a voter or potential voter. */
 export interface ReportedLink {
   readonly id: MemberId;
-  /** The IP address at the other end. Missing for the socket of a shared directory. */
+  /** The remote IP address. Absent for the local socket of a shared directory. */
   readonly host?: string | undefined;
 }
 
 /** A connected process. */
 export interface ConnectedPeer {
   readonly id: MemberId;
-  /** Differs for each start of a process, while `id` stays with the directory (rule I3). */
+  /** Changes with every restart, whereas `id` stays with the data directory (rule I3). */
   readonly runId: string;
   readonly name: string;
-  /** Where it can be reached. Empty if it accepts no connections. */
+  /** The peer's advertised address. Empty if the peer does not listen. */
   readonly address: string;
-  /** The IP address at its end of our connection. Missing for the socket of a shared directory. */
+  /** The remote IP address of our connection. Absent for the local socket of a shared directory. */
   readonly host?: string | undefined;
-  /** The connections that it has reported. Missing until its first report. */
+  /** The peer's own connections. Absent until its first report. */
   readonly links?: readonly ReportedLink[] | undefined;
   readonly zone?: string;
-  /** What it has reported about its list of peers. Missing until its first report. */
+  /** The peer's view of its peer list. Absent until its first report. */
   readonly listing?: Listing | undefined;
-  /** The newest members that it has reported. */
+  /** The latest membership that the peer has reported. */
   readonly members?: Configuration | undefined;
   /**
-   * Whether its option `peers` or its members contain this process. Missing until its first report, and meaningful only
-   * while this process belongs to no cluster.
+   * Whether the peer's `peers` option or membership includes this process. Absent until the peer's first report, and
+   * only meaningful while this process has not joined a cluster.
    */
   readonly listsUs?: boolean | undefined;
-  /** If it leads shard 0: the names of the members that have been away for so long that a spare may replace them. */
+  /** If the peer leads shard 0: the names of the members that have been absent long enough for a spare to replace. */
   readonly givenUp?: readonly string[] | undefined;
-  /** Set if it waits for the lock of a directory. */
+  /** Set if the peer is a standby, waiting for the lock of a shared directory. */
   readonly waiting?: Hello['waiting'];
-  /** The processes of its directory, as it has reported them. Missing unless it has the lock, and others wait. */
+  /** The processes that share the peer's directory. Absent unless the peer holds the lock and has standbys. */
   readonly processes?: PeerStatus['processes'];
-  /** Whether it has reported that it is ready in the sense of rule C13. */
+  /** Whether the peer has reported that it has finished joining, so that its `open()` may resolve (rule C13). */
   readonly hasJoined?: boolean | undefined;
-  /** Whether it has reported that it is closing, or handing its directory over. */
+  /** Whether the peer has reported that it is closing or handing its directory over. */
   readonly isClosing?: boolean | undefined;
-  /** Whether it may have a vote. */
+  /** Determines whether the peer can become a voter. */
   readonly role: PeerRole;
-  /** Whether it syncs each entry before it acknowledges the entry. */
+  /** Whether the peer fsyncs each entry before acknowledging it. */
   readonly syncsFirst?: boolean | undefined;
   /**
-   * The newest cluster version of its release. It must receive no kind of frame or message of a later version
-   * (rule V6).
+   * The newest cluster version that the peer's release supports. Frame and message types from later versions must not
+   * be sent to this peer (rule V6).
    */
   readonly newest: number;
 }
@@ -87,28 +87,31 @@ export interface ConnectedPeer {
 /** The connections to other peers. Messages can be lost. */
 export interface Network {
   readonly connected: ReadonlyMap<MemberId, ConnectedPeer>;
-  /** The record of the cluster. Undefined until this process belongs to one. */
+  /** The cluster's bootstrap record. Undefined until this process belongs to a cluster. */
   readonly founding?: FoundingRecord | undefined;
-  /** What this process reports about its list of peers. Without it, the list restricts no vote. */
+  /** What this process reports about its peer list. If absent, the list does not restrict who can vote. */
   readonly listing?: Listing | undefined;
-  /** Why the last attempt to read the list of peers has failed. Undefined after a success. */
+  /** Why the last attempt to resolve the peer list failed. Undefined after a success. */
   readonly listProblem?: string | undefined;
-  /** Whether this process, or the one with the lock of its directory, may still get a vote after a wait (rule C13). */
+  /**
+   * Whether `open()` must keep waiting because this process is not in the peer list yet, or because the holder of its
+   * directory lock has not finished joining (rule C13).
+   */
   readonly awaitsListing?: boolean;
-  /** Whether this process has just started, and may be about to meet a copy of its directory (rule I6). */
+  /** Whether the startup check for a process running from a copy of this data directory is in progress (rule I6). */
   readonly isCheckingForClones?: boolean;
   /** Whether any process of the cluster has recently had a change feed (rule S6). */
   readonly hasFeeds?: boolean;
-  /** The committed members of shard 0, which the other shards follow (rule C7). Undefined if unknown. */
+  /** The committed membership of shard 0, which the other shards follow (rule C7). Undefined if unknown. */
   readonly members: Configuration | undefined;
-  /** Publishes the members that shard 0 has committed, for the connections and for the other shards. */
+  /** Publishes the membership that shard 0 has committed to the connection layer and the other shards. */
   setMembers(members: Configuration): void;
   /**
-   * Called by shard 0 with its newest members, committed or not. New voters may need each other's votes to complete the
-   * change, so they must connect before it is complete.
+   * Called by shard 0 with its latest membership, committed or not. New voters may need each other's votes to complete
+   * the membership change, so they must connect before it commits.
    */
   expectMembers?(members: Configuration): void;
-  /** Sends the report of the shards that this process leads at once, because another process waits for it. */
+  /** Sends the report on the shards that this process leads immediately, because another process is waiting for it. */
   reportVoters?(): void;
   isUp(peer: MemberId): boolean;
   /** Returns whether fewer than `bytesMax` bytes are queued. Default: the limit of {@link send}. */
@@ -116,15 +119,15 @@ export interface Network {
   /** Returns false if the frame was refused, because the peer is not connected or the queue is full. */
   send(to: MemberId, connection: PeerConnection, frame: Uint8Array): boolean;
   /**
-   * Sends the frames of the log in the first `length` of `bytes` on the bulk connection. The caller may reuse `bytes`
-   * afterwards. Returns whether the system has taken all of them, so that none waits in this process.
+   * Sends the replication frames in the first `length` bytes of `bytes` on the bulk connection. The caller may reuse
+   * `bytes` afterwards. Returns true if the kernel accepted everything, so that nothing is queued in this process.
    */
   sendFrames(to: MemberId, bytes: Buffer, length: number): boolean;
   sendHeartbeat(shard: ShardId, message: Heartbeat | HeartbeatReply): boolean;
 }
 
 /**
- * The messages that share the control connection with heartbeats. On the bulk connection they could wait for
+ * The messages that share the control connection with heartbeats. On the bulk connection they could queue behind
  * megabytes of entries or snapshot chunks, and an election or a read could time out (rule G3).
  */
 const URGENT: ReadonlySet<Message['type']> = new Set([
@@ -141,9 +144,9 @@ const URGENT: ReadonlySet<Message['type']> = new Set([
 ]);
 
 /**
- * Queued bytes above which no snapshot chunk is sent.
- * With room for a single chunk, a busy process would send only one in each turn of its event loop. The shards take
- * turns on the connection (rule G3), so only frames of the same shard wait for all queued chunks.
+ * Snapshot transfers pause while this many bytes are queued on the connection. With room for only one chunk, a busy
+ * process would send just one chunk per event loop iteration. Shards share the connection round-robin (rule G3), so
+ * only frames of the same shard wait behind all the queued chunks.
  */
 const CHUNKS_WAITING_BYTES_MAX = 1024 * 1024;
 
@@ -162,7 +165,7 @@ export class ShardTransport {
     return this.#network.isUp(peer);
   }
 
-  /** Whether the peer never has a vote. */
+  /** Whether the peer is a replica, which never votes. */
   isReplica(peer: MemberId): boolean {
     return this.#network.connected.get(peer)?.role === 'replica';
   }
@@ -177,12 +180,12 @@ export class ShardTransport {
     this.#network.send(message.to, connection, encodeMessage(this.#shard, message));
   }
 
-  /** Sends a digest to the leader, or returns it to a peer that differs. */
+  /** Sends a digest to the leader, or the leader's verdict to a peer that has diverged or lost entries. */
   report(to: MemberId, report: DigestReport): void {
     this.#network.send(to, 'control', encodeFrame(FrameKind.digest, this.#shard, encodeDigestReport(report)));
   }
 
-  /** Returns whether a snapshot may send its next chunk. Entries and requests are sent first (rule S4). */
+  /** Whether a snapshot transfer may send its next chunk. Entries and requests take priority (rule S4). */
   hasCapacityForChunk(to: MemberId): boolean {
     return this.#network.hasCapacity(to, 'bulk', CHUNKS_WAITING_BYTES_MAX);
   }
