@@ -1,4 +1,4 @@
-/** A store as seen by the worker for Redis clients. No call passes through the application's thread. */
+/** The RESP worker's view of a store. Its calls bypass the application thread. */
 
 import type { MessagePort } from 'node:worker_threads';
 import { BlockedClients } from '../../commands/blocking/blocked-clients.js';
@@ -15,8 +15,7 @@ import { type ReadPath, ReplicatedEncodedExecutor } from './executor.js';
 import { WorkerLink } from './worker-link.js';
 
 /**
- * The access of another thread to a store: its commands and its status. The handles are released when that
- * thread ends.
+ * Gives another thread access to a store's commands and status. The native handles are released when that thread exits.
  */
 export interface AttachedEngine {
   readonly executor: EncodedExecutor;
@@ -53,7 +52,7 @@ class AttachedPeer implements AttachedEngine {
       blockedClients: new BlockedClients(),
       readPath,
     });
-    // Without replies the port is useless, so this thread ends with the error, which reaches the application.
+    // The RESP server is useless without replies, so throw. The error kills this thread and reaches the application.
     this.#link.mailbox.listen((error) => {
       throw error;
     });

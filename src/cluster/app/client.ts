@@ -1,6 +1,6 @@
 /**
- * One shard, as seen by the application's thread. Collects the requests of one turn of the event loop, sends
- * them to the shard worker, and settles their promises.
+ * A calling thread's client for one shard. Batches the requests of one event loop iteration, sends them to the shard
+ * worker, and settles their promises.
  */
 
 import type { Attempt, RequestBatch } from '../../commands/executor.js';
@@ -18,16 +18,16 @@ import { ReadBarriers } from './read-barriers.js';
 
 /** Maximum size of an encoded request. It must fit into a frame. */
 export const REQUEST_BYTES_MAX = 516 * 1024 * 1024;
-/** With this size, a request chunk is sent before the turn of the event loop ends. */
+/** A request chunk that reaches this size is flushed immediately instead of waiting for more requests. */
 const TURN_BYTES_MAX = 128 * 1024;
 /** Larger requests are sent in parts of this size. */
 const PART_BYTES_MAX = 120 * 1024;
-/** The command that contains a part, for `native/src/replica/request.rs`. */
+/** The internal command that carries one part of a large request. See `native/src/replica/request.rs`. */
 const PART = 'HOLDFAST.PART';
 
 const RESOLVED = Promise.resolve();
 
-/** Decodes the reply between `start` and `end`. The result must be no view of `replies`, which is reused. */
+/** Decodes the reply between `start` and `end`. The result must not alias `replies`, because that buffer is reused. */
 export type Decode<T> = (replies: Buffer, start: number, end: number) => T;
 
 /** Receives the outcome of a request. */
@@ -62,7 +62,7 @@ class PendingRequest<T> implements Pending {
       if (value instanceof HoldfastError) this.reject(value);
       else this.#resolve(value);
     } catch (error) {
-      // The error belongs to this request only. Later ones still receive their replies.
+      // A decoding error fails only this request. Later requests still receive their replies.
       this.reject(error);
     }
   }
@@ -71,17 +71,17 @@ class PendingRequest<T> implements Pending {
 /** Sends a message to the shard worker. */
 export type Post = (message: ToShard, transfer: ArrayBuffer[]) => void;
 
-/** The ways from this thread to the shard worker. */
+/** The channel from a calling thread to the shard worker. */
 export interface Channel {
   readonly caller: CallerId;
   readonly post: Post;
-  /** Copies a chunk of writes. `continues`: it is a part of a long request, and not the last one. */
+  /** Copies a chunk of writes to the worker. `continues` is true for every part of a large request but the last. */
   submit(shard: ShardId, firstId: number, chunk: RequestWriter, continues: boolean): void;
   /** See `NativeLogCaller.waitAsHolder`. */
   waitAsHolder(shard: ShardId, id: number, at: Milliseconds): void;
   /** The lease clock. */
   now(): Milliseconds;
-  /** Runs `work` after the I/O of this turn of the event loop. */
+  /** Runs `work` after the I/O phase of the current event loop iteration. */
   defer(work: () => void): void;
 }
 
@@ -90,11 +90,14 @@ export class ShardClient {
   readonly shard: ShardId;
   /** Requests above this size are sent in parts. */
   protected readonly wholeBytesMax: number = PART_BYTES_MAX;
-  /** Whether a request can change data. Only then is it worth withdrawing, and its outcome unknown without a reply. */
+  /**
+   * Whether this client's requests can change data. If so, they can be cancelled, and a missing reply leaves their
+   * outcome unknown.
+   */
   protected readonly mayTakeEffect: boolean = true;
   protected readonly channel: Channel;
   protected readonly writer = new RequestWriter();
-  /** The requests without an outcome, by request id. */
+  /** The requests in flight, by request id. */
   readonly #pending = new PendingQueue<Pending>();
   #pendingBytes = 0;
   #lastId = 0;
@@ -115,7 +118,7 @@ export class ShardClient {
     });
   }
 
-  /** Number of requests without an outcome. */
+  /** Number of requests in flight. */
   get pending(): number {
     return this.#pending.size;
   }
@@ -135,7 +138,10 @@ export class ShardClient {
     return this.#enqueue(decodeText, () => this.writer.writeEncoded(resp));
   }
 
-  /** Runs requests that are already encoded. Returns `undefined` if single requests may be rejected now. */
+  /**
+   * Runs a batch of already encoded requests. Returns `undefined` without sending anything if the client is closed or
+   * at its limit of pending requests, where requests have to be rejected individually.
+   */
   batch(batch: RequestBatch, decode: Decode<Encoded>): Promise<Encoded[]> | undefined {
     const { requests, count } = batch;
     const isFull =
@@ -150,13 +156,16 @@ export class ShardClient {
     });
   }
 
-  /** Resolves when this process has applied every write acknowledged before the call. `asksLeader`: even under a read lease. */
+  /**
+   * Resolves once this process has applied every write that was acknowledged before the call. With `asksLeader`, the
+   * leader is contacted even if this process holds a read lease.
+   */
   barrier(asksLeader = false): Promise<void> {
     if (this.#refusal !== undefined) return Promise.reject(copyError(this.#refusal));
     return asksLeader ? this.#barriers.addForLeader() : this.#barriers.add();
   }
 
-  /** Handles a message of the shard's worker. Returns whether it was a reply, which concerns nobody else. */
+  /** Handles a message from the shard worker. Returns true if it was a reply, which needs no further handling. */
   receive(message: FromWorker): boolean {
     if (message.type === 'abandoned') this.abandoned(message.abandoned);
     else if (message.type === 'barriers') {
@@ -166,7 +175,7 @@ export class ShardClient {
     return true;
   }
 
-  /** Handles the outcomes between `start` and `end`, and returns their number. `base` is added to their request ids. */
+  /** Settles the outcomes between `start` and `end`, and returns their count. `base` is added to each request id. */
   outcomes(replies: Buffer, start: number, end: number, base = 0): number {
     let count = 0;
     for (let at = start; at < end; count++) {
@@ -178,7 +187,7 @@ export class ShardClient {
     return count;
   }
 
-  /** Rejects requests that get no reply. */
+  /** Rejects requests that the worker has given up on. */
   abandoned(list: readonly Abandoned[]): void {
     for (const range of list) {
       const { firstId, count, code, mayTakeEffect } = range;
@@ -189,15 +198,15 @@ export class ShardClient {
     }
   }
 
-  /** Rejects all further requests with this error. Pending ones continue. */
+  /** Rejects all future requests with `error`. Requests in flight are unaffected. */
   close(error: HoldfastError): void {
     this.#refusal ??= error;
-    // The worker is asked next to finish its pending requests, so it must have received them.
+    // The next step of `close()` asks the worker to drain its pending requests, so it must have received them all.
     this.#flush();
     this.#barriers.close();
   }
 
-  /** Rejects all pending and further requests. */
+  /** Rejects all pending and future requests. */
   refuse(error: HoldfastError): void {
     this.#refusal = error;
     this.#barriers.rejectAll(error);
@@ -248,8 +257,8 @@ export class ShardClient {
   }
 
   /**
-   * Requests go to the mailbox in a microtask, so they leave as soon as the caller awaits or returns. Synchronous work
-   * after a call delays them, unless they have reached `TURN_BYTES_MAX`.
+   * Flushes in a microtask, so requests reach the mailbox as soon as the caller awaits or returns. Synchronous work
+   * after a call delays the flush, unless the chunk has reached `TURN_BYTES_MAX`.
    */
   protected schedule(flush: () => void): void {
     void RESOLVED.then(flush);
@@ -261,7 +270,7 @@ export class ShardClient {
     this.#flushSoon();
   }
 
-  /** Returns the error if a request cannot be encoded. The caller then removes its incomplete bytes. */
+  /** Returns the error if the request cannot be encoded. The caller must then remove the partly written bytes. */
   #tryWrite(write: () => void): unknown {
     try {
       write();
@@ -279,9 +288,9 @@ export class ShardClient {
   }
 
   /**
-   * Sends the last request in parts, each of which is a request. So requests of other processes can run in
-   * between, and no thread handles all bytes at once. The last part has the id of the request. Returns false if
-   * there is no memory for them.
+   * Splits the last request into parts, and sends each part as a request of its own. This lets requests from other
+   * processes run in between, and no thread has to handle all the bytes at once. The last part carries the id of the
+   * original request. Returns false if memory runs out.
    */
   #sendParts(start: number, count: number): boolean {
     const request = this.writer.removeLast(start, count);
@@ -290,13 +299,13 @@ export class ShardClient {
     let isSent = true;
     for (let offset = 0; isSent && offset < request.length; offset += PART_BYTES_MAX) {
       parts.write([PART, offset, request.length, request.subarray(offset, offset + PART_BYTES_MAX)]);
-      // Each part uses a request id. That of the last part is released after the loop, because `#enqueue`
-      // assigns it.
+      // Each part consumes a request id. The last id is given back after the loop, because `#enqueue` assigns it again
+      // to the request as a whole.
       this.#lastId++;
       isSent = this.submit(parts, offset + PART_BYTES_MAX < request.length);
     }
     this.#lastId--;
-    // The writer still has the large buffer of the request, which `clear` releases.
+    // The writer still holds the request's large buffer, which `clear` releases.
     this.writer.clear();
     return isSent;
   }
@@ -309,7 +318,10 @@ export class ShardClient {
     this.channel.post({ type: 'withdraw', shard: this.shard, caller, ids: this.#cancelled.splice(0) }, []);
   };
 
-  /** The chunk ends with the newest request. Returns false, and rejects its requests, if there is no memory for it. */
+  /**
+   * Submits `chunk`, whose last request must have the id `#lastId`. If memory runs out, rejects the chunk's requests
+   * and returns false.
+   */
   protected submit(chunk: RequestWriter, continues: boolean): boolean {
     const firstId = this.#lastId - chunk.count + 1;
     try {
@@ -323,7 +335,7 @@ export class ShardClient {
     }
   }
 
-  /** The wait takes a request id, so the requests before it have to leave first. */
+  /** Waits under a read lease (rule F8). The wait consumes a request id, so earlier requests are flushed first. */
   #waitAsHolder(at: Milliseconds, onEnd: (isPassed: boolean) => void): void {
     this.#flush();
     this.#pending.add(++this.#lastId, {

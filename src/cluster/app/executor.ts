@@ -31,31 +31,31 @@ import { errorOfLine } from '../../resp-codec/reply.js';
 import { type Decode, decodeBytes, decodeText, type ShardClient } from './client.js';
 import { loadOnOtherShards } from './script-loads.js';
 
-/** Maximum size of all arguments together, as `proto-max-bulk-len` of Redis for each of them. */
+/** Maximum total size of a request's arguments. Redis applies this limit per argument (`proto-max-bulk-len`). */
 const ARGUMENTS_BYTES_MAX = 512 * 1024 * 1024;
-/** A string of this length is always below the limit when it is encoded as UTF-8. */
+/** Strings shorter than this are far below the limit even as UTF-8, so their exact byte length is not computed. */
 const ALWAYS_SHORT_LENGTH = ARGUMENTS_BYTES_MAX / 3 / 1024;
 /** Longer encoded replies are returned as Buffers, shorter ones as strings. */
 const TEXT_BYTES_MAX = 4096;
-/** Most writes return `OK` or a small integer. Their conversion needs no native call. */
+/** Replies up to this size are converted without a native call. Most writes return `OK` or a small integer. */
 const SHORT_REPLY_BYTES = 5;
 
-/** What an executor needs of its store. */
+/** The dependencies of an executor. */
 export interface ExecutorDeps {
   readonly clients: readonly ShardClient[];
-  /** Reads if a lease allows it. */
+  /** The handle for reads under a lease. It refuses the read if no lease covers it. */
   readonly linearizable: NativeHandle<Bulk>;
-  /** Reads without a lease. */
+  /** The handle for reads after a read barrier. It does not check for a lease. */
   readonly afterBarrier: NativeHandle<Bulk>;
   readonly blockedClients: BlockedClients;
   readonly readPath: ReadPath;
 }
 
-/** Where a store runs its linearizable reads. */
+/** The strategy by which a store runs linearizable reads. */
 export interface ReadPath {
   /** Runs an operation that does not write. */
   read<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrategy): R | Promise<R>;
-  /** The class of the clients that `read` needs. */
+  /** The {@link ShardClient} subclass that `read` requires. */
   readonly Client?: typeof ShardClient;
   /** See `EncodedExecutor.leaderReads`. */
   leaderReadsOf?(clients: readonly ShardClient[]): EncodedExecutor['leaderReads'];
@@ -67,13 +67,13 @@ export interface Operation<R> {
   readonly route: Route;
   /** Sends the requests through the log of a shard. */
   send(client: ShardClient): Promise<R>;
-  /** Converts a reply in the encoding of the log. */
+  /** Decodes a reply from the log's encoding. */
   readonly decode: Decode<R>;
-  /** Runs `requests` on the memory of this process. Returns `undefined` if it may not be read now. */
+  /** Runs `requests` against the local copy. Returns `undefined` if the local copy may not be read right now. */
   read(handle: NativeHandle<Bulk>, requests: readonly Request[]): R | undefined;
 }
 
-/** The reads of a process that has all shards: from its memory, after a read barrier unless it has a lease. */
+/** The read path with full replication: reads the local copy, after a read barrier unless a lease covers the read. */
 export const LOCAL_READS: ReadPath = {
   read(deps, operation, strategy) {
     if (strategy === 'log') return sendToLog(deps, operation, false);
@@ -82,7 +82,7 @@ export const LOCAL_READS: ReadPath = {
   },
 };
 
-/** Runs an operation in the log or in memory. Not async, so that a write creates only one promise. */
+/** Sends a write to the log, and a read to the read path. Not async, so that a write allocates only one promise. */
 function run<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrategy): R | Promise<R> {
   const writes = operation.requests.some(({ command }) => command.write);
   return writes ? sendToLog(deps, operation, true) : deps.readPath.read(deps, operation, strategy);
@@ -99,11 +99,12 @@ export function sendToLog<R>(deps: ExecutorDeps, operation: Operation<R>, writes
 }
 
 /**
- * Waits for the replies of all shards, and rejects if one has failed. `ERR` has the lowest priority. Otherwise a repeated
- * `FUNCTION LOAD` would report that the library exists, although a shard without a leader still lacks it.
+ * Waits for the replies of all shards, and rejects if any shard failed. Other errors take precedence over `ERR`.
+ * Otherwise a retried `FUNCTION LOAD` would report that the library already exists, although a leaderless shard still
+ * does not have it.
  *
- * The error of one shard describes only that shard. If it has no majority, `FLUSHALL` has still emptied the others, and the
- * caller must not conclude that nothing has happened.
+ * A partial failure sets `mayTakeEffect`. For example, if one shard has no quorum, `FLUSHALL` has still emptied the
+ * other shards, and the caller must not conclude that nothing happened.
  */
 export async function afterAllShards(replies: readonly Promise<unknown>[], writes = true): Promise<void> {
   const results = await Promise.allSettled(replies);
@@ -118,9 +119,9 @@ export async function afterAllShards(replies: readonly Promise<unknown>[], write
 }
 
 /**
- * Calls `read` after a read barrier. All such reads must use this function, so that those of one barrier run in the
- * order of their calls. With one more promise in between, a later read of a Redis client could overtake an earlier one.
- * The worker applies entries meanwhile, so the second reply would be older than the first.
+ * Calls `read` after a read barrier. Every such read must go through this function, so that reads which share a barrier
+ * run in call order. A path with one extra promise hop would let a later read of a Redis client overtake an earlier
+ * one. The worker keeps applying entries meanwhile, so the second reply could show older data than the first.
  */
 async function afterBarrier<R>(
   deps: ExecutorDeps,
@@ -150,8 +151,8 @@ function readAfterBarrier<R>(
 }
 
 /**
- * Returns the arguments of a request for the log. A script that may write can ask for facts of this process, such as
- * the numbers of subscribers. They become part of the request, so that the script has the same replies on all peers.
+ * Returns the arguments to append to the log for a request. A script that may write can read process-local state, such
+ * as subscriber counts. That state is captured into the request, so that the script behaves the same on all peers.
  */
 function logArgv(deps: ExecutorDeps, request: Request): readonly Argument[] {
   const argv = addressedArgv(request);
@@ -160,7 +161,7 @@ function logArgv(deps: ExecutorDeps, request: Request): readonly Argument[] {
   return observed === undefined ? argv : addressedArgv(withCaller(request, { observed }));
 }
 
-/** Returns the clients of the shards of a route. `only` restricts the route `all`. */
+/** Returns the clients of the shards that `route` addresses. `only` narrows the route `all` to these shards. */
 export function clientsOf(
   { clients }: ExecutorDeps,
   route: Route,
@@ -191,7 +192,7 @@ export class ReplicatedExecutor implements Executor {
     return this.#deps.linearizable;
   }
 
-  /** Rejects all further requests with this error. Pending ones continue. */
+  /** Rejects all future requests with `error`. Requests in flight are unaffected. */
   refuse(error: HoldfastError): void {
     this.#refusal = error;
   }
@@ -314,21 +315,18 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
   }
 }
 
-/**
- * Converts a reply to a string with one character for each byte. Short ones are converted without a native
- * call.
- */
+/** Converts a reply to a latin1 string. Short replies are converted without a native call. */
 function textOf(bytes: Buffer, start: number, end: number): string {
   if (end - start > SHORT_REPLY_BYTES) return bytes.toString('latin1', start, end);
   const at = (offset: number): number => bytes[Math.min(start + offset, end - 1)] ?? 0;
   return String.fromCharCode(at(0), at(1), at(2), at(3), at(4)).slice(0, end - start);
 }
 
-/** Returns a decoder that converts replies of the log to RESP. */
+/** Returns a decoder that transcodes replies from the log's encoding to the client's RESP `encoding`. */
 export function encodeReplyAs(encoding: ReplyEncoding): Decode<Encoded> {
   return (replies, start, end) => {
     const kind = replies[start];
-    // The log has the encoding 0. Status replies, errors, integers and strings are the same for all clients.
+    // The log uses encoding 0. Simple strings, errors, integers and bulk strings are the same in every encoding.
     const isEqual = encoding === 0 || kind === 0x2b || kind === 0x2d || kind === 0x3a || kind === 0x24;
     if (!isEqual) return native.transcodeReply(replies.subarray(start, end), encoding);
     if (end - start > TEXT_BYTES_MAX) return Buffer.from(replies.subarray(start, end));

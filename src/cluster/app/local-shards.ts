@@ -5,7 +5,7 @@ import type { MemberId } from '../../raft/types.js';
 import { limitFreshness, stalenessOf } from '../freshness.js';
 import { newTimings, type ShardTimings } from '../timings.js';
 
-/** The shards in the memory of this process, and what the application's thread knows of them without asking the worker. */
+/** The local shards, and the state that the application thread can read without asking the shard worker. */
 export class LocalShards {
   /** The id of each shard's keyspace, which is also that of its state machine. */
   readonly keyspaces: readonly number[];
@@ -34,13 +34,13 @@ export class LocalShards {
     return this.ready.size === this.keyspaces.length;
   }
 
-  /** Returns the greatest possible age of `shards` in milliseconds, or Infinity if it is unknown. */
+  /** Returns an upper bound on the staleness of `shards` in milliseconds, or Infinity if it is unknown. */
   staleness(shards: readonly ShardId[]): number {
     const freshMs = Math.min(...shards.map((shard) => this.freshness[shard] ?? 0));
     return stalenessOf(freshMs, native.boottimeMs()) ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Refuses all further reads from the memory. A worker that has failed may not have revoked its leases itself. */
+  /** Blocks all further local and leased reads. A crashed worker may not have revoked its leases itself. */
   revokeLeases(): void {
     for (const [shard, id] of this.keyspaces.entries()) {
       native.replicaSetLease(id, 0);

@@ -1,6 +1,7 @@
 /**
- * The way of writes between a calling thread and the shard worker: two native queues for all shards
- * (`native/src/log/requests/mailbox.rs`). Everything else between these threads uses their `MessagePort`.
+ * Carries writes and their replies between a calling thread and the shard worker, through two native queues that all
+ * shards share (`native/src/log/requests/mailbox.rs`). All other traffic between these threads uses their
+ * `MessagePort`.
  */
 
 import { setImmediate } from '../../base/timers.js';
@@ -16,10 +17,10 @@ import type { CallerId } from '../protocol.js';
 import { type Channel, type Post, ShardClient } from './client.js';
 
 const BLOCK_HEADER_BYTES = 6;
-/** The replies of a turn, until they are decoded. */
+/** Scratch buffer that holds a batch of replies until they are decoded. */
 const REPLIES = Buffer.allocUnsafeSlow(64 * 1024);
 
-/** The clients of all shards in one thread, and their end of the queues. */
+/** One calling thread's end of the queues, with its clients for all shards. */
 export class Mailbox implements Channel {
   readonly clients: readonly ShardClient[];
   readonly caller: CallerId;
@@ -27,7 +28,7 @@ export class Mailbox implements Channel {
   readonly #native: NativeLogCaller;
   #stopListening = (): void => {};
   #isWakeDeferred = false;
-  /** Whether the last replies have woken several callers, which will probably all send their next requests. */
+  /** Whether the last batch of replies resumed several callers, which will probably all send another request. */
   #hasWokenSeveral = false;
 
   /** @param keyspaces - The native ids of all shards. */
@@ -38,7 +39,7 @@ export class Mailbox implements Channel {
     this.clients = keyspaces.map((_, shard) => new Client(shard, this));
   }
 
-  /** Takes the replies whenever the worker has some. Calls `onError` if that is impossible, or becomes so. */
+  /** Starts collecting replies whenever the worker signals them. Calls `onError` if listening fails, now or later. */
   listen(onError: (error: HoldfastError) => void): void {
     this.#stopListening = listenForWakeUps(
       () => this.#native.listen(),
@@ -48,11 +49,12 @@ export class Mailbox implements Channel {
   }
 
   /**
-   * A lone request wakes the worker at once. While others are under way, it is woken at the end of the turn. In a server,
-   * each request starts in its own callback, and would otherwise get its own wake-up, frame and entry.
+   * Enqueues a chunk. A lone request wakes the worker immediately. While other requests are in flight, the wake-up is
+   * deferred to the end of the event loop iteration. In a server, each request starts in its own callback, and would
+   * otherwise cost its own wake-up, frame and log entry.
    *
-   * Only the wake-up waits. A caller can keep this turn from ending, for example by reading in a loop until it sees its
-   * own write. The worker then finds the requests with its next frame or timer.
+   * Only the wake-up is deferred, never the enqueue. A caller can block the event loop, for example by spinning until
+   * it reads its own write. The worker then still finds the request when its next frame or timer wakes it.
    */
   submit(shard: ShardId, firstId: number, chunk: RequestWriter, continues: boolean): void {
     const { count } = chunk;
@@ -99,8 +101,8 @@ export class Mailbox implements Channel {
   }
 
   /**
-   * Settles the requests that have replies. Must also be called before a message of the worker is handled, which could
-   * otherwise reject a request that had its reply first.
+   * Settles the requests whose replies have arrived. Must also be called before handling a message from the worker,
+   * which could otherwise reject a request that was already answered.
    */
   takeReplies(): void {
     let count = 0;
@@ -109,7 +111,7 @@ export class Mailbox implements Channel {
     if (count > 0) this.#hasWokenSeveral = count > 1;
   }
 
-  /** Returns the number of outcomes in the blocks. */
+  /** Passes each block of outcomes to its shard's client. Returns the total number of outcomes. */
   #settle(blocks: Buffer, length: number): number {
     let count = 0;
     for (let at = 0; at < length; ) {
@@ -121,7 +123,7 @@ export class Mailbox implements Channel {
     return count;
   }
 
-  /** Rejects all pending and further requests, and closes the socket. */
+  /** Rejects all pending and future requests, and closes the wake-up socket. */
   refuse(error: HoldfastError): void {
     this.takeReplies();
     for (const client of this.clients) client.refuse(error);

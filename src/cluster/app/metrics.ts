@@ -9,7 +9,7 @@ import type { HostEvent } from '../protocol.js';
 import type { ShardTimings } from '../timings.js';
 import type { Peer } from './peer.js';
 
-/** How long the metrics wait for the shard worker. Half of the default time limit of Prometheus. */
+/** How long a scrape waits for the shard worker: half of Prometheus's default scrape timeout. */
 const STATUS_MS = 5_000;
 
 /** Collects the metrics of a peer on the application's thread. */
@@ -59,7 +59,10 @@ export class PeerMetrics {
     };
   }
 
-  /** Never rejects. A store that shares no directory does not even ask its worker. */
+  /**
+   * Returns the metrics of the other processes that share the directory. Never rejects. Skips the call to the worker if
+   * the directory is not shared.
+   */
   async ofSiblings(): Promise<readonly unknown[]> {
     const { worker, peers, id, hasLock } = this.#peer;
     if (hasLock && !peers.some((peer) => peer.id === id && peer.processes)) return [];

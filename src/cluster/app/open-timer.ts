@@ -1,11 +1,14 @@
 import { clearTimeout, setTimeout } from '../../base/timers.js';
 import { native } from '../../native/addon.js';
 
-/** The time limit of `open()`. It stands still while the process waits for `listLagMs` or restores its data, which can take longer. */
+/**
+ * The timeout of `open()`. It is paused while the process waits out `listLagMs` or restores a backup, because either
+ * can take longer than the timeout.
+ */
 export class OpenTimer {
   readonly #expire: () => void;
   #leftMs: number;
-  /** Undefined while the time does not count. */
+  /** Undefined while the timer is paused. */
   #running: { readonly timer: NodeJS.Timeout; readonly sinceMs: number } | undefined;
 
   constructor(timeoutMs: number, expire: () => void) {
@@ -13,13 +16,13 @@ export class OpenTimer {
     this.#expire = expire;
   }
 
-  /** The part of the limit that is left. */
+  /** The remaining time, at least 1 ms. */
   get leftMs(): number {
     const usedMs = this.#running === undefined ? 0 : native.boottimeMs() - this.#running.sinceMs;
     return Math.max(1, this.#leftMs - usedMs);
   }
 
-  /** Lets the time count from now on, or not. */
+  /** Resumes or pauses the timer. */
   setRunning(isRunning: boolean): void {
     this.#leftMs = this.leftMs;
     clearTimeout(this.#running?.timer);

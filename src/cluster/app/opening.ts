@@ -17,12 +17,15 @@ import type { Peer } from './peer.js';
 import type { QuorumWatch } from './quorum-watch.js';
 import type { Reporter } from './reporter.js';
 
-/** How often to report the peers for which `open()` waits. */
+/** How often to report which peers `open()` is waiting for. */
 const WAITING_EVERY_MS = 5_000;
-/** How long a process that is opening must be without the voters of its cluster before it starts again. */
+/** How often to check whether an opening process has lost all voters. Two positive checks in a row restart `open()`. */
 const ORPHANED_MS = 2_000;
 
-/** One attempt of `open()` to start a {@link Peer}: its time limit, its reports of what it waits for, and the reasons to give it up. */
+/**
+ * One attempt by `open()` to start a {@link Peer}. Enforces the timeout, reports what `open()` is waiting for, and
+ * decides when to abandon the attempt.
+ */
 export class Opening {
   isOpen = false;
   readonly #options: CheckedOptions;
@@ -30,7 +33,7 @@ export class Opening {
   protected readonly peer: Peer;
   readonly #quorum: QuorumWatch;
   readonly #reporter: Reporter;
-  /** Settles with the first reason to end the wait. */
+  /** Settles on the first of success, failure, timeout or abandonment. */
   readonly #outcome = deferred();
   /** Set while `open()` waits. */
   #timer: OpenTimer | undefined;
@@ -39,9 +42,9 @@ export class Opening {
   #archiveWait: ArchiveWait | undefined;
   /** The final `restore` event of each shard that this process has restored. */
   readonly #restored: StoreEvents['restore'][0][] = [];
-  /** B6: whether the archive has more than the cluster that this process has joined. */
+  /** Whether the archive has newer data than the cluster that this process joined (rule B6). */
   isOutdated = false;
-  /** The shards for which `open()` has waited at the last look, if they have different voters. */
+  /** With partial replication: the shards that `open()` was still waiting for at the last check. */
   protected awaited: readonly AwaitedShard[] = [];
 
   constructor(
@@ -58,10 +61,10 @@ export class Opening {
     this.#reporter = reporter;
   }
 
-  /** Resolves when this peer has the data, and its vote if one is due to it. */
+  /** Resolves once this peer has caught up and, if it is in line for a vote, has become a voter. */
   async start(): Promise<void> {
     const { signal } = this.#options;
-    // The signal may have been aborted while this module was loaded. No thread must start then.
+    // The signal may have been aborted while this module was loading. In that case, do not start any thread.
     signal?.throwIfAborted();
     if (this.#options.backup !== undefined) checkSdk(this.#options.backup.to);
     const { promise, resolve, reject } = this.#outcome;
@@ -70,8 +73,7 @@ export class Opening {
     this.#timer = timer;
     let reports = 0;
     const reporter = setInterval(() => this.#reportWaiting(++reports === 1), WAITING_EVERY_MS);
-    // The state must be seen twice in a row, so that a connection which is just being opened again ends no
-    // attempt.
+    // Require two positive checks in a row, so that a brief reconnect does not abandon the attempt.
     let wasOrphaned = false;
     const watcher = setInterval(() => {
       if (wasOrphaned && this.#isOrphaned) this.abandon();
@@ -93,7 +95,7 @@ export class Opening {
     this.#warnIfRestored();
   }
 
-  /** A restore can lose the last writes, so an application that listens to nothing must still learn which time it has reached. */
+  /** Warns with the restore point if nobody listens for `restore`, because a restore can lose the last writes. */
   #warnIfRestored(): void {
     const [first] = this.#restored;
     if (first === undefined || !this.#reporter.isUnheard('restore')) return;
@@ -108,12 +110,12 @@ export class Opening {
     process.emitWarning(`${text}${skipped}. ${advice}`, { code: 'HOLDFAST_RESTORED' });
   }
 
-  /** Ends this attempt, so that the next one begins. It has no effect on an open store. */
+  /** Abandons this attempt, so that `open()` retries with the remaining time. Has no effect once the store is open. */
   abandon(): void {
     if (this.#timer !== undefined) this.#outcome.reject(new OrphanedError(this.#timer.leftMs));
   }
 
-  /** Notes what an event of the worker says about the wait. */
+  /** Updates the reasons for waiting from an event of the worker. */
   observe(event: HostEvent): void {
     if (event.event === 'refused') this.#refusal = { ...event, message: `${event.code}: ${event.message}` };
     else if (event.event === 'restore' && event.isDone) this.#restored.push(event);
@@ -133,7 +135,7 @@ export class Opening {
     return missingMembers(this.#known).map(peerStatusOf);
   }
 
-  /** The members and the running processes. Before a worker has reported them, those of the options. */
+  /** The members and the running processes. Falls back to the configured peers until the worker has reported. */
   get #known(): readonly PeerInfo[] {
     const { self, peers } = this.#options;
     if (this.peer.peers.length > 0) return this.peer.peers;
@@ -142,9 +144,10 @@ export class Opening {
   }
 
   /**
-   * C15: whether this process has joined a cluster, has no data of it yet, and reaches none of its other voters. If they have
-   * ended, its founding record would prevent their successors from founding a new cluster. Without a directory, it loses
-   * nothing by starting again. A process that takes part in roll calls stays, because its log may be the newest one.
+   * Whether this process has joined a cluster, has no data yet, and cannot reach any other voter (rule C15). If those
+   * voters have exited, this process's bootstrap record would prevent their replacements from bootstrapping a new
+   * cluster. Without a directory, it loses nothing by starting over. A member with automatic recovery (roll calls)
+   * never counts as orphaned, because its log may be the newest one.
    */
   get #isOrphaned(): boolean {
     const { id, shards, peers } = this.peer;
@@ -195,7 +198,10 @@ export class Opening {
     return this.#quorum.hasQuorum;
   }
 
-  /** C8: a process that cannot get a vote opens like any other, but the deployment that follows would leave no voter. */
+  /**
+   * Warns if the peer list keeps this process from becoming a voter (rule C8). Such a process opens normally, but a
+   * rollout of such processes would leave no voters. Throws `FOREIGN` if the process's own list omits a voter.
+   */
   async #warnIfUnlisted(): Promise<void> {
     const { self, role, isDiscovered, listen } = this.#options;
     if (role !== 'member' || listen === undefined) return;
@@ -213,7 +219,10 @@ export class Opening {
     this.#reporter.warn('unlisted', 'HOLDFAST_UNLISTED', { message });
   }
 
-  /** Discovered peers and a restore can wait for a minute even if all is well. Without a word, the application would seem to hang. */
+  /**
+   * Emits `waiting`. Discovery or a restore can take a minute even when all is well, so in those cases the first report
+   * also prints a warning if nobody listens. Otherwise the application would seem to hang.
+   */
   #reportWaiting(isFirst: boolean): void {
     const reason = this.reasonOfWaiting();
     const canBeLong = this.#options.isDiscovered || this.#archiveWait !== undefined;

@@ -30,7 +30,7 @@ import { Peer } from './peer.js';
 import { QuorumWatch } from './quorum-watch.js';
 import { Reporter } from './reporter.js';
 
-/** A store with a log. This process is a peer of the cluster. With the option `copies`, `SpreadEngine` extends it. */
+/** The engine of a store with a Raft log. `SpreadEngine` extends it for partial replication (the `copies` option). */
 export class PeerEngine implements Engine, Cluster {
   readonly kind: Engine['kind'];
   readonly dir: string | undefined;
@@ -45,8 +45,8 @@ export class PeerEngine implements Engine, Cluster {
   readonly #blockedClients = new BlockedClients();
   readonly #executors: ReplicatedExecutor[] = [];
   /**
-   * `application`: released when the store starts to close. `lasting`: released last, because pending calls
-   * need them.
+   * Native handles by lifetime. `application` handles are released when `close()` starts. `lasting` handles are
+   * released at its end, because pending calls still need them.
    */
   readonly #handles: { readonly application: NativeHandle<Bulk>[]; readonly lasting: NativeHandle<Bulk>[] } =
     {
@@ -106,7 +106,7 @@ export class PeerEngine implements Engine, Cluster {
     return new Opening(...parts);
   }
 
-  /** `shards`: those that count for the age of `store.local`. */
+  /** `shards` selects the shards that count towards `store.local.staleness()`. */
   protected localData(shards = [...this.peer.shards.keyspaces.keys()]): LocalData {
     const peer = this.peer;
     return {
@@ -136,7 +136,7 @@ export class PeerEngine implements Engine, Cluster {
     return executor;
   }
 
-  /** `lifetime`: how long the handle for reads without a barrier is needed. */
+  /** `lifetime` applies to the handle for reads under a lease. See `#handles`. */
   #executorDeps(lifetime: 'application' | 'lasting', bytes: boolean): ExecutorDeps {
     const attach = (mode: HandleMode): NativeHandle<Bulk> =>
       bytes
@@ -226,7 +226,7 @@ export class PeerEngine implements Engine, Cluster {
     this.quorum.stop();
     for (const executor of this.#executors) executor.refuse(closed);
     for (const handle of this.#handles.application) handle.release();
-    // Blocked clients with a pending attempt still receive its reply.
+    // A blocked client whose pop is already in flight still receives the reply.
     this.#blockedClients.refuse(closed);
     await others;
     await this.peer.close(closed);
@@ -240,7 +240,7 @@ export class PeerEngine implements Engine, Cluster {
     return new StoreReads(strings, buffers, why, staleness);
   }
 
-  /** Registers a handle for its release. */
+  /** Registers a handle to be released by `close()`. */
   #held<H extends NativeHandle<Bulk>>(kind: 'application' | 'lasting', handle: H): H {
     this.#handles[kind].push(handle);
     return handle;
@@ -268,7 +268,10 @@ export class PeerEngine implements Engine, Cluster {
     return `without handing over its vote: ${reason}. ${effect}`;
   }
 
-  /** C19: explains the delay when it begins, because a platform may kill the process before `closeTimeoutMs` has passed. */
+  /**
+   * Explains why `close()` is waiting for a process to take over the last copy (rule C19). Reported when the wait
+   * starts, because the orchestrator may kill this process before `closeTimeoutMs` expires.
+   */
   #reportAwaitedSuccessor(): void {
     const { self, closeTimeoutMs } = this.options;
     const reason = `peer ${self.name} is the last voter and has no dir, so close() waits up to ${closeTimeoutMs} ms (closeTimeoutMs) for a new process to take over its data`;

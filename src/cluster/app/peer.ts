@@ -1,6 +1,6 @@
 /**
- * One process as a peer of a cluster, as seen by the application's thread. Enters the directory, starts the
- * threads, takes the lock over from another process, and runs the steps of `close()`.
+ * The application thread's side of a cluster peer. Opens the data directory, starts the threads, takes over the
+ * directory lock from another process, and runs the steps of `close()`.
  */
 
 import { messageOf } from '../../base/kinds.js';
@@ -40,38 +40,38 @@ import { WorkerLink } from './worker-link.js';
 export interface PeerDeps {
   readonly options: CheckedOptions;
   readonly Client?: typeof ShardClient | undefined;
-  /** Whether the files in `dir` lack data, so that it has to be copied from the others. */
+  /** Whether the files in `dir` have lost data, which must then be copied from other peers. */
   readonly lostData: boolean;
   /** Reports an event to the application. Must not throw. */
   readonly onEvent: (event: HostEvent) => void;
-  /** `close()` could not pass the vote on, for this reason. Must not throw. */
+  /** Called if `close()` could not leave the cluster safely. Must not throw. */
   readonly onUnsafeClose: (reason: string) => void;
-  /** `close()` could not send the last writes to the archive, for this reason. Must not throw. */
+  /** Called if `close()` could not upload the last writes to the archive. Must not throw. */
   readonly onNotUploaded: (reason: string) => void;
-  /** Another process has had the lock of the directory, and what this attempt knows of it is outdated. `open()` starts again. */
+  /** Restarts `open()`: another process has held the directory lock, so this attempt's view of the files is stale. */
   readonly onAbandoned: () => void;
   /** The store is faulted, and all pending calls are rejected. */
   readonly onFault: (error: HoldfastError) => void;
 }
 
-/** The life of one peer, from `open()` to `close()` or a fault. */
+/** The lifecycle of one peer, from `open()` to `close()` or a fault. */
 export class Peer {
   readonly shards: LocalShards;
   /** For requests and calls to the shard worker. */
   readonly worker: WorkerLink;
   readonly threads: Threads;
-  /** The bytes that waited to be sent to other peers at the last {@link status}. */
+  /** The size of the send queues to other peers, as of the last {@link status} call. */
   sendQueueBytes = 0;
   readonly #options: CheckedOptions;
   readonly #deps: PeerDeps;
   readonly #ready = deferred();
   readonly #ending = new AbortController();
-  /** Aborted with the error for further calls, at a fault or when `close()` stops the threads. */
+  /** Aborted on a fault, or when `close()` stops the threads. The reason is the error that later calls get. */
   readonly ended: AbortSignal = this.#ending.signal;
   /** Set when this process belongs to a cluster. */
   #cluster: Founded | undefined;
   readonly #directory: DirectoryAccess | undefined;
-  /** The name by which the cluster knows this process, while another one has the lock of its directory. */
+  /** The replica name that this process uses while another process holds the directory lock. */
   #replicaName: string | undefined;
   #isDiskFull = false;
   #stopping: Promise<void> | undefined;
@@ -94,11 +94,11 @@ export class Peer {
     if (options.tls !== undefined) options.tls.onChange = (tls) => this.worker.tell('setTls', tls);
   }
 
-  /** Starts the threads. Resolves when this peer has the data of all shards, and its vote if one is due to it. */
+  /** Starts the threads. Resolves once this peer has caught up and, if it is in line for a vote, has become a voter. */
   async start(): Promise<void> {
     this.worker.mailbox.listen((error) => this.#fault(error));
     const directory = this.#directory;
-    // The process with the lock may repair the files. Afterwards this one must not discard them.
+    // The lock holder may repair the files, and this process must not discard them later based on a stale `lostData`.
     if (this.#deps.lostData && directory?.tryEnter() === false) {
       this.#deps.onAbandoned();
       return this.#ready.promise;
@@ -115,17 +115,17 @@ export class Peer {
     directory?.opened();
   }
 
-  /** False while another process has the lock of the directory, so that this one is a replica (rule W1). */
+  /** False while another process holds the directory lock, and this process runs as a standby replica (rule W1). */
   get hasLock(): boolean {
     return this.#replicaName === undefined;
   }
 
-  /** Why this process can neither lock its directory nor reach the process with the lock, while that is so. */
+  /** Set while this process can neither lock the directory nor reach the lock holder. Explains why. */
   get reasonOfWaiting(): string | undefined {
     return this.#directory?.reasonOfWaiting;
   }
 
-  /** W3: this process has got the lock, and continues as the member. Resolves to the reason if it remains a replica. */
+  /** Promotes this standby to member after it acquired the lock (rule W3). Resolves to the reason if that fails. */
   async #takeOver(): Promise<Failure | undefined> {
     const setup = this.#newSetup();
     const failure = await this.worker.callWith(portsOf(setup), 'takeOver', setup);
@@ -140,13 +140,16 @@ export class Peer {
     return undefined;
   }
 
-  /** W7: continues as a replica, and closes the files, so that another process can take over. */
+  /** Demotes this member to a replica and closes its files, so that another process can take over (rule W7). */
   async #handOver(member: StoredIdentity): Promise<void> {
     const setup = { ...this.#newSetup(), ...this.#asReplicaOf(member) };
     await this.worker.callWith(portsOf(setup), 'handOver', setup);
   }
 
-  /** W7: a faulted store may never be closed. It must not keep the other processes of its directory from continuing. */
+  /**
+   * Releases the directory after a fault (rule W7). The application may never close a faulted store, which would
+   * otherwise keep the standbys from taking over.
+   */
   async #giveUpDirectory(): Promise<void> {
     this.#event({ event: 'directory', hasLock: false });
     await this.#stopThreads();
@@ -164,12 +167,12 @@ export class Peer {
     return client;
   }
 
-  /** Returns why local reads are refused now. */
+  /** Returns the error for a refused `store.local` read. */
   notReady(): HoldfastError {
     return this.#failure ?? new HoldfastError('NOT_READY', 'this peer has not caught up with the others yet');
   }
 
-  /** Returns why leased reads of this key are refused now. */
+  /** Returns the error for a refused `store.leased` read of `key`. */
   notLeased(key: Argument | undefined): HoldfastError {
     if (this.#failure !== undefined) return this.#failure;
     const slot = key === undefined ? 0 : native.slotOf(typeof key === 'object' ? key : String(key));
@@ -188,13 +191,13 @@ export class Peer {
     return nameAmong(this.worker.peers, id);
   }
 
-  /** Requests a change of the members from the leader of shard 0. */
+  /** Asks the leader of shard 0 for a membership change. */
   changeMembers(request: MemberRequest): Promise<MemberReply> {
-    // The request would reach the new run, for which the name of the replica means nothing.
+    // Wait for the takeover. The request would be handled after it, when `#replicaName` no longer names this process.
     const takingOver = this.#directory?.takingOver;
     if (takingOver !== undefined) return takingOver.then(() => this.changeMembers(request));
     const name = this.#replicaName;
-    // A process without the lock has no vote, so the cluster can always do without it.
+    // A standby has no vote, so it is always safe to stop. Ask under its replica name, not under the member's name.
     const own = name !== undefined && request.action === 'stop' ? { ...request, name } : request;
     if (name !== undefined && request.action === 'recover') {
       const text = `${this.#options.dir} is locked by another process, and only that one can recover the cluster`;
@@ -220,27 +223,27 @@ export class Peer {
     return storeStatusOf({ ...this.#options, name: this.#options.self.name }, this.peers, opened);
   }
 
-  /** Returns the place of this process in each open shard. */
+  /** Returns the role and voting status of this process in each open shard. */
   standings(): Promise<readonly ShardStanding[]> {
     return this.worker.call('standings');
   }
 
-  /** Transfers leadership, waits for pending requests, passes the vote on, and stops all threads. Never rejects. */
+  /** Transfers leadership, drains pending requests, hands off the vote, and stops all threads. Never rejects. */
   async close(error: HoldfastError): Promise<void> {
     if (this.#hasEnded) return;
     this.#isClosing = true;
     this.#directory?.beginClose();
     for (const client of this.worker.mailbox.clients) client.close(error);
-    // While the pending calls drain, this process still takes over, because they may have no other leader.
+    // A standby can still take over during the drain, because its pending calls may have no other leader.
     if (this.#failure === undefined && this.threads.hasWorker)
       await within(this.worker.call('drain'), limits.closeDrainMs).catch(() => {});
     const notTakenOver = await this.#directory?.takeOverDueVote(this.#options.closeTimeoutMs);
-    // A take-over would otherwise last as long as a shortage of the disk.
+    // Otherwise a takeover in progress would block `close()` for as long as the disk stays full.
     if (this.#directory?.takingOver !== undefined) this.worker.tell('stopWaiting');
     await this.#directory?.takingOver;
     const beganAtMs = native.boottimeMs();
     const unsafe = this.hasLock ? await this.#leave() : notTakenOver;
-    // With an archive, the last process does not have the last copy. If its final upload fails, that is reported below.
+    // With a writable archive, exiting with the last copy loses nothing. A failed final upload is reported below.
     const isLastCopy = unsafe?.startsWith(LAST_COPY) === true;
     const isArchived = isLastCopy && this.#options.backup?.readOnly === false;
     if (unsafe !== undefined && !isArchived) this.#deps.onUnsafeClose(unsafe);
@@ -256,14 +259,14 @@ export class Peer {
   /** Stops the threads that use the directory, and then releases its lock. Idempotent. */
   #stopThreads(): Promise<void> {
     this.#stopping ??= this.threads.stop().then(() => {
-      // A worker that was terminated can leave a long lease behind (rule E14).
+      // A terminated worker can leave behind the extended lease of a sole voter (rule E14).
       this.shards.revokeLeases();
       this.#directory?.release();
     });
     return this.#stopping;
   }
 
-  /** Returns the setup of a run. */
+  /** Builds the worker's setup for a new run, with a new run id. */
   #newSetup(): WorkerSetup {
     const lockedAtMs = native.boottimeMs();
     return {
@@ -281,7 +284,7 @@ export class Peer {
     };
   }
 
-  /** Returns what the worker needs to follow `member`, which another process of the directory runs, as a replica. */
+  /** Switches this process to standby, and returns the worker settings for following the lock holder `member`. */
   #asReplicaOf(member: StoredIdentity): Pick<WorkerSetup, 'settings' | 'joined'> {
     const own = workerSettingsOf(this.#options);
     const settings = replicaSettingsOf(own, member);
@@ -295,7 +298,7 @@ export class Peer {
       hasData: () => this.shards.isReady,
       peers: () => this.worker.peers,
       takeOver: () => this.#takeOver(),
-      // The clients of a port would lose their connections, and a full disk would delay the closing of the logs.
+      // A handover would disconnect the RESP server's clients, and a full disk would delay closing the logs.
       canHandOver: () => this.#failure === undefined && this.#options.resp === undefined && !this.#isDiskFull,
       handOver: (member) => this.#handOver(member),
       restoreIdentity: () => this.worker.tell('restoreIdentity'),
@@ -307,7 +310,7 @@ export class Peer {
     };
   }
 
-  /** `identity` is that of the directory, if another process has its lock (rule W1). */
+  /** `identity` is the directory's stored identity. It is set if another process holds the lock (rule W1). */
   #startWorker(identity: StoredIdentity | undefined): void {
     if (identity !== undefined) this.#directory?.watch();
     const setup = {
@@ -329,7 +332,7 @@ export class Peer {
     }
   }
 
-  /** Events during `close()` are not reported. */
+  /** Tracks an event, and forwards it to the application unless `close()` is already stopping the threads. */
   #event(event: HostEvent): void {
     if (event.event === 'leader') this.shards.leaders[event.shard] = event.leader;
     if (event.event === 'disk') this.#isDiskFull = event.full;
@@ -348,7 +351,7 @@ export class Peer {
     this.#refuse(this.#failure);
     this.#deps.onFault(this.#failure);
     this.#directory?.stopWatching();
-    // A faulted replica will never take over, so the process with the lock must not count on it.
+    // A faulted standby will never take over, so the lock holder must not count on it.
     if (!this.#directory?.isLocked) this.#directory?.withdraw();
     else this.#directory.awaitSharing(() => void this.#giveUpDirectory());
   }
@@ -363,7 +366,7 @@ export class Peer {
     this.#ending.abort(error);
   }
 
-  /** C12: returns why this process exits although the cluster needs it, or undefined. */
+  /** Leaves the cluster (rule C12). Returns undefined if exiting is safe, and otherwise the reason why it is not. */
   async #leave(): Promise<string | undefined> {
     const { role, isDiscovered, closeTimeoutMs: timeoutMs } = this.#options;
     if (this.#cluster === undefined || role === 'replica') return undefined;
@@ -373,7 +376,10 @@ export class Peer {
     return unlessHung(this.worker.call('leave', isShared === true, timeoutMs), timeoutMs);
   }
 
-  /** B8: returns why the archive lacks the last writes, or undefined. A slow departure still leaves it some time. */
+  /**
+   * Uploads the last writes to the archive (rule B8), and returns the reason if that fails. The upload gets a minimum
+   * of time even if leaving the cluster has used up `closeTimeoutMs`.
+   */
   async #flush(leftMs: number, isLastCopy: boolean): Promise<string | undefined> {
     const { backup, closeTimeoutMs } = this.#options;
     if (backup === undefined || this.#cluster === undefined) return undefined;

@@ -2,7 +2,7 @@ import type { RequestBatch } from '../../commands/executor.js';
 import type { Encoded } from '../../native/addon.js';
 import type { Decode, Pending } from './client.js';
 
-/** Requests that share a promise. Receives the outcome of each request, in their order. */
+/** A batch of requests that share one promise. Receives their outcomes in request order. */
 export class PendingBatch implements Pending {
   /** The average size of a request. */
   readonly sizeBytes: number;

@@ -1,10 +1,10 @@
-/** Items by ascending ids, which are mostly removed in order. Unlike a Map, it needs no hashing. */
+/** A map for ascending ids that are mostly removed in order. Backed by an array, so it avoids the hashing of a Map. */
 export class PendingQueue<T> {
   size = 0;
   /** The item with the id `#firstId + i` is at index `i`. */
   #items: (T | undefined)[] = [];
   #firstId = 1;
-  /** There is no item before this index. */
+  /** All slots before this index are empty. */
   #head = 0;
 
   /** Adds an item. `id` must be greater than all earlier ids. */
@@ -25,7 +25,7 @@ export class PendingQueue<T> {
     items[id - this.#firstId] = undefined;
     this.size--;
     while (this.#head < items.length && items[this.#head] === undefined) this.#head++;
-    // Copying only when half of the array is unused keeps the average cost of a removal constant.
+    // Compact only when more than half of the array is unused, so that removal is amortized O(1).
     if (2 * this.#head > items.length) {
       this.#items = items.slice(this.#head);
       this.#firstId += this.#head;

@@ -2,24 +2,24 @@ import { clearTimeout, setImmediate, setTimeout } from '../../base/timers.js';
 import type { ShardId } from '../../engine/router.js';
 import type { Timers } from '../../raft/types.js';
 
-/** A shard may lack a leader for the longer of both times. An election with split votes takes less. */
+/** A shard may be leaderless for the longer of these two durations. Even an election with split votes takes less. */
 const LEADERLESS_MS = 2_000;
 const LEADERLESS_TIMEOUTS = 3;
 
 /**
- * Reports the loss of the quorum when a shard has had no leader for longer than an election takes. The quorum
- * returns when all shards have a leader again. There are timers only while a shard has none.
+ * Reports quorum loss when a shard has been leaderless for longer than an election takes, and recovery when all shards
+ * have a leader again. A timer runs only while a shard is leaderless.
  */
 export class QuorumWatch {
   protected readonly waitMs: number;
   protected readonly timers = new Map<ShardId, NodeJS.Timeout>();
   protected isStopped = false;
   readonly #onChange: (lost: boolean) => void;
-  /** The shards that have had no leader yet, or none for `waitMs`. */
+  /** The shards that have never had a leader, or have been leaderless for `waitMs`. */
   readonly #unavailable: Set<ShardId>;
   #isReported = false;
 
-  /** `onChange` is not called for the first leaders. */
+  /** `onChange` is not called for the initial elections. */
   constructor(shards: number, { electionTimeoutMs }: Timers, onChange: (lost: boolean) => void) {
     this.#onChange = onChange;
     this.#unavailable = new Set(Array(shards).keys());
@@ -30,22 +30,22 @@ export class QuorumWatch {
     return !this.isStopped && this.#unavailable.size === 0;
   }
 
-  /** The shards whose loss was reported apart from the quorum, in ascending order. */
+  /** The shards reported as individually unavailable, in ascending order. Always empty with full replication. */
   get lostShards(): ShardId[] {
     return [];
   }
 
-  /** A shard has another leader, or none. */
+  /** Called when a shard gets a new leader or loses its leader. */
   leaderChanged(shard: ShardId, hasLeader: boolean): void {
     if (this.isStopped) return;
     if (hasLeader) this.regained(shard);
     else this.startTimer(shard);
   }
 
-  /** `open()` has resolved. */
+  /** Called when `open()` has succeeded. */
   opened(): void {}
 
-  /** The store is faulted or closes. */
+  /** Called when the store faults or closes. */
   stop(): void {
     this.isStopped = true;
     for (const timer of this.timers.values()) clearTimeout(timer);
@@ -61,8 +61,8 @@ export class QuorumWatch {
 
   protected startTimer(shard: ShardId): void {
     clearTimeout(this.timers.get(shard));
-    // After a blocked event loop, timers run before messages. The message with the new leader may already
-    // wait, so the timer lets the I/O run first. Otherwise a long block could report a lost quorum.
+    // After the event loop was blocked, timers run before messages. The message that announces the new leader may
+    // already be queued, so let I/O run first. Otherwise a long stall could be reported as quorum loss.
     const expire = () => this.timers.get(shard) === timer && this.expired(shard);
     const timer: NodeJS.Timeout = setTimeout(() => setImmediate(expire), this.waitMs);
     this.timers.set(shard, timer);

@@ -4,28 +4,34 @@ import { type Deferred, deferred } from '../../base/wait.js';
 import type { HoldfastError } from '../../errors.js';
 import type { Milliseconds } from '../../raft/types.js';
 
-/** After the worker has refused to wait under a read lease, the next barriers ask the leader at once for this time. */
+/** After a wait under the read lease is refused, barriers go straight to the leader for this long. */
 const REFUSED_MS = 100;
 
-/** The two ways to end a barrier. */
+/** The two ways to complete a barrier: locally under a read lease, or by asking the leader (ReadIndex). */
 export interface ReadBarriersDeps {
   now(): Milliseconds;
-  /** Runs `work` after the I/O of this turn of the event loop. */
+  /** Runs `work` after the I/O phase of the current event loop iteration. */
   defer(work: () => void): void;
-  /** F8: waits for the entries that this process has received, if it holds a read lease at the time `at`. */
+  /**
+   * Waits until the entries that this process has received are applied, provided that it held a read lease at time `at`
+   * (rule F8). `onEnd` receives false if the wait was refused.
+   */
   waitAsHolder(at: Milliseconds, onEnd: (isPassed: boolean) => void): void;
-  /** Asks the leader for its commit index, and waits for that. {@link ReadBarriers.ended} reports the results in order. */
+  /**
+   * Asks the leader for its commit index, and waits until that index is applied. {@link ReadBarriers.ended} receives
+   * the results in request order.
+   */
   askLeader(): void;
 }
 
-/** Lets the callers of a turn share a barrier, and ends the barriers in their order. */
+/** Coalesces the reads of one event loop iteration into one barrier, and completes barriers in order. */
 export class ReadBarriers {
   readonly #deps: ReadBarriersDeps;
   /** The barrier that has not been sent yet. */
   #next: Deferred | undefined;
-  /** The barriers that were sent and have not ended, oldest first. */
+  /** The barriers in flight, oldest first. */
   #sent: Deferred[] = [];
-  /** The barriers for which the leader was asked, in the order of these requests. */
+  /** The barriers that were sent to the leader, in request order. */
   readonly #asked: Deferred[] = [];
   #refusedUntil = 0;
 
@@ -33,7 +39,7 @@ export class ReadBarriers {
     this.#deps = deps;
   }
 
-  /** A call never joins a barrier that was already sent, because that one could miss a write acknowledged in between. */
+  /** Joins the next unsent barrier. A barrier in flight is never reused: it could miss a write acknowledged since. */
   add(): Promise<void> {
     if (this.#next !== undefined) return this.#next.promise;
     this.#next = deferred();
@@ -42,14 +48,20 @@ export class ReadBarriers {
     return this.#next.promise;
   }
 
-  /** Adds a barrier that only the leader can end, which proves that it lives. It is not ordered with the others. */
+  /**
+   * Adds a barrier that only the leader can complete, which proves that the leader is alive. It is not ordered with
+   * respect to other barriers.
+   */
   addForLeader(): Promise<void> {
     const barrier = deferred();
     this.#askLeader(barrier);
     return barrier.promise;
   }
 
-  /** Asks the leader for the newest barrier, which ends all others. A closing worker waits only for such requests. */
+  /**
+   * Sends the newest barrier to the leader, since its completion also completes all older barriers. A draining worker
+   * waits only for barriers that were sent to the leader.
+   */
   close(): void {
     this.#refusedUntil = Number.POSITIVE_INFINITY;
     this.#send();
@@ -79,15 +91,16 @@ export class ReadBarriers {
   }
 
   /**
-   * A barrier that has taken one way can end before an older one on the other way. It covers all writes that the older one
-   * waits for, so that one ends first. Otherwise a later read of a Redis client could run before an earlier one.
+   * Completes `barrier`, and all older barriers before it. A barrier under the read lease can overtake one sent to the
+   * leader, or vice versa. The newer barrier covers every write that the older ones wait for, so they can be resolved
+   * first. Otherwise a later read of a Redis client could run before an earlier one.
    */
   #pass(barrier: Deferred): void {
     for (const passed of this.#sent.splice(0, this.#sent.indexOf(barrier) + 1)) passed.resolve();
     barrier.resolve();
   }
 
-  /** The first `count` requests to the leader have ended, with an error if there is one. */
+  /** Settles the oldest `count` barriers that were sent to the leader. Rejects them if `error` is set. */
   ended(count: number, error: HoldfastError | undefined): void {
     const ended = new Set(this.#asked.splice(0, count));
     for (const barrier of ended) {

@@ -2,7 +2,7 @@ import type { EventEmitter } from 'node:events';
 import { queueMicrotask } from '../../base/timers.js';
 import type { StoreEvents } from '../../events.js';
 
-/** The events that become a warning of the process if nobody listens. */
+/** The events that become a process warning if nobody listens. */
 type Warning = 'unsafeClose' | 'unlisted' | 'listFailed' | 'backupFailed' | 'emptyArchive' | 'optionsDiffer';
 
 /** Emits the events of a store to the application. */
@@ -15,7 +15,10 @@ export class Reporter {
     this.#hasLogger = hasLogger;
   }
 
-  /** An application without a listener or a logger gets a warning of the process, because no call rejects for these events. */
+  /**
+   * Emits an event, and also a process warning if there is neither a listener nor a logger. No call rejects for these
+   * events, so they would otherwise go unnoticed.
+   */
   warn<E extends Warning>(event: E, code: string, ...detail: StoreEvents[E]): void {
     if (this.isUnheard(event)) process.emitWarning(detail[0].message, { code });
     this.deliver(event, ...detail);

@@ -10,12 +10,12 @@ import type { ShardClient } from './client.js';
 
 const REMEMBERED_MAX = 10_000;
 
-/** The digests of the scripts that were sent to each shard. */
+/** The SHA-1 digests of the scripts already sent to each shard. */
 const sentTo = new WeakMap<ShardClient, Set<string>>();
 
 /**
- * Sends `SCRIPT LOAD` to the other shards for each new script in `requests`. It must be called before they
- * are sent to `route`. Any later `EVALSHA` of this thread then follows the load in the log of its shard.
+ * Sends `SCRIPT LOAD` to the other shards for each new script in `requests`. Must be called before `requests` are sent
+ * to `route`, so that any later `EVALSHA` from this thread follows the load in its shard's log.
  */
 export function loadOnOtherShards(
   clients: readonly ShardClient[],

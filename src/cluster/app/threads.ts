@@ -8,14 +8,14 @@ import type { CheckedOptions } from '../../options/open.js';
 import type { FromWorker, WorkerSetup } from '../protocol.js';
 import type { WorkerLink } from './worker-link.js';
 
-/** How long the worker may take to stop, or to reply after the time limit of a step. */
+/** How long the worker gets to exit, and its grace period for replying after a step of `close()` times out. */
 const STOP_MS = 5_000;
 
 /** The threads of one peer. */
 export class Threads {
-  /** The shared memory in which the worker records the latency of syncs. */
+  /** The shared memory in which the worker records fsync latency. */
   readonly syncDurations = newDurations();
-  /** For the worker of the Redis clients: the port to the shard worker. */
+  /** The message port through which the RESP worker talks to the shard worker. */
   shardPort: MessagePort | undefined;
   readonly #options: CheckedOptions;
   readonly #link: WorkerLink;
@@ -32,7 +32,7 @@ export class Threads {
     return this.#worker !== undefined;
   }
 
-  /** The end of the worker is reported to `onNotice` as a fault, which the owner ignores if it has closed the store. */
+  /** Starts the worker. Any exit is reported to `onNotice` as a fault, which the owner ignores after `close()`. */
   startWorker(setup: WorkerSetup, onNotice: (notice: FromWorker) => void): void {
     const channel = this.#options.resp && new MessageChannel();
     this.shardPort = channel?.port1;
@@ -61,8 +61,9 @@ export class Threads {
   }
 
   /**
-   * A thread cannot end before its own threads, and that of the archive not before its system calls. On a hanging mount, those
-   * return only with the mount, and even `terminate` waits for them. So after {@link STOP_MS}, the notice `stopped` is sufficient.
+   * A worker cannot exit before its child threads, and the archive thread cannot exit during a system call. On a hung
+   * mount, that call blocks until the mount recovers, and even `terminate` waits for it. So after {@link STOP_MS}, this
+   * settles for the worker's `stopped` message instead of its exit.
    */
   async #stopWorker(worker: Worker): Promise<void> {
     this.#link.tell('stopWaiting');
@@ -77,13 +78,16 @@ export function portsOf({ respPort, listPort }: WorkerSetup): Transferable[] {
   return [respPort, listPort].filter((port) => port !== undefined);
 }
 
-/** Waits for a step of `close()` that ends after `timeoutMs` by itself, and resolves to why it has failed. */
+/**
+ * Waits for a step of `close()` that enforces `timeoutMs` itself, and guards against a hung worker. Resolves to the
+ * reason if the step failed.
+ */
 export function unlessHung(
   step: Promise<string | undefined>,
   timeoutMs: number,
 ): Promise<string | undefined> {
   const onLate = () => 'its worker threads do not reply';
   const limitMs = Math.min(timeoutMs + STOP_MS, limits.timerMsMax);
-  // A faulted store has closed its connections, and has reported the fault. For the others it has crashed.
+  // A rejection means that the store has faulted, which is already reported. To its peers, that looks like a crash.
   return within(step, limitMs, { onLate }).catch(() => undefined);
 }

@@ -1,4 +1,4 @@
-/** What connects a thread that sends requests to the shard worker: the mailbox for writes, and the port for the rest. */
+/** Connects a calling thread to the shard worker: the mailbox carries writes, and a message port carries the rest. */
 import type { MessagePort, Transferable, Worker } from 'node:worker_threads';
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
@@ -7,9 +7,9 @@ import type { ApplicationCalls, CallerId, FromWorker, PeerInfo, ToShard, WorkerC
 import type { ShardClient } from './client.js';
 import { Mailbox } from './mailbox.js';
 
-/** The end in the application's thread, or in the worker for Redis clients. */
+/** The calling side of the link, in the application thread or in the RESP worker. */
 export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
-  /** Replies to the other processes of the directory. The store sets it. */
+  /** Answers metrics requests from the other processes that share the directory. Set by the store. */
   ownMetrics: ApplicationCalls['metrics'] = () => undefined;
   readonly mailbox: Mailbox;
   /** The members and the connected replicas, as the worker has last reported them. */
@@ -18,7 +18,7 @@ export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
 
   /** @param keyspaces - The native ids of all shards. */
   constructor(keyspaces: readonly number[], caller: CallerId, Client?: typeof ShardClient) {
-    // Each pending `WAITAOF` asks for the status, so the limit is that of the application's calls.
+    // Each pending `WAITAOF` requests the status, so allow as many pending calls here as the application may have.
     super(
       (message, transfer) => this.post(message, transfer),
       { metrics: () => this.ownMetrics() },
@@ -27,7 +27,7 @@ export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
     this.mailbox = new Mailbox(keyspaces, caller, this.post.bind(this), Client);
   }
 
-  /** Begins to use the port. `onNotice` receives the messages that are no replies. */
+  /** Starts listening on the port. `onNotice` receives every message that is not a reply. */
   connect(port: MessagePort | Worker, onNotice: (notice: FromWorker) => void): void {
     this.#port = port;
     const { clients } = this.mailbox;
@@ -41,8 +41,9 @@ export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
   }
 
   /**
-   * Sends a message. Before the worker is started, a message is dropped, but a call rejects with `NOT_READY`: the metrics and
-   * the console ask for the status during `open()`, and do not ask again while a reply is missing.
+   * Posts a message to the worker. Before the worker has started, a plain message is dropped, but a call rejects with
+   * `NOT_READY`. The metrics and the console request the status during `open()`, and would never ask again if that call
+   * stayed unanswered.
    */
   post(message: ToShard | LinkMessage, transfer?: readonly Transferable[]): void {
     if (this.#port !== undefined) this.#port.postMessage(message, transfer);
@@ -50,7 +51,7 @@ export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
       throw new HoldfastError('NOT_READY', 'this peer has not finished its own start');
   }
 
-  /** Rejects all pending and further requests and calls. */
+  /** Rejects all pending and future requests and calls. */
   override refuse(error: HoldfastError): void {
     this.mailbox.refuse(error);
     super.refuse(error);
