@@ -1,12 +1,12 @@
 import type { Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 
-/** The time until the next maintenance after a change, and without one. */
+/** The delay until the next maintenance pass: after a change, and when idle. */
 const MAINTENANCE_MS = { changed: 25, idle: 400 } as const;
 
 /**
- * The only timer of the shards of a process. It sleeps until the earliest time that a shard has asked for, or until
- * the next maintenance. Maintenance covers snapshots, members, versions, and timeouts of a second or more.
+ * The single timer shared by all shards of a process. It fires at the earliest time that any shard has requested, or
+ * for the next maintenance pass. Maintenance covers snapshots, membership, versions, and timeouts of a second or more.
  */
 export class Alarm {
   readonly #clock: Clock;
@@ -14,12 +14,12 @@ export class Alarm {
   #atMs = Number.POSITIVE_INFINITY;
   #maintainAtMs = 0;
   #hasChanged = false;
-  /** False before the start, after the end, and during a tick. */
+  /** Whether the timer is armed. False before the first start and during a tick. */
   #isSleeping = false;
   #stopped = false;
   #cancel = (): void => {};
 
-  /** @param tick - Must call {@link set} again for all times that are still needed. */
+  /** @param tick - Each tick clears all requested times, so it must call {@link set} again for those still needed. */
   constructor(clock: Clock, tick: (maintains: boolean) => void) {
     this.#clock = clock;
     this.#tick = tick;
@@ -31,8 +31,8 @@ export class Alarm {
   }
 
   /**
-   * Requests a tick at `atMs` or earlier. A later time than the present one does not touch the timer. An
-   * election timeout moves on with each heartbeat, and an early tick costs less than a new timer each time.
+   * Requests a tick at or before `atMs`. A time later than the scheduled tick leaves the timer alone: every heartbeat
+   * pushes the election timeout back, and an early tick is cheaper than re-arming the timer each time.
    */
   set(atMs: Milliseconds): void {
     if (atMs >= this.#atMs) return;
@@ -40,7 +40,7 @@ export class Alarm {
     if (this.#isSleeping) this.start();
   }
 
-  /** Something other than a heartbeat has happened, so maintenance may have work. */
+  /** Schedules maintenance soon, because something other than a heartbeat has happened. */
   changed(): void {
     if (this.#hasChanged) return;
     this.#hasChanged = true;
@@ -49,9 +49,9 @@ export class Alarm {
   }
 
   /**
-   * Sets the timer for the next tick. After a pause of the thread, Node runs due timers before it reads the
-   * sockets. A tick in the timer itself would campaign while heartbeats wait unread, so it is deferred until
-   * after the I/O (rule G4).
+   * Arms the timer for the next tick. After the thread has stalled, Node runs due timers before it reads the sockets.
+   * Ticking directly in the timer callback would start an election while heartbeats sit unread, so the tick is deferred
+   * until after I/O (rule G4).
    */
   start(): void {
     if (this.#stopped) return;

@@ -1,22 +1,22 @@
 /**
- * Read barriers: a read waits until this process has applied every write that was acknowledged before the
- * read (section 2.10). One request to the leader covers all callers that wait when it is sent. The host sends
- * the request and applies entries.
+ * Read barriers (Raft's ReadIndex): a read waits until this process has applied every write that was acknowledged
+ * before the read began (section 2.10). One request to the leader covers all barriers that are waiting when it is sent.
+ * This file only does the bookkeeping. The shard host sends the requests.
  */
 
-/** The read barriers that the application's thread waits for, in order. */
+/** The pending read barriers of one shard, oldest first. */
 export class Barriers {
   #nextId: number;
   /** The deadline of each barrier, ascending. */
   #deadlines: number[] = [];
   /**
-   * The first `#covered` barriers wait for the current request or for `#index`. Later ones need a request of
-   * their own: a write may have been acknowledged after the leader chose that index, but before they began.
+   * The first `#covered` barriers wait for the request in flight or for `#index`. Later barriers need a new request,
+   * because a write may have been acknowledged after the leader chose that index but before they began.
    */
   #covered = 0;
-  /** The id of the request in progress. */
+  /** The id of the request in flight. */
   #requested: number | undefined;
-  /** The leader's reply. The barriers end when this process has applied the log up to this index. */
+  /** The leader's read index. The covered barriers complete once this process has applied the log up to it. */
   #index: number | undefined;
 
   /**
@@ -32,22 +32,22 @@ export class Barriers {
     this.#deadlines.push(deadlineMs);
   }
 
-  /** The id of the request in progress, if any. */
+  /** The id of the request in flight, if any. */
   get requested(): number | undefined {
     return this.#requested;
   }
 
-  /** Whether barriers wait, and neither a request nor its reply exists. */
+  /** Whether barriers are waiting with neither a request in flight nor a read index. */
   get needsRequest(): boolean {
     return this.#deadlines.length > 0 && this.#requested === undefined && this.#index === undefined;
   }
 
-  /** Whether the leader has replied, so that barriers only wait for entries. */
+  /** Whether the leader has replied, so that the covered barriers only wait for entries to be applied. */
   get hasIndex(): boolean {
     return this.#index !== undefined;
   }
 
-  /** When the next barrier is overdue. Infinity if there is none. */
+  /** When the oldest barrier times out. Infinity if there is none. */
   get deadlineMs(): number {
     return this.#deadlines[0] ?? Number.POSITIVE_INFINITY;
   }
@@ -60,32 +60,33 @@ export class Barriers {
     return this.#requested;
   }
 
-  /** Handles the leader's reply: an index, or -1 if it has none. Replies to earlier requests are ignored. */
+  /** Handles the leader's reply: a read index, or -1 for a refusal. Replies to earlier requests are ignored. */
   onReply(id: number, index: number): void {
     if (id !== this.#requested) return;
     this.#requested = undefined;
     if (index >= 0) this.#index = index;
   }
 
-  /** Called when the leader has changed. The next {@link nextRequest} asks again, with another id. */
+  /** Forgets the request in flight after a leader change. The next {@link nextRequest} retries with a new id. */
   reset(): void {
     this.#requested = undefined;
   }
 
   /**
-   * Called in a new term, with the commit index of this process. If the last reply has named a later entry, a roll call, a
-   * recovery or a power failure may have lost it. An idle log would never reach that index again, so the barriers ask anew.
+   * Called in a new term with the local commit index. A read index beyond `commit` may refer to an entry that was lost
+   * in a roll call, a recovery or a power failure. An idle log would never reach that index again, so the barriers
+   * request a new one.
    */
   forgetIndexAfter(commit: number): void {
     if (this.#index !== undefined && this.#index > commit) this.#index = undefined;
   }
 
-  /** Removes the barriers that end because the log is applied up to `applied`. Returns their number. */
+  /** Removes the barriers that are complete now that the log is applied up to `applied`. Returns their count. */
   takePassed(applied: number): number {
     return this.#index === undefined || applied < this.#index ? 0 : this.#remove(this.#covered);
   }
 
-  /** Removes the overdue barriers. Returns their number. */
+  /** Removes the barriers that have timed out. Returns their count. */
   takeExpired(nowMs: number): number {
     const firstValid = this.#deadlines.findIndex((deadlineMs) => deadlineMs > nowMs);
     return this.#remove(firstValid === -1 ? this.#deadlines.length : firstValid);
@@ -95,8 +96,8 @@ export class Barriers {
     if (count === 0) return 0;
     this.#deadlines.splice(0, count);
     this.#covered = Math.max(0, this.#covered - count);
-    // When the last covered barrier has ended or expired, request and index are dropped, so that later
-    // barriers ask anew.
+    // Once the last covered barrier has completed or timed out, drop the request and the index, so that later barriers
+    // send a new request.
     if (this.#covered > 0) return count;
     this.#requested = undefined;
     this.#index = undefined;

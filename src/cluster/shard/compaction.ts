@@ -1,6 +1,6 @@
 /**
- * Decides which part of the log a leader keeps for its followers after a snapshot, and when it slows writes
- * down for them.
+ * Decides how much of the log a leader retains for its followers after a snapshot, and when it throttles writes so that
+ * they can catch up.
  */
 import type { Raft } from '../../raft/raft.js';
 import type { FollowerStatus, LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
@@ -8,9 +8,9 @@ import type { FollowerStatus, LogIndex, MemberId, SnapshotMark } from '../../raf
 /** For each follower, the index of the last snapshot that was sent over its current connection. */
 export type SentSnapshots = ReadonlyMap<MemberId, LogIndex>;
 
-/** What a shard needs to know of the others, because the limits of this file apply to all shards of a process together. */
+/** A shard's share of the log budget. The limits in this file apply to all shards of a process combined. */
 export interface Allowance {
-  /** The size of all logs at which a snapshot is due. */
+  /** The combined size of all logs that triggers a snapshot. */
   readonly logBytesMax: number;
   /** The share of this shard in the recent writes, from 0 to 1. */
   readonly share: number;
@@ -21,18 +21,16 @@ export interface Allowance {
   readonly archivedIndex?: LogIndex | undefined;
 }
 
-/**
- * Largest size of the logs that are kept for followers. A follower that lags further needs another snapshot.
- */
+/** Maximum combined log size retained for followers. A follower that lags further needs another snapshot. */
 const KEPT_BYTES_MAX = 256 * 1024 * 1024;
-/** Writes slow down so that a follower has at least this time to catch up before the limit is reached. */
+/** Writes are throttled so that, at the current rate, a follower has this long to catch up before the limit is hit. */
 const CATCH_UP_MS = 10_000;
-/** The lowest rate of writes while a follower lags, in bytes per millisecond. */
+/** The floor of the throttled write rate, in bytes per millisecond. */
 const RATE_MIN = 1024;
 
 /**
- * Returns the index after which each follower needs the log. That is its `match` while it follows the log,
- * and otherwise the index of the snapshot that it was sent. Followers with neither are left out.
+ * Returns, for each follower, the index after which it needs the log: its `match` in the `replicate` state, and
+ * otherwise the index of the snapshot that it was sent. Followers with neither are omitted.
  */
 function positions(followers: readonly FollowerStatus[], sent: SentSnapshots): LogIndex[] {
   return followers.flatMap(({ id, state, match }) => (state === 'replicate' ? match : (sent.get(id) ?? [])));
@@ -51,11 +49,11 @@ export function lagBytes(
 /**
  * Returns the index up to which the log can be compacted after a durable snapshot at `mark`.
  *
- * The shards always keep a quarter of `logBytesMax`, so that a follower which was briefly disconnected needs no
- * snapshot. The log also keeps what connected followers need, up to a limit. Loading a snapshot can take
- * longer than the leader needs for its next one. Without the entries in between, that follower would need one
- * snapshot after another. An equal part of that limit is guaranteed, so that a long lag in one shard does not
- * cost the followers of the other shards their few missing entries.
+ * The shards together always retain a quarter of `logBytesMax`, so that a briefly disconnected follower needs no
+ * snapshot. The log also retains what connected followers need, up to a limit. A follower can take longer to load a
+ * snapshot than the leader takes to produce the next one, and without the entries in between it would need one snapshot
+ * after another. Each shard is guaranteed an equal share of the limit, so that a large lag in one shard does not force
+ * snapshots on slightly lagging followers of other shards.
  */
 export function compactIndex(
   raft: Pick<Raft, 'followers' | 'lowestIndexWithin'>,
@@ -72,12 +70,12 @@ export function compactIndex(
 }
 
 /**
- * Returns how many bytes a leader may append in a millisecond.
+ * Returns how many bytes per millisecond the leader may append.
  *
- * A follower that applies entries more slowly than the leader writes them would lag by more than `bytesMax`
- * at some point. It would then need the next snapshot, and never catch up. So from half of the limit on, the
- * rate falls with the remaining distance. Only the followers in `sent` can slow the writes down. The shards
- * divide the rate by their lags, and one with little lag keeps its full speed.
+ * A follower that applies entries more slowly than the leader writes them would eventually lag by more than `bytesMax`.
+ * It would then need another snapshot, and never catch up. So once the lag reaches half of the limit, the rate falls in
+ * proportion to the remaining headroom. Only the followers in `sent` can throttle writes. The shards split the rate in
+ * proportion to their lag, and a shard with little lag is not throttled.
  */
 export function writeRate(
   raft: Pick<Raft, 'followers' | 'bytesAfter'>,

@@ -9,11 +9,11 @@ import {
 } from '../comparison.js';
 import type { ShardHostDeps } from './shard-host.js';
 
-/** Finds the peers of a shard that have other keys than the majority (rule D6), or have lost entries (rule I4). */
+/** Detects peers whose data has diverged from the majority (rule D6), or that have lost entries (rule I4). */
 export class Digests {
   readonly #deps: ShardHostDeps;
   readonly #comparisons = new Comparisons();
-  /** The newest entry at which peers compare digests. */
+  /** The index of the latest comparison entry. */
   #comparedIndex = 0;
 
   constructor(deps: ShardHostDeps) {
@@ -26,7 +26,7 @@ export class Digests {
     this.#comparisons.clear();
   }
 
-  /** Appends a comparison if enough entries have followed the last one. */
+  /** On the leader, appends a comparison entry once `COMPARE_EVERY_ENTRIES` entries have followed the last one. */
   propose(): void {
     const { raft, replicated, clock, groupClock } = this.#deps;
     if (!raft.leads || replicated.lastIndex - this.#comparedIndex < COMPARE_EVERY_ENTRIES) return;
@@ -34,7 +34,7 @@ export class Digests {
     if (typeof index === 'number') this.#comparedIndex = index;
   }
 
-  /** Reports the digest of this peer, after it has applied the comparison at `index`. */
+  /** Reports this peer's digest to the leader, after the comparison entry at `index` was applied. */
   applied(index: LogIndex): void {
     const { raft, machine, transport } = this.#deps;
     const { id, role, leader } = raft.status();
@@ -44,7 +44,7 @@ export class Digests {
     else if (leader !== 0) transport.report(leader, report);
   }
 
-  /** Handles a report. `differs` and `lost` fault the store, other reports are for the leader. */
+  /** Handles a report. A `differs` or `lost` verdict throws, which faults the store. The leader tallies all others. */
   received(from: MemberId, report: DigestReport): void {
     const { raft, shard, transport } = this.#deps;
     const { id, role } = raft.status();
@@ -57,7 +57,7 @@ export class Digests {
     }
   }
 
-  /** Informs peers that have lost acknowledged entries. The leader no longer counts them. */
+  /** Notifies followers that have lost acknowledged entries. The leader no longer counts them towards a quorum. */
   reportLosses(): void {
     for (const { id, match: index, lostState } of this.#deps.raft.followers()) {
       if (lostState) this.#deps.transport.report(id, { index, digest: '', lost: true });

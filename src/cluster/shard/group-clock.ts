@@ -3,8 +3,8 @@ import type { Clock } from '../clock.js';
 import { type GroupTime, timeOf } from '../entry-payload.js';
 
 /**
- * Reads the clock of a shard's log (rule D3), which `native/src/log/group_clock.rs` keeps. Only a leader may do that,
- * because a reading ends the wait for the time of another leader.
+ * Reads a shard's replicated clock (rule D3), which `native/src/log/group_clock.rs` maintains. Only the leader may read
+ * it, because after a read the clock no longer waits to adopt the time of another leader.
  */
 export class GroupClock {
   readonly #log: NativeShardLog;
@@ -15,7 +15,7 @@ export class GroupClock {
     this.#clock = clock;
   }
 
-  /** Returns a payload with the present time and without requests. Peers that apply a comparison compare digests. */
+  /** Returns an entry payload with the current time and no requests. A `comparison` makes peers compare digests. */
   payload(kind: 'time' | 'comparison' = 'time'): Uint8Array {
     const clock = this.#clock;
     return this.#log.emptyPayload(clock.now(), clock.wall(), clock.isWallAccepted(), kind === 'comparison');

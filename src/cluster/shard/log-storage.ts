@@ -17,25 +17,25 @@ export abstract class LogStorage {
     this.#bytesAfter = bytesAfter;
   }
 
-  /** Size of the log after the last snapshot. */
+  /** Size of the log since the last snapshot. */
   get bytes(): number {
     return this.#bytesAfter(this.mark.index);
   }
 
-  /** Whether the disk queue is full, so that the host should start no further work. */
+  /** Whether the disk queue is full, in which case the host should start no new work. */
   abstract readonly full: boolean;
-  /** Where the native log puts its entries, terms and votes. Undefined in memory. */
+  /** The queue to which the native log submits entries, terms and votes. Undefined for an in-memory log. */
   abstract readonly queue: NativeLogQueue | undefined;
-  /** Makes records durable after all earlier changes. Only for the time before the native log exists. */
+  /** Queues records to be persisted after all earlier changes. Only for use before the native log is opened. */
   abstract append(records: readonly LogRecord[]): void;
   /** Resolves when all earlier changes are durable. */
   abstract drained(): Promise<void>;
   /**
-   * Records a durable snapshot, and resolves when the mark is durable. If the log does not continue the
-   * snapshot, its entries are removed in the same step (rule S3).
+   * Records a durable snapshot, and resolves when the mark is durable too. If the log does not connect to the snapshot,
+   * its entries are discarded in the same step (rule S3).
    */
   abstract setMark(mark: SnapshotMark): Promise<void>;
-  /** Entries up to `index` are no longer needed. Those in the newest file stay, unless `index` is Infinity. */
+  /** Discards the entries up to `index`. Entries in the newest segment file are kept, unless `index` is Infinity. */
   abstract compact(index: LogIndex): void;
   abstract close(): Promise<void>;
 }

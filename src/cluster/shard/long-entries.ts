@@ -3,39 +3,39 @@ import { Condition } from '../../raft/native-log.js';
 import type { LogIndex, Milliseconds } from '../../raft/types.js';
 import type { ShardHostDeps } from './shard-host.js';
 
-/** An entry that runs longer is reported, so that an operator knows which one blocks the shard. */
+/** An entry that runs longer than this is reported, so that the operator can see what is blocking the shard. */
 const SLOW_MS = 5_000;
 
 type Deps = Pick<ShardHostDeps, 'clock' | 'machine' | 'replicated' | 'guard'>;
 
 /**
- * Waits for the entries that the log has left to another thread. Meanwhile the host continues with heartbeats and votes
- * (rule G4), and later entries wait in the log.
+ * Tracks long-running entries, which the native log offloads to another thread. Meanwhile the host keeps handling
+ * heartbeats and votes (rule G4), and later entries wait in the log.
  */
 export class LongEntries {
   readonly #deps: Deps;
-  /** When the entry that is being executed counts as slow. Infinite after it was reported, undefined without one. */
+  /** When the running entry counts as slow. Infinity once it has been reported, and undefined if none is running. */
   #slowAtMs: Milliseconds | undefined;
   #beganAtMs: Milliseconds = 0;
   #holds = 0;
-  /** Callers of {@link hold} that wait for the end of the entry. */
+  /** Callers of {@link hold} that are waiting for the running entry to finish. */
   readonly #holders = new Waiters();
 
   constructor(deps: Deps) {
     this.#deps = deps;
   }
 
-  /** Whether the state machine executes an entry on another thread. */
+  /** Whether an entry is running on another thread. */
   get executing(): boolean {
     return this.#slowAtMs !== undefined;
   }
 
-  /** For how long the entry has been executed, or 0 without one. */
+  /** How long the current entry has been running, or 0 if there is none. */
   get executingMs(): Milliseconds {
     return this.executing ? this.#deps.clock.now() - this.#beganAtMs : 0;
   }
 
-  /** Returns the index of the entry that is being executed, once, if it has run for more than 5 s. */
+  /** Returns the index of the running entry if it has exceeded `SLOW_MS`. Returns each entry only once. */
   takeSlow(now: Milliseconds): LogIndex | undefined {
     if (this.#slowAtMs === undefined || now < this.#slowAtMs) return undefined;
     this.#slowAtMs = Number.POSITIVE_INFINITY;
@@ -43,8 +43,8 @@ export class LongEntries {
   }
 
   /**
-   * Waits for the entry that has just begun, and then calls `onApplied`. The callers of {@link hold} are woken outside of
-   * `guard`, because a shutdown also waits for this entry after a fault.
+   * Waits for the entry that has just started, then calls `onApplied`. Callers of {@link hold} are woken outside
+   * `guard`, which does nothing after a fault, because shutdown has to wait for this entry even then.
    */
   await(onApplied: () => void): void {
     const { clock, machine, guard } = this.#deps;
@@ -60,13 +60,13 @@ export class LongEntries {
     });
   }
 
-  /** Starts no further entry until {@link release}. Resolves when no entry is being executed. */
+  /** Pauses applying entries until {@link release}. Resolves once no entry is running. */
   hold(): Promise<void> {
     this.#deps.replicated.set(Condition.applyHeld, ++this.#holds > 0);
     return this.executing ? this.#holders.wait() : Promise.resolve();
   }
 
-  /** Ends one {@link hold}. */
+  /** Releases one {@link hold}. */
   release(): void {
     this.#deps.replicated.set(Condition.applyHeld, --this.#holds > 0);
   }

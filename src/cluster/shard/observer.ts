@@ -4,12 +4,14 @@ import type { ShardId } from '../../engine/router.js';
 import type { MemberId, RaftStatus, Term } from '../../raft/types.js';
 import type { HostEvent } from '../protocol.js';
 
-/** The host calls {@link Observer.tick} with each maintenance. After a longer gap, this process was suspended. */
+/**
+ * The host calls {@link Observer.tick} in every maintenance pass. A longer gap means that the process was suspended.
+ */
 const SUSPENDED_MS = 600;
 
 /**
- * Turns the states of a shard into the events `role`, `leader` and `failover`, and measures for how long no
- * leader has served. All times are from the lease clock.
+ * Turns a shard's Raft status changes into `role`, `leader` and `failover` events, and measures how long the shard was
+ * unavailable. All times are on the lease clock.
  */
 export class Observer {
   readonly #shard: ShardId;
@@ -20,7 +22,7 @@ export class Observer {
   #term: Term = 0;
   /** The newest term in which an entry was applied. */
   #servedTerm: Term = 0;
-  /** When the leader of that term was last heard. 0 if not since the start of this process. */
+  /** When the leader of `#servedTerm` was last heard from. 0 if never since this process started. */
   #servedAtMs = 0;
   #tickedAtMs = 0;
 
@@ -30,8 +32,8 @@ export class Observer {
   }
 
   /**
-   * Called often, and before events at `nowMs` are reported. The time of a suspension does not count as
-   * silence.
+   * Must be called regularly, and before events at `nowMs` are reported. Time that this process spent suspended does
+   * not count as silence of the leader.
    */
   tick(nowMs: number): void {
     const gapMs = nowMs - this.#tickedAtMs;
@@ -39,20 +41,20 @@ export class Observer {
     this.#tickedAtMs = nowMs;
   }
 
-  /** The leader of this term was heard, or this peer is the leader and in contact with a quorum. */
+  /** Records contact with the leader of `term`, or on the leader itself, contact with a quorum. */
   heard(term: Term, nowMs: number): void {
-    // A peer that starts from a snapshot may apply no entry at all, so the first leader that it hears counts
-    // as serving.
+    // A peer that starts from a snapshot may not apply any entry, so assume that the first leader it hears from is
+    // serving.
     if (this.#servedTerm === 0) this.#servedTerm = term;
     if (term === this.#servedTerm) this.#servedAtMs = nowMs;
   }
 
-  /** Returns the milliseconds since the leader was heard. */
+  /** Returns the milliseconds since the leader was last heard from. */
   silentMs(nowMs: number): number {
     return this.#servedAtMs === 0 ? 0 : Math.max(0, nowMs - this.#servedAtMs);
   }
 
-  /** Handles a new status. Returns whether the leader or the term has changed, also if no leader is known now. */
+  /** Handles a new Raft status. Returns whether the leader or the term changed, including a change to no leader. */
   status(status: RaftStatus): boolean {
     const changed = status.leader !== this.#leader || status.term !== this.#term;
     if (status.role !== this.#role) {
@@ -68,9 +70,9 @@ export class Observer {
   }
 
   /**
-   * Records that an entry of `term` was applied. The first one of the current term shows that its leader
-   * serves, and so ends a failover. `live` is false while this peer still catches up after its start: the
-   * changes of leaders that it replays are no events.
+   * Records that an entry of `term` was applied. The first entry of the current term proves that the new leader is
+   * serving, which completes a failover. `live` is false while this peer is catching up after startup, so that replayed
+   * leader changes emit no events.
    */
   applied(term: Term, nowMs: number, live: boolean): void {
     if (term <= this.#servedTerm) return;

@@ -4,20 +4,22 @@ import { Barriers } from './barriers.js';
 import type { ShardRole } from './role.js';
 import type { ShardHostDeps } from './shard-host.js';
 
-/** After this time without a reply, a read barrier requests the index again. */
+/** A ReadIndex request is resent after this long without a reply. */
 const READ_STALL_MS = 1_000;
 
 /**
- * The calls of this process in one shard: sends and ends its read barriers, and decides when a call fails. The native log
- * sends, repeats and settles the writes. After each method, the host handles the output of Raft.
+ * Tracks the calls that this process makes to one shard: sends and completes read barriers, and decides when a call
+ * fails. The native log sends, retries and settles the writes. The host must flush Raft's output after each method.
  */
 export class OwnCalls {
   readonly #deps: ShardHostDeps;
   readonly barriers: Barriers;
-  /** After a take-over, this process is isolated until it has connected again. `failFast` does not apply before this time. */
+  /**
+   * After a takeover, this process looks isolated until it has reconnected. `failFast` is suspended until this time.
+   */
   readonly #patientUntilMs: Milliseconds;
   #requestedAtMs = 0;
-  /** The term in which the calls were last sent. */
+  /** The term in which the pending calls were last sent. */
   #term: Term = 0;
 
   constructor(deps: ShardHostDeps) {
@@ -27,19 +29,19 @@ export class OwnCalls {
     this.#patientUntilMs = deps.kept === undefined ? 0 : deps.clock.now() + deps.raft.electionTimeoutMs;
   }
 
-  /** When the next call is overdue. */
+  /** When the next call times out. */
   get deadlineMs(): Milliseconds {
     return Math.min(this.#deps.replicated.get(Field.deadline), this.barriers.deadlineMs);
   }
 
-  /** Whether a write has no outcome yet, or a read barrier waits for a connected leader. */
+  /** Whether a write is in flight, or a read barrier is waiting for a connected leader. */
   get hasPending(): boolean {
     const { replicated, raft, transport } = this.#deps;
     if (replicated.get(Field.pending) > 0) return true;
     return Number.isFinite(this.barriers.deadlineMs) && transport.isUp(raft.leader);
   }
 
-  /** Whether the leader has refused a read barrier, which the next {@link tick} sends again. */
+  /** Whether the leader has refused a read barrier, which the next {@link tick} retries. */
   get needsRetry(): boolean {
     return this.barriers.needsRequest && this.#deps.raft.leader !== 0;
   }
@@ -55,7 +57,7 @@ export class OwnCalls {
     this.endBarriers();
   }
 
-  /** The leader or the connection to it has changed, so all calls are sent again (rule X3). */
+  /** Resends all pending calls, because the leader or the connection to it has changed (rule X3). */
   resend(role: Pick<ShardRole, 'beginsAnew'>): void {
     const { clock, raft, replicated } = this.#deps;
     if (role.beginsAnew(this.#term, raft.term)) replicated.native.restartSession();
@@ -66,7 +68,7 @@ export class OwnCalls {
     this.#requestBarrier();
   }
 
-  /** `silentMs`: the time since the leader was heard. */
+  /** Times out overdue calls, and retries read barriers. `silentMs` is the time since the leader was last heard. */
   tick(now: Milliseconds, silentMs: Milliseconds): void {
     const { raft, timeoutMs } = this.#deps;
     if (now >= this.deadlineMs) {
@@ -78,8 +80,9 @@ export class OwnCalls {
   }
 
   /**
-   * Lets new writes leave, and reports those that get no reply. With `failFast`, an isolated peer rejects all calls. The log
-   * then shows it each new write first, so that the write is known to take no effect.
+   * Releases new writes for sending, and reports abandoned writes to their callers. With `failFast`, an isolated peer
+   * rejects all calls. The log then holds each new write back until this method has run, so that a rejected write is
+   * known to have had no effect.
    */
   flush(role: ShardRole): void {
     const { replicated, raft, transport, failFast, post, shard } = this.#deps;
@@ -97,7 +100,7 @@ export class OwnCalls {
       post({ type: 'abandoned', shard, caller, abandoned: all.filter((one) => one.caller === caller) });
   }
 
-  /** Rejects the calls with a deadline up to `untilMs`. `message` is for reads. */
+  /** Rejects the calls whose deadline is at or before `untilMs`. `message` is used only for reads. */
   #expire(untilMs: Milliseconds, code: 'NO_QUORUM' | 'TIMEOUT', message: string): void {
     const { replicated, post, shard } = this.#deps;
     replicated.native.expire(untilMs, code === 'TIMEOUT');
@@ -114,8 +117,9 @@ export class OwnCalls {
   }
 
   /**
-   * The request or its reply may be lost. The copy has the same id, so the reply to the first request still
-   * counts if it is only late. With a new id, no read would end on a network that needs more than `READ_STALL_MS`.
+   * Resends a stalled ReadIndex request, because the request or its reply may be lost. The retry keeps the id, so that
+   * a late reply to the original still counts. With a new id, no read would ever complete on a network whose round trip
+   * exceeds `READ_STALL_MS`.
    */
   #repeatBarrier(now: Milliseconds): void {
     const id = this.barriers.requested;
@@ -124,7 +128,7 @@ export class OwnCalls {
     this.#deps.raft.readIndex(now, id);
   }
 
-  /** Ends the barriers for which enough entries are applied. */
+  /** Completes the barriers whose read index has been applied. */
   endBarriers(): void {
     const count = this.barriers.takePassed(this.#deps.machine.applied);
     if (count === 0) return;

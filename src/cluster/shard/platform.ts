@@ -33,22 +33,22 @@ export interface OpenFile extends Writable {
   close(): Promise<void>;
 }
 
-/** The operations of snapshots that take time. */
+/** The I/O operations that snapshots need. */
 export interface SnapshotIo {
   open(path: string, flags: 'r' | 'w'): Promise<OpenFile>;
   rename(from: string, to: string): Promise<void>;
   /** Does nothing if the file does not exist. */
   remove(path: string): Promise<void>;
-  /** Makes names in the directory durable. */
+  /** Fsyncs a directory, which makes its entries durable. */
   syncDirectory(path: string): Promise<void>;
   /** Writes the keys of a keyspace to a file. */
   readonly save: typeof saveSnapshot;
-  /** Replaces the keys of a keyspace by those of a file. */
+  /** Replaces the contents of a keyspace with the keys in a file. */
   load(path: string, keyspace: number): Promise<{ readonly aux: readonly (readonly [string, string])[] }>;
-  /** The same two without a file. */
+  /** Streaming variants of `save` and `load`, which need no file. */
   readonly saveStream: typeof saveStream;
   readonly loadStream: typeof loadStream;
-  /** Whether a snapshot of the keyspace exists, so that no other one can be taken. */
+  /** Whether a snapshot of the keyspace is in progress. There can be only one at a time. */
   isSaving(keyspace: number): boolean;
 }
 
@@ -56,21 +56,24 @@ export interface SnapshotIo {
 export interface Platform {
   readonly clock: Clock;
   readonly io: SnapshotIo;
-  /** The cluster versions of this release. */
+  /** The cluster versions that this release supports. */
   readonly versions: VersionRange;
-  /** How many shards load their snapshots at the same time during a start. Default: 1. */
+  /** How many shards load their snapshots concurrently at startup. Default: 1. */
   readonly parallelism?: number;
-  /** Decisions and limits of the Raft core. */
+  /** The rules and limits of the Raft core. */
   readonly raft: { readonly rules: Rules; readonly limits: Partial<Limits> };
-  /** Enables rule F8 with `fsync: 'always'`, because the simulator syncs each entry. Default: false. */
+  /**
+   * Lets reads under a read lease wait for in-flight entries (rule F8) even with `fsync: 'always'`. The simulator needs
+   * this because it syncs every entry. Default: false.
+   */
   readonly readsWaitForSyncs?: boolean;
-  /** Returns the archive of the option `backup`. It makes no request before the first call. */
+  /** Opens the archive of the `backup` option. No request is made until the archive is first used. */
   readonly openArchive: typeof openArchive;
-  /** Returns the `directoryId` of a process with this directory, for the statuses in the archive (rule B4). */
+  /** Returns the `directoryId` that identifies this data directory in the archive's status records (rule B4). */
   readonly directoryIdOf: (dir: string) => string | undefined;
-  /** After a take-over or a hand-over: the runs that the previous worker of this process knew (rule B4). */
+  /** After a takeover or handover: the runs known to the previous worker of this process (rule B4). */
   readonly knownRuns?: ReadonlyMap<string, string>;
-  /** The most that the logs of all shards keep for the archive (rule B2). Default: 256 MiB. */
+  /** Maximum combined log size retained for entries that are not archived yet (rule B2). Default: 256 MiB. */
   readonly archiveKeptBytesMax?: number | undefined;
   /** Returns the logs of the store that has `keyspace` as its first shard. */
   logs(keyspace: number | undefined): NativeLogs;
@@ -110,7 +113,7 @@ export const processPlatform: Platform = {
   machine: (keyspace) => new StateMachine(keyspace),
 };
 
-/** Returns file operations that measure each successful save and load. */
+/** Wraps the platform's snapshot I/O to record the duration of each successful save and load. */
 export function timedIo({ io, clock }: Platform, timings: ShardTimings | undefined): SnapshotIo {
   if (timings === undefined) return io;
   const timed = <T>(durations: Durations, start: () => Promise<T>): Promise<T> => {

@@ -2,20 +2,20 @@ import { Condition } from '../../raft/native-log.js';
 import type { Milliseconds, ReadLeaseChange } from '../../raft/types.js';
 import type { ShardHostDeps } from './shard-host.js';
 
-/** A lease is returned after this time without a read. Getting it back takes one heartbeat. */
+/** A read lease is given back after this long without a read. Reacquiring it takes one heartbeat. */
 const IDLE_MS = 5_000;
 
 type Deps = Pick<ShardHostDeps, 'raft' | 'machine' | 'replicated' | 'readLeases' | 'readsWait'>;
 
 /**
- * Connects the read lease of the Raft core with the keyspace: decides when this process wants one (rule F7), has the log mark the
- * keys of received entries (rule F3), and publishes the lease for the threads that read.
+ * Connects the Raft core's follower read lease to the keyspace. Decides when this process wants a lease (rule F7), has
+ * the log mark the keys that received entries may change (rule F3), and publishes the lease to reading threads.
  */
 export class ReadLeaseHost {
   readonly #deps: Deps;
   #isEnabled: boolean;
   #readAtMs = Number.NEGATIVE_INFINITY;
-  /** The published end of the lease, or 0. */
+  /** The published expiry time of the lease, or 0. */
   #untilMs: Milliseconds = 0;
 
   constructor(deps: Deps) {
@@ -28,7 +28,7 @@ export class ReadLeaseHost {
     return this.#untilMs > now;
   }
 
-  /** Called before the Raft core handles a heartbeat, because its reply carries the request. */
+  /** Must be called before the Raft core handles a heartbeat, because the reply carries the lease request. */
   beforeHeartbeat(now: Milliseconds): void {
     if (!this.#isEnabled) return;
     const { raft, machine } = this.#deps;
@@ -36,15 +36,16 @@ export class ReadLeaseHost {
     raft.wantReadLease(now, now - this.#readAtMs < IDLE_MS);
   }
 
-  /** Returns the lease and requests no other one. A process that ended with a lease would delay the next write. */
+  /** Gives the lease back and stops requesting one. Exiting with a lease would stall writes until it expires. */
   disable(now: Milliseconds): void {
     this.#isEnabled = false;
     this.#deps.raft.wantReadLease(now, false);
   }
 
   /**
-   * Must be called before any message of the same `Ready` is sent, and before the log receives further entries. The return
-   * of a lease then follows its end, and each entry after the bound has marks.
+   * Publishes a lease change. Must be called before any message of the same `Ready` is sent, so that reads have stopped
+   * by the time the lease is given back. Must also be called before the log receives more entries, so that the keys of
+   * every entry after `boundIndex` are marked.
    */
   publish({ until, boundIndex }: ReadLeaseChange): void {
     const { machine, replicated, readsWait } = this.#deps;

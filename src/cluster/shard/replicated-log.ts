@@ -9,10 +9,10 @@ import { CONFIGURATION } from '../../net/configuration-shapes.js';
 import { entryOf, type Log } from '../../raft/log.js';
 import type { Append, AppendReply, Term } from '../../raft/types.js';
 
-/** The log that the Raft core also has, with the commands about requests, clocks and the state machine. */
+/** The log shared with the Raft core, plus the native methods for requests, clocks and the state machine. */
 export type ReplicatedLog = Log<NativeShardLog>;
 
-/** Runs a native call that parses bytes of a peer. If they are malformed, the error closes only their connection. */
+/** Runs a native call that parses a peer's bytes. Malformed input closes only that connection, without a fault. */
 export function parsing<T>(call: () => T): T {
   try {
     return call();
@@ -22,9 +22,11 @@ export function parsing<T>(call: () => T): T {
 }
 
 /**
- * Checks a message that the log has left to the host, before the Raft core adopts its term. `term` is the current one.
+ * Validates a message that the native log has passed up to the host, before the Raft core adopts the message's term.
+ * `term` is the current term.
  *
- * @throws HoldfastError `PROTOCOL` if it is malformed; `VERSION` if this release must not store one of its entries (rule V3).
+ * @throws HoldfastError `PROTOCOL` if the message is malformed; `VERSION` if it has an entry that this release must not
+ * store (rule V3).
  */
 export function checkMessage(
   log: ReplicatedLog,

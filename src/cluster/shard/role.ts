@@ -10,13 +10,14 @@ export type RoleDeps = Pick<
 >;
 
 /**
- * The role of a process in a shard: whether it has the data, has caught up, and reaches the others. This class is the role of a
- * process that always has the shard, so it ignores most events. With the option `copies`, `SpreadShard` takes its place.
+ * The role of a process in a shard: whether it has the data, has caught up, and can reach its peers. This base class is
+ * for a process that always hosts the shard, so most hooks do nothing. `SpreadShard` replaces it for partial
+ * replication (the `copies` option).
  */
 export class ShardRole {
   /**
-   * Whether the role needs {@link entryApplied} and {@link advanced} for each entry, and all proposals. Otherwise the log
-   * applies ordinary writes without a pause for the host.
+   * Whether the role needs to see all proposals, and needs {@link entryApplied} and {@link advanced} for every entry.
+   * If false, the native log applies ordinary writes without pausing for the host.
    */
   readonly seesEntries: boolean = false;
   readonly #deps: RoleDeps;
@@ -31,32 +32,32 @@ export class ShardRole {
     this.#sinceMs = deps.clock.now();
   }
 
-  /** Whether this peer has every write that was acknowledged before it began to follow the log (section 2.10). */
+  /** Whether this peer has every write acknowledged before it started following the log (section 2.10). */
   get isReady(): boolean {
     return this.#isReady;
   }
 
-  /** Whether this process reaches neither a leader nor a quorum (section 2.17). */
+  /** Whether this process can reach neither a leader nor a quorum (section 2.17). */
   get isIsolated(): boolean {
     return this.#deps.raft.isolated;
   }
 
-  /** Whether this process may send the shard to the archive. */
+  /** Whether this process may upload the shard to the archive. */
   get mayUpload(): boolean {
     return this.#deps.raft.mayVote || this.#deps.raft.leads;
   }
 
-  /** Whether the keyspace has the effects of the applied entries. */
+  /** Whether the keyspace reflects the applied entries. */
   get hasKeys(): boolean {
     return true;
   }
 
-  /** Whether the keyspace lacks the effect of the entry at `index`. */
+  /** Whether the keyspace does not reflect the entry at `index` yet. */
   lacksEntry(index: LogIndex): boolean {
     return index > this.#deps.machine.applied;
   }
 
-  /** Whether the log of the term `later` need not continue that of `earlier`. A failover always continues it. */
+  /** Whether the log of term `_later` may not continue that of term `_earlier`. Never true for a normal failover. */
   beginsAnew(_earlier: Term, _later: Term): boolean {
     return false;
   }
@@ -67,8 +68,8 @@ export class ShardRole {
   }
 
   /**
-   * Publishes that this peer has caught up. A heartbeat of a leader with a lease proves that soonest. On a slow network there
-   * is no lease, and `freshAt` proves it.
+   * Marks this peer as ready once it has caught up. The quickest proof is having applied the commit index from a
+   * heartbeat of a leader with a lease. On a slow network the leader never gets a lease, so `freshAt` is the fallback.
    */
   observeReadiness(): void {
     const { raft, machine } = this.#deps;
@@ -77,7 +78,7 @@ export class ShardRole {
     if (hasCaughtUp || raft.freshAt >= this.#sinceMs) this.#publish(true);
   }
 
-  /** The process has to catch up again. */
+  /** Marks this peer as not ready until it has caught up again. */
   protected resetReadiness(): void {
     this.#catchUpIndex = undefined;
     this.#sinceMs = this.#deps.clock.now();
@@ -101,12 +102,12 @@ export class ShardRole {
     return false;
   }
 
-  /** Whether `close()` has to wait for work of the role. */
+  /** Whether `close()` has to wait for pending work of the role. */
   get hasPending(): boolean {
     return false;
   }
 
-  /** When {@link tick} has to be called. */
+  /** When {@link tick} must next be called. */
   get wakeAt(): Milliseconds {
     return Number.POSITIVE_INFINITY;
   }
@@ -121,35 +122,35 @@ export class ShardRole {
     return {};
   }
 
-  /** Returns how the error of a call names this shard, or undefined if all shards fail together. */
+  /** Returns the label of this shard in call errors, or undefined if all shards fail together. */
   describe(): string | undefined {
     return undefined;
   }
 
-  /** Handles a frame. Returns false if the host or the snapshots have to do that. */
+  /** Offers a frame to the role. Returns false to leave it to the host or the snapshot code. */
   frame(_from: MemberId, _kind: FrameKind, _body: Buffer): boolean {
     return false;
   }
 
-  /** Handles a message of the application that is not meant for the host. */
+  /** Handles a message from a calling thread that the host does not handle itself. */
   application(_message: ToShard): void {}
   tick(_now: Milliseconds): void {}
-  /** Called with each maintenance, before the other parts of the shard. */
+  /** Called in every maintenance pass, before the other parts of the shard. */
   maintain(): void {}
-  /** Called in shard 0, after the maintenance of all shards. */
+  /** Called on shard 0, after the maintenance of all shards. */
   maintained(): void {}
-  /** Called in shard 0, when leaders have reported their shards. */
+  /** Called on shard 0 when reports from shard leaders arrive. */
   reported(): void {}
-  /** Called before new requests of this process leave. */
+  /** Called before new requests of this process are sent. */
   beforeRequests(): void {}
-  /** Called after an entry, before its outcomes and the next entry. */
+  /** Called after an entry is applied, before its outcomes are delivered and before the next entry. */
   entryApplied(_index: LogIndex): void {}
-  /** Called with the replies to read barriers, and without any when entries were applied. */
+  /** Called with the replies to read barriers, and with an empty array after entries were applied. */
   advanced(_reads: readonly ReadState[]): void {}
-  /** Called when the leader or the term changes, also when the leader becomes unknown. So one failover calls it several times. */
+  /** Called whenever the leader or the term changes, including to no leader, so several times per failover. */
   leaderChanged(): void {}
   peerUp(_peer: MemberId): void {}
   peerDown(_peer: MemberId): void {}
-  /** Resolves when no other thread reads the keys. */
+  /** Resolves once no other thread is reading the keyspace. */
   async close(): Promise<void> {}
 }

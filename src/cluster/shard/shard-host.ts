@@ -36,13 +36,13 @@ import { checkMessage, parsing, type ReplicatedLog } from './replicated-log.js';
 import { ShardRole } from './role.js';
 import type { MachineState, StateMachine } from './state-machine.js';
 
-/** How soon a read barrier is sent again that the leader could not answer. */
+/** The delay before retrying a read barrier that the leader could not answer. */
 const RETRY_MS = 10;
 
-/** What the next host of a shard takes from a suspended one, so that the application notices no restart (rule W4). */
+/** State that a suspended host passes to its successor, so that the application does not notice a restart (rule W4). */
 export interface KeptCalls {
   readonly barriers: Barriers;
-  /** Knows the last leader, so that the next one is reported as a failover. */
+  /** Remembers the last leader, so that the next one is reported as a failover. */
   readonly observer: Observer;
   readonly isReady: boolean;
 }
@@ -52,12 +52,12 @@ export interface ShardHostDeps {
   readonly shard: ShardId;
   readonly raft: Raft;
   readonly machine: StateMachine;
-  /** The entries in memory, which `raft` also has, and what makes them advance. */
+  /** The in-memory log, shared with `raft`. `driver` advances it. */
   readonly replicated: ReplicatedLog;
   readonly driver: { advanceSoon(): void };
-  /** The cluster versions of this release. */
+  /** The cluster versions that this release supports. */
   readonly versions: VersionRange;
-  /** Receives the time from each proposal to its commit. */
+  /** Records the latency from proposal to commit. */
   readonly commitDurations: Durations | undefined;
   /** Where the entries are stored. */
   readonly log: LogStorage;
@@ -67,28 +67,29 @@ export interface ShardHostDeps {
   /** Also used by `raft`, for the times in entries and heartbeats. */
   readonly groupClock: GroupClock;
   readonly post: PostFromShard;
-  /** For the application's thread: until when the memory of each shard is known to be complete. */
+  /** Shared with the application thread: the time up to which each local shard is known to be complete. */
   readonly freshness: Float64Array;
   /** How long a request may wait for its outcome. */
   readonly timeoutMs: Milliseconds;
-  /** Whether calls are rejected at once while this peer is isolated. */
+  /** Whether calls are rejected immediately while this peer is isolated. */
   readonly failFast: boolean;
   /** Whether this process requests read leases while it reads. */
   readonly readLeases: boolean;
-  /** Whether a read of a marked key waits for the received entries (rule F8). */
+  /** Whether, under a read lease, a read of a key with an in-flight write waits for that write (rule F8). */
   readonly readsWait: boolean;
   /** Called for followers that need a snapshot. */
   readonly sendSnapshot: (to: MemberId) => void;
   /** Runs a callback. An exception faults the store. */
   readonly guard: (work: () => void) => void;
-  /** Set if this process was a replica until it got the lock of its directory. */
+  /** Set after a takeover or handover of the directory lock: the state of the previous host. */
   readonly kept?: KeptCalls | undefined;
 }
 
 /**
- * One shard on one peer. Runs on the shard worker and never blocks. The native log handles ordinary writes without it.
+ * Drives one shard on one peer. Runs on the shard worker and never blocks. The native log handles ordinary writes
+ * without involving this class.
  *
- *     messages, ticks, reports of the log  ->  Raft  ->  Ready: lease, messages, reads  ->  the log advances
+ *     messages, ticks, log events  ->  Raft  ->  Ready: lease, messages, reads  ->  the log advances
  */
 export class ShardHost {
   readonly shard: ShardId;
@@ -103,11 +104,11 @@ export class ShardHost {
   readonly #digests: Digests;
   #processing = false;
   #stopped = false;
-  /** The applied index and the number of `append` messages when this host has last looked at the log. */
+  /** The applied index and the count of `append` messages when this host last checked the native log. */
   #seenApplied: LogIndex;
   #seenAppends = 0;
   #retryAtMs = Number.POSITIVE_INFINITY;
-  /** The published end of the lease, or 0. */
+  /** The published expiry time of the leader lease, or 0. */
   #leaseUntilMs: Milliseconds = 0;
 
   constructor(deps: ShardHostDeps) {
@@ -135,12 +136,12 @@ export class ShardHost {
     return this.#deps.replicated.applied;
   }
 
-  /** When {@link tick} has to be called. */
+  /** When {@link tick} must next be called. */
   get wakeAt(): Milliseconds {
     return Math.min(this.raft.wakeAt, this.#own.deadlineMs, this.#retryAtMs, this.role.wakeAt);
   }
 
-  /** Called at {@link wakeAt}, and with each maintenance. */
+  /** Called at {@link wakeAt}, and in every maintenance pass. */
   tick(): void {
     if (this.#stopped) return;
     const now = this.#observe();
@@ -155,8 +156,8 @@ export class ShardHost {
     const index = this.#longEntries.takeSlow(now);
     if (index !== undefined)
       this.#deps.post({ type: 'event', event: { event: 'slowEntry', shard: this.shard, index } });
-    // The queue of this leader's disk is full, so it appends nothing more. The other peers have committed
-    // without that disk, so one of them can lead and accept writes (rule E10).
+    // This leader's disk queue is full, so it cannot append any more entries. The followers have been committing
+    // without the leader's disk, so one of them can take over and accept writes (rule E10).
     if (this.#deps.log.full && this.leads) this.transfer(undefined);
     this.flush();
   }
@@ -176,8 +177,8 @@ export class ShardHost {
   peerUp(peer: MemberId): void {
     if (this.#stopped) return;
     this.raft.peerUp(this.#clock.now(), peer);
-    // Requests that were under way on the previous connection may be lost, although the leader is the same
-    // (rule X3).
+    // Requests in flight on the previous connection may have been lost, so resend them even though the leader is
+    // unchanged (rule X3).
     if (peer === this.raft.leader) this.#own.resend(this.role);
     this.flush();
   }
@@ -189,20 +190,20 @@ export class ShardHost {
     this.flush();
   }
 
-  /** A calling thread has cancelled these requests. */
+  /** Cancels these requests on behalf of a calling thread. */
   withdraw(caller: CallerId, ids: readonly number[]): void {
     this.#deps.replicated.native.withdraw(caller, ids);
     this.flush();
   }
 
-  /** Accepts the body of a frame with session runs. Returns their session, or 0. Throws `PROTOCOL` if it is malformed. */
+  /** Accepts a `propose` frame with a peer's requests. Returns their session, or 0. Throws `PROTOCOL` if malformed. */
   proposal(from: MemberId, body: Uint8Array): SessionId {
     const { replicated, driver } = this.#deps;
     driver.advanceSoon();
     return parsing(() => replicated.native.proposal(from, body));
   }
 
-  /** A leader refused the runs of this process. They are sent again after a pause. */
+  /** Handles a leader's refusal of this process's requests, which are resent after a backoff. */
   refused(from: MemberId): void {
     if (from === this.raft.leader) this.#deps.replicated.native.refused(this.#clock.now());
     this.flush();
@@ -226,26 +227,26 @@ export class ShardHost {
     return begun;
   }
 
-  /** Returns the read lease, because this process is about to end. */
+  /** Gives back the read lease, because this run is about to stop. */
   endReadLeases(): void {
     this.#readLease.disable(this.#clock.now());
     this.flush();
   }
 
-  /** Changes the members, if this peer leads the shard (rule C1). */
+  /** Proposes a membership change, if this peer leads the shard (rule C1). */
   change(next: Configuration): void {
     this.raft.change(this.#clock.now(), next);
     this.flush();
   }
 
-  /** Replaces the members without a majority. See {@link Raft.recover}. */
+  /** Forces a new membership without a quorum. See {@link Raft.recover}. */
   recover(configuration: Configuration): boolean {
     const isDone = this.raft.recover(this.#clock.now(), configuration);
     this.flush();
     return isDone;
   }
 
-  /** Enters the term of a roll call. See {@link Raft.endGenerations}. */
+  /** Adopts the term of a roll call (an election after the majority was lost). See {@link Raft.endGenerations}. */
   endGenerations(term: Term): void {
     this.raft.endGenerations(this.#clock.now(), term);
     this.flush();
@@ -256,47 +257,47 @@ export class ShardHost {
     return this.raft.leads;
   }
 
-  /** Resigns at once. */
+  /** Steps down immediately. */
   stepDown(): void {
     this.raft.stepDown(this.#clock.now());
     this.flush();
   }
 
-  /** Campaigns at once. Used in a new cluster, to distribute the leaders. */
+  /** Starts an election immediately. Used to spread the leaders of a new cluster across its peers. */
   campaign(): void {
     this.raft.campaign(this.#clock.now());
     this.flush();
   }
 
-  /** Handles a digest report. `differs` and `lost` fault the store, other reports are for the leader. */
+  /** Handles a digest report. See {@link Digests.received}. */
   compared(from: MemberId, report: DigestReport): void {
     this.#digests.received(from, report);
   }
 
-  /** Applies no further entry until {@link releaseApply}. Resolves when none is being executed. */
+  /** Pauses applying entries until {@link releaseApply}. Resolves once no entry is running. */
   holdApply(): Promise<void> {
     return this.#longEntries.hold();
   }
 
-  /** Ends one {@link holdApply}. */
+  /** Releases one {@link holdApply}. */
   releaseApply(): void {
     this.#longEntries.release();
     this.flush();
   }
 
-  /** Whether an entry is being executed. Meanwhile the state belongs to no single index. */
+  /** Whether an entry is running on another thread. While it is, the keyspace matches no single log index. */
   get applying(): boolean {
     return this.#longEntries.executing;
   }
 
-  /** For how long that entry has been executed, or 0 without one. */
+  /** How long the current entry has been running, or 0 if there is none. */
   get applyingMs(): Milliseconds {
     return this.#longEntries.executingMs;
   }
 
   /**
-   * The snapshot of a leader is loaded into the keyspace. The caller has held {@link holdApply} since before
-   * it accepted the snapshot.
+   * Called once a snapshot from the leader has been loaded into the keyspace. The caller must have held
+   * {@link holdApply} since before it accepted the snapshot.
    */
   snapshotLoaded(
     mark: SnapshotMark,
@@ -310,14 +311,14 @@ export class ShardHost {
     this.flush();
   }
 
-  /** A snapshot covers the log up to `mark`. Removes the entries that no follower needs. */
+  /** Compacts the log after a snapshot at `mark`, retaining the entries that followers or the archive still need. */
   compact(mark: SnapshotMark, allowance: Allowance, sent: SentSnapshots): void {
     const followed = withoutReplicas(this.raft, this.#deps.transport, sent);
     const index = compactIndex(followed, mark, allowance, sent);
     for (const part of [this.raft, this.#deps.machine]) part.compact(index);
   }
 
-  /** Slows writes down while a follower lags. See {@link writeRate}. Returns the size of the entries that followers need. */
+  /** Throttles writes while a follower lags (see {@link writeRate}). Returns the bytes that followers still need. */
   limitWrites(sent: SentSnapshots, allowance: Allowance): number {
     this.#deps.replicated.native.setWriteRate(
       writeRate(withoutReplicas(this.raft, this.#deps.transport), sent, allowance),
@@ -325,7 +326,7 @@ export class ShardHost {
     return lagBytes(this.raft, withoutReplicas(this.raft, this.#deps.transport, sent).followers(), sent);
   }
 
-  /** Sets whether this leader sends a snapshot instead of its log to a follower that has nothing yet (rule S6). */
+  /** Sets whether this leader sends a snapshot, rather than the whole log, to an empty follower (rule S6). */
   preferSnapshots(isPreferred: boolean): void {
     this.#deps.replicated.set(Condition.logExceedsData, isPreferred);
   }
@@ -349,7 +350,7 @@ export class ShardHost {
     };
   }
 
-  /** Whether requests of this process have no outcome yet. */
+  /** Whether this process has calls in flight. */
   get hasPending(): boolean {
     return this.#own.hasPending;
   }
@@ -361,7 +362,7 @@ export class ShardHost {
     this.#deps.machine.publishReady(false);
   }
 
-  /** Stops this host and ends its leases, but leaves the pending calls and the local reads to the next one. */
+  /** Stops this host and revokes its leases. Pending calls and local reads carry over to the next host. */
   suspend(): KeptCalls {
     this.#stopped = true;
     this.#publishLease(0);
@@ -369,7 +370,7 @@ export class ShardHost {
     return { barriers: this.#own.barriers, observer: this.observer, isReady: this.ready };
   }
 
-  /** The log has left an entry to another thread. */
+  /** Called when the native log has offloaded a long-running entry to another thread. */
   awaitEntry(): void {
     const { replicated, driver } = this.#deps;
     this.#longEntries.await(() =>
@@ -378,9 +379,9 @@ export class ShardHost {
   }
 
   /**
-   * Handles the reports of the log and the output of the Raft core until there is none. Must follow each use of the core.
-   * Handling the output can produce input, as when a snapshot cannot be sent. Such a nested call
-   * returns, and the outer loop takes the output in order.
+   * Processes the native log's events and the Raft core's output until none is left. Must be called after every use of
+   * the core. Handling output can feed the core new input, for example when a snapshot cannot be sent. The resulting
+   * nested call returns immediately, and the outer loop processes the new output in order.
    */
   flush(): void {
     if (this.#processing || this.#stopped) return;
@@ -399,7 +400,7 @@ export class ShardHost {
     }
   }
 
-  /** Names the events of the log and the time at which this host has to be called again. */
+  /** Tells the native log which events must wake this host, and schedules the next tick. */
   #prepareSleep(now: Milliseconds): void {
     const { replicated, log, driver, alarm } = this.#deps;
     replicated.set(Condition.diskFull, log.full);
@@ -432,7 +433,10 @@ export class ShardHost {
     for (const follower of ready.snapshots) this.#deps.sendSnapshot(follower);
   }
 
-  /** Does what has waited for entries. The log pauses after each one that has to be seen before the next. */
+  /**
+   * Runs the callbacks for newly applied entries. The native log pauses after any entry that the host must see before
+   * the next one is applied, and is resumed here.
+   */
   #noteApplied(now: Milliseconds): void {
     const { replicated, alarm } = this.#deps;
     const { applied } = replicated;
@@ -464,7 +468,7 @@ export class ShardHost {
     this.#own.resend(this.role);
   }
 
-  /** Tells the observer the time, and when the log has last received entries. Returns the time. */
+  /** Passes the current time and the arrival time of the last `append` to the observer. Returns the current time. */
   #observe(): Milliseconds {
     const { replicated } = this.#deps;
     const appends = replicated.get(Field.appends);
@@ -492,7 +496,7 @@ export class ShardHost {
     limitFreshness(this.#deps.freshness, this.shard, this.#clock.now());
   }
 
-  /** Publishes for the application's thread how old the memory of this shard is at most (section 2.6.4). */
+  /** Publishes this shard's freshness, from which the application thread computes `staleness()` (section 2.6.4). */
   #publishFreshness(): void {
     if (this.#stopped) return;
     const { freshness } = this.#deps;

@@ -6,21 +6,24 @@ import type { LogIndex, Milliseconds, SnapshotMark, Term } from '../../raft/type
 import { processClock } from '../clock.js';
 import type { ReplicatedLog } from './replicated-log.js';
 
-/** How long the caller waits for an entry of an archive on another thread. No heartbeat waits meanwhile, because the shards are not open yet. */
+/**
+ * How long `replay` blocks for an entry that runs on another thread. The shards are not open yet, so no heartbeat is
+ * delayed.
+ */
 const REPLAY_WAIT_MS = 20;
-/** How often to check whether a longer entry has finished, if this thread has no wake-up socket. */
+/** The polling interval for a long-running entry, used if this thread has no wake-up socket. */
 const ASK_EVERY_MS = 1;
 
-/** The content of a snapshot besides the keys. */
+/** Everything in a snapshot other than the keys. */
 export type MachineState = NativeMachineState;
 
 /**
- * The state of one shard, to which the native log applies its entries. Its id is unique in the process, and also the id
- * of its keyspace. The Rust module and the functions of the addon have the prefix `replica`, which is unrelated to the
- * role of a peer.
+ * The state machine of one shard, to which the native log applies entries. Its id is unique in the process, and is also
+ * the id of its keyspace. The Rust module and the addon's functions use the prefix `replica`, which is unrelated to the
+ * peer role of that name.
  *
- * Long entries are executed on another thread. Until such an entry has finished, the host must not call
- * `comparedDigest`, `save` or `restore`. No other method waits for it.
+ * Long-running entries execute on another thread. Until such an entry has finished, the host must not call
+ * `comparedDigest`, `save` or `restore`. `memoryBytes` blocks until it has finished.
  */
 export class StateMachine {
   readonly id: number;
@@ -33,7 +36,7 @@ export class StateMachine {
     this.#waitMs = waitMs;
   }
 
-  /** Sets the log that applies entries to this machine. It is opened later, because it continues the restored snapshot. */
+  /** Attaches the log that applies entries to this machine. The log opens later, on top of the restored snapshot. */
   follow(log: ReplicatedLog): void {
     this.log = log;
   }
@@ -51,24 +54,24 @@ export class StateMachine {
     return this.log?.applied ?? 0;
   }
 
-  /** The term of that entry. */
+  /** The term of the last applied entry. */
   get appliedTerm(): Term {
     return this.log?.get(Field.appliedTerm) ?? 0;
   }
 
-  /** Calls `onEnd` when the other thread has executed its entry. {@link finishEntry} has to follow. */
+  /** Calls `onEnd` when the offloaded entry has finished. The caller must then call {@link finishEntry}. */
   awaitEntry(onEnd: () => void): void {
     this.awaitEnd(false, onEnd);
   }
 
-  /** Passes the outcomes of that entry to the log, which counts it as applied. Throws if an invariant is broken. */
+  /** Passes the offloaded entry's outcomes to the log, which marks it applied. Throws if an invariant is broken. */
   finishEntry(now: Milliseconds): void {
     this.log?.native.finishEntry(now, native.replicaCollect(this.id) ?? undefined);
   }
 
   /**
-   * Applies an entry of an archive, before the machine follows a log. An empty payload only advances the index. Returns a
-   * promise if another thread continues the entry, and the next call has to wait for it.
+   * Applies an entry from an archive, before the machine is attached to a log. An empty payload only advances the
+   * index. Returns a promise if the entry is still running on another thread. Await it before the next call.
    */
   replay(index: LogIndex, payload: Uint8Array): Promise<unknown> | undefined {
     const entry = payload.length === 0 ? null : payload;
@@ -78,14 +81,15 @@ export class StateMachine {
     );
   }
 
-  /** Frees the keys and the sessions. Only {@link restore} can follow. */
+  /** Frees the keys and the sessions. Afterwards, only {@link restore} may be called. */
   drop(): void {
     native.replicaDrop(this.id);
   }
 
   /**
-   * Calls `onEnd` when another thread has finished the entry or the reads. That thread reports it through the wake-up
-   * socket. A process that lacks a descriptor for the socket must still apply its log, so it polls.
+   * Calls `onEnd` when another thread has finished the entry, or with `isRead` the reads. That thread signals the
+   * wake-up socket. A process that has no file descriptor left for the socket must still apply its log, so it falls
+   * back to polling.
    */
   protected awaitEnd(isRead: boolean, onEnd: () => void): void {
     const after = (next: () => void) => (): void => {
@@ -111,22 +115,22 @@ export class StateMachine {
     });
   }
 
-  /** D6: returns the digest of the last applied comparison. */
+  /** Returns the digest computed by the last applied comparison entry (rule D6). */
   comparedDigest(): string {
     return native.replicaComparedDigest(this.id);
   }
 
-  /** Size of the received parts of incomplete requests. */
+  /** Size of the parts buffered for large requests that are still incomplete. */
   get receivedBytes(): number {
     return native.replicaReceivedBytes(this.id);
   }
 
-  /** The memory of the keys. Waits for an entry that another thread executes. */
+  /** The memory used by the keys. Blocks while an entry is running on another thread. */
   get memoryBytes(): number {
     return native.statistics(this.id).memoryBytes;
   }
 
-  /** The first entries of the newest applied terms. */
+  /** The first log index of each recently applied term. */
   get terms(): MachineState['terms'] {
     return native.replicaTerms(this.id);
   }
@@ -136,9 +140,9 @@ export class StateMachine {
     return native.replicaSave(this.id);
   }
 
-  /** Continues after a snapshot. The keyspace must already contain its keys. */
+  /** Restores the state other than the keys from a snapshot. The keyspace must already contain the snapshot's keys. */
   restore(mark: SnapshotMark, state: MachineState): void {
-    // A snapshot that was made without the log can have a term in which no entry was applied.
+    // A snapshot that was created without the log can have a term in which no entry was applied, so add that term.
     const isListed = state.terms.at(-1)?.term === mark.term;
     const terms = isListed ? state.terms : [...state.terms, mark];
     native.replicaRestore(this.id, mark.index, { ...state, terms });
@@ -149,22 +153,22 @@ export class StateMachine {
     native.compactChanges(this.id, index);
   }
 
-  /** Publishes the end of the lease, or 0. Leased reads of all threads compare it with their clock. */
+  /** Publishes the expiry time of the leader lease, or 0. Leased reads on every thread compare it with the clock. */
   publishLease(untilMs: number): void {
     native.replicaSetLease(this.id, untilMs);
   }
 
-  /** Publishes the end of the read lease, or 0. The marks must be complete. */
+  /** Publishes the expiry time of the read lease, or 0. The keys of all received entries must already be marked. */
   publishReadLease(untilMs: number): void {
     native.replicaSetReadLease(this.id, untilMs);
   }
 
-  /** F4: marks all keys up to `index`, and drops the marks of later entries. */
+  /** Treats every key as marked until `index` is applied, and drops the marks of later entries (rule F4). */
   restartMarks(index: LogIndex): void {
     native.replicaRestartMarks(this.id, index);
   }
 
-  /** F7: returns whether a read has needed a read lease since the last call. */
+  /** Returns whether any read has wanted a read lease since the last call (rule F7). */
   takeDemand(): boolean {
     return native.replicaTakeDemand(this.id);
   }
