@@ -2,13 +2,13 @@ import { limits } from '../../limits.js';
 import type { DiskThreadOptions } from '../../log/disk-thread.js';
 import type { PostFromShard, WorkerSetup } from '../protocol.js';
 
-/** Returns the options of the disk thread. They are the same in all runs of a process. */
+/** Returns the options of the disk thread. They stay the same across takeovers and handovers. */
 export function diskOptionsOf(
   { settings, shards, syncDurations }: WorkerSetup,
   post: PostFromShard,
 ): DiskThreadOptions {
-  // Compaction removes only whole files. If they were much larger than a shard's part of `snapshotLogBytes`, most snapshots
-  // would free no space.
+  // Compaction deletes only whole segment files. If a segment were much larger than a shard's share of
+  // `snapshotLogBytes`, most snapshots would free no space.
   const partBytes = Math.ceil((settings.snapshotLogBytes ?? limits.snapshotLogBytes) / shards.length);
   return {
     keyspace: shards[0]?.keyspace,

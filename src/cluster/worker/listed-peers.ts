@@ -16,9 +16,11 @@ import {
 import { describeWait } from '../roll-call/wait-text.js';
 import type { ConnectedPeer, Listing, Network } from '../transport.js';
 
-/** How long the list must fail before the application is warned. A single lost query is no reason for that. */
+/**
+ * How long resolving the peer list must keep failing before the application is warned, so one lost query is ignored.
+ */
 const LIST_FAILED_MS = 10_000;
-/** A refused connection is tried again regularly, so a refusal that is not repeated within this time has ended. */
+/** Refused connections are retried regularly, so a refusal that does not recur within this time is considered over. */
 const REFUSAL_MS = 2 * limits.linkRefusedRetryMs;
 
 /** Dependencies of {@link ListedPeers}. */
@@ -26,7 +28,7 @@ export interface ListedPeersDeps
   extends Pick<RollCallDeps, 'self' | 'clock' | 'shard' | 'archive' | 'keepOnly' | 'guard'> {
   readonly network: RollCallDeps['network'] &
     Pick<Network, 'members'> & {
-      /** While this process waits for the lock of a directory: the member that has it. */
+      /** On a standby: the member that holds the directory lock. */
       readonly holder: MemberId | undefined;
     };
   readonly list: ReturnType<typeof peerListOf>;
@@ -37,7 +39,11 @@ export interface ListedPeersDeps
   readonly emit: (event: HostEvent) => void;
 }
 
-/** Connects the list of peers and the roll calls of a process to its sockets and its application. */
+/**
+ * Connects the peer list (the addresses that `peers` resolves to) and roll calls to the sockets and the application. A
+ * roll call is an election that needs every listed process. It bootstraps a cluster, or revives one that has lost its
+ * majority.
+ */
 export class ListedPeers {
   readonly rollCall: RollCall;
   readonly list: ListedPeersDeps['list'];
@@ -45,11 +51,11 @@ export class ListedPeers {
   readonly #startedAtMs: Milliseconds;
   #cancelFounding: (() => void) | undefined;
   #reportedWait: ListWait | undefined;
-  /** Set while the list cannot be read. */
+  /** Set while the peer list cannot be resolved. */
   #outage: { readonly sinceMs: Milliseconds; isReported: boolean } | undefined;
-  /** The last refused connection with each listed process, by its name. */
+  /** The last connection refusal for each listed process, by name. */
   readonly #refusals = new Map<string, { readonly message: string; readonly atMs: Milliseconds }>();
-  /** The processes with an open offer of a founding record, at the last call of {@link declineOffers}. */
+  /** The processes whose offer to join their cluster was pending at the last {@link declineOffers} call. */
   #openOffers: readonly MemberId[] = [];
 
   constructor(deps: ListedPeersDeps) {
@@ -60,7 +66,7 @@ export class ListedPeers {
     this.rollCall = new RollCall({
       ...deps,
       mayLead: role === 'member',
-      // A replica can have a directory although the voters have none. It must answer, or it would block their roll calls.
+      // A replica may have `dir` even if the voters do not. It must still answer, or it would block their roll calls.
       heals: recovery === 'automatic' && (dir === undefined || role === 'replica'),
       shardCount: shards,
       voters,
@@ -69,7 +75,7 @@ export class ListedPeers {
     });
   }
 
-  /** Allows this process to found a cluster after `delayMs`. */
+  /** Allows this process to bootstrap a cluster after `delayMs`. */
   foundAfter(delayMs: number): void {
     this.#cancelFounding = this.#deps.clock.after(delayMs, () => {
       this.#deps.founding.start();
@@ -77,7 +83,7 @@ export class ListedPeers {
     });
   }
 
-  /** Begins or continues a roll call, because the list or the connections have changed. */
+  /** Starts or advances a roll call. Called when the peer list or the connections change. */
   tick(): void {
     this.#deps.guard(() => this.rollCall.tick());
   }
@@ -91,39 +97,40 @@ export class ListedPeers {
     return listingOf(this.list, this.#deps.settings);
   }
 
-  /** Whether this process stays connected to all listed ones, because they can get a vote or hold a roll call. */
+  /** Whether to stay connected to every listed process, because any of them may become a voter or hold a roll call. */
   get needsList(): boolean {
     return this.list.fixed === undefined || this.listing.isTrusted;
   }
 
   /**
-   * C13: whether this process cannot get a vote until it appears in the list. `open()` then never resolves, however long
-   * that takes. Suppose that DNS keeps serving an old list. If each new process turned ready after some time limit, a rollout
-   * would stop one voter after the other, and none of the new processes could take a vote.
+   * Whether this process cannot become a voter until it appears in the peer list (rule C13). `open()` does not resolve
+   * meanwhile, however long that takes. Suppose that DNS keeps serving a stale list. If each new process became ready
+   * after some timeout, a rollout would stop one voter after another, and no new process could replace them.
    */
   get awaitsOwnAddress(): boolean {
     const { self, network } = this.#deps;
     return this.#isUnlisted && !network.members?.members.some(({ id }) => id === self);
   }
 
-  /** Whether this process has to be in the list, and has not found itself there. */
+  /** Whether this process must be in the peer list, but has not found itself there. */
   get #isUnlisted(): boolean {
     const { isTrusted, address } = this.listing;
     return this.#deps.settings.role === 'member' && isTrusted && address === '';
   }
 
-  /** The time by which a working list must have this process. Undefined after that time. */
+  /** The deadline by which a healthy peer list must include this process. Undefined once it has passed. */
   get #listedByMs(): Milliseconds | undefined {
     const untilMs = caughtUpByMs(this.#deps.settings, this.#startedAtMs);
     return this.#deps.clock.now() < untilMs ? untilMs : undefined;
   }
 
   /**
-   * C13, I9: whether the process with the lock of our directory is not ready yet, for example because it is about to get a vote.
-   * A platform takes any worker that is ready for the whole pod, and would stop the next voter.
+   * Whether this standby must wait because the lock holder is not ready, for example because the holder is about to
+   * become a voter (rules C13, I9). The orchestrator treats the whole pod as ready once any of its processes is, and
+   * would then stop the next voter.
    */
   get awaitsHolder(): boolean {
-    // We can catch up with the other members before the holder has accepted our connection, or after it has given up.
+    // A standby can catch up from other members before the holder accepts its connection, or after the holder gives up.
     return this.#deps.network.holder !== undefined && !this.#connectedHolder?.hasJoined;
   }
 
@@ -132,20 +139,20 @@ export class ListedPeers {
     return holder === undefined ? undefined : connected.get(holder);
   }
 
-  /** Whether this process waits for news of the list, which should therefore be read more often. */
+  /** Whether this process is waiting for the peer list to change, so that the list should be polled more often. */
   get isUrgent(): boolean {
     const isWaiting =
       this.rollCall.wait !== undefined || (this.#isUnlisted && this.#listedByMs !== undefined);
     return !this.#deps.founding.hasRecord || isWaiting || this.hasEmptyPeer;
   }
 
-  /** Whether a connected process has not joined the cluster. It may be waiting to appear in our list (rule I5). */
+  /** Whether a connected process has not joined this cluster. It may be waiting to appear in our list (rule I5). */
   get hasEmptyPeer(): boolean {
     const { network, founding } = this.#deps;
     return [...network.connected.keys()].some((id) => !founding.sharesCluster(id));
   }
 
-  /** I5: judges the cluster of these connected processes by the list. */
+  /** Uses the peer list to judge whether the cluster of these connected processes is ours to join (rule I5). */
   relationTo(ids: readonly MemberId[], hasSamePeers: boolean): Relation {
     const { network, settings } = this.#deps;
     const { listLagMs, role, listen } = settings;
@@ -160,8 +167,8 @@ export class ListedPeers {
   }
 
   /**
-   * While this process holds an offer that it cannot accept yet: the time by which a late list must have caught up.
-   * Undefined without an offer, after that time, and if the list is fixed or failing.
+   * While this process has an offer to join a cluster that it cannot accept yet: the deadline by which a lagging peer
+   * list must have caught up. Undefined without an offer, after the deadline, or if the list is static or failing.
    */
   get #offerDeadlineMs(): Milliseconds | undefined {
     const mayCatchUp = this.list.constant === undefined && this.list.problem === undefined;
@@ -169,8 +176,9 @@ export class ListedPeers {
   }
 
   /**
-   * I5: disconnects the processes whose offers were already open at the previous call, and tells both applications why.
-   * Otherwise their cluster would take this process for a successor that is about to join, and wait for it.
+   * Disconnects the processes whose offers were already pending at the previous call, and reports the reason on both
+   * sides (rule I5). Otherwise their cluster would mistake this process for a replacement that is about to join, and
+   * wait for it.
    */
   declineOffers(): void {
     const { founding, network, refuse } = this.#deps;
@@ -186,7 +194,7 @@ export class ListedPeers {
     this.#openOffers = founding.offeredBy;
   }
 
-  /** C16: whether the list has had a process for longer than `listLagMs`, so that its address is no leftover. */
+  /** Whether a process has been listed for longer than `listLagMs`, so that its entry cannot be stale (rule C16). */
   isLongListed(id: MemberId): boolean {
     const { addresses = [], askedAtMs = 0 } = this.list.answer ?? {};
     return addresses.some((address) => {
@@ -195,14 +203,17 @@ export class ListedPeers {
     });
   }
 
-  /** Notes a refused connection, in either direction. Any stranger can claim a name, so only listed names are kept. */
+  /** Records a refused connection, in either direction. Anyone can claim any name, so only listed names are kept. */
   refused(name: string | undefined, message: string): void {
     const listed = new Set(this.list.targets().map((target) => target.name));
     if (name !== undefined) this.#refusals.set(name, { message, atMs: this.#deps.clock.now() });
     for (const known of this.#refusals.keys()) if (!listed.has(known)) this.#refusals.delete(known);
   }
 
-  /** A probe checks only the secret and the certificates. Other differences, such as `dir`, show when the link connects. */
+  /**
+   * Returns why connections to `address` are refused. The list's probe checks only the secret and the certificates.
+   * Other mismatches, such as `dir`, show up only when the real link connects.
+   */
   #refusalAt(address: string): string | undefined {
     const target = this.list.targets().find((one) => one.address === address);
     const refusal = target && this.#refusals.get(target.name);
@@ -210,7 +221,7 @@ export class ListedPeers {
     return this.list.refusalAt(address) ?? (isRecent ? refusal.message : undefined);
   }
 
-  /** Tells the application's thread what this process waits for if that has changed, and that the list keeps failing. */
+  /** Notifies the application thread when the reason for waiting changes, or when the peer list keeps failing. */
   report(): void {
     this.#reportOutage();
     const { wait } = this;
@@ -232,7 +243,7 @@ export class ListedPeers {
     emit({ event: 'listFailed', message: `${problem}. ${effect}` });
   }
 
-  /** What this process expects of the list or of the listed processes, in words for users. */
+  /** What this process is waiting for from the peer list or the listed processes, as user-facing text. */
   get wait(): ListWait | undefined {
     const { settings, founding } = this.#deps;
     const offerDeadlineMs = this.#offerDeadlineMs;
@@ -244,7 +255,7 @@ export class ListedPeers {
         untilMs: offerDeadlineMs,
       };
     const untilMs = this.#listedByMs;
-    // A holder with a vote may be waiting for a majority instead, which `open()` explains better.
+    // A lock holder that is already a voter may be waiting for a quorum instead, which `open()` explains better.
     const isHolderVoter = this.#deps.network.members?.members.some(
       ({ id }) => id === this.#deps.network.holder,
     );
@@ -256,12 +267,12 @@ export class ListedPeers {
       };
     const holder = this.awaitsHolder ? this.#connectedHolder : undefined;
     if (holder?.listing?.isTrusted && holder.address === '') return this.#unlistedWait(undefined);
-    // A process with `dir` begins its first roll call only after a delay, but it needs the list from its start.
+    // A process with `dir` starts its first roll call only after a delay, but is waiting for the list from startup.
     const lacksList = !founding.hasRecord && this.list.answer === undefined;
     const wait: RollCallWait | undefined = lacksList ? { for: 'list', isFounding: true } : this.rollCall.wait;
     // A replica need not be listed, and does not know whether its cluster holds roll calls at all.
     if (settings.role === 'replica' && wait?.for !== 'list' && wait?.for !== 'lag') return undefined;
-    // `open()` describes the founding of named peers by their names.
+    // While named peers are bootstrapping, `open()` describes the wait itself, using their names.
     if (wait !== undefined)
       return wait.isFounding && this.list.fixed
         ? undefined
@@ -275,7 +286,7 @@ export class ListedPeers {
     return founding.hasRecord && this.awaitsOwnAddress ? this.#unlistedWait(untilMs) : undefined;
   }
 
-  /** `untilMs` is set while the list may just be late. Afterwards the wait counts against `openTimeoutMs`. */
+  /** `untilMs` is set while the list may merely be lagging. After that, the wait counts against `openTimeoutMs`. */
   #unlistedWait(untilMs: Milliseconds | undefined): ListWait {
     const reason =
       'this process has joined the cluster, but the option peers does not list it, so it cannot get a vote';

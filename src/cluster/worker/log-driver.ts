@@ -1,6 +1,7 @@
 /**
- * Runs the native logs of all shards (`native/src/log/`): bytes go in, the logs advance, and bytes come out. The host of a
- * shard is called only when its log reports something, which an ordinary write does only if the host waits for it.
+ * Drives the native logs of all shards (`native/src/log/`): feeds them received bytes, advances them, and sends their
+ * frames. A shard's host is called only when its log reports an event. An ordinary write causes no event unless the
+ * host has asked for one.
  */
 
 import type { ShardId } from '../../engine/router.js';
@@ -11,14 +12,14 @@ import type { Alarm } from '../shard/alarm.js';
 import type { ShardHost } from '../shard/shard-host.js';
 import type { Network } from '../transport.js';
 
-/** How long one turn of the event loop advances the logs, so that a replay delays no heartbeat or vote (rule G4). */
+/** The time budget per event loop iteration, so that a log replay does not delay heartbeats or votes (rule G4). */
 const TURN_MS = 10;
-/** The frames of a lone write are shorter. More bytes at once show that a batch is worth waiting for, for `BUSY_MS`. */
+/** More bytes at once than a lone small write produces. Seeing that many turns on batching for `BUSY_MS`. */
 const BUSY_BYTES = 512;
 const BUSY_MS = 5;
-/** How long {@link LogDriver.afterRequests} waits for logs that stay busy, as in a replay. */
+/** How long {@link LogDriver.afterRequests} waits if the logs stay busy, as during a replay. */
 const WAITING_MS_MAX = 50;
-/** The frames for one peer, until the socket or a copy has them. */
+/** Scratch buffer for one peer's outgoing frames, until they are written to the socket or copied. */
 const FRAMES = Buffer.allocUnsafeSlow(64 * 1024);
 
 /** Dependencies of a {@link LogDriver}. */
@@ -37,10 +38,10 @@ export class LogDriver {
   readonly logs: NativeLogs;
   readonly #deps: LogDriverDeps;
   #isRunning = true;
-  /** Requests wait in the mailbox until all shards are open. Those that are open already replicate meanwhile. */
+  /** Requests stay in the mailbox until all shards are open. Shards that are already open replicate meanwhile. */
   #isStarted = false;
   #busyUntil = 0;
-  /** Whether the logs have had a call since they last advanced. */
+  /** Whether the logs may have work to do since they last advanced. */
   #isDue = false;
   #isAdvancing = false;
   #isDeferred = false;
@@ -63,7 +64,7 @@ export class LogDriver {
     this.#isRunning = false;
   }
 
-  /** Stops, and leaves the logs to another driver: without waiting work, unsent frames or congested peers. */
+  /** Stops, and leaves the logs clean for the next driver: no queued callbacks, unsent frames or congested peers. */
   handOver(): void {
     this.takeRequests();
     for (const work of this.#waiting.splice(0)) work();
@@ -72,7 +73,7 @@ export class LogDriver {
     this.stop();
   }
 
-  /** Offers received bytes to the logs. Returns the position of the first frame that they have left to the caller. */
+  /** Feeds received bytes to the logs. Returns the offset of the first frame that the caller must handle itself. */
   receive(peer: MemberId, bytes: Uint8Array, start: number, end: number): number {
     if (!this.#isRunning) return start;
     try {
@@ -87,7 +88,10 @@ export class LogDriver {
     }
   }
 
-  /** Frames, requests or finished writes have arrived. A lone write continues at once, and under load the events of a turn are gathered. */
+  /**
+   * Called when frames, requests or disk completions arrive. A lone write is processed immediately. Under load, the
+   * events of one event loop iteration are batched.
+   */
   wake(): void {
     const { alarm, clock } = this.#deps;
     alarm.changed();
@@ -95,20 +99,20 @@ export class LogDriver {
     else this.advance();
   }
 
-  /** Runs `work` when the requests in the mailbox have had their chance to leave. */
+  /** Runs `work` after the requests now in the mailbox have had a chance to be sent. */
   afterRequests(work: () => void): void {
     if (this.#waiting.push(work) === 1) this.#waitingSince = this.#deps.clock.now();
     this.takeRequests();
   }
 
-  /** Moves the requests of the callers into their sessions, so that they count as pending. */
+  /** Moves requests from the mailbox into their sessions, so that they count as pending. */
   takeRequests(): void {
     if (!this.#isStarted) return;
     this.logs.takeRequests(this.#deps.clock.now());
     this.advanceSoon();
   }
 
-  /** Advances after the I/O of this turn, so that all its events share their entries and system calls. */
+  /** Advances after the I/O phase, so that all events of this iteration share log entries and system calls. */
   advanceSoon(): void {
     this.#isDue = true;
     if (this.#isDeferred || this.#isAdvancing) return;
@@ -121,12 +125,12 @@ export class LogDriver {
     if (this.#isDue) this.advance();
   };
 
-  /** Advances until the logs have no work, or the turn is used up. */
+  /** Advances until the logs have no more work, or `TURN_MS` is used up. */
   advance(): void {
     const { clock, fail } = this.#deps;
     const startedAt = clock.now();
     this.#isAdvancing = true;
-    // Only the first step takes requests. Otherwise a busy caller could keep this loop from returning to the sockets.
+    // Only the first step takes new requests. Otherwise a busy caller could keep this loop from yielding to I/O.
     let leavesRequests = !this.#isStarted;
     try {
       for (let now = startedAt; this.#isRunning && now < startedAt + TURN_MS; now = clock.now()) {
@@ -150,7 +154,7 @@ export class LogDriver {
     const wakeAt = logs.advance(now, clock.wall(), clock.isWallAccepted(), leavesRequests);
     this.#isDue = wakeAt === Number.NEGATIVE_INFINITY;
     if (!this.#isDue) alarm.set(wakeAt);
-    // The frames leave before any host runs, so that the followers write an entry while the leader does (rule R4).
+    // Send the frames before any host runs, so that followers write an entry in parallel with the leader (rule R4).
     for (let peer = logs.nextReceiver(); peer !== 0; peer = logs.nextReceiver()) this.#send(now, peer);
     for (let shard = logs.nextExecuting(); shard >= 0; shard = logs.nextExecuting())
       host(shard)?.awaitEntry();

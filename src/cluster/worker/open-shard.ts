@@ -38,7 +38,7 @@ export interface ShardDeps extends Omit<Founded, 'type'> {
   /** The id of the keyspace and of its state machine. */
   readonly keyspace: number;
   readonly disk: DiskThread;
-  /** Rule W4: set if this process has just got or handed over the lock of its directory. */
+  /** The previous run's state. Set if this process has just acquired or handed over the directory lock (rule W4). */
   readonly kept: KeptShard | undefined;
   readonly network: Network;
   readonly platform: Platform;
@@ -61,7 +61,7 @@ export interface OpenedShard {
   readonly snapshots: Snapshots;
   readonly members: MemberChanges;
   readonly versions: VersionChanges;
-  /** Ends transfers and closes the log. The host must be stopped. */
+  /** Aborts snapshot transfers and closes the log. The host must already be stopped. */
   close(): Promise<void>;
 }
 
@@ -95,10 +95,10 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   return opened;
 }
 
-/** The parts of a shard from which its host is made. */
+/** The components from which a shard's host is built. */
 type HostParts = Pick<ShardHostDeps, 'raft' | 'replicated' | 'machine' | 'log' | 'transport' | 'groupClock'>;
 
-/** Creates the parts that act on the host. Here the option `copies` chooses their classes, and the role of the host. */
+/** Creates the components that depend on the host. With `copies`, uses the partial-replication classes and role. */
 function withHost(deps: ShardDeps, host: ShardHost, store: SnapshotStore, own: HostParts): OpenedShard {
   const { shard, founding, platform, post } = deps;
   const { settings } = deps.setup;
@@ -141,15 +141,18 @@ function withHost(deps: ShardDeps, host: ShardHost, store: SnapshotStore, own: H
   };
 }
 
-/** The content of the storage, and the state of the machine besides its keys. Without a snapshot, a new machine has none. */
+/** The stored log, and the state machine's state other than its keys. `state` is undefined for a fresh machine. */
 interface Loaded {
   readonly stored: StoredLog;
   readonly state: SnapshotState | undefined;
-  /** Whether `state` is that of a snapshot which was loaded just now. */
+  /** Whether `state` comes from a snapshot that was just loaded. */
   readonly isRestored: boolean;
 }
 
-/** Loads the newest snapshot or the state of the archive, unless the machine already has a newer state from its time as a replica. */
+/**
+ * Loads the newest snapshot, or restores an empty shard from the archive. After a takeover or handover, the in-memory
+ * state is kept instead, unless the snapshot on disk is newer.
+ */
 async function load(
   deps: ShardDeps,
   found: StoredLog,
@@ -180,14 +183,14 @@ async function load(
   return { stored, state, isRestored: true };
 }
 
-/** H1: every process holds shard 0. */
+/** Whether only some processes host this shard. Every process hosts shard 0 (rule H1). */
 const isSpread = ({ founding, shard }: ShardDeps): boolean => founding.copies !== undefined && shard !== 0;
 
-/** P1: whether a power failure can remove acknowledged entries, or may have done so. */
+/** Whether a power failure can drop acknowledged entries, or may already have done so (rule P1). */
 const isUnsynced = ({ setup, incomplete }: ShardDeps): boolean =>
   setup.settings.fsync === 'everysec' || incomplete;
 
-/** Creates the native log from the content of the storage. After a take-over, it continues the session of the previous log. */
+/** Creates the native log from the stored log. After a takeover or handover, it inherits the previous log's session. */
 function newLog(deps: ShardDeps, { stored, state, isRestored }: Loaded): ReplicatedLog {
   const { log, mark, entries } = stored;
   const { shard, keyspace, founding, driver, kept } = deps;
@@ -202,7 +205,7 @@ function newLog(deps: ShardDeps, { stored, state, isRestored }: Loaded): Replica
     baseTerm: mark.term,
     heartbeatMs: founding.timers.heartbeatMs,
     timeoutMs: deps.setup.settings.timeoutMs,
-    // After a roll call, too, a leader can lack entries that this process has applied (rule L6).
+    // After a roll call, as after a power failure, the leader can be missing entries that we applied (rule L6).
     isUnsynced: isUnsynced(deps) || founding.isDurable === false,
     isGuest: isSpread(deps),
     oldestVersion: versions.oldest,
@@ -217,11 +220,11 @@ function newLog(deps: ShardDeps, { stored, state, isRestored }: Loaded): Replica
     entries,
   );
   if (kept !== undefined) driver.logs.continueSuspended(shard, clock.now());
-  // X2: the snapshot may contain pending requests of this process, whose entries it will never apply.
+  // The snapshot may cover pending requests of this process, whose entries will never be applied here (rule X2).
   if (kept !== undefined && isRestored && state !== undefined)
     replicated.native.snapshotLoaded(clock.now(), state.time);
   const time = newestTime(entries) ?? state?.time;
-  // A shard that was restored without any entry has no time yet.
+  // A shard that was restored without any entries has no clock reading yet.
   if (time !== undefined && time.wallMs > 0)
     replicated.native.recoverClock(clock.now(), time, deps.isSameBoot);
   return replicated;
@@ -248,7 +251,7 @@ function newRaft(deps: ShardDeps, { stored, state }: Loaded, parts: Pick<RaftOpt
   return new Raft(options, raft.rules, (core) => new PartialHolding(core, held));
 }
 
-/** Creates the host from the parts of its shard, and from those that all shards of the worker share. */
+/** Creates the host from the shard's own components and those shared by all shards of the worker. */
 function newHost(deps: ShardDeps, parts: HostParts & Pick<ShardHostDeps, 'sendSnapshot'>): ShardHost {
   const { setup, shard, post, guard, alarm } = deps;
   const { clock } = deps.platform;

@@ -5,7 +5,7 @@ import type { HostStatus, PeerInfo, ShardReport, WorkerSetup } from '../protocol
 import { nameAmong, withoutWaiting } from '../store-status.js';
 import type { OpenedShard } from './open-shard.js';
 
-/** Returns the status of a shard in the state `state`. `synced`: the last entry that each process has synced, for `WAITAOF`. */
+/** Builds the public status of a shard. `synced` is the last index that each process has fsynced, for `WAITAOF`. */
 export function shardStatusOf(
   { snapshots }: OpenedShard,
   state: HostStatus,
@@ -13,7 +13,7 @@ export function shardStatusOf(
   peers: readonly PeerInfo[],
 ): ShardStatus {
   const shown = withoutWaiting(peers);
-  // The report of a leader can list a process that has gone since, or that only the leader is connected to.
+  // The leader's report can list a process that has since left, or that only the leader is connected to.
   const byName = (indexes: HostStatus['matches'] = []) =>
     Object.fromEntries(
       indexes.flatMap(([id, index]) => {
@@ -46,14 +46,14 @@ export function shardStatusOf(
   };
 }
 
-/** Whether a process with these options syncs each entry before it acknowledges the entry. */
+/** Whether a process with these options fsyncs each entry before acknowledging it. */
 export function syncsFirst({ dir, fsync }: WorkerSetup['settings']): boolean {
   return dir !== undefined && fsync === 'always';
 }
 
 /**
- * Returns the last committed entry that each process is known to have stored. If {@link syncsFirst} holds for a process, it
- * has also synced that entry. `report` is from the leader of the present term, and is missing on the leader itself.
+ * Returns the last committed index that each process is known to have stored. If {@link syncsFirst} holds for a
+ * process, that entry is also fsynced. `report` comes from the current term's leader, and is absent on the leader.
  */
 export function storedOf(
   own: Pick<HostStatus, 'id' | 'leader' | 'applied' | 'durable' | 'matches'>,
@@ -62,8 +62,8 @@ export function storedOf(
   const stored = new Map(own.matches);
   if (report?.durable !== undefined) stored.set(own.leader, report.durable);
   stored.set(own.id, Math.min(own.durable ?? 0, own.applied));
-  // An entry that is not committed can still be replaced, so it proves nothing about the write with the same index.
-  // The leader can know of later commits than this process has applied.
+  // An uncommitted entry can still be overwritten, so storing it proves nothing about the write that ends up at its
+  // index. The leader's commit index can be ahead of what this process has applied.
   const committed = Math.max(own.applied, report?.commit ?? 0);
   return [...stored].map(([id, index]) => [id, Math.min(index, committed)]);
 }

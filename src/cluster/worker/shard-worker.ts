@@ -1,6 +1,6 @@
 /**
- * The shards of a process. Opens them when the cluster exists, calls their ticks, and passes on
- * messages from the application and the peers.
+ * Runs the shards of a process. Opens them once the cluster exists, drives their ticks, and routes messages from the
+ * application and from peers to them.
  */
 
 import { codeOf } from '../../base/kinds.js';
@@ -47,25 +47,25 @@ import { LogDriver } from './log-driver.js';
 import { type OpenedShard, openShard } from './open-shard.js';
 import { shardStatusOf, storedOf, syncsFirst } from './shard-status.js';
 
-/** If the two clocks diverge by this time between two ticks, the system was suspended. */
+/** If the lease clock gains this much on the awake clock between two ticks, the system was suspended. */
 const SUSPENDED_MS = 500;
 /** How often {@link ShardWorker.drain} checks whether it is done. */
 const DRAIN_POLL_MS = 5;
 
-/** The messages that an idle shard receives all the time. They change nothing for the maintenance. */
+/** The messages that even an idle shard receives constantly. They do not trigger a maintenance pass. */
 const PERIODIC: ReadonlySet<Message['type']> = new Set(['heartbeat', 'heartbeatReply', 'leaseGrant']);
 
-/** What the next worker of a process needs from a suspended one. */
+/** What a suspended worker passes to its successor in the same process. */
 export interface Suspended {
-  /** By shard. */
+  /** Indexed by shard. */
   readonly kept: readonly KeptShard[];
-  /** Returns the same native logs, which have the sessions, and the same disk thread. */
+  /** Provides the existing native logs, which hold the sessions, and the existing disk thread. */
   readonly platform: Platform;
 }
 
 /** All shards of a process. */
 export class ShardWorker {
-  /** Why this process could not take its directory over, until it connects to a process that could. */
+  /** Why this process failed to take over its directory. Cleared when a peer connects. */
   takeOverFailure: string | undefined;
   readonly alarm: Alarm;
   readonly driver: LogDriver;
@@ -83,13 +83,11 @@ export class ShardWorker {
   #starting: Promise<void> = Promise.resolve();
   #stopping = false;
   #faulted = false;
-  /**
-   * The difference between the lease clock, which includes suspensions, and the clock that stops during them.
-   */
+  /** The lease clock minus the awake clock, as of the last tick. It grows only while the system is suspended. */
   #clockGapMs: number;
   readonly #platform: Platform;
 
-  /** @param onFault - Called once, after the application's thread was informed. */
+  /** @param onFault - Called once, after the application thread has been notified. */
   constructor(
     setup: WorkerSetup,
     network: Network,
@@ -127,9 +125,9 @@ export class ShardWorker {
   }
 
   /**
-   * The cluster exists: opens the shards. Called once. An error faults the store.
+   * Opens the shards once this process belongs to a cluster. Called once. An error faults the store.
    *
-   * @param kept - The result of {@link suspend} of the previous worker of this process, by shard.
+   * @param kept - The per-shard result of {@link suspend} on the previous worker of this process.
    */
   begin(founded: Founded, kept: readonly KeptShard[] = []): Promise<void> {
     this.#starting = this.#begin(founded, kept).catch((error) => this.fault(failureOf(error)));
@@ -139,8 +137,8 @@ export class ShardWorker {
   async #begin(founded: Founded, kept: readonly KeptShard[]): Promise<void> {
     const { founding, self, restarted } = founded;
     this.backups.founded(founded);
-    // Other threads read the logs and load the snapshots, so several shards are opened at a time. They enter `#shards` in
-    // the order of their numbers, also after a fault, because `stop` has to close them.
+    // Other threads read the logs and load the snapshots, so several shards are opened concurrently. They are added to
+    // `#shards` in shard order, even after a fault, because `stop` has to close them.
     const { parallelism = 1 } = this.#platform;
     const opening = new Map<ShardId, Promise<OpenedShard | undefined>>();
     for (const parts of this.#setup.shards) {
@@ -154,7 +152,7 @@ export class ShardWorker {
     if (this.#stopping || this.#faulted) return;
     const admission = this.backups.loaded(founded, kept.length > 0);
     if (admission !== undefined && (!(await admission) || this.#stopping || this.#faulted)) return;
-    // A new Raft core takes all voters for connected, and has missed the events of the connections until now.
+    // A new Raft core assumes that all voters are connected, and has missed all connection events so far.
     for (const { host } of this.#shards.values()) {
       const voters = electorateOf(host.raft.members.configuration);
       for (const id of voters) if (id !== self && !this.#network.isUp(id)) host.peerDown(id);
@@ -171,7 +169,7 @@ export class ShardWorker {
     this.backups.uploads?.start();
   }
 
-  /** Returns undefined if the store stops or is faulted. An error faults it. */
+  /** Opens one shard. Returns undefined if the store is stopping or faulted. An error faults the store. */
   async #open(
     parts: WorkerSetup['shards'][number],
     founded: Founded,
@@ -204,8 +202,8 @@ export class ShardWorker {
   }
 
   /**
-   * Handles a message of the application, or keeps it until the shards are open. It must not be dropped: both
-   * threads number the reads by counting, so all later replies would reach the wrong callers.
+   * Handles a message from a calling thread, or queues it until the shards are open. It must not be dropped: both
+   * threads match reads to replies by counting, so every later reply would reach the wrong caller.
    */
   application(message: ToShard): void {
     if (this.#earlyMessages !== undefined) {
@@ -215,7 +213,7 @@ export class ShardWorker {
     const host = this.host(message.shard);
     if (host === undefined) return;
     this.#guard(() => {
-      // A blocking pop with a timeout of 1 ms must still find an element that is there, so it is sent if it can be.
+      // Send before cancelling: a blocking pop with a 1 ms timeout must still get an element that is already there.
       if (message.type === 'withdraw')
         this.driver.afterRequests(() => host.withdraw(message.caller, message.ids));
       else if (message.type === 'barrier') host.barrier();
@@ -231,13 +229,14 @@ export class ShardWorker {
   }
 
   /**
-   * Handles another frame of a shard. Before the shards are open, only snapshot offers are kept. Other frames
-   * are soon sent again, but a leader waits long for the reply to an offer. Throws `PROTOCOL` if the frame is malformed.
+   * Handles a shard frame that is not a Raft message. Before the shards are open, only snapshot offers are queued:
+   * other frames are soon resent, but a leader waits a long time for the reply to an offer. Throws `PROTOCOL` if the
+   * frame is malformed.
    */
   frame(from: MemberId, kind: FrameKind, shard: ShardId, body: Buffer): void {
     if (this.#earlyMessages !== undefined) {
       if (kind !== FrameKind.snapshotOffer) return;
-      // A malformed offer must throw now. Later, the error would fault the store instead of closing the connection.
+      // Validate now. On deferred delivery, a malformed offer would fault the store instead of closing its connection.
       if (this.#setup.shards.every((one) => one.shard !== shard)) unknownShard(shard);
       decodeSnapshotOffer(body);
       const own = Buffer.from(body);
@@ -276,7 +275,7 @@ export class ShardWorker {
     });
   }
 
-  /** Transfers a shard if this peer still leads it, and returns whether that has begun. Without `to`, it picks the peer. */
+  /** Starts a leadership transfer if this peer leads the shard, and returns whether it did. `to` is optional. */
   transfer(shard: ShardId, to: MemberId | undefined): boolean {
     let hasBegun = false;
     this.#guard(() => {
@@ -285,12 +284,12 @@ export class ShardWorker {
     return hasBegun;
   }
 
-  /** Changes the members, the cluster version or the leader, if this process leads shard 0. */
+  /** Changes the membership, the cluster version or the leader of shard 0, if this process leads shard 0. */
   change(request: MemberRequest): MemberReply {
     try {
       return this.#change(request);
     } catch (error) {
-      // A refusal is a reply for the operator. After a broken invariant, the Raft core must not be used again.
+      // Most errors are just refusals for the operator. But after a broken invariant, the Raft core must not be reused.
       if (error instanceof InvariantError || codeOf(error) === 'FAULTED') this.fault(failureOf(error));
       throw error;
     }
@@ -310,7 +309,7 @@ export class ShardWorker {
       : first.members.request(request);
   }
 
-  /** Makes this process the only voter of all shards. It has ended all contact with the previous cluster. */
+  /** Makes this process the sole voter of all shards. It must already be disconnected from the old cluster. */
   recover(configuration: Configuration): void {
     this.#reports.clear();
     this.#guard(() => {
@@ -318,7 +317,7 @@ export class ShardWorker {
     });
   }
 
-  /** Returns a shard as a roll call sees it, or undefined until all shards are open. */
+  /** Returns the view of a shard that a roll call needs, or undefined until all shards are open. */
   rollCallShard(shard: ShardId): RollCallShard | undefined {
     const opened = this.#earlyMessages === undefined ? this.#shards.get(shard) : undefined;
     if (opened === undefined) return undefined;
@@ -344,8 +343,8 @@ export class ShardWorker {
   #stateOf({ host, members, versions }: OpenedShard): HostStatus {
     const status = { ...host.status(), ...members.status() };
     const report = this.#reports.get(status.shard);
-    // A process that closes waits until all shards have recorded its departure. If it still loads a
-    // snapshot, its own log would show that only much later, so the report of the leader counts instead.
+    // A closing process waits until all shards have recorded its departure. If it is still loading a snapshot, its own
+    // log would show the departure only much later, so the revision in the leader's report counts too.
     if (!status.ready) status.revision = Math.max(status.revision, report?.revision ?? 0);
     const own = host.raft.followers().map(({ id, match }) => [id, match] as const);
     return {
@@ -357,7 +356,10 @@ export class ShardWorker {
     };
   }
 
-  /** A leader also receives its own reports. If it read them, it would repeat the first forever. */
+  /**
+   * Returns the current leader's report, except on the leader. A leader also receives its own reports, and if it used
+   * them, it would keep repeating the values of the first one.
+   */
   #leaderReport({ shard, role, term }: Pick<HostStatus, 'shard' | 'role' | 'term'>): ShardReport | undefined {
     const report = this.#reports.get(shard);
     return role !== 'leader' && report?.term === term ? report : undefined;
@@ -377,15 +379,15 @@ export class ShardWorker {
     return { id, shards, version, backup: this.backups.uploads?.status(), moves, storedTable };
   }
 
-  /** A process has reported the shards that it leads. */
+  /** Records another process's report on the shards that it leads. */
   reported(reports: readonly ShardReport[]): void {
     this.#reports.add(reports);
     this.host(0)?.role.reported();
   }
 
   /**
-   * Returns the read leases, transfers the leadership of all shards, and waits for pending requests. The caller sets a
-   * time limit.
+   * Gives back the read leases, transfers leadership of all shards, and waits for pending requests. The caller enforces
+   * the timeout.
    */
   async drain(): Promise<void> {
     const hosts = [...this.#shards.values()].map(({ host }) => host);
@@ -415,8 +417,9 @@ export class ShardWorker {
   }
 
   /**
-   * Returns the voter that should take over a shard that this process leads. A voter that is closing too would hand it right
-   * back, so peers that all get SIGTERM together would hold hundreds of elections until their time is up.
+   * Returns the transfer target for a shard that this process leads. Skips voters that are also closing, because they
+   * would hand the shard straight back. Peers that all get SIGTERM together would then hold hundreds of elections until
+   * their timeouts expire.
    */
   #heirOf(host: ShardHost): MemberId | undefined {
     return host.leads ? heirOf(host.raft, (id) => !this.#network.connected.get(id)?.isClosing) : undefined;
@@ -428,20 +431,20 @@ export class ShardWorker {
   }
 
   /**
-   * W3, W4: stops all shards between two entries, so that another worker can continue with their memory and their pending
-   * calls. The caller has closed all connections. Resolves to undefined after a fault.
+   * Stops all shards between two entries, so that a new worker can continue with their in-memory state and pending
+   * calls (rules W3, W4). The caller must have closed all connections. Resolves to undefined after a fault.
    */
   async suspend(): Promise<Suspended | undefined> {
     await this.#starting;
     await this.backups.close();
     const shards = [...this.#shards.values()];
-    // A snapshot that was accepted is loaded even without its sender. Meanwhile the keys belong to no index of the log.
+    // An accepted snapshot keeps loading after its sender disconnects. Until it is done, the keys match no log index.
     while (!this.#faulted && shards.some(({ snapshots }) => snapshots.isReceiving))
       await delay(this.#platform.clock, DRAIN_POLL_MS);
     await Promise.all(shards.map(({ host }) => host.holdApply()));
     this.#try(() => this.driver.handOver());
     if (this.#faulted) return undefined;
-    // This also ends a call of `drain`. The pending calls move to the next worker, so it would wait for them for ever.
+    // This also ends a running `drain`, which would wait forever for calls that are moving to the next worker.
     this.#stopping = true;
     this.alarm.stop();
     const kept = shards.map(({ host, replicated }) => ({
@@ -456,7 +459,9 @@ export class ShardWorker {
     return this.#faulted ? undefined : { kept, platform };
   }
 
-  /** Returns the read leases, and requests no further ones. The leader would otherwise wait for them after this run has ended. */
+  /**
+   * Gives back the read leases and stops requesting them, so that leaders do not wait for them after this run stops.
+   */
   endReadLeases(): void {
     for (const { host } of this.#shards.values()) this.#try(() => host.endReadLeases());
   }
@@ -476,14 +481,14 @@ export class ShardWorker {
     return !this.#faulted;
   }
 
-  /** E15: returns what lets the next run skip its commit barriers. Only valid after {@link stop}. */
+  /** Returns the terms that let the next run skip its commit barriers (rule E15). Only valid after {@link stop}. */
   settledTerms(): SettledTerms {
     if (this.#faulted) return [];
     const now = this.#platform.clock.now();
     return this.#setup.shards.map(({ shard }) => this.host(shard)?.raft.settledTerm(now) ?? null);
   }
 
-  /** An invariant is broken or the disk failed. Revokes the leases, then informs the application's thread. */
+  /** Faults the store, for example on a disk failure. Revokes the leases before notifying the application thread. */
   fault(failure: Failure): void {
     if (this.#faulted) return;
     this.#faulted = true;
@@ -495,7 +500,7 @@ export class ShardWorker {
     this.#onFault(failure);
   }
 
-  /** Completes the error of a call with its shard, or with the way back to a majority. */
+  /** Adds context to a call's error: the affected shard, and how to restore the majority. */
   #located(message: FromWorker): FromWorker {
     const isFailedRead = message.type === 'barriers' && message.failure?.code === 'NO_QUORUM';
     if (message.type !== 'abandoned' && !isFailedRead) return message;
@@ -533,8 +538,8 @@ export class ShardWorker {
   }
 
   /**
-   * Whether the system was suspended since the last tick (rule E10). The lease clock continues during a
-   * suspension and the other clock stops, so their difference grows by its length.
+   * Whether the system was suspended since the last tick (rule E10). The lease clock keeps running during a suspension
+   * while the awake clock stops, so their difference grows by the time spent suspended.
    */
   #wasSuspended(): boolean {
     const { least, most } = this.#clockGap();
@@ -544,7 +549,7 @@ export class ShardWorker {
   }
 
   /**
-   * Returns the difference between the two clocks as a range. A starved thread can stop between two readings.
+   * Returns bounds on the difference between the two clocks. A starved thread can be descheduled between two readings.
    * With a single pair of readings, that would look like a suspension, and a healthy leader would resign.
    */
   #clockGap(): { readonly least: number; readonly most: number } {
@@ -558,12 +563,12 @@ export class ShardWorker {
     return this.#shards.get(shard)?.host;
   }
 
-  /** Returns the log in the memory of a shard, or undefined before it is open. */
+  /** Returns the in-memory log of a shard, or undefined before the shard is open. */
   logOf(shard: ShardId): ReplicatedLog | undefined {
     return this.#shards.get(shard)?.replicated;
   }
 
-  /** Runs work that may have changed something for the maintenance. An exception faults the store. */
+  /** Runs `work`, and schedules a maintenance pass. Any exception other than `PROTOCOL` faults the store. */
   #guard(work: () => void): void {
     this.alarm.changed();
     this.#try(work);
@@ -574,7 +579,7 @@ export class ShardWorker {
     try {
       work();
     } catch (error) {
-      // A peer that sends malformed data loses its connection. Other errors are defects of this process.
+      // A peer that sends malformed data loses its connection. Any other error is a failure of this process.
       if (error instanceof HoldfastError && error.code === 'PROTOCOL') throw error;
       this.fault(failureOf(error));
     }

@@ -1,4 +1,4 @@
-/** The parts of `Sockets` that need the operating system. The simulator replaces them, and runs all the rest. */
+/** The OS-dependent parts of `Sockets`. The simulator replaces only these, and runs the rest unchanged. */
 import { Link, type LinkOptions } from '../../net/link.js';
 import { type Clock, processClock } from '../clock.js';
 import { peerListOf } from '../discovery/index.js';
@@ -10,7 +10,7 @@ export type PeerLinks = Omit<Link, 'address' | 'isUp' | 'admitLocal'> &
   // Only real processes can connect to the socket in a directory.
   Partial<Pick<Link, 'admitLocal'>>;
 
-/** The clock of `Sockets`, and the functions that create its connections, its list of peers and its counts of subscribers. */
+/** The clock of `Sockets`, and factories for its connections, peer list and subscriber counts. */
 export interface SocketsPlatform {
   readonly clock: Pick<Clock, 'now' | 'after'>;
   readonly list: typeof peerListOf;

@@ -45,27 +45,27 @@ export interface SocketsOwner
   up(peer: ConnectedPeer): void;
   down(peer: ConnectedPeer): void;
   refused(name: string | undefined, error: HoldfastError): void;
-  /** The known processes have changed. */
+  /** Called when the set of known processes changes. */
   peers(peers: readonly PeerInfo[]): void;
-  /** The members or the cluster version have changed. Stores them for the next start. */
+  /** Called when the membership or the cluster version changes. Persists them for the next start. */
   members(configuration: Configuration): void;
-  /** Handles the requests of a recovery that need no leader. */
+  /** Handles recovery requests, which need no leader. */
   recover(request: LeaderlessRequest): MemberReply | Promise<MemberReply>;
   /** Transfers the leadership of a shard. */
   transfer(move: Move): void;
-  /** Returns the metrics of this process, for another one that shares its directory. */
+  /** Returns the metrics of this process, for another process that shares its directory. */
   metrics?(): Promise<unknown>;
-  /** Faults the store, for example because the founding record could not be stored. */
+  /** Faults the store, for example because the bootstrap record could not be persisted. */
   failed(error: unknown): void;
 }
 
-/** How often members exchange the number of members that they reach, and shards are transferred. */
+/** How often peers exchange reports, such as how many members they can reach, and rebalance leadership. */
 const MAINTENANCE_EVERY_MS = 500;
-/** I6: how long `open()` waits for a listed address that neither accepts nor refuses a connection. */
+/** How long the clone check in `open()` waits for a listed address that does not respond (rule I6). */
 const CLONE_CHECK_MS = 1_000;
 const STATUS_REQUEST = objectOf<{ members?: MemberRequest }>({ members: optional(MEMBER_REQUEST) });
 
-/** The connections of the shard worker to the other peers. Passes each frame and each change to the part that needs it. */
+/** The shard worker's connections to its peers. Dispatches each frame and connection event to the right component. */
 export class Sockets implements Network {
   readonly connected = new Map<MemberId, ConnectedPeer>();
   readonly listed: ListedPeers;
@@ -82,12 +82,12 @@ export class Sockets implements Network {
   readonly #setup: WorkerSetup;
   readonly #platform: SocketsPlatform;
   readonly #directory: DirectorySocket | undefined;
-  /** Undefined while this process has nobody to connect to, and nobody can connect to it. */
+  /** Undefined while this process has no peers to dial and accepts no connections. */
   #link: PeerLinks | undefined;
   #self: Member;
   #tls: TlsMaterial | undefined;
   #listensSinceMs = Number.POSITIVE_INFINITY;
-  /** With discovery, when the list was first read. */
+  /** With discovery: when the peer list was first resolved. */
   #listKnownAtMs: number | undefined;
   #cancelMaintenance: (() => void) | undefined;
 
@@ -200,8 +200,8 @@ export class Sockets implements Network {
     this.#maintainDirectory();
     const statuses = this.#owner.status();
     this.#reports.send(statuses);
-    // While a member is missing, the error of its last connection attempt changes without an event, so it is
-    // polled here. If only our own connection to it has failed, no new report arrives with its address either.
+    // While a member is unreachable, its last connection error changes without an event, so poll it here. Also refresh
+    // the dial targets: if only our own connection to the member failed, no new report will bring its address.
     if (!this.known.members?.every(({ id }) => id === this.#self.id || this.isUp(id))) {
       this.#dialMembers();
       this.#roster.announce();
@@ -218,7 +218,7 @@ export class Sockets implements Network {
     this.listed.report();
   }
 
-  /** W2: accepts the processes that share the directory. A store without peers needs its link only for them. */
+  /** Accepts standbys that share the directory (rule W2). A store without peers creates its link only for them. */
   #maintainDirectory(): void {
     this.#directory?.maintain((socket) => {
       if (this.#link === undefined) {
@@ -237,7 +237,7 @@ export class Sockets implements Network {
     return this.listed.listing;
   }
 
-  /** The process with the lock of our directory, while this process is a standby. */
+  /** On a standby: the process that holds the directory lock. */
   get holder(): MemberId | undefined {
     return this.#directory?.holder;
   }
@@ -255,8 +255,9 @@ export class Sockets implements Network {
   }
 
   /**
-   * I6: true until the list has been read and each address in it has been tried. Addresses that do not reply are given up
-   * after a second. A copy that was found is not, because its handshake is about to decide.
+   * Whether the startup check for clones, processes running from a copy of this directory, is in progress (rule I6).
+   * True until the peer list is resolved and each address has been tried. Unresponsive addresses are skipped after
+   * `CLONE_CHECK_MS`, unless a clone was found: its handshake is about to decide which copy may continue.
    */
   get isCheckingForClones(): boolean {
     const { list } = this.listed;
@@ -278,7 +279,10 @@ export class Sockets implements Network {
     return [this.#self, ...this.connected.values()].map(memberOf);
   }
 
-  /** C18: learned addresses are added only here, because `known.targets` is also the evidence of who is listed (rule I5). */
+  /**
+   * Returns the addresses to dial. Addresses learned from other peers are added only here (rule C18), because
+   * `known.targets` also serves as evidence of who is listed (rule I5).
+   */
   #targets(): LinkTarget[] {
     const { isDiscovered, listen } = this.#setup.settings;
     const members = [...(this.known.members ?? []), ...(this.known.expected?.members ?? [])];
@@ -290,7 +294,7 @@ export class Sockets implements Network {
     this.#link?.setPeers(this.#targets());
   }
 
-  /** The list has other addresses, or other processes were found at them. One of them can be this process. */
+  /** Called when the listed addresses, or the processes found at them, change. One of them may be this process. */
   #listChanged(): void {
     const { ownAddress: address, answer } = this.listed.list;
     if (answer !== undefined) this.#listKnownAtMs ??= this.#platform.clock.now();
@@ -299,18 +303,18 @@ export class Sockets implements Network {
       this.#self = { ...this.#self, address };
       this.membersChanged();
     }
-    // An empty process may be waiting to hear that our list contains it.
+    // A process without a cluster may be waiting to hear that our list includes it.
     if (this.listed.hasEmptyPeer) this.#reports.send();
     this.#join();
     this.listed.tick();
     this.listed.report();
   }
 
-  /** I5: accepts an offered founding record, if the evidence for its cluster is sufficient by now. */
+  /** Joins the cluster whose bootstrap record was offered, once there is enough evidence that it is ours (rule I5). */
   #join(): void {
     this.#guardFounding(() => {
       const from = this.#membership.join();
-      // The record has only the first members. The leader may be at an address that only the current ones know.
+      // The record names only the initial members. The leader's address may appear only in the current membership.
       const members = from && this.connected.get(from)?.members;
       if (!members) return;
       this.known.heard(from, members);
@@ -333,7 +337,7 @@ export class Sockets implements Network {
     this.#link?.setTls(tls);
   }
 
-  /** Reports the port of this process for Redis clients. */
+  /** Announces the address of this process's RESP server to the peers. */
   setResp(resp: RespPort | undefined): void {
     this.#roster.respPorts.set(this.#self, resp);
     this.#reports.sendComplete();
@@ -348,7 +352,7 @@ export class Sockets implements Network {
     return this.known.committed;
   }
 
-  /** Shard 0 has committed these members, so this process stores them and connects to them. */
+  /** Persists the membership that shard 0 has committed, and connects to those members. */
   setMembers(members: Configuration): void {
     if (members === this.known.committed) return;
     this.known.committed = members;
@@ -363,7 +367,7 @@ export class Sockets implements Network {
     this.#dialMembers();
   }
 
-  /** This process continues as the only voter of a new cluster. The caller informs the shards. */
+  /** Switches to a recovered cluster in which this process is the sole voter. The caller informs the shards. */
   recovered(founding: FoundingRecord, members: Configuration): void {
     this.#membership.refound(founding);
     this.service.reports.clear();
@@ -371,7 +375,7 @@ export class Sockets implements Network {
     this.setMembers(members);
   }
 
-  /** Connects to the known members, and reports them. The others accept messages of a new member only after this report. */
+  /** Dials the known members and reports them. Peers accept a new member's messages only after this report. */
   membersChanged(): void {
     this.#dialMembers();
     this.#reports.sendComplete();
@@ -384,7 +388,7 @@ export class Sockets implements Network {
     return leader === this.#self.id ? 'self' : leader;
   }
 
-  /** The bytes that wait to be sent to all peers. */
+  /** The total bytes queued for sending to all peers. */
   get queuedBytes(): number {
     return this.#link?.queuedBytes ?? 0;
   }
@@ -405,7 +409,7 @@ export class Sockets implements Network {
     return this.#link?.sendHeartbeat(shard, message) ?? false;
   }
 
-  /** Tells the others that this process will close soon, so that they transfer no shard to it. */
+  /** Announces that this process is about to close, so that peers do not transfer leadership to it. */
   leave(): void {
     this.#placement.isLeaving = true;
     this.#reports.send();
@@ -415,12 +419,12 @@ export class Sockets implements Network {
     this.#reports.send();
   }
 
-  /** Sends the founding record. */
+  /** Offers the cluster's bootstrap record to a process, which invites it to join. */
   sendFounding(to: MemberId, founding: FoundingRecord): void {
     const terms = this.#owner.status().map(({ term }) => term);
     this.listed.rollCall.admit(to, terms);
     this.#link?.send(to, 'control', encodeJson(FrameKind.founding, founding));
-    // The receiver drops the members that it has heard before, because they could be those of another cluster.
+    // Resend the membership. The recipient discards what it heard earlier, which could have been another cluster's.
     this.#reports.sendComplete();
   }
 
@@ -481,7 +485,7 @@ export class Sockets implements Network {
     this.#roster.announce();
     this.#owner.up(peer);
     this.#subscribers.up(peer);
-    // The new process needs the members to find the leaders, and the port before it replies to its first Redis client.
+    // The new peer needs the membership to find the leaders, and our RESP address before it serves a Redis client.
     this.#reports.sendComplete();
   }
 
@@ -499,8 +503,8 @@ export class Sockets implements Network {
     this.#owner.down(peer);
     this.#membership.down(id);
     this.#roster.announce();
-    // C17: until the others know that this connection is gone, they may take a stop for safe that is not. Other changes
-    // wait for the next regular report, or scaling down by 50 spares would make each process send 50 reports to all others.
+    // Report a lost member immediately, or peers may wrongly consider it safe to stop (rule C17). Other disconnects
+    // wait for the periodic report, or scaling down by 50 spares would make each process broadcast 50 reports.
     if (this.known.members?.some((member) => member.id === id)) this.#reports.send();
   }
 
@@ -520,7 +524,7 @@ export class Sockets implements Network {
       this.#join();
     } else if (frame.kind === FrameKind.subscribers) this.#subscribers.received(from, frame.body);
     else if (frame.kind === FrameKind.founding) {
-      // A malformed frame must throw outside of the guard, so that it only closes its connection.
+      // Decode outside `#guardFounding`, so that a malformed frame closes its connection instead of faulting the store.
       const founding = decodeFounding(frame.body);
       this.#membership.received(from, founding);
       this.#join();
@@ -557,7 +561,7 @@ export class Sockets implements Network {
     }
   }
 
-  /** Runs a step that may store a founding record. If that fails, for example on a full disk, the store is faulted. */
+  /** Runs a step that may persist a bootstrap record. A failure, such as a full disk, faults the store. */
   #guardFounding(work: () => void): void {
     try {
       work();
@@ -567,12 +571,15 @@ export class Sockets implements Network {
   }
 }
 
-/** I10: a named process states its address, but a discovered one learns it, and so must not be fooled by a relay. */
+/**
+ * Whether to reject relayed connections (rule I10). A named process is configured with its address, but a discovered
+ * process learns its address from the peer list, and a relay could make it adopt the wrong one.
+ */
 function refusesForwarding({ settings, secret, tls }: WorkerSetup): boolean {
   return settings.isDiscovered && (secret ?? tls) !== undefined;
 }
 
-/** Returns the message if `from`, the connected member, is its sender (rule I3). Throws a `PROTOCOL` error otherwise. */
+/** Returns `message` if its sender is `from`, the connected peer (rule I3). Throws `PROTOCOL` otherwise. */
 function sentBy<T extends Message>(from: MemberId, message: T): T {
   if (message.from === from) return message;
   throw protocolError(`member ${from} sent a message of member ${message.from}`);

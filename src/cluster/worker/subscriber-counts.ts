@@ -6,23 +6,23 @@ import type { MemberId } from '../../raft/types.js';
 import type { ConnectedPeer, Network } from '../transport.js';
 
 const HEADER_BYTES = 12;
-/** A frame of this size gets no further names. */
+/** No more names are added to a frame once it reaches this size. */
 const FRAME_BYTES = 64 * 1024;
 
-/** The byte of a topic and a name, with one character for each byte. */
+/** The topic byte followed by the channel or pattern name, as a latin1 string. */
 type Name = string;
 
 interface Counts {
-  /** The subscribers of the sender. */
+  /** The number of subscribers in the sending process. */
   readonly own: number;
-  /** The subscribers of the other replicas that the sender reaches. */
+  /** The number of subscribers in the other replicas that the sender is connected to. */
   readonly relayed: number;
 }
 
 interface Remote {
   readonly isReplica: boolean;
   readonly counts: Map<Name, Counts>;
-  /** The names with numbers that this process has to send. */
+  /** The names whose counts still have to be sent to this peer. */
   readonly unsent: Set<Name>;
 }
 
@@ -45,8 +45,8 @@ export function decodeCounts(body: Buffer): Map<Name, Counts> {
 }
 
 /**
- * Exchanges the numbers of subscribers with the other processes, for `PUBLISH` and `PUBSUB`. The numbers of a
- * process end with its connection. Replicas are not connected to each other, so members relay their sum.
+ * Exchanges subscriber counts with the other processes, for `PUBLISH` and `PUBSUB`. A process's counts are dropped when
+ * it disconnects. Replicas are not connected to each other, so members relay the sum of their counts.
  *
  *     body: (u32 own | u32 relayed | u32 length | u8 topic | name)*
  */
@@ -58,7 +58,7 @@ export class SubscriberCounts {
 
   constructor(keyspaces: readonly number[], network: Pick<Network, 'hasCapacity' | 'send'>) {
     this.#network = network;
-    // If the wake-up socket fails, changes are only sent later, by the regular calls of `send`.
+    // If the wake-up socket fails, changes are merely delayed until the next periodic `send`.
     this.#subscriber = wakeUpSocket.subscriber(keyspaces, { ready: () => this.send(), failed: () => {} });
     this.send();
   }
@@ -95,7 +95,7 @@ export class SubscriberCounts {
     this.#changed(remote, changed);
   }
 
-  /** Sends the changed numbers. Must also be called regularly, because a connection can be full. */
+  /** Sends the changed counts. Must also be called periodically, to retry on connections that were full. */
   send(): void {
     for (const { topic, name: bytes, count } of this.#subscriber.takeCounts()) {
       const name = String.fromCharCode(topic) + bytes.toString('latin1');
@@ -120,15 +120,15 @@ export class SubscriberCounts {
   }
 
   /**
-   * Updates the totals of `names` after the numbers of `origin` have changed. Those of a replica are passed
-   * on.
+   * Recomputes the totals of `names` after `origin`'s counts changed. A replica's counts are relayed to the other
+   * replicas.
    */
   #changed(origin: Remote, names: Iterable<Name>): void {
     const remotes = [...this.#remotes.values()];
     const receivers = origin.isReplica ? this.#replicas(origin) : [];
     for (const name of names) {
-      // Each member relays the sum of the same replicas, so adding their values would count each subscriber
-      // several times.
+      // Every member relays the sum over the same replicas, so take the maximum. Adding the values would count each
+      // subscriber several times.
       const relayed = Math.max(0, ...remotes.map(({ counts }) => counts.get(name)?.relayed ?? 0));
       const bytes = Buffer.from(name.slice(1), 'latin1');
       this.#subscriber.setRemoteCount(name.charCodeAt(0) as Topic, bytes, sumOf(remotes, name) + relayed);

@@ -1,6 +1,6 @@
 /**
- * `store.members.recover()`: makes a running peer the only voter of a new cluster, after a majority is lost (section 2.17).
- * It does in memory what `recover.ts` does with the directory of a stopped peer.
+ * `store.members.recover()`: after the majority is lost, makes a running peer the sole voter of a new cluster (section
+ * 2.17). This is the online counterpart of `recover.ts`, which works on a stopped peer's directory.
  */
 
 import type { LeaderlessRequest, MemberReply } from '../../engine/member-requests.js';
@@ -18,7 +18,7 @@ import type { HostStatus, WorkerSetup } from '../protocol.js';
 import type { ShardWorker } from './shard-worker.js';
 import type { Sockets } from './sockets.js';
 
-/** The parts of the surviving process. */
+/** The components of the surviving process. */
 export interface Survivor {
   readonly setup: WorkerSetup;
   readonly self: Member;
@@ -27,13 +27,13 @@ export interface Survivor {
   readonly membership: Membership;
   readonly network: Sockets;
   readonly worker: ShardWorker;
-  /** Replaces the random id of the new cluster, so that the simulator can repeat a schedule. */
+  /** Overrides the random id of the new cluster, so that simulator runs are reproducible. */
   readonly newClusterId?: () => string;
 }
 
 /**
- * Whether all shards have a majority. A shard that has not caught up yet needs no recovery either, so the present
- * connections to its voters also count.
+ * Whether all shards have a quorum. Being connected to a quorum of the voters is enough, because a shard that is merely
+ * catching up needs no recovery.
  */
 function hasMajorities(shards: readonly HostStatus[], isUp: (id: MemberId) => boolean): boolean {
   const works = (shard: HostStatus) => (shard.ready && shard.hasMajority) || hasQuorum(shard, isUp);
@@ -41,11 +41,11 @@ function hasMajorities(shards: readonly HostStatus[], isUp: (id: MemberId) => bo
 }
 
 /**
- * Throws `HAS_QUORUM` if the process `name` reaches a quorum in all shards.
+ * Throws `HAS_QUORUM` if the process `name` can reach a quorum in all shards.
  *
- * Its log can be outdated. Suppose that the leader b of {a, b, c} begins to remove c, and is lost when only c has that entry.
- * Then a still takes itself and c for a majority. But c votes for no shorter log, and needs b to win itself. Only c knows
- * that, so the error points to the connected peers.
+ * That process's log can be out of date. Suppose that leader b of {a, b, c} starts removing c, and dies when only c has
+ * that entry. Then a still considers itself and c a majority. But c will not vote for a's shorter log, and cannot win
+ * without b. Only c knows this, so the error suggests recovering a connected peer instead.
  */
 export function refuseIfWorking(
   name: string,
@@ -62,10 +62,10 @@ export function refuseIfWorking(
 }
 
 /**
- * Starts the recovery of the whole cluster. The shards then elect this process.
+ * Starts the recovery of the whole cluster. Each shard then elects this process.
  *
- * @throws HoldfastError `NOT_READY` if this process has no complete copy; `HAS_QUORUM` if the cluster still has a majority; `IO` if the
- * directory cannot be written. Nothing has changed then.
+ * @throws HoldfastError `NOT_READY` if this process has no complete copy; `HAS_QUORUM` if the cluster still has a
+ * majority; `IO` if the directory cannot be written. In these cases nothing is changed.
  */
 export function recoverSurvivor(survivor: Survivor, request: LeaderlessRequest): MemberReply {
   if (request.action !== 'recover' || request.emptyShards?.length)
@@ -94,8 +94,8 @@ export function recoverSurvivor(survivor: Survivor, request: LeaderlessRequest):
   if (!request.ignoreArchive && !worker.backups.allowsRecovery(ends)) return READING_ARCHIVE;
   const members = withOnlyVoter(previous.members, self);
   const recovered = recoveredFounding(founding, members, survivor.newClusterId?.());
-  // The new cluster id is stored first. After a crash in the other order, this peer would restart as the only
-  // voter of the previous cluster, beside its other members.
+  // Persist the new cluster id first. In the opposite order, a crash in between would restart this peer as the sole
+  // voter of the old cluster, alongside that cluster's other members.
   identity?.refound(recovered, members);
   const configuration = { ...previous, members, revision: revisionOf(previous) + 1 };
   const stalenessMs = stalenessOf(Math.min(...setup.freshness), native.boottimeMs());

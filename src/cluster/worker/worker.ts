@@ -1,6 +1,6 @@
 /**
- * The entry point of the worker thread that has all shards and the sockets. Connects a {@link ShardWorker} to the
- * application's thread and to the other peers.
+ * The entry point of the worker thread that runs all shards and the peer sockets. Connects a {@link ShardWorker} to the
+ * application thread and to the other peers.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -48,24 +48,25 @@ import { Sockets, type SocketsOwner } from './sockets.js';
 import { recoverSurvivor, type Survivor } from './survivor.js';
 
 /**
- * C16: how long a process listens before it founds a cluster. If an existing cluster lists it, the members dial it several
- * times meanwhile, and it joins them. A process without other `peers` has no other way to find them, so it waits longer.
+ * How long a process listens before it bootstraps a cluster (rules L7, C16). If an existing cluster lists the process,
+ * the members dial it several times in this window, and it joins them instead. A process that is alone in its `peers`
+ * has no other way to find them, so it waits longer.
  */
 const FOUND_AFTER_MS = { alone: 1_000, withPeers: 200 } as const;
 
-/** The parts that depend on whether each process has all shards. */
+/** The parts that differ between full and partial replication. */
 interface Layout {
   readonly Callers: typeof Callers;
   readonly platform?: Platform;
   readonly voteRules?: VoteRules;
-  /** Returns the membership, and what handles the requests of a recovery. `parts` can only be called later. */
+  /** Returns the membership and the handler for recovery requests. `parts` must not be called during this call. */
   newMembership(
     deps: MembershipDeps,
     parts: () => Survivor,
   ): Pick<Survivor, 'membership'> & Pick<SocketsOwner, 'recover'>;
-  /** Adds fields to the record of a new cluster. */
+  /** Adds layout-specific fields to the bootstrap record of a new cluster. */
   completeFounding(founding: FoundingRecord): FoundingRecord;
-  /** Called with each committed configuration. Returns an event if the application has to know something about it. */
+  /** Called with each committed configuration. Returns a warning event for the application, if one is needed. */
   warningOf?(configuration: Configuration): HostEvent | undefined;
 }
 
@@ -78,10 +79,10 @@ const FULL_COPIES: Layout = {
   completeFounding: (founding) => founding,
 };
 
-/** The longest time that a hand-over waits for the transfers, and then for the upload. */
+/** A handover's timeout for the leadership transfers, and then again for the final upload. */
 const HAND_OVER_STEP_MS = 2_000;
 
-/** Replaced when this process gets or hands over the lock of its directory, as are `settings`, `worker` and `network`. */
+/** Replaced on a takeover or handover of the directory lock, as are `settings`, `worker` and `network`. */
 let setup: WorkerSetup = workerData;
 let { settings } = setup;
 const port = parentPort;
@@ -92,12 +93,12 @@ const layout: Layout = settings.copies === undefined ? FULL_COPIES : spreadLayou
 const callers = new layout.Callers(toApplication, toRespWorker);
 const post = callers.post.bind(callers);
 
-/** Undefined without a directory, after a fault, and before lost data is replaced. */
+/** Undefined without a directory, if the identity could not be opened, and until lost data is replaced. */
 let identity: Identity | undefined;
 let servedTime: ServedTime | undefined;
-/** The names of the committed voters and members, as the application knows them. */
+/** The names of the committed voters and members, as last reported to the application. */
 let reportedVoters: StoreEvents['voters'][0] | undefined;
-/** During a take-over: handles the messages that have arrived meanwhile. */
+/** During a takeover or handover: the handlers of the messages that arrived meanwhile. */
 let postponed: (() => void)[] | undefined;
 /** Set when the application has begun to close the store. */
 let drained: Deferred | undefined;
@@ -105,11 +106,13 @@ let drained: Deferred | undefined;
 let hasJoined = false;
 /** Set after a fault, and when the worker stops. */
 let hasEnded = false;
-/** What the application was last told about this process and the others. */
+/** The state last reported to the application about this process and its peers. */
 let founded: Founded | undefined;
 let peers: readonly PeerInfo[] = [];
 let optionDifferences: readonly string[] = [];
-/** Rule S6: when a process of the cluster last had a change feed. It is kept here because a take-over replaces the network. */
+/**
+ * When any process of the cluster last had a change feed (rule S6). Kept here because a takeover replaces `network`.
+ */
 let feedReadAtMs: number | undefined;
 let { worker, network } = start();
 const archiveLoaded = prepareUploads();
@@ -161,7 +164,7 @@ const lifeCycle: LifeCycleDeps = {
   rules: layout.voteRules,
   status: async () => {
     if (postponed !== undefined) await new Promise<void>((resolve) => postponed?.push(resolve));
-    // Otherwise the wait would keep this thread alive.
+    // Abort the caller's polling loop, which would otherwise keep this thread alive.
     if (hasEnded) throw storeClosed();
     return worker.status();
   },
@@ -172,7 +175,7 @@ const lifeCycle: LifeCycleDeps = {
 const application = serve(port, toApplication);
 if (setup.respPort !== undefined) serve(setup.respPort, toRespWorker);
 
-/** Handles the calls and the messages of one thread. They share a port, so that they keep their order. */
+/** Serves the calls and messages of one thread. Both use the same port, which preserves their order. */
 function serve(from: MessagePort, caller: Caller): ThreadLink<WorkerCalls, ApplicationCalls> {
   const link = new ThreadLink<WorkerCalls, ApplicationCalls>((reply) => from.postMessage(reply), calls);
   const receive = (message: ToShard | LinkMessage): void => {
@@ -200,7 +203,7 @@ function changeMembers(request: MemberRequest): Promise<MemberReply> {
   });
 }
 
-/** The standbys of this process wait for the report. */
+/** Waits until this process has joined, then sends a report immediately, because its standbys are waiting for it. */
 async function awaitJoined(): Promise<void> {
   await Promise.all([joined(lifeCycle), archiveLoaded]);
   hasJoined = true;
@@ -218,7 +221,7 @@ async function leaveCluster(isShared: boolean, timeoutMs: number): Promise<strin
   });
 }
 
-/** A take-over ends the wait of the suspended worker without a reply, and then calls this function again. */
+/** Drains the current worker. A takeover interrupts this without resolving `drained`, then calls `drain` again. */
 async function drain(): Promise<void> {
   const draining = worker;
   network.leave();
@@ -226,7 +229,7 @@ async function drain(): Promise<void> {
   if (draining === worker && postponed === undefined) drained?.resolve();
 }
 
-/** W3: continues as the member of the directory, or returns why this process remains a replica. */
+/** Promotes this standby to the directory's member (rule W3), or returns why it remains a replica. */
 async function takeOver(next: WorkerSetup): Promise<Failure | undefined> {
   let isDeclined = false;
   let prepared: Prepared;
@@ -247,8 +250,9 @@ async function takeOver(next: WorkerSetup): Promise<Failure | undefined> {
 }
 
 /**
- * W7: continues as a replica. Like a close, this first transfers leadership, which spares the cluster an election, and uploads
- * the last writes, because all processes may stop before the heir has led. If the archive is away, the heir uploads them.
+ * Demotes this member to a replica (rule W7). Like `close()`, it first transfers leadership, which avoids waiting for
+ * an election. It also uploads the last writes, because all processes may stop before the next lock holder becomes
+ * leader. If the archive is unreachable, the next holder uploads them.
  */
 async function handOver(next: WorkerSetup): Promise<void> {
   network.leave();
@@ -260,8 +264,8 @@ async function handOver(next: WorkerSetup): Promise<void> {
 }
 
 /**
- * W4: ends this run, and starts another one with the same memory and sessions. With `prepared` files, the new run is the
- * member. Without them, it is a replica. An error faults the store.
+ * Stops the current run, and starts a new one with the same in-memory state and sessions (rule W4). With `prepared`
+ * files the new run is the member, and otherwise a replica. An error faults the store.
  */
 async function continueAs(next: WorkerSetup, prepared: Prepared | undefined): Promise<void> {
   const messages: (() => void)[] = [];
@@ -292,12 +296,12 @@ async function continueAs(next: WorkerSetup, prepared: Prepared | undefined): Pr
   if (drained !== undefined) void drain();
 }
 
-/** The thread ends when no port or timer is left. */
+/** Shuts the worker down. The thread exits once no port or timer is left. */
 async function stop(): Promise<void> {
   hasEnded = true;
   closePreloadedArchive();
   const isClean = await worker.stop();
-  // A shard that has failed to open, or a take-over that was interrupted, can leave its log behind.
+  // A shard that failed to open, or an interrupted takeover, can leave a log open.
   await worker.disk.closeLogs();
   await network.close();
   await servedTime?.close();
@@ -374,19 +378,19 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
   return { worker, network, begun };
 }
 
-/** The fault closes the connections. It is deferred, so that the other process still receives the reason for its refusal. */
+/** Defers the fault, which closes all connections, so that the refused peer still receives the reason. */
 function faultSoon(faulted: ShardWorker, error: unknown): void {
   queueMicrotask(() => faulted.fault(failureOf(error)));
 }
 
-/** Returns the record of a cluster that this process founds. */
+/** Returns the bootstrap record for a cluster that this process creates. */
 function newFounding(members: readonly Member[], version: number): FoundingRecord {
   const { shards, timers, dir } = settings;
   const fixed = { shards, timers, limits: { ...settings.limits }, version, isDurable: dir !== undefined };
   return worker.backups.completeFounding(layout.completeFounding(foundingOf(members, fixed)));
 }
 
-/** A faulted store closes its connections, so that the other peers notice it at once. */
+/** A faulted store closes its connections, so that its peers notice immediately. */
 function onFault({ code, message }: Failure): void {
   hasEnded = true;
   void servedTime?.close();
@@ -394,7 +398,7 @@ function onFault({ code, message }: Failure): void {
   void network.close();
 }
 
-/** Returns what this process states about its options and its release in a handshake. */
+/** Returns the options and release information that this process announces in a handshake. */
 function describeProcess() {
   const { role, shards, copies, zone, voters, dir } = settings;
   const { runId, lostData } = setup;
@@ -413,7 +417,7 @@ function describeProcess() {
   };
 }
 
-/** Returns the option `peers` in a form that is equal for all processes of one application. */
+/** Returns the `peers` option in a canonical form that is the same for all processes of one application. */
 function describePeers(): unknown {
   const { peerSource, peers } = settings;
   return peerSource?.kind === 'addresses' ? peerSource.addresses.toSorted() : (peerSource ?? peers);
@@ -426,7 +430,7 @@ function foundingDelayMs(): number {
     : FOUND_AFTER_MS.withPeers;
 }
 
-/** Passes the events of the sockets on. None arrives before `worker` is set. */
+/** Forwards socket events to the worker. No event arrives before `worker` is set. */
 function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
   return {
     offer: (from, bytes, start, end) => worker.driver.receive(from, bytes, start, end),
@@ -456,7 +460,10 @@ function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
   };
 }
 
-/** W3: a process that waits for the lock loads the code for its uploads. The run as a replica must have started before. */
+/**
+ * On a standby, preloads the upload code, so that a takeover loads no code (rule W3). Call only after the replica run
+ * has started.
+ */
 async function prepareUploads(): Promise<void> {
   if (setup.joined?.backup !== undefined) await preloadArchive(setup.joined.backup);
 }
@@ -473,7 +480,7 @@ function storeConfiguration(configuration: Configuration): void {
   identity?.setVersion(versionOf(configuration));
   const members = configuration.members.map(({ name }) => name);
   const voters = configuration.members.filter(({ id }) => id !== 0).map(({ name }) => name);
-  // At the start, only missing votes are news.
+  // At startup, assume that all members vote, so that the event is emitted only if a voter is missing.
   const before = reportedVoters ?? { voters: members, members };
   reportedVoters = { voters, members };
   if (!isDeepStrictEqual(before, reportedVoters))
@@ -482,14 +489,14 @@ function storeConfiguration(configuration: Configuration): void {
   if (warning !== undefined) post({ type: 'event', event: warning });
 }
 
-/** A process is connected, or no longer. */
+/** Handles a peer connecting or disconnecting. */
 function connected({ id, name }: ConnectedPeer, up: boolean): void {
   if (up) worker.up(id);
   else worker.down(id);
   post({ type: 'event', event: { event: 'peer', name, up } });
 }
 
-/** Returns undefined without a directory, and after a fault. */
+/** Opens the directory's identity. Returns undefined without a directory, or after reporting a failure as a fault. */
 function openIdentity(limits: FoundingLimits): Identity | undefined {
   const { self, isUnnamed, dir, shards, copies } = settings;
   if (dir === undefined) return undefined;
@@ -505,13 +512,13 @@ function openIdentity(limits: FoundingLimits): Identity | undefined {
   }
 }
 
-/** A process was refused, or refuses this one. */
+/** Reports a refused connection, in either direction. */
 function reportRefusal(name: string | undefined, error: unknown): void {
   const { code, message } = failureOf(error);
   post({ type: 'event', event: { event: 'refused', name, code, message } });
 }
 
-/** This process belongs to a cluster now. If it has lost data, its old files are moved away. */
+/** Persists the bootstrap record on joining a cluster. If this process had lost data, its old files are moved aside. */
 function storeFounding(founding: FoundingRecord, incarnation: string): void {
   const { self, dir, givenTimers } = settings;
   checkTimers(founding, givenTimers);
