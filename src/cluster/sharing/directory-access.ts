@@ -1,6 +1,6 @@
 /**
- * The data directory as the application's thread uses it (rules W1 to W7). This thread holds the lock or waits for it, because
- * it outlives all threads that use the files.
+ * Manages the data directory's lock from the application thread (rules W1 to W7). This thread holds or waits for the
+ * lock because it outlives every thread that uses the files.
  */
 import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
@@ -34,52 +34,58 @@ import {
 } from './presence.js';
 
 /**
- * How often a process tries the lock. A blocking `flock` would need a thread that nothing can interrupt. The attempts are
- * frequent only for `ALERT_MS` after a connection has closed, because that is how the end of a process shows first.
+ * Polling intervals for the lock. A blocking `flock` would need a thread that cannot be interrupted. A closed
+ * connection is the first sign that a process has exited, so polling speeds up for `ALERT_MS` after one.
  */
 const TRY_EVERY_MS = { alert: 4, idle: 100, opening: 20 } as const;
 const ALERT_MS = 2_000;
-/** For this time after a closed connection, a process that still copies the data or has risky options lets the others go first. */
+/**
+ * For this long after a connection closes, a process that is still syncing or has risky options lets other processes
+ * try the lock first.
+ */
 const YIELD_MS = 200;
-/** How long a process that has handed the lock over leaves it to an heir that is still there. */
+/** After a hand-over, how long the former holder leaves the lock to a better holder that is still running. */
 const HANDED_OVER_MS = 1_000;
-/** How often the options are compared, and deleted files are replaced. */
+/** How often options are compared and deleted files are recreated. */
 const UPKEEP_EVERY_MS = 500;
-/** The pauses after failed take-overs. Each attempt reads all logs, and keeps other processes from the lock meanwhile. */
+/** Backoff after failed take-overs. Each attempt reads all logs, and blocks other processes from the lock meanwhile. */
 const RETRY_PAUSES = { minMs: 200, maxMs: 5_000 } as const;
-/** How long after a take-over a successor of the member may need to connect to the new run. */
+/** How long the member's successor may need to reconnect after a take-over. */
 const RECONNECT_MS = 3_000;
-/** Errors that last until the files are repaired, for which other members are needed. */
+/** Errors that persist until the files are repaired from other members. */
 const DAMAGE_CODES: ReadonlySet<unknown> = new Set(['CORRUPT', 'LOST_STATE']);
 /** Errors that mean that this process can never become the member of the directory. */
 const FINAL_CODES: ReadonlySet<unknown> = new Set(['FOREIGN', 'VERSION']);
 
-/** The process, as its {@link DirectoryAccess} uses it. */
+/** The callbacks through which {@link DirectoryAccess} queries and controls its process. */
 export interface DirectoryUser extends OptionListener {
-  /** Whether this process, which has the lock, could continue as a replica now. */
+  /** Whether this process, the lock holder, could step down to a replica now. */
   canHandOver(): boolean;
-  /** Makes this process a replica of `member`. Resolves when no thread uses the files any more. Rejects if the store is faulted. */
+  /**
+   * Turns this process into a replica of `member`. Resolves once no thread uses the files. Rejects if the store is
+   * faulted.
+   */
   handOver(member: StoredIdentity): Promise<void>;
-  /** The identity was deleted while this process has the lock. */
+  /** Recreates the identity file, which was deleted while this process held the lock. */
   restoreIdentity(): void;
   /** Whether this process has all data in its memory. */
   hasData(): boolean;
   /** Returns the members and the connected processes. */
   peers(): readonly PeerInfo[];
   /**
-   * This process has the lock now, and has to continue as the member. Resolves to the reason if it has remained a replica,
-   * and no thread uses the files any more. Rejects if the store is faulted.
+   * Promotes this process to the directory's member after it has acquired the lock. If that fails and the process
+   * remains a replica, resolves to the reason once no thread uses the files. Rejects if the store is faulted.
    */
   takeOver(): Promise<Failure | undefined>;
-  /** A take-over has failed for a new reason. This process stays a replica, and tries again. */
+  /** A take-over failed with a new error code. This process remains a replica and will retry. */
   onDeclined(failure: Failure): void;
-  /** The lock is free, but this process has not opened yet. It has to start again, and read the directory. */
+  /** The lock became free before this process finished opening. It must restart and load the directory itself. */
   onAbandoned(): void;
-  /** This process can never take over, for example because the directory is not the one that it has joined (rule W6). */
+  /** This process can never take over, for example because the directory it joined was replaced (rule W6). */
   onError(failure: Failure): void;
 }
 
-/** The lock of one store, whether it has the lock or waits for it. */
+/** One store's access to its data directory, either as the lock holder or as a process waiting for the lock. */
 export class DirectoryAccess {
   readonly #dir: string;
   readonly #options: CheckedOptions;
@@ -87,7 +93,7 @@ export class DirectoryAccess {
   readonly #optionWatch: OptionWatch;
   #lock: DirectoryLock | undefined;
   #presence: Presence | undefined;
-  /** The identity that was in the directory when this process joined the one with the lock. */
+  /** The directory's identity at the time this process joined the lock holder as a replica. */
   #joined: StoredIdentity | undefined;
   #isWatching = false;
   #timer: NodeJS.Timeout | undefined;
@@ -97,13 +103,13 @@ export class DirectoryAccess {
   #isHandingOver = false;
   #alertedAtMs = Number.NEGATIVE_INFINITY;
   #tookOverAtMs = Number.NEGATIVE_INFINITY;
-  /** The series of failed take-overs. It ends when another process is seen with the lock. */
+  /** Backoff state of consecutive failed take-overs. Reset when another process is seen holding the lock. */
   #declined: { readonly count: number; readonly code: string; readonly retryAtMs: number } | undefined;
   #hasReachedSocket = false;
   #isClosing = false;
   /** Set during a take-over or a hand-over. Never rejects. */
   takingOver: Promise<void> | undefined;
-  /** Why this process can neither lock the directory nor reach the process with the lock, while that is so. */
+  /** Why this process can currently neither lock the directory nor reach the lock holder, if that is the case. */
   reasonOfWaiting: string | undefined;
 
   constructor(dir: string, options: CheckedOptions, user: DirectoryUser) {
@@ -117,19 +123,20 @@ export class DirectoryAccess {
     return this.#lock?.isHeld === true;
   }
 
-  /** The differences to the options of the other processes (rule I7). */
+  /** How this process's store-wide options differ from those of the directory's other processes (rule I7). */
   get optionDifferences(): readonly string[] {
     return this.#optionWatch.differences;
   }
 
-  /** Locks the directory if no other process has the lock. Returns whether that has worked. See {@link enter} for errors. */
+  /** Tries to lock the directory without blocking, and returns whether it succeeded. See {@link enter} for errors. */
   tryEnter(): boolean {
     this.#lock ??= DirectoryLock.open(this.#dir);
     if (!this.#lock.tryAcquire()) return false;
     warnIfRootCreatesStore(this.#dir);
     this.#optionWatch.tookOver(this.#lock.previousOptions);
     this.#publishOptions();
-    // Files of killed processes would make the shard worker open the socket for nobody.
+    // Called for its side effect: it removes the presence files of killed processes, which would make the shard worker
+    // open the socket needlessly.
     hasOtherProcesses(this.#dir);
     setVoteDue(this.#dir, false);
     return true;
@@ -142,18 +149,18 @@ export class DirectoryAccess {
   }
 
   /**
-   * W1: locks the directory and resolves to undefined, or resolves to the identity of the process that has the lock. Waits
-   * while that process belongs to no cluster, as during the first start. Also resolves after {@link beginClose}.
+   * Either locks the directory and resolves to undefined, or resolves to the lock holder's identity (W1). Waits while
+   * the holder has no cluster yet, as during the first start. Also resolves after {@link beginClose}.
    *
-   * @throws HoldfastError `IO` if this process has the directory open already, or if it cannot be used. `FOREIGN` if the
-   * options contradict the directory.
+   * @throws HoldfastError `IO` if this process already has the directory open, or if the directory is unusable.
+   *   `FOREIGN` if the options contradict the directory.
    */
   async enter(onArchiveWait: (wait: ArchiveWait | undefined) => void): Promise<StoredIdentity | undefined> {
     const holderWait = new HolderWait(onArchiveWait);
     for (; !this.#isClosing && !this.tryEnter(); await sleep(TRY_EVERY_MS.opening)) {
       const holder = this.#lock?.otherProcess();
       const identity = this.#readIdentity();
-      // A process that only waits needs its file as well, because a faulted store keeps the lock until it finds one (W7).
+      // Even a process that only waits needs a presence file: a faulted store keeps the lock until it sees one (W7).
       if (identity !== undefined) {
         this.#presence ??= new Presence(this.#dir);
         this.#optionWatch.checkAsWaiter(this.#lock?.message('options'));
@@ -173,7 +180,7 @@ export class DirectoryAccess {
     return this.#joined;
   }
 
-  /** Tells the processes in {@link enter} why this one, if it has the lock, waits for the archive. */
+  /** If this process holds the lock, tells the processes blocked in {@link enter} why it waits for the archive. */
   tellWait(wait: ArchiveWait | undefined): void {
     this.#lock?.setMessage('wait', wait && messageOfWait(wait));
   }
@@ -184,21 +191,22 @@ export class DirectoryAccess {
     try {
       return readIdentity(this.#dir, { name: self.name, isUnnamed, expected });
     } catch (error) {
-      // The process with the lock either repairs a damaged identity, or fails and releases the lock.
+      // The lock holder will either repair a damaged identity, or fail and release the lock.
       if (codeOf(error) === 'CORRUPT') return undefined;
       throw error;
     }
   }
 
   /**
-   * W2: resolves when this process has been connected to the one with the lock, or no longer watches. The other members can
-   * send the data, but without the socket this process would have no leader whenever the member of its directory leads.
+   * Resolves once this process has connected to the lock holder, or has stopped watching the lock (W2). Other members
+   * can supply the data, but without the socket this process could not reach the leader whenever its own directory's
+   * member leads.
    *
    * @throws HoldfastError The errors of {@link enter}.
    */
   async reachSocket(): Promise<void> {
     for (; this.#isWatching; await sleep(TRY_EVERY_MS.opening)) {
-      // The process with the lock listens only while it finds a presence file.
+      // The lock holder opens the socket only if it finds a presence file.
       this.#upkeep(() => this.#restoreFiles());
       const peers = this.#user.peers();
       // The member gets a new id when it repairs itself (rule C10).
@@ -212,7 +220,7 @@ export class DirectoryAccess {
     this.reasonOfWaiting = undefined;
   }
 
-  /** Tries the lock until this process has taken over, or until {@link stopWatching}. */
+  /** Polls the lock until this process has taken over, or until {@link stopWatching}. */
   watch(): void {
     this.#isWatching = true;
     this.#schedule();
@@ -223,7 +231,7 @@ export class DirectoryAccess {
     clearTimeout(this.#timer);
   }
 
-  /** A connection has closed, so the lock may become free at any moment. */
+  /** Speeds up polling after a connection has closed, because the lock may become free at any moment. */
   alert(): void {
     this.#alertedAtMs = native.boottimeMs();
     this.#schedule();
@@ -262,7 +270,7 @@ export class DirectoryAccess {
     return !isOpen || (this.#optionWatch.isRisky && hasOtherProcesses(this.#dir));
   }
 
-  /** W6: if the directory was removed and created again, another store may have locked the new one. */
+  /** Checks the directory first: if it was removed and recreated, another store may have locked the new one (W6). */
   #tryAcquire(): boolean {
     const lock = this.#lock;
     if (lock === undefined) return false;
@@ -274,7 +282,7 @@ export class DirectoryAccess {
     return lock.isHeld;
   }
 
-  /** W7: this process has won the race for the lock, but a process that sets more options waits as well. */
+  /** Releases the lock just won, because another waiting process sets more store-wide options (W7). */
   #passOn(): void {
     this.#lock = this.#lock?.unlock();
     this.#handedOverAtMs = native.boottimeMs();
@@ -304,7 +312,7 @@ export class DirectoryAccess {
     this.#schedule();
   }
 
-  /** W6: `holdfast recover` can have given the directory to a new cluster. */
+  /** Returns a failure if the directory now belongs to another cluster, as after `holdfast recover` (W6). */
   #checkCluster(): Failure | undefined {
     try {
       if (readFounding(this.#dir)?.clusterId === this.#joined?.founding.clusterId) return undefined;
@@ -316,8 +324,9 @@ export class DirectoryAccess {
   }
 
   /**
-   * W3: releases the lock after a failed take-over. Another process may have what this one lacks, and one that opens the
-   * directory repairs it (rule C10). Without other members, nothing can repair it, and a replica has nobody to follow.
+   * Releases the lock after a failed take-over (W3). Another process may have the resources to succeed, and a process
+   * that opens the directory afresh repairs it (rule C10). Damage is fatal if there are no other members: nothing can
+   * repair the files, and a replica has no leader to follow.
    */
   #decline(failure: Failure): void {
     const { code } = failure;
@@ -334,7 +343,10 @@ export class DirectoryAccess {
     if (code !== before) this.#user.onDeclined(failure);
   }
 
-  /** `open()` is about to resolve. From now on, this process looks after its files and compares options, until it closes. */
+  /**
+   * Called just before `open()` resolves. Starts the periodic upkeep, which restores deleted files and compares
+   * options.
+   */
   opened(): void {
     this.#optionWatch.opened();
     this.#publishOptions();
@@ -343,12 +355,14 @@ export class DirectoryAccess {
   }
 
   /**
-   * A holder that is alone has work only after a file was added or deleted, which changes the time of its folder. It checks once
-   * more after each change, because a second change in the same tick of the file system's clock leaves the time as it is.
+   * Schedules the next upkeep round. A lock holder that is alone only has work after a file is added or deleted, which
+   * changes the folder's mtime. It runs one extra round after each change, because a second change within the same tick
+   * of the file system's clock leaves the mtime unchanged.
    */
   #scheduleUpkeep(last: UpkeepState): void {
     const run = async () => {
-      // On a hanging mount, these calls wait in another thread, and keep the synchronous ones from blocking the application.
+      // On a hung mount, these asynchronous calls stall first, so the synchronous calls below never block the
+      // application.
       const times = (await Promise.all(last.folders.map(changeTimeOf))).join();
       const next = { folders: last.folders, times, quietRounds: 0 };
       const quietRounds = times === last.times ? last.quietRounds : 0;
@@ -373,11 +387,11 @@ export class DirectoryAccess {
       this.#lock?.checkDirectory();
       if (existsSync(shardDirectory(this.#dir, 0))) step();
     } catch {
-      // The next round tries again, for example after a lack of descriptors.
+      // The next round retries, for example after running out of file descriptors.
     }
   }
 
-  /** I8: people delete what looks stale. Each process knows the content of its own files, and creates them again. */
+  /** Recreates this process's files if they were deleted: operators remove files that look stale (I8). */
   #restoreFiles(): void {
     this.#lock?.restoreFile();
     if (this.isLocked && !hasIdentity(this.#dir)) this.#user.restoreIdentity();
@@ -394,7 +408,7 @@ export class DirectoryAccess {
     } else if (this.#isWatching) this.#optionWatch.checkAsWaiter(this.#lock?.message('options'));
   }
 
-  /** W7: leaves the lock to a waiting process that sets more options of the store (rule I7). */
+  /** Hands the lock over if a waiting process sets more store-wide options (rules W7 and I7). */
   #handOverIfDue(): void {
     if (!this.isLocked || !this.#user.canHandOver() || !this.#optionWatch.beginHandOver({ isServing: true }))
       return;
@@ -421,8 +435,8 @@ export class DirectoryAccess {
   }
 
   /**
-   * A write to the log has begun to wait for a resource. In a take-over, no run exists meanwhile that could let calls time
-   * out. So if the take-over has not ended after `timeoutMs`, the store is faulted, which rejects them.
+   * Called when a log write starts waiting for a resource. During a take-over, nothing is running that could time out
+   * pending calls. So if the take-over has not finished after `timeoutMs`, this faults the store to reject them.
    */
   limitTakeOver(): void {
     const { takingOver } = this;
@@ -433,9 +447,9 @@ export class DirectoryAccess {
     void takingOver.then(() => clearTimeout(timer));
   }
 
-  /** Removes the temporary RDB files that killed processes have left. After an error, the next start tries again. */
+  /** Removes temporary RDB files left behind by killed processes. Errors are ignored, since the next start retries. */
   async removeLeftRdbFiles(): Promise<void> {
-    // This call removes the files of the killed processes from the folder, so that they no longer count as waiting.
+    // Called for its side effect: it removes the presence files of killed processes, so they do not count as waiting.
     hasOtherProcesses(this.#dir);
     await removeLeftRdbFiles(this.#dir, (pid) => isWaiting(this.#dir, pid)).catch(() => {});
   }
@@ -449,7 +463,7 @@ export class DirectoryAccess {
     else this.#timer = setTimeout(() => this.awaitSharing(onShared), TRY_EVERY_MS.idle).unref();
   }
 
-  /** Ends {@link enter}, and tells the process with the lock that this one will not stay. */
+  /** Makes {@link enter} return, and tells the lock holder that this process is closing. */
   beginClose(): void {
     this.#upkeep(() => this.#restoreFiles());
     this.#isClosing = true;
@@ -457,16 +471,19 @@ export class DirectoryAccess {
     this.#presence?.beginClose();
   }
 
-  /** Called when a process without the lock is faulted. It can hold a part of the lock, which would block all others. */
+  /**
+   * Called when a process without the lock is faulted. It may hold part of the lock, which would block all other
+   * processes.
+   */
   withdraw(): void {
     this.beginClose();
     this.#giveUp();
   }
 
   /**
-   * W7: called after {@link beginClose}, and ends the watching. If the process with the lock has left a vote to pass on, and
-   * no other process stays, this one first waits for the lock. So it does after a hand-over that no heir has completed.
-   * Resolves to the reason if it has not got the lock within `timeoutMs`.
+   * Stops watching the lock. Called after {@link beginClose}. First waits to take over if this is the last process and
+   * the previous holder left the member's vote to be passed on (W7), or if no process has completed this process's
+   * hand-over. Resolves to an error message if that take-over does not succeed within `timeoutMs`.
    */
   async takeOverDueVote(timeoutMs: number): Promise<string | undefined> {
     const deadlineMs = native.boottimeMs() + timeoutMs;
@@ -482,14 +499,15 @@ export class DirectoryAccess {
   }
 
   /**
-   * W7: called by the process with the lock when it closes. Resolves to whether another process stays, and so gets the vote.
+   * Called by the lock holder when it closes. Resolves to whether another process stays and inherits the vote (W7).
    *
-   * That process may begin to close a moment later, before the lock is free. So if a successor waits, the vote is marked as due
-   * before the files of the others are read. They write their file before they read the mark, so one side always sees the other.
+   * That process may itself start closing before the lock is free. So if a successor is waiting for the vote, the
+   * holder writes the vote-due marker before it reads the presence files. The other processes update their presence
+   * file before they read the marker, so at least one side always sees the other's write.
    */
   async leaveVoteToOthers(hasSuccessor: () => boolean): Promise<boolean> {
     const dir = this.#dir;
-    // The previous process has seen a successor, which needs a moment to connect to this one.
+    // The previous holder saw a successor, which needs a moment to reconnect to this process.
     const reconnectedAtMs = isVoteDue(dir) ? this.#tookOverAtMs + RECONNECT_MS : 0;
     const expectsSuccessor = () => native.boottimeMs() < reconnectedAtMs;
     setVoteDue(dir, hasSuccessor() || expectsSuccessor());
@@ -514,9 +532,9 @@ export class DirectoryAccess {
 /** What one round of the upkeep passes to the next. */
 interface UpkeepState {
   readonly folders: readonly string[];
-  /** When each of `folders` was last changed. */
+  /** The mtimes of `folders`, joined into one string. */
   readonly times: string;
-  /** How many rounds in a row have found these times, and nothing left to do. */
+  /** How many consecutive rounds saw these mtimes and had nothing left to do. */
   readonly quietRounds: number;
 }
 

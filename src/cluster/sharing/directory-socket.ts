@@ -1,6 +1,6 @@
 /**
- * The socket of a data directory, through which the waiting processes reach the one with the lock (rule W2). Its
- * folder is private, so only processes that can read the data can connect.
+ * The socket in a data directory, through which waiting processes reach the lock holder (rule W2). Its folder is
+ * private, so only processes that can read the data can connect.
  */
 import { randomUUID } from 'node:crypto';
 import { existsSync, rmSync } from 'node:fs';
@@ -15,17 +15,17 @@ import type { MemberId } from '../../raft/types.js';
 import type { WorkerSetup } from '../protocol.js';
 import { presenceFiles, processesFolder, protectProcessesFolder, protectSecret } from './presence.js';
 
-/** What the connections of a shard worker do with the socket, on either side of it. */
+/** The shard worker's interface to the socket, for both the listening and the dialing side. */
 export interface DirectorySocket {
-  /** Whether this process connects to the socket. Otherwise it listens there when that is needed. */
+  /** True if this process connects to the socket, false if it listens on demand. */
   readonly dials: boolean;
-  /** On the side that dials: the id of the process with the lock. */
+  /** On the dialing side: the lock holder's id. */
   readonly holder?: MemberId;
-  /** The secret of the connections through the socket, on a system where they need one. */
+  /** The secret that authenticates connections through the socket, on platforms that need one. */
   readonly secret: string | undefined;
   /** Returns the processes to connect to, given the members that have an address. */
   route(targets: readonly LinkTarget[]): readonly LinkTarget[];
-  /** Called at the start, and then regularly. `accept` receives the connections of other processes. */
+  /** Called at startup and then periodically. `accept` receives incoming connections. */
   maintain(accept: (socket: Socket) => void): void;
   close(): void;
 }
@@ -37,7 +37,7 @@ export function directorySocketOf({ settings, joined }: WorkerSetup): DirectoryS
   return dir === undefined || copies !== undefined ? undefined : new SocketListener(dir);
 }
 
-/** Throws `IO` if no process can reach the socket in `dir`, because its path is too long on this system. */
+/** Throws `IO` if the path of the socket in `dir` is too long for this platform. */
 export function checkSocketPath(dir: string): void {
   if (FolderSocket.isPossible(processesFolder(dir))) return;
   const reason = `the path of the socket in it would exceed ${limits.socketPathBytesMax} bytes`;
@@ -54,8 +54,8 @@ export function socketOf(dir: string): FolderSocket {
 }
 
 /**
- * The side of the process with the lock. It listens only after another process has appeared. So a store that is never shared
- * also works on a file system without sockets, and leaves nothing that tools for copying a directory refuse.
+ * The lock holder's side. It starts listening only once another process appears. A store that is never shared therefore
+ * works on file systems without sockets, and leaves no socket file for directory copy tools to reject.
  */
 class SocketListener implements DirectorySocket {
   readonly dials = false;
@@ -80,15 +80,15 @@ class SocketListener implements DirectorySocket {
       this.close();
       if (!existsSync(processesFolder(this.#dir)) || presenceFiles(this.#dir).length === 0) return;
     }
-    // After an error, such as a lack of descriptors, the next call finds no socket and tries again. Meanwhile the other
-    // processes report that they cannot connect.
+    // After an error, such as running out of file descriptors, the next call finds no socket and retries. Meanwhile the
+    // other processes report that they cannot connect.
     try {
       protectProcessesFolder(this.#dir);
       if (isListening) return;
       const socket = socketOf(this.#dir);
       const server = createServer({ pauseOnConnect: true }, accept).on('error', () => {});
       this.#listening = { server, socket };
-      // This process has the lock, so a socket that exists is from one that was killed.
+      // This process holds the lock, so any existing socket file was left by a killed process.
       if (socketsAreFiles) rmSync(socket.path, { force: true });
       server.listen({ path: socket.path, exclusive: true });
     } catch {
@@ -96,7 +96,7 @@ class SocketListener implements DirectorySocket {
     }
   }
 
-  /** The server removes its socket. */
+  /** Closing the server also removes the socket file. */
   close(): void {
     this.#listening?.server.close();
     this.#listening?.socket.close();
@@ -104,7 +104,7 @@ class SocketListener implements DirectorySocket {
   }
 }
 
-/** The side of a waiting process. It reaches the member of its directory through the socket, and all others by their addresses. */
+/** A waiting process's side. It reaches the lock holder through the socket, and all other members by address. */
 class SocketRoute implements DirectorySocket {
   readonly dials = true;
   readonly #dir: string;
@@ -131,7 +131,10 @@ class SocketRoute implements DirectorySocket {
     return [{ name, id, address: this.#socket.path }, ...others];
   }
 
-  /** The member gets a new id when it repairs itself (rule C10), and a store without peers can get a new name. */
+  /**
+   * Rereads the identity: the member's id changes when it repairs itself (rule C10), and a store without peers can be
+   * renamed.
+   */
   maintain(): void {
     try {
       this.#member = readIdentity(this.#dir) ?? this.#member;
@@ -140,7 +143,7 @@ class SocketRoute implements DirectorySocket {
       this.#socket = socketOf(this.#dir);
       old.close();
     } catch {
-      // The application's thread reports a directory that is gone.
+      // The application thread reports a missing directory.
     }
   }
 

@@ -1,22 +1,25 @@
 /**
- * Passes the wait of a founding for its archive (rule B5) to the other processes of the directory. They cannot connect to a
- * process without a cluster, so the reason travels in the lock file. Without it, their `open()` would time out during the
- * minute in which the process with the lock only waits for the silence of the previous owner.
+ * Tells the other processes of a directory that the lock holder's bootstrap is waiting for the archive (rule B5). They
+ * cannot connect to a process that has no cluster yet, so the reason is passed through the lock file. Otherwise their
+ * `open()` would time out during the minute in which the holder waits to see that the archive's previous owner has
+ * stopped.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { native } from '../../native/addon.js';
 import type { ArchiveWait } from '../protocol.js';
 
-/** The reason of a wait that ends by itself counts seconds down. If it stays the same for this long, its process is paused. */
+/**
+ * The reason text of a bounded wait contains a countdown. If the text is unchanged for this long, the holder is paused.
+ */
 const STALE_MS = 30_000;
 const ENDS = { byItself: '+', otherwise: '-' } as const;
 
-/** Returns the line for the lock file. */
+/** Encodes a wait as one line for the lock file. */
 export function messageOfWait({ reason, endsByItself }: ArchiveWait): string {
   return (endsByItself ? ENDS.byItself : ENDS.otherwise) + reason.replaceAll('\n', ' ');
 }
 
-/** The wait of the process with the lock, as another process sees it. */
+/** Tracks the lock holder's wait for the archive from another process. */
 export class HolderWait {
   readonly #onChange: (wait: ArchiveWait | undefined) => void;
   #wait: ArchiveWait | undefined;
@@ -26,7 +29,7 @@ export class HolderWait {
     this.#onChange = onChange;
   }
 
-  /** Returns the wait in the present result of {@link messageOfWait}, and reports it if it has changed. */
+  /** Decodes a line written by {@link messageOfWait}, and calls `onChange` if the wait has changed. */
   read(message: string | undefined): ArchiveWait | undefined {
     const [before, nowMs, reason] = [this.#wait, native.boottimeMs(), message?.slice(1)];
     if (reason !== before?.reason) this.#changedAtMs = nowMs;

@@ -1,7 +1,8 @@
 /**
- * Rule I7: the store-wide options of the process with the lock apply to all processes of a directory, so a difference is
- * reported, and can move the lock. The holder publishes its options in the lock file, and each waiting process in a file next
- * to its presence file. The file `store-options` records what the store has run with, because people delete a lock file as stale.
+ * Compares store-wide options between the processes of a directory (rule I7). The lock holder's options apply to all of
+ * them, so a mismatch is reported and can trigger a hand-over of the lock. The holder publishes its options in the lock
+ * file, and each waiting process in a file next to its presence file. The options in effect are recorded separately in
+ * `store-options`, because operators delete lock files that look stale.
  */
 import { closeSync, existsSync, readdirSync, rmSync, writeSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -24,17 +25,19 @@ import { comparable, type SecretProofs, SecretProver } from './secret-comparison
 
 const PREFIX = 'options-';
 const RECORD_FILE = 'store-options';
-/** Each hand-over pauses the writes, so these pauses limit what an application in a crash loop can cause. */
+/**
+ * Backoff between hand-overs. Each one stalls writes, so this limits the harm done by an application in a crash loop.
+ */
 const HAND_OVER_PAUSES = { minMs: 2_000, maxMs: 60_000 } as const;
 /** How long a process must have been open before the holder hands over to it. Most scripts have exited by then. */
 const HEIR_AGE_MS = 2_000;
 
-/** What a process tells the others of its directory. */
+/** What a process publishes to the other processes of its directory. */
 interface Published {
   /** Such as `process 12 on web-1`. */
   readonly process: string;
   readonly options: StoreOptions;
-  /** Whether it has the data, so that it can take over. */
+  /** Whether the process has finished opening, and so can take over. */
   readonly isOpen: boolean;
   readonly proofs?: SecretProofs | undefined;
 }
@@ -43,34 +46,37 @@ interface Published {
 interface OptionRecord {
   /** The options of the last process that has run the store. */
   readonly options: StoreOptions;
-  /** The last value with which the store has run, for each option that it has ever had. */
+  /** The most recent value of every option that the store has ever run with. */
   readonly inForce: StoreOptions;
 }
 
 /** Receives the findings of an {@link OptionWatch}. */
 export interface OptionListener {
-  /** The differences that exist now, one sentence for each other process. */
+  /** Receives the current mismatches, one sentence per process. */
   onDifferences(differences: readonly string[]): void;
-  /** A difference is new, or has just changed the options of the store. */
+  /** Called for a new mismatch, or when a take-over or restart has changed the store's options. */
   onWarning(warning: { readonly options: readonly string[]; readonly message: string }): void;
 }
 
-/** Compares the options of this process with those of the others. No method throws, because the next call tries again. */
+/**
+ * Compares this process's options with those of the directory's other processes. I/O errors are ignored, because the
+ * next call retries.
+ */
 export class OptionWatch {
   readonly #dir: string;
   readonly #listener: OptionListener;
   readonly #prover: SecretProver | undefined;
   #own: Published;
-  /** The last process that was seen with the lock. Undefined at a start, when the lock file is from an earlier run. */
+  /** The last process seen holding the lock. Undefined at startup, when the lock file is from an earlier run. */
   #holder: Published | undefined;
   #inForce: StoreOptions = {};
-  /** The process from which this one has inherited the lock, if the store has lost options by that. */
+  /** The previous lock holder, if it set options that this process does not set. */
   #predecessor: Published | undefined;
-  /** The process that should have the lock, and when this one first saw that. */
+  /** The process that should hold the lock instead, and when it was first seen. */
   #heir: { readonly process: string; readonly sinceMs: number } | undefined;
   #hasFile = false;
   #differences: readonly string[] = [];
-  /** `to` contains the options of the heir, because a restarted process has another pid. */
+  /** Backoff state. `to` identifies the new holder by its options, because a restarted process has a different pid. */
   #lastHandOver:
     | { readonly to: StoreOptions; readonly count: number; readonly retryAtMs: number }
     | undefined;
@@ -93,12 +99,15 @@ export class OptionWatch {
     return riskyOptions(this.#own.options, this.#inForce).length > 0;
   }
 
-  /** Returns the line for the lock file, which this process holds. */
+  /** Returns the line that this process, as the lock holder, writes to the lock file. */
   holderText(): string {
     return JSON.stringify(this.#own);
   }
 
-  /** Records that the store runs with the options of this process, which has the lock. Those of a failed `open()` never count. */
+  /**
+   * Records the lock holder's options as those in effect. Does nothing until open, so a failed `open()` leaves no
+   * record.
+   */
   record(): void {
     if (!this.#own.isOpen) return;
     const [before, { options }] = [this.#readRecord(), this.#own];
@@ -140,11 +149,14 @@ export class OptionWatch {
     this.#removeLeftFiles();
   }
 
-  /** This process has got the lock, and `previousText` was in the lock file. Warns if that changes the options of the store. */
+  /**
+   * Called after acquiring the lock, with the lock file's previous line. Warns if the store's options change as a
+   * result.
+   */
   tookOver(previousText: string | undefined): void {
     const previous = this.#holder && this.#noteHolder(previousText);
     const record = this.#readRecord();
-    // After a later hand-over, the heir may exit before this process has read its options once.
+    // After a later hand-over, the new holder may exit before this process has ever read its options.
     this.#holder = this.#own;
     this.#predecessor = previous && this.#dropped(previous.options).length > 0 ? previous : undefined;
     this.withdraw();
@@ -157,7 +169,7 @@ export class OptionWatch {
     return Object.keys(before).filter((name) => !(name in this.#own.options));
   }
 
-  /** Options that only this process sets are no surprise, unless they are risky. */
+  /** Does not warn about options that this process merely adds, unless they risk data loss. */
   #warnOfTakeOver(previous: Published): void {
     const options = differingOptions(...comparable(previous, this.#own));
     if (!options.some((name) => name in previous.options) && !(this.isRisky && options.length > 0)) return;
@@ -188,7 +200,7 @@ export class OptionWatch {
     return this.#holder;
   }
 
-  /** Returns the waiting process that should have the lock rather than this one, if there is any. */
+  /** Returns a waiting process that should hold the lock instead of this process, if any. */
   betterHolder(): Published | undefined {
     const isBetter = (waiter: Published) =>
       waiter.isOpen && shouldReplace(...comparable(this.#own, waiter), this.#inForce);
@@ -196,9 +208,9 @@ export class OptionWatch {
   }
 
   /**
-   * Returns whether this process should leave the lock to another one now, and if so counts that as an attempt.
+   * Returns whether this process should hand the lock over now, and if so records the attempt for the backoff.
    *
-   * @param isServing - Whether this process runs the store, so that a hand-over costs a failover.
+   * @param isServing - Whether this process is running the store, so that a hand-over costs a failover.
    */
   beginHandOver({ isServing }: { isServing: boolean }): boolean {
     const [heir, nowMs] = [this.betterHolder(), native.boottimeMs()];
@@ -215,7 +227,7 @@ export class OptionWatch {
     return true;
   }
 
-  /** Removes the file of this process. */
+  /** Removes the file in which this process has published its options. */
   withdraw(): void {
     if (this.#hasFile) attempt(() => rmSync(this.#fileOf(ownFile(this.#dir)), { force: true }));
     this.#hasFile = false;
@@ -256,7 +268,7 @@ export class OptionWatch {
     return otherProcesses(this.#dir).flatMap((file) => read(file) ?? []);
   }
 
-  /** Removes the files of killed processes, whose presence files {@link otherProcesses} has removed. */
+  /** Removes the option files of killed processes, whose presence files {@link otherProcesses} has already removed. */
   #removeLeftFiles(): void {
     const folder = processesFolder(this.#dir);
     if (!existsSync(folder)) return;
@@ -290,7 +302,7 @@ function listGroups(groups: readonly (readonly [text: string, names: readonly st
   return groups.flatMap(([text, names]) => (names.length === 0 ? [] : `${text} ${names.join(', ')}`));
 }
 
-/** Returns undefined for a text that is still being written. */
+/** Returns undefined for missing or partially written JSON. */
 function parse<T = Published>(text: string | undefined): T | undefined {
   const parsed = attempt(() => JSON.parse(text ?? ''));
   return typeof parsed?.options === 'object' && parsed.options !== null ? parsed : undefined;

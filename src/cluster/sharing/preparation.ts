@@ -1,7 +1,7 @@
 /**
- * The first half of a take-over, which runs while the process is still a replica (rule W3). It contains the steps that a
- * damaged directory, a shortage or a wrong address lets fail. The end of the run as a replica cannot be undone, so a failure
- * after it would fault this process, and then each other one that gets the lock.
+ * The first phase of a take-over, which runs while the process is still a replica (rule W3). It contains the steps that
+ * can fail on a damaged directory, exhausted resources or a wrong address. Stopping the replica is irreversible, so a
+ * later failure would fault this process, and then every other process that acquires the lock in turn.
  */
 import { closeSync, openSync } from 'node:fs';
 import { devNull } from 'node:os';
@@ -18,20 +18,20 @@ import { type KeptShard, TakeOver } from './take-over.js';
 
 /** Room for the headers of the files, and for the entries that the replica applies until it stops. */
 const SPARE_BYTES = 256 * 1024;
-/** For the snapshots, the listeners and the identity, which the second half of the take-over opens. */
+/** File descriptors reserved for the snapshots, listeners and identity that the take-over's second phase opens. */
 const SPARE_DESCRIPTORS = 8;
 
-/** The open files of the directory, with which the run as the member starts. */
+/** The opened files with which the process starts as the member. */
 export interface Prepared {
   readonly identity: Identity;
-  /** By shard. */
+  /** Indexed by shard. */
   readonly logs: readonly NonNullable<KeptShard['opened']>[];
 }
 
-/** What {@link prepareTakeOver} needs from the run as a replica. */
+/** What {@link prepareTakeOver} needs from the running replica. */
 export interface RunningReplica {
   readonly disk: DiskThread;
-  /** Returns the log in memory, which still changes. */
+  /** Returns the in-memory log, which is still changing. */
   logOf(shard: number): ReplicatedLog | undefined;
   /** Receives the error of a log that has failed after it was opened. */
   onLogError(error: HoldfastError): void;
@@ -82,7 +82,9 @@ async function openLog(
   };
 }
 
-/** Estimates what `TakeOver.storeApplied` will write. For a snapshot, the memory of the keys stands for its size. */
+/**
+ * Estimates how many bytes `TakeOver.storeApplied` will write. A snapshot is estimated by the keyspace's memory usage.
+ */
 function missingBytes(replicated: ReplicatedLog | undefined, stored: StoredLog, keyspace: number): number {
   if (replicated === undefined || stored.mark.index > replicated.applied) return 0;
   const missing = new TakeOver().missingEntries(replicated, stored);
@@ -91,8 +93,8 @@ function missingBytes(replicated: ReplicatedLog | undefined, stored: StoredLog, 
 }
 
 /**
- * A process that has nothing to store takes over even on a full disk, as any start does. That is always so without peers,
- * where no other member could serve the reads.
+ * Checks the free disk space. A process with nothing to write may take over on a full disk, like any normal start. That
+ * is always the case in a store without peers, where no other member could serve reads.
  */
 function checkSpace(dir: string, neededBytes: number): void {
   if (neededBytes === 0) return;
@@ -103,7 +105,10 @@ function checkSpace(dir: string, neededBytes: number): void {
   throw new HoldfastError('IO', `${text}; free or enlarge the disk`);
 }
 
-/** The logs can have taken the last free descriptors. A shortage in the second half would fault this process. */
+/**
+ * Opening the logs may have used the last file descriptors, and running out in the second phase would fault this
+ * process.
+ */
 function checkDescriptors(dir: string): void {
   const spare: number[] = [];
   try {

@@ -1,6 +1,6 @@
 /**
- * Records which processes wait for the lock of a data directory. Each of them locks a file of its own in the folder
- * `processes`. The kernel releases that lock with its process, so a process that was killed no longer counts.
+ * Tracks which processes are waiting for a data directory's lock. Each one locks its own presence file in the
+ * `processes` folder. The kernel releases that lock on exit, so killed processes are detected.
  */
 import {
   chmodSync,
@@ -27,9 +27,11 @@ import { userId } from '../../platform/files.js';
 import { FolderSocket, socketsAreFiles } from '../../platform/local-sockets.js';
 
 const PREFIX = 'process-';
-/** The state of a process is the size of its file. A file can grow by a hole even on a full disk, where a write would fail. */
+/**
+ * A process's state is encoded as its file's size. Extending a sparse file works even on a full disk, unlike a write.
+ */
 const State = { created: 0, open: 1, closing: 2 } as const;
-/** This file exists while a closed member has left it to the other processes to pass its vote on (rule W7). */
+/** Marker file: the member has closed, and the last remaining process must pass its vote on (rule W7). */
 const VOTE_DUE = 'vote-due';
 
 /** Returns the folder with the files of the waiting processes and the socket. Only the owner of the files can enter it. */
@@ -38,8 +40,8 @@ export function processesFolder(dir: string): string {
 }
 
 /**
- * W2: checks that only the owner of the data can reach the socket. A wider mode is repaired, because Kubernetes adds the bits
- * of the group to all files of a volume with `fsGroup`.
+ * Ensures that only the data's owner can reach the socket (W2). Looser permissions are tightened rather than rejected,
+ * because Kubernetes adds group permissions to all files of a volume with `fsGroup`.
  *
  * @throws HoldfastError `IO`
  */
@@ -58,15 +60,15 @@ export function protectProcessesFolder(dir: string): void {
 }
 
 /**
- * W2: on Windows, makes the folder and the secret in it private, and checks that no other user has prepared them. It
- * rewrites the access lists, so unlike {@link protectProcessesFolder} it is called only before the secret is read.
+ * On Windows, makes the folder and its secret private, and checks that no other user has planted them (W2). This
+ * rewrites the ACLs, so unlike {@link protectProcessesFolder} it is called only before the secret is read.
  *
  * @throws HoldfastError `IO`
  */
 export function protectSecret(dir: string): void {
   if (socketsAreFiles) return;
   const folder = processesFolder(dir);
-  // The folder comes first. When it is private, no other user can create the secret after its check.
+  // Protect the folder first, so that no other user can create the secret after it has been checked.
   for (const path of [folder, FolderSocket.fileIn(folder)]) {
     const errno = native.makePrivate(path);
     if (errno === 0) continue;
@@ -81,12 +83,12 @@ function unsafeFolder(folder: string, reason: string): HoldfastError {
   return new HoldfastError('IO', `${folder} must be a private directory, but ${reason}; remove it`);
 }
 
-/** W7: whether the last process of `dir` that closes has to pass the vote on. */
+/** Whether the last process to close in `dir` must pass the member's vote on to a successor (W7). */
 export function isVoteDue(dir: string): boolean {
   return existsSync(join(processesFolder(dir), VOTE_DUE));
 }
 
-/** Only the process with the lock may call this. */
+/** Creates or removes the vote-due marker. Only the lock holder may call this. */
 export function setVoteDue(dir: string, isDue: boolean): void {
   const path = join(processesFolder(dir), VOTE_DUE);
   try {
@@ -97,12 +99,12 @@ export function setVoteDue(dir: string, isDue: boolean): void {
   }
 }
 
-/** Whether a process with this id has a file. */
+/** Whether a presence file exists for `pid`. */
 export function isWaiting(dir: string, pid: number): boolean {
   return presenceFiles(dir).some((path) => basename(path).startsWith(`${PREFIX}${pid}-`));
 }
 
-/** Returns the paths of the files of all processes, including those that were killed. */
+/** Returns the paths of all presence files, including those of killed processes. */
 export function presenceFiles(dir: string): string[] {
   const folder = processesFolder(dir);
   try {
@@ -114,12 +116,12 @@ export function presenceFiles(dir: string): string[] {
   }
 }
 
-/** Returns the path of the file of this process. */
+/** Returns the path of this process's presence file. */
 export function ownFile(dir: string): string {
   return join(processesFolder(dir), `${PREFIX}${process.pid}-${digestOf(ownNote()).slice(0, 8)}`);
 }
 
-/** Whether another process has `dir` open and does not close. Removes the files of processes that were killed. */
+/** Whether another process has `dir` open and is not closing. Also removes the presence files of killed processes. */
 export function hasOtherProcesses(dir: string): boolean {
   return otherProcesses(dir).length > 0;
 }
@@ -135,7 +137,7 @@ function stateOf(path: string): number | undefined {
   try {
     fd = openPrivateSync(path, 'r');
     const state = fstatSync(fd).size;
-    // A process extends its file only after it has locked it. An empty one may be about to be locked, so it is left alone.
+    // A process extends its file only after locking it. An empty file may be about to be locked, so leave it alone.
     if (state === State.created || native.lockFile(fd) !== 0) return state;
     rmSync(path, { force: true });
   } catch {
@@ -146,15 +148,15 @@ function stateOf(path: string): number | undefined {
   return undefined;
 }
 
-/** The file of this process. */
+/** This process's presence file. */
 export class Presence {
   readonly #path: string;
   readonly #fd: number;
 
   /**
-   * A visitor only needs the socket. It counts as closing, so no other process relies on it.
+   * A visitor only needs the socket. It is marked as closing, so that no other process expects it to take over.
    *
-   * @throws HoldfastError `IO` if this process has opened `dir` already, or if the folder or the file cannot be used.
+   * @throws HoldfastError `IO` if this process already has `dir` open, or if the folder or file is unusable.
    */
   constructor(dir: string, { isVisitor = false } = {}) {
     makeDirectory(processesFolder(dir));
@@ -184,7 +186,7 @@ export class Presence {
     closeSync(this.#fd);
   }
 
-  /** From now on, the process with the lock does not count on this one to continue as the member. */
+  /** Marks this process as closing, so that the lock holder no longer expects it to take over. */
   beginClose(): void {
     this.#write(State.closing);
   }
@@ -194,7 +196,7 @@ export class Presence {
     try {
       rmSync(this.#path, { force: true });
     } catch {
-      // The next process with the lock removes it.
+      // The next lock holder removes the file.
     }
     closeSync(this.#fd);
   }
@@ -203,7 +205,8 @@ export class Presence {
     try {
       ftruncateSync(this.#fd, state);
     } catch {
-      // A file system without holes can be full. This process can still join and get the lock. The others only do not count on it.
+      // This can fail on a full file system without sparse files. The process can still join and acquire the lock; the
+      // other processes just do not count on it.
     }
   }
 }

@@ -6,10 +6,10 @@
 import { createECDH, createHmac } from 'node:crypto';
 import type { StoreOptions, StoreSecrets } from '../../options/store-options.js';
 
-/** What a process with secrets publishes. */
+/** What a process publishes so that other processes can compare secrets with it. */
 export interface SecretProofs {
   readonly publicKey: string;
-  /** By the public key of the other process, and then by the name of the option. */
+  /** HMACs keyed by the other process's public key, then by option name. */
   readonly macs: Readonly<Record<string, Readonly<Record<string, string>>>>;
 }
 

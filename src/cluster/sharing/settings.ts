@@ -1,4 +1,4 @@
-/** How a process takes part in the cluster while another one has the lock of its directory (rule W1). */
+/** The settings of a process while another process holds its directory's lock (rule W1). */
 import { randomBytes } from 'node:crypto';
 import type { StoredIdentity } from '../../log/identity.js';
 import type { WorkerSettings } from '../../options/open.js';
@@ -16,9 +16,10 @@ export function replicaSettingsOf(settings: WorkerSettings, { members }: StoredI
     role: 'replica',
     dir: undefined,
     listen: undefined,
-    // Its cluster has directories, and so no roll call. A replica without `dir` would otherwise expect one.
+    // This cluster is persistent, so it never recovers by roll call, which a replica without `dir` would otherwise
+    // expect.
     recovery: 'manual',
-    // The only voter is unreachable during each take-over. That is a failover, which calls wait for even with `failFast`.
+    // A sole voter is unreachable during every take-over. Calls should wait out that failover even with `failFast`.
     failFast: settings.failFast && members.length > 1,
   };
 }

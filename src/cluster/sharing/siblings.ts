@@ -1,6 +1,6 @@
 /**
- * The other processes of this directory, as the shard worker sees them (rule W8). The waiting processes are not connected to
- * each other, so the process with the lock collects their metrics for whichever one asks.
+ * Collects metrics from the other processes that share this directory (rule W8). Waiting processes are not connected to
+ * each other, so the lock holder relays their metrics.
  */
 import { count, listOf, objectOf, optional } from '../../base/json-shape.js';
 import { deferred, within } from '../../base/wait.js';
@@ -10,7 +10,9 @@ import type { MemberId } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { Network } from '../transport.js';
 
-/** How long a process with a blocked event loop can delay the metrics of the others. A relayed request takes longer. */
+/**
+ * Reply timeouts, which bound how long a process with a blocked event loop delays the metrics. Relaying takes longer.
+ */
 const REPLY_MS = { direct: 1_000, relayed: 1_500 } as const;
 
 /** Dependencies of {@link Siblings}. */
@@ -18,13 +20,13 @@ export interface SiblingsDeps {
   readonly self: MemberId;
   readonly network: Pick<Network, 'send' | 'connected'>;
   readonly clock: Pick<Clock, 'now' | 'after'>;
-  /** Returns the process with the lock, or undefined if this process has the lock itself. */
+  /** Returns the lock holder's id, or undefined if this process is the holder. */
   holder(): MemberId | undefined;
   /** Asks the application's thread for the metrics of this process. */
   ownMetrics(): Promise<unknown>;
 }
 
-/** A request, or with `metrics` its reply. */
+/** A request, or a reply if `metrics` is set. */
 interface Body {
   readonly id: number;
   readonly metrics?: readonly unknown[];
@@ -32,7 +34,7 @@ interface Body {
 
 const BODY = objectOf<Body>({ id: count, metrics: optional(listOf(objectOf<unknown>({}))) });
 
-/** Exchanges metrics among the processes that share a directory. Their content means nothing to this thread. */
+/** Exchanges metrics among the processes that share a directory. The metrics are opaque to this thread. */
 export class Siblings {
   readonly #deps: SiblingsDeps;
   readonly #pending = new Map<number, { readonly to: MemberId; end(metrics: readonly unknown[]): void }>();
@@ -57,7 +59,7 @@ export class Siblings {
     else void this.#reply(from, id);
   }
 
-  /** A process is no longer connected, so it will not reply. */
+  /** Resolves the pending requests to a disconnected process with no metrics. */
   down(peer: MemberId): void {
     for (const { to, end } of this.#pending.values()) if (to === peer) end([]);
   }

@@ -1,9 +1,9 @@
 /**
- * Joins the memory of a replica with the log in its directory, when that process has got the lock (rules W4 and W5).
+ * Reconciles a replica's in-memory state with the directory's log once its process acquires the lock (rules W4 and W5).
  *
- * The replica has applied committed entries, and its callers have seen their effects. The log on the disk is that of the
- * previous process, which can be ahead of the replica or behind it. Neither may lose anything: the disk has acknowledged
- * entries that the cluster counts on, and the memory must never show an older state.
+ * The replica has applied committed entries, and its callers have seen their effects. The on-disk log was written by
+ * the previous holder, and can be ahead of or behind the replica. Neither side may lose anything: the cluster relies on
+ * the entries acknowledged from that disk, and reads from memory must never go back in time.
  */
 import { HoldfastError } from '../../errors.js';
 import type { Entry, HardState, LogIndex, SnapshotMark, Term } from '../../raft/types.js';
@@ -14,14 +14,16 @@ import type { KeptCalls } from '../shard/shard-host.js';
 import type { StateMachine } from '../shard/state-machine.js';
 import type { SnapshotStore } from '../snapshot/snapshot-store.js';
 
-/** What a process keeps of a shard from its time as a replica. Its keys, and the sessions in them, stay in the native replica. */
+/**
+ * The shard state that a process carries over from its time as a replica. Keys and sessions stay in the native replica.
+ */
 export interface KeptShard {
-  /** The log in memory, which stands still between two entries. */
+  /** The in-memory log, paused between two entries. */
   readonly replicated: ReplicatedLog;
   /** The newest term that the replica has heard of. */
   readonly term: Term;
   readonly calls: KeptCalls;
-  /** Returns the log on the disk, if that was opened while the replica still ran. */
+  /** Returns the on-disk log, if it was opened while the replica was still running. */
   readonly opened?: ((bytesAfter: BytesAfter) => StoredLog) | undefined;
 }
 
@@ -32,7 +34,7 @@ export interface Storage {
   readonly machine: Pick<StateMachine, 'id' | 'save'>;
 }
 
-/** The steps of a take-over that safety depends on. They are methods, so that the simulator can break each of them. */
+/** The safety-critical steps of a take-over. They are methods so that the simulator can inject a bug into each one. */
 export class TakeOver {
   /**
    * Makes the disk contain the last entry that the replica has applied, or a newer snapshot. Resolves when that is durable.
@@ -65,19 +67,21 @@ export class TakeOver {
   }
 
   /**
-   * Returns the term and the vote with which the member continues. The vote on the disk stays valid in its term. A higher
-   * term of the replica replaces it, as any message of that term would. Otherwise the member could follow a deposed leader,
-   * whose entries contradict those that the replica has applied.
+   * Returns the term and vote with which the member continues. The stored vote remains valid within its term. If the
+   * replica has seen a higher term, the member adopts it, as on any message from that term. Otherwise the member could
+   * follow a deposed leader whose entries conflict with those the replica has applied.
    */
   hardStateOf(stored: HardState, term: Term): HardState {
     return term > stored.term ? { term, vote: 0 } : stored;
   }
 
-  /** Returns the applied entries that the disk lacks, or undefined if the log in memory no longer has all of them. */
+  /**
+   * Returns the applied entries that are missing on disk, or undefined if the in-memory log no longer has all of them.
+   */
   missingEntries(replicated: ReplicatedLog, stored: StoredLog): Entry[] | undefined {
     const { base, applied } = replicated;
     if (base.index > stored.mark.index && termAt(stored, base.index) !== base.term) return undefined;
-    // Two logs with the same entry are equal up to it, so the search ends at the first match.
+    // By Raft's log matching property, the logs are identical up to the first match found searching backwards.
     const start = Math.max(base.index, stored.mark.index);
     let equal = applied;
     while (equal > start && termAt(stored, equal) !== replicated.term(equal)) equal--;
@@ -85,8 +89,9 @@ export class TakeOver {
   }
 
   /**
-   * R1: returns the entries on the disk after `missing` was written. If nothing was missing, the entries after the applied
-   * one stay, because the previous process may have acknowledged them. Otherwise they contradict a committed entry.
+   * Returns the on-disk entries after `missing` has been written (R1). If nothing was missing, the entries beyond the
+   * applied index are kept, because the previous holder may have acknowledged them. Otherwise they conflict with a
+   * committed entry and are truncated.
    */
   entriesAfter(stored: readonly Entry[], missing: readonly Entry[]): readonly Entry[] {
     const [first] = missing;
@@ -94,8 +99,8 @@ export class TakeOver {
   }
 
   /**
-   * The opposite of a take-over: a member that hands the lock over continues as a replica, whose log begins after the last
-   * applied entry. The later entries stay on the disk for the next member. `empty` is the new log in memory.
+   * The reverse of a take-over: a member that hands the lock over continues as a replica whose log starts after the
+   * last applied entry. Later entries stay on disk for the next holder. `empty` is the new in-memory log.
    */
   async continueInMemory(
     { replicated, term }: KeptShard,
@@ -115,9 +120,9 @@ function termAt({ mark, entries }: StoredLog, index: LogIndex): Term | undefined
 }
 
 /**
- * The replica knows that `applied` was committed in `term` or before, so the leader of each later term has that entry. If the
- * disk has an entry of such a leader but lacks `applied`, a majority has lost it. The replica must not write it over the
- * log with which the cluster has continued.
+ * Throws if the cluster has lost the replica's last applied entry. `applied` was committed in `term` or earlier, so
+ * every later leader must have it. If the disk has an entry from a later leader but not `applied`, a majority has lost
+ * that entry, and the replica must not overwrite the log with which the cluster has continued.
  */
 function refuseLostEntry(stored: StoredLog, applied: SnapshotMark, term: Term): void {
   const { mark, entries } = stored;

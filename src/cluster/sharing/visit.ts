@@ -1,4 +1,4 @@
-/** How `holdfast status --dir` reaches the process that has the lock of a directory, without joining its store. */
+/** Lets `holdfast status --dir` reach a directory's lock holder without joining its store. */
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { sleep } from '../../base/timers.js';
 import { HoldfastError } from '../../errors.js';
@@ -12,10 +12,11 @@ import { Presence } from './presence.js';
 const RETRY_MS = 50;
 
 /**
- * Connects to the socket of `dir`. A store opens that socket only when it finds the file of another process (rule W2), so
- * this process has such a file until it is connected.
+ * Connects to the socket of `dir`. A store opens its socket only when it finds another process's presence file (rule
+ * W2), so this function keeps such a file until it is connected.
  *
- * @throws HoldfastError `NOT_FOUND` without a store. `NOT_SUPPORTED` with `copies`. `IO`, also for another user.
+ * @throws HoldfastError `NOT_FOUND` if there is no store. `NOT_SUPPORTED` with `copies`. `IO` otherwise, including when
+ *   the store belongs to another user.
  */
 export async function connectToDirectory(dir: string, timeoutMs: number): Promise<StatusClient> {
   checkVisit(dir);
