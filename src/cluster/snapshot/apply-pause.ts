@@ -3,11 +3,11 @@ import type { Clock } from '../clock.js';
 import type { ShardHost } from '../shard/shard-host.js';
 import type { StateMachine } from '../shard/state-machine.js';
 
-/** How long a snapshot waits for long requests in total. */
+/** The longest a snapshot waits, in total, for multi-part requests to complete. */
 const RECEIVE_MS_MAX = 60_000;
-/** Parts that stay for a whole period of this length count as abandoned. */
+/** Request parts that remain buffered for a whole period of this length count as abandoned. */
 const PERIOD_MS = 5_000;
-/** Up to this total size, copying the parts is cheaper than waiting. */
+/** Up to this total size, copying the buffered parts into the snapshot is cheaper than waiting. */
 const COPIED_BYTES_MAX = 1024 * 1024;
 
 /** What an {@link ApplyPause} needs of the shard. */
@@ -18,13 +18,11 @@ export interface ApplyPauseOptions {
 }
 
 /**
- * Finds a moment between two entries to start a snapshot, because the state must belong to exactly one index
- * (rule S1).
+ * Finds a gap between two entries in which to start a snapshot, whose state must match exactly one index (rule S1).
  *
- * If each entry takes long, the next one starts as soon as one ends, and a caller that polls never finds such
- * a moment. So this class holds the next entry back. The snapshot also waits while parts of a long request
- * arrive (rule X6). It would otherwise contain them, and this thread would have to copy up to hundreds of
- * megabytes.
+ * With slow entries, the next one starts as soon as the previous one finishes, so polling alone never finds a gap. This
+ * class therefore holds the next entry back. It also delays the snapshot while the parts of a large request are
+ * arriving (rule X6). The snapshot would have to include them, making this thread copy up to hundreds of megabytes.
  */
 export class ApplyPause {
   readonly #options: ApplyPauseOptions;
@@ -33,9 +31,9 @@ export class ApplyPause {
   #holding = false;
   /** Size of the incomplete requests of all processes. */
   #receivedBytes = 0;
-  /** The lowest such size in this period. */
+  /** The minimum of `#receivedBytes` in the current period. */
   #lowestBytes = Number.POSITIVE_INFINITY;
-  /** The lowest such size in the previous period. No wait is expected to get below it. */
+  /** The minimum of `#receivedBytes` in the previous period. Waiting is not expected to get below this. */
   #abandonedBytes = 0;
   #periodEndsAtMs: Milliseconds;
 
@@ -53,8 +51,7 @@ export class ApplyPause {
   reached(): boolean {
     const { host, clock } = this.#options;
     if (!host.applying) {
-      // The caller starts the snapshot in this turn of the event loop, so entries can continue in the next
-      // one.
+      // The caller starts the snapshot in this turn of the event loop, so applying can resume in the next turn.
       clock.defer(() => this.end());
       this.#noteReceived();
       return !this.#isReceiving;
@@ -77,11 +74,11 @@ export class ApplyPause {
   }
 
   /**
-   * Whether a later snapshot would probably contain fewer parts.
+   * Whether to keep waiting, because a later snapshot would probably contain fewer request parts.
    *
-   * A process that has died before its last part leaves its earlier parts in its session for minutes. Meanwhile the long
-   * requests of other processes come and go, so the sum keeps changing, but never falls below those parts. The total
-   * wait is limited too, because long requests can overlap without a break.
+   * A process that dies before sending its last part leaves the earlier parts in its session for minutes. Other large
+   * requests come and go meanwhile, so the total fluctuates but never falls below the abandoned parts. The overall wait
+   * is also capped, because large requests can overlap indefinitely.
    */
   get #isReceiving(): boolean {
     const isLate = this.#options.clock.now() - this.#beganAtMs > RECEIVE_MS_MAX;

@@ -1,10 +1,10 @@
-/** Where the bytes of a received snapshot go, until the Raft core accepts it. */
+/** Temporary storage for an incoming snapshot until the Raft core accepts it. */
 import type { SnapshotOffer } from '../../net/codec/snapshot-codec.js';
 import { writeAll } from '../../rdb/new-file.js';
 import type { SnapshotsDeps } from './snapshot-deps.js';
 import type { SnapshotState } from './snapshot-store.js';
 
-/** The name of a snapshot without a file, in errors. */
+/** What error messages call a snapshot that has no file. */
 const RECEIVED = 'the snapshot of the leader';
 
 /** A snapshot that is being received. Only {@link Draft.load} changes the keyspace. */
@@ -21,12 +21,14 @@ export interface Draft {
   remove(): Promise<void>;
 }
 
-/** Creates the draft for an offer. Throws if the system has no thread for it. */
+/** Creates the draft for an offered snapshot. Throws if the thread that it needs cannot be started. */
 export function createDraft(deps: Pick<SnapshotsDeps, 'store' | 'machine'>, offer: SnapshotOffer): Draft {
   return (deps.store.isDurable ? fileDraft : stagedDraft)(deps.store, deps.machine.id, offer);
 }
 
-/** With a directory, the file must be written anyway, and needs no memory. So it is loaded when it is complete. */
+/**
+ * With a directory, the snapshot must be written to a file anyway, which costs no memory. It is loaded once complete.
+ */
 function fileDraft(store: SnapshotsDeps['store'], keyspace: number, { mark }: SnapshotOffer): Draft {
   const path = store.draftPath(mark);
   const opening = store.io.open(path, 'w');

@@ -1,13 +1,16 @@
-/** Rule S6: how long new processes keep replaying the log for the consumers of change feeds. */
+/**
+ * Tracks recent use of change feeds. While feeds are in use, new processes replay the log instead of receiving a
+ * snapshot (rule S6).
+ */
 
-/** The time is rounded to this step, because each change of it is reported and stored. */
+/** Timestamps are rounded down to this step, because every change is reported to peers and persisted. */
 const STEP_MS = 3_600_000;
 /** A consumer that returns within this time finds the entries after its position, unless a compaction has removed them. */
 const EXPIRY_MS = 24 * STEP_MS;
 
 /**
- * Returns when a process last had a change feed, or undefined if that has expired. All times are Unix times. A time from a
- * clock that is far ahead is ignored as well, because it would never expire.
+ * Returns when any process last had a change feed, or undefined if that was over `EXPIRY_MS` ago. All times are Unix
+ * times. Timestamps far in the future are ignored too, because they would never expire.
  */
 export function lastFeedRead(
   known: readonly (number | undefined)[],

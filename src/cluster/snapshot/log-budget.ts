@@ -8,15 +8,17 @@ export interface LogUsage {
   bytes: number;
   /** The part of `bytes` that a snapshot would cover. 0 if the shard cannot take one now. */
   coverableBytes: number;
-  /** On the leader: the size of the entries that its slowest follower lacks. */
+  /** On the leader: how many bytes of entries the slowest follower is behind. */
   lagBytes: number;
   /** 1 while the shard takes a snapshot, and otherwise 0. */
   saves: number;
-  /** The memory of the keys when the shard last wrote them to a file. 0 before that, and so always without `dir`. */
+  /** The keyspace's memory usage at its last snapshot file. 0 before the first one, and so always without `dir`. */
   savedBytes: number;
 }
 
-/** How many snapshots may run before one that frees no memory has to wait. Each has its own threads and buffers. */
+/**
+ * With this many snapshots running, only log size can trigger another. Each snapshot has its own threads and buffers.
+ */
 const SAVES_MAX = 2;
 /** The size of the logs relative to the data, when the default budget grows. */
 const LOG_TO_DATA = 0.25;
@@ -43,11 +45,11 @@ export class LogBudget {
   }
 
   /**
-   * The size of all logs at which a snapshot is due.
+   * The combined size of all logs at which a snapshot is due.
    *
-   * The default grows with the data, because a snapshot writes all keys of its shard. With 2 GB in 16 shards and a fixed
-   * budget, every 8 MB of writes would cause a file of 125 MB. The part of each shard has a limit, because a restart
-   * replays its log.
+   * The default grows with the data, because a snapshot writes all keys of its shard. With 2 GB in 16 shards and a
+   * fixed budget, every 8 MB of writes would produce a 125 MB file. Each shard's contribution is capped, because a
+   * restart has to replay the log.
    */
   get bytesMax(): number {
     if (this.#configuredBytes !== undefined) return this.#configuredBytes;
@@ -72,8 +74,9 @@ export class LogBudget {
   /**
    * Returns whether the logs together exceed `limitBytes`, and a snapshot of `shard` would free the most.
    *
-   * Each running snapshot raises the limit. Otherwise fast writes would start the snapshots of all shards at once. It does
-   * not forbid another one, because it can wait long for a slow entry or a save, while the other logs grow.
+   * Each running snapshot raises the limit, or heavy writes would start snapshots of all shards simultaneously. A
+   * running snapshot does not block others outright, because it can be stuck behind a slow entry or a save while the
+   * other logs keep growing.
    */
   isDue(shard: ShardId, limitBytes: number): boolean {
     const own = this.usageOf(shard).coverableBytes;
@@ -81,7 +84,7 @@ export class LogBudget {
     return this.total('coverableBytes') > limitBytes * (1 + this.total('saves'));
   }
 
-  /** Whether a snapshot may begin for another reason than the size of the logs. Such reasons concern all shards at once. */
+  /** Whether a snapshot may start for a reason other than log size. Such reasons affect all shards simultaneously. */
   get mayBeginSave(): boolean {
     return this.total('saves') < SAVES_MAX;
   }
@@ -91,7 +94,7 @@ export class LogBudget {
     return this.#compactions;
   }
 
-  /** A snapshot of `shard` has covered `bytes` of its log. */
+  /** Records that a snapshot of `shard` has covered `bytes` of its log. */
   compacted(shard: ShardId, bytes: number): void {
     const weight = Math.min(1, bytes / this.bytesMax);
     this.#shares = this.#shares.map((share, one) => share + weight * (Number(one === shard) - share));

@@ -8,7 +8,7 @@ export const ACK_TIMEOUT_MS = 30_000;
 /** The lowest rate at which a follower is expected to sync and load a snapshot, about 4 MB/s. */
 const LOAD_BYTES_PER_MS = 4096;
 
-/** The transfer of a snapshot to a follower. */
+/** The leader's state for one snapshot transfer to a follower. */
 export class OutgoingTransfer {
   readonly transfer: number;
   readonly to: MemberId;
@@ -29,7 +29,7 @@ export class OutgoingTransfer {
   onAck(ack: SnapshotAck): void {
     if (ack.transfer !== this.transfer) return;
     this.#ack = ack;
-    // A write that was in progress on the follower is acknowledged after the refusal, and must not undo it.
+    // Latch the refusal: the follower may still acknowledge an in-flight write afterwards, which must not undo it.
     if (ack.state === 'refused') this.#closed = true;
     this.#change.wake();
   }
@@ -56,9 +56,9 @@ export class OutgoingTransfer {
   }
 
   /**
-   * Called when all bytes are sent. Returns true when the snapshot is durable on the follower, or false if
-   * the transfer ends before. The follower is silent while it loads, so the time limit grows with the size. Without
-   * a limit, a follower whose disk hangs would slow down the writes of the others forever.
+   * Called after the last chunk. Resolves to true once the snapshot is durable on the follower, or false if the
+   * transfer ends first. The follower is silent while it loads, so the timeout grows with the snapshot's size. Without
+   * a timeout, a follower with a hung disk would throttle the cluster's writes forever.
    */
   async waitUntilDurable(): Promise<boolean> {
     const timeoutMs = ACK_TIMEOUT_MS + this.sentBytes / LOAD_BYTES_PER_MS;

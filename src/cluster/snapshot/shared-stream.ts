@@ -5,7 +5,7 @@ import type { Clock } from '../clock.js';
 import type { OutgoingTransfer } from './outgoing-transfer.js';
 import { CHUNK_BYTES, type SnapshotSource } from './snapshot-source.js';
 
-/** Number of chunks that are kept. No follower can be further ahead of another one. */
+/** The number of buffered chunks, and so the furthest that one follower can be ahead of another. */
 const WINDOW_CHUNKS = 32;
 /** How long a slow follower may keep others waiting. */
 export const PATIENCE_MS = 5_000;
@@ -15,17 +15,17 @@ export const POLL_MS = 2;
 /** A snapshot that was just taken. */
 export interface TakenSnapshot {
   readonly mark: SnapshotMark;
-  /** An estimate. */
+  /** The estimated size. */
   readonly sizeBytes: number;
   readonly stream: SaveStream;
 }
 
 /**
- * One snapshot without a file, which is sent to one or more followers while it is encoded (rule S4).
+ * A diskless snapshot that is streamed to one or more followers while it is being encoded (rule S4).
  *
- * Only a window of chunks exists at a time, so the slowest follower sets the pace. If it keeps the others
- * waiting for too long, its transfer ends, and it gets the next snapshot. The snapshot is cancelled when its
- * last transfer ends, so that writers no longer store pre-images for it.
+ * Only a sliding window of chunks is buffered, so the slowest follower sets the pace. If it stalls the other followers
+ * for too long, its transfer is aborted and it gets the next snapshot. The snapshot is cancelled when its last transfer
+ * ends, so that writers stop saving pre-images (copies of old values) for it.
  */
 export class SharedStream {
   readonly #taken: TakenSnapshot;
@@ -55,7 +55,7 @@ export class SharedStream {
     return [...this.#positions.keys()];
   }
 
-  /** Whether the first chunk still exists. */
+  /** Whether another follower can still join, which requires the first chunk to be buffered. */
   get canJoin(): boolean {
     return this.#dropped === 0 && !this.#isCancelled;
   }
@@ -65,14 +65,14 @@ export class SharedStream {
     return this.#isOver;
   }
 
-  /** Settles when the encoder has ended. A cancellation is no failure. */
+  /** Settles when the encoder has finished. Cancellation does not reject. */
   async encoded(): Promise<void> {
     await this.#taken.stream.ended.catch((error: unknown) => {
       if (!this.#isCancelled) throw error;
     });
   }
 
-  /** Adds a transfer, which must close the result. */
+  /** Adds a transfer. The caller must close the returned source. */
   join(transfer: OutgoingTransfer): SnapshotSource {
     const { mark, sizeBytes } = this.#taken;
     this.#positions.set(transfer, 0);
@@ -95,7 +95,10 @@ export class SharedStream {
     return undefined;
   }
 
-  /** Appends a chunk to the window, or waits for a moment. Chunks stay as long as possible, for late followers. */
+  /**
+   * Appends a chunk to the window, or briefly waits for the slowest follower. Chunks are kept as long as possible so
+   * that late followers can join.
+   */
   async #advance(): Promise<void> {
     if (this.#chunks.length === WINDOW_CHUNKS) {
       if (this.#slowest().length > 0) return this.#waitForSlowest();

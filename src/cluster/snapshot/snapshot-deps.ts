@@ -58,14 +58,14 @@ export interface SnapshotsDeps {
   readonly budget: LogBudget;
   /** Whether the cluster version has risen since `mark`. Later releases may not support older entries. */
   readonly isOutdated: (mark: SnapshotMark) => boolean;
-  /** Rule S6: whether the application uses change feeds, so that a new process needs the entries. */
+  /** Whether the application uses change feeds, in which case a new process needs the log entries (rule S6). */
   readonly hasFeeds: () => boolean;
-  /** Rule S6: entries up to this size are always replayed, because a snapshot has a fixed cost. */
+  /** Logs up to this size are always replayed, because a snapshot has a fixed cost (rule S6). */
   readonly replayBytesMin: number;
   /** Returns the index after which the archive still needs the log, if it does. */
   readonly archivedIndex?: () => LogIndex | undefined;
   readonly fault: (failure: Failure) => void;
-  /** A snapshot could not be written. The log is still complete, so it is tried again later. */
+  /** Reports that a snapshot could not be written. The log is still complete, so the snapshot is retried later. */
   readonly failed: (failure: Failure) => void;
   /** Runs a callback. An exception faults the store. */
   readonly guard: (work: () => void) => void;
@@ -82,8 +82,8 @@ export function describeApplied({ machine, host }: SnapshotsDeps): {
 }
 
 /**
- * Whether this process closes without a directory (rule C12). It may have the last copy of the shard, and waits only
- * `closeTimeoutMs` for a transfer to begin. So it must not pause after a failed one.
+ * Whether this process is closing and has no directory (rule C12). It may hold the shard's last copy, and waits only
+ * `closeTimeoutMs` for a transfer to start, so it must not back off after a failed transfer.
  */
 export function isEnding({ host, self }: Pick<SnapshotsDeps, 'host' | 'self'>): boolean {
   const { departures = [] } = host.raft.members.configuration;
@@ -91,14 +91,14 @@ export function isEnding({ host, self }: Pick<SnapshotsDeps, 'host' | 'self'>): 
 }
 
 /**
- * Rule S6: whether a snapshot of the present data would bring a new process up to date faster than the entries after `index`.
+ * Whether a fresh snapshot would catch a new process up faster than replaying the entries after `index` (rule S6).
  *
- * With change feeds the answer is always no. A consumer that restarts continues at its saved position, and only the entries
- * tell its new process which keys have changed since.
+ * Always false while change feeds are in use. A restarted consumer resumes from its saved position, and only the log
+ * entries tell its new process which keys have changed since.
  */
 export function logExceedsData(deps: SnapshotsDeps, index: LogIndex): boolean {
   const { host, machine, hasFeeds, replayBytesMin } = deps;
   const bytes = host.raft.bytesAfter(index) - host.raft.bytesAfter(machine.applied);
-  // A long entry holds the locks of its keys, so reading their size would block this thread.
+  // A slow entry holds its keys' locks while it is applied, so reading `memoryBytes` then would block this thread.
   return bytes > replayBytesMin && !hasFeeds() && !host.applying && bytes > machine.memoryBytes;
 }

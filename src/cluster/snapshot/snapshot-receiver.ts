@@ -20,7 +20,7 @@ import type { SnapshotsDeps } from './snapshot-deps.js';
 import { CHUNK_BYTES } from './snapshot-source.js';
 import type { SnapshotState } from './snapshot-store.js';
 
-/** Bytes that may be sent before the follower has written them. */
+/** The flow-control window: how many bytes the leader may send beyond those the follower has written. */
 const CREDIT_BYTES = 16 * CHUNK_BYTES;
 
 /** The transfer of a snapshot from a leader. */
@@ -37,7 +37,7 @@ interface IncomingTransfer {
   isComplete: boolean;
   /** Writes the received bytes in order. */
   work: Promise<void>;
-  /** When the last chunk arrived. */
+  /** When the offer or the most recent chunk arrived. */
   heardAtMs: number;
   /** The Raft core has accepted the snapshot, so it is loaded even if the leader disconnects. */
   installing: boolean;
@@ -48,7 +48,7 @@ interface IncomingTransfer {
 export interface ReceiverDeps extends SnapshotsDeps {
   /** Registers work that may use files, so that closing waits for it. */
   readonly track: (work: Promise<void>) => void;
-  /** Returns the snapshot that this peer is taking itself, if any. */
+  /** Returns the promise of the snapshot that this peer is currently taking itself, if any. */
   readonly taking: () => Promise<unknown> | undefined;
   readonly onBegun: () => void;
   readonly onFailed: (reason: string) => void;
@@ -71,13 +71,13 @@ export class SnapshotReceiver {
     return this.#incoming !== undefined;
   }
 
-  /** Ends a stale transfer, and sends the replies that have waited for their connection. */
+  /** Aborts a stale transfer, and resends replies that a full connection had blocked. */
   tick(): void {
     this.#endStaleTransfer();
     for (const [to, frame] of this.#unsentReplies) this.#reply(to, frame);
   }
 
-  /** The connections to a peer are closed, so its transfer ends. */
+  /** Aborts the transfer from a disconnected peer, unless the snapshot is already being installed. */
   peerDown(peer: MemberId): void {
     const incoming = this.#incoming;
     if (incoming?.from === peer && !incoming.installing) this.#abandon(incoming);
@@ -110,7 +110,7 @@ export class SnapshotReceiver {
     try {
       draft = createDraft(this.#deps, offer);
     } catch (error) {
-      // Without a directory, the draft needs a thread, which the system may refuse. The leader offers again.
+      // Without a directory, the draft needs a thread, which may fail to start. The leader will send another offer.
       this.#deps.onFailed(messageOf(error));
       this.#refuse(from, offer.transfer, messageOf(error));
       return;
@@ -145,9 +145,8 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Ends a transfer if its sender is silent or deposed, or if this peer has meanwhile applied the entries of
-   * the snapshot. An open transfer keeps this peer from taking its own snapshots, so its log would grow without
-   * a limit.
+   * Aborts a transfer if its sender is silent or deposed, or if this peer has since applied the snapshot's entries. An
+   * open transfer stops this peer from taking its own snapshots, so its log would otherwise grow without bound.
    */
   #endStaleTransfer(): void {
     const incoming = this.#incoming;
@@ -191,7 +190,7 @@ export class SnapshotReceiver {
     incoming.work.catch((error) => this.#reject(incoming, String(error)));
   }
 
-  /** Writes all chunks that have arrived, up to the end of the ring, because each write takes a turn of the event loop. */
+  /** Writes all buffered chunks up to the end of the ring in one call, because each write costs an event loop turn. */
   async #write(incoming: IncomingTransfer): Promise<void> {
     const start = incoming.written % CREDIT_BYTES;
     const data = incoming.ring.subarray(start, start + incoming.received - incoming.written);
@@ -199,7 +198,7 @@ export class SnapshotReceiver {
       await incoming.draft.write(data);
       incoming.written += data.length;
     } catch (error) {
-      // Without a directory, the bytes are loaded when they arrive. Another transfer would fail in the same way.
+      // Without a directory, chunks are parsed on arrival, so a version error surfaces here. A retry would fail too.
       if (!incoming.ended && codeOf(error) === 'VERSION')
         this.#deps.fault({ code: 'VERSION', message: messageOf(error) });
       throw error;
@@ -211,8 +210,8 @@ export class SnapshotReceiver {
     const { host, log, store, clock } = this.#deps;
     const { mark } = incoming.offer;
     await incoming.draft.sync();
-    // A snapshot that this peer is taking still reads the old keys. When it ends, it records its own mark and
-    // removes all other snapshots, so it must end before this one is installed.
+    // A local snapshot in progress still reads the old keys. When it finishes, it records its own mark and removes all
+    // other snapshots, so it must finish before the received snapshot is installed.
     await this.#deps.taking()?.catch(() => {});
     if (incoming.ended || host.raft.installSnapshot(clock.now(), mark) === 'refused') {
       this.#reject(incoming, 'the log already has its entries');
@@ -233,11 +232,11 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Loads the snapshot, publishes its file and records its mark, in this order.
+   * Loads the snapshot, publishes its file and records its mark, in that order.
    *
-   * The load comes first, because it verifies the file. A damaged file changes nothing, and the leader sends
-   * another one. After the load, the keys no longer fit the log, so there is no way back. A shortage is then
-   * waited for, and any other error faults the store.
+   * Loading comes first because it verifies the file: a corrupt file changes nothing, and the leader sends another.
+   * After the load, the keyspace no longer matches the log, so there is no way back. From then on, resource exhaustion
+   * is retried and any other error faults the store.
    */
   async #install({ draft }: IncomingTransfer, mark: SnapshotMark): Promise<void> {
     const { host, log, machine, clock, fault } = this.#deps;
@@ -276,11 +275,11 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Whether the log behind the snapshot at `mark` lacks the last entry that this peer has applied (rule P4).
+   * Whether this peer's last applied entry is missing from the history of the snapshot at `mark` (rule P4).
    *
-   * Suppose that a replica has applied entries which a majority then loses, and that it returns after the next leader has
-   * compacted its log. No `append` can show the conflict any more. The snapshot would silently undo writes that the
-   * application has read or made, and the session of the replica would be ahead of the one in the snapshot.
+   * Suppose a replica applies entries that a majority then loses, and reconnects after the next leader has compacted
+   * its log. No `append` can reveal the conflict any more. The snapshot would silently roll back writes that the
+   * application has read or made, and the replica's session would be ahead of the session in the snapshot.
    */
   #hasAppliedLostEntry(mark: SnapshotMark, { terms }: SnapshotState): boolean {
     const { applied, appliedTerm } = this.#deps.machine;

@@ -1,4 +1,4 @@
-/** Where the bytes of a snapshot come from that a leader sends. */
+/** The source from which a leader reads a snapshot to send it. */
 import { codeOf } from '../../base/kinds.js';
 import type { SnapshotMark } from '../../raft/types.js';
 import type { OpenFile, SnapshotIo } from '../shard/platform.js';
@@ -6,8 +6,8 @@ import type { OpenFile, SnapshotIo } from '../shard/platform.js';
 /** Maximum size of a chunk (rule S4). */
 export const CHUNK_BYTES = 256 * 1024;
 /**
- * Size of a read from the file. Each read takes a turn of the event loop, which lasts many milliseconds in a busy process.
- * With a read for each chunk, the number of turns would limit the transfer.
+ * The size of one file read. Each read costs an event loop turn, which can take many milliseconds in a busy process, so
+ * reading chunk by chunk would limit throughput.
  */
 const READ_BYTES = 8 * CHUNK_BYTES;
 

@@ -18,7 +18,7 @@ export class SnapshotStatistics {
     };
   }
 
-  /** Counts a snapshot that has just started. Returns its promise. */
+  /** Tracks a snapshot that has just started, and returns the same promise. */
   observe<T>(snapshot: Promise<T>): Promise<T> {
     this.#startedAtMs = this.#clock.now();
     this.#counts.count++;

@@ -1,4 +1,4 @@
-/** The snapshots of one shard: their fields, and their files in the directory of the peer. */
+/** Encodes and stores one shard's snapshots: their AUX fields, and their files in the data directory. */
 import { dirname } from 'node:path';
 import { boolean, count, listOf, number, objectOf, optional, type Shape } from '../../base/json-shape.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
@@ -16,7 +16,7 @@ import type { SnapshotIo } from '../shard/platform.js';
 import type { MachineState } from '../shard/state-machine.js';
 import type { TakenSnapshot } from './shared-stream.js';
 
-/** The AUX fields that a snapshot must contain. So snapshots of other clusters and shards are refused. */
+/** Identifies a snapshot's cluster and shard in its AUX fields, so that foreign snapshots are rejected. */
 export interface SnapshotOwner {
   readonly clusterId: string;
   readonly shard: number;
@@ -26,7 +26,9 @@ export interface SnapshotOwner {
 export interface SnapshotState extends MachineState {
   /** The members at the snapshot's index. */
   readonly configuration: Configuration;
-  /** H7: set if this process has dropped the shard, so that the snapshot only marks the start of its log. */
+  /**
+   * Set if this process has dropped the shard. The snapshot then has no keys, and only marks where the log starts (H7).
+   */
   readonly isDropped?: boolean;
 }
 
@@ -51,7 +53,7 @@ const FIELDS: ReadonlySet<string> = new Set([
   SESSIONS,
 ]);
 /**
- * The sessions are split into fields of this size. With long replies, a single string could not contain them.
+ * Sessions are split into fields of this size, because with large cached replies they could exceed the string limit.
  */
 const SESSIONS_FIELD_BYTES = 16 * 1024 * 1024;
 
@@ -155,7 +157,7 @@ export class SnapshotStore {
   #aux(mark: SnapshotMark, state: SnapshotState): [string, string][] {
     const { clusterId, shard } = this.#owner;
     return [
-      // The version comes first, so that a release which lacks it stops before it reads any key (rule V3).
+      // The version comes first, so that a release that does not support it stops before reading any key (rule V3).
       ['holdfast-version', `${state.version}/${state.version}`],
       ['holdfast-cluster', clusterId],
       ['holdfast-shard', String(shard)],
@@ -198,7 +200,7 @@ export class SnapshotStore {
     return this.stateOf(path, aux, mark);
   }
 
-  /** Checks the AUX fields of the snapshot at `mark`, and returns their state. `source` is its name in errors. */
+  /** Validates the AUX fields of the snapshot at `mark` and parses its state. `source` names the snapshot in errors. */
   stateOf(source: string, aux: readonly (readonly [string, string])[], mark: SnapshotMark): SnapshotState {
     const fields = new Map<string, string>(aux);
     const unknown = aux.find(([name]) => name.startsWith('holdfast-') && !FIELDS.has(name));
@@ -235,9 +237,9 @@ export class SnapshotStore {
   }
 
   /**
-   * Renames a durable draft.
+   * Renames a synced draft to its final name, and returns that path.
    *
-   * @param wait - Called during a shortage. Resolves after some time, to whether to try again. Default: no wait.
+   * @param wait - Called when a resource is exhausted. Waits, then resolves to whether to retry. Default: no retry.
    */
   async publish(draft: string, mark: SnapshotMark, wait = async () => false): Promise<string> {
     const path = this.#durableFiles.path(mark);

@@ -27,9 +27,9 @@ import { openFileSource, type SnapshotSource } from './snapshot-source.js';
 import { SnapshotStatistics } from './snapshot-statistics.js';
 import { StreamQueue } from './stream-queue.js';
 
-/** After a snapshot failed, for example because the disk is full, the next one is tried after this time. */
+/** The backoff after a failed snapshot, for example on a full disk. */
 const RETRY_MS = 10_000;
-/** The largest part by which the random limit of the logs is below the budget. */
+/** Jitter: a shard's snapshot threshold is randomly up to this fraction below the log budget. */
 const LIMIT_SPREAD = 0.25;
 /** By how much the logs may exceed their budget while an upload to the archive delays a snapshot. */
 const OVERDUE_BYTES = 256 * 1024 * 1024;
@@ -48,8 +48,9 @@ export class Snapshots {
   protected readonly receiver: SnapshotReceiver;
   protected readonly outgoing = new Map<MemberId, OutgoingTransfer>();
   /**
-   * For each follower, the index of the snapshot that it receives or has received over its current connection.
-   * The log is kept from there on, and writes may slow down. So a follower that waits for a snapshot has no entry.
+   * For each follower, the index of the snapshot that it is receiving or has received on its current connection. The
+   * log is retained from that index, which may throttle writes, so followers still waiting for a snapshot are not
+   * listed.
    */
   protected readonly sent = new Map<MemberId, LogIndex>();
   #retryAtMs = 0;
@@ -61,7 +62,7 @@ export class Snapshots {
   #dueFraction: number;
   #isRequested = false;
   #transfers = 0;
-  /** The snapshot that is being taken. The work of {@link runAlone} has no path. */
+  /** The snapshot in progress, which resolves to its path. Work started by {@link runAlone} resolves to undefined. */
   #taking: Promise<string | undefined> | undefined;
   /** Transfers and other work that may still use files. */
   readonly #pendingWork = new Set<Promise<void>>();
@@ -85,8 +86,8 @@ export class Snapshots {
   }
 
   /**
-   * Maintains the transfers, and takes a snapshot if the log has grown enough or the cluster version has
-   * risen. It takes none while one is received, because that one will replace the state.
+   * Maintains the transfers, and takes a snapshot if the log has grown enough or the cluster version has risen. Takes
+   * none while receiving a snapshot, which is about to replace the state anyway.
    */
   tick(): void {
     const { shard, log, machine, store, host, clock, budget } = this.#deps;
@@ -114,12 +115,12 @@ export class Snapshots {
     else this.runReporting(this.#compact({ index: machine.applied, term: machine.appliedTerm }));
   }
 
-  /** Whether no snapshot is taken, sent or received, and a further one may begin. */
+  /** Whether no snapshot is being taken, sent or received, and the shard is still open. */
   protected get isIdle(): boolean {
     return !this.#closed && this.#pendingWork.size === 0 && !this.receiver.isReceiving;
   }
 
-  /** Starts `work`, which writes a snapshot, unless another one is taken or transferred. The caller then tries again. */
+  /** Starts `work`, which writes a snapshot. Does nothing while busy or backing off, so the caller must retry. */
   runAlone(work: (signal: AbortSignal) => Promise<void>): void {
     if (!this.isIdle || this.#deps.clock.now() < this.#retryAtMs) return;
     const done = work(this.#closing.signal).finally(() => {
@@ -129,7 +130,7 @@ export class Snapshots {
     this.runReporting(this.#taking.then(() => {}));
   }
 
-  /** C9: the log is kept for a replica only until it has caught up after its snapshot. */
+  /** Stops retaining the log for replicas that have caught up after their snapshot (C9). */
   protected forgetFollowers(): void {
     const { transport, host } = this.#deps;
     for (const id of this.sent.keys())
@@ -158,7 +159,7 @@ export class Snapshots {
     return 1 - (LIMIT_SPREAD * this.#deps.clock.random32()) / 2 ** 32;
   }
 
-  /** Lets one of the next ticks take a snapshot if any entry was applied since the last one. */
+  /** Requests a snapshot on an upcoming tick, if any entry was applied since the last snapshot. */
   request(): void {
     if (this.#deps.machine.applied > this.#deps.log.mark.index) this.#isRequested = true;
   }
@@ -169,7 +170,7 @@ export class Snapshots {
     return this.#taking !== undefined || (this.#isRequested && machine.applied > log.mark.index);
   }
 
-  /** Whether neither the size of the log nor an upload may start a snapshot now. An upload that has begun continues. */
+  /** Whether snapshots triggered by log size or by archive uploads are on hold. An upload in progress continues. */
   get isPostponed(): boolean {
     return false;
   }
@@ -180,8 +181,9 @@ export class Snapshots {
   }
 
   /**
-   * Whether an upload to the archive has to give way, because a keyspace has one snapshot at a time (rule S4): a follower waits
-   * for a snapshot, this peer receives one, or the logs have grown far beyond their budget while the next file waits.
+   * Whether an archive upload must yield, because a keyspace supports only one snapshot at a time (rule S4). True if a
+   * follower is waiting for a snapshot, this peer is receiving one, or the logs are far over budget while a local
+   * snapshot waits.
    */
   get needsKeyspace(): boolean {
     const { budget } = this.#deps;
@@ -192,10 +194,9 @@ export class Snapshots {
 
   /** Sends a snapshot to a follower. */
   send(to: MemberId): void {
-    // The end of an open transfer also answers this request. The Raft core then probes, and decides again.
+    // A transfer in flight covers this request too. When it ends, the Raft core probes the follower and decides again.
     if (this.#closed || this.outgoing.has(to)) return;
-    // A snapshot has just failed, probably on a full disk. Followers must not trigger another attempt before
-    // the pause ends.
+    // A snapshot has just failed, probably on a full disk. Followers must not trigger a retry during the backoff.
     if (this.#deps.clock.now() < this.#retryAtMs && !isEnding(this.#deps)) {
       this.refuse(to);
       return;
@@ -223,7 +224,7 @@ export class Snapshots {
     this.outgoing.get(from)?.onAck(ack);
   }
 
-  /** The connections to a peer are closed, so its transfers end. */
+  /** Aborts the transfers to and from a disconnected peer. */
   peerDown(peer: MemberId): void {
     this.sent.delete(peer);
     this.outgoing.get(peer)?.end();
@@ -245,7 +246,10 @@ export class Snapshots {
     this.#pendingWork.add(ended);
   }
 
-  /** Takes a snapshot of the applied entries and records its mark in the log. Returns its path, unless other work ran instead. */
+  /**
+   * Takes a snapshot of the applied state and records its mark in the log. Resolves to its path, or to undefined if
+   * {@link runAlone} work was already running.
+   */
   #take(): Promise<string | undefined> {
     this.#taking ??= this.statistics.observe(this.#takeNow()).finally(() => {
       this.#taking = undefined;
@@ -284,8 +288,8 @@ export class Snapshots {
   }
 
   /**
-   * Removes the entries up to `mark` that exceed the allowance of this shard. It is repeated after the snapshots of other
-   * shards, because a shard whose writes have ended would otherwise keep its part of the budget forever.
+   * Removes the entries up to `mark` that exceed this shard's allowance. Runs again after other shards take snapshots,
+   * because a shard that no longer receives writes would otherwise keep its share of the budget forever.
    */
   #trim(mark: SnapshotMark): void {
     this.#trimmedAt = this.#deps.budget.compactions;
@@ -302,8 +306,9 @@ export class Snapshots {
   }
 
   /**
-   * Reports success only when the follower has loaded the snapshot. While it syncs the file, the follower would refuse a
-   * probe. The transfer would then count as failed, and the log after the snapshot would no longer be kept.
+   * Runs a transfer, and reports success to Raft only once the follower has loaded the snapshot. A follower that is
+   * still syncing the file would reject a probe. The transfer would then count as failed, and the log after the
+   * snapshot would no longer be retained.
    */
   async #send(outgoing: OutgoingTransfer): Promise<void> {
     const { host, clock } = this.#deps;
@@ -342,7 +347,7 @@ export class Snapshots {
     return 0;
   }
 
-  /** The follower has no snapshot. The Raft core asks for the end of its log, and may request another one. */
+  /** Reports a failed transfer to the Raft core, which probes the follower's log and may request another snapshot. */
   #failed(to: MemberId): void {
     const { host, clock } = this.#deps;
     this.sent.delete(to);
@@ -370,9 +375,8 @@ export class Snapshots {
   }
 
   /**
-   * Returns the chunk at `offset`, or undefined if the transfer ends before. Encoding one huge value can take
-   * longer than the follower waits for a chunk, and every new transfer would fail at that value. So empty chunks
-   * are sent meanwhile.
+   * Returns the chunk at `offset`, or undefined if the transfer ends first. Encoding one huge value can take longer
+   * than the follower's timeout, and every retry would fail at the same value. So empty chunks are sent as keep-alives.
    */
   async #nextChunk(
     outgoing: OutgoingTransfer,
@@ -393,9 +397,9 @@ export class Snapshots {
   }
 
   /**
-   * Sends one frame of a transfer, and waits while the connection is full. A `snapshotChunk` message precedes
-   * each attempt, so that the follower renews its promise (rule E4). Returns false if this peer is no longer
-   * the leader, or if the transfer has ended. A connection that is closed or stays full has the same result.
+   * Sends one frame of a transfer, waiting while the connection is full. Each attempt is preceded by a `snapshotChunk`
+   * message, which makes the follower renew its lease promise (rule E4). Returns false if this peer is no longer the
+   * leader, the transfer has ended, or the connection closes or stays full.
    */
   async #sendFrame(outgoing: OutgoingTransfer, mark: SnapshotMark, frame: Buffer): Promise<boolean> {
     const { transport, host, clock } = this.#deps;
@@ -413,8 +417,8 @@ export class Snapshots {
   }
 
   /**
-   * A failed snapshot does not fault the store, because the log is still complete. The disk may have space
-   * for the log but not for a snapshot.
+   * Tracks `work`, and reports its failure. Errors other than `FAULTED` only start a backoff, because the log is still
+   * complete: the disk may have room for the log but not for a snapshot.
    */
   protected runReporting(work: Promise<void>): void {
     this.#track(work);
@@ -431,9 +435,9 @@ export class Snapshots {
     });
   }
 
-  /** Called when a snapshot has failed, and the pause before the next one begins. */
+  /** Hook: called when a snapshot has failed and the backoff starts. */
   protected failedWith(_error: unknown): void {}
-  /** Called when this peer begins to receive a snapshot, and when that has failed. */
+  /** Hooks: called when this peer starts receiving a snapshot, and when receiving it fails. */
   protected receiving(): void {}
   protected notReceived(_reason: string): void {}
 

@@ -7,17 +7,17 @@ import { describeApplied, isEnding, type SnapshotsDeps } from './snapshot-deps.j
 import type { SnapshotSource } from './snapshot-source.js';
 import type { SnapshotStatistics } from './snapshot-statistics.js';
 
-/** How long a follower gets no stream after the log has overtaken its last one. */
+/** The backoff for a follower after the log was compacted past the snapshot it was receiving. */
 const BACK_OFF_MS = 10_000;
 
 /**
- * Takes the snapshots that a leader without a directory sends (rule S4).
+ * Schedules the snapshots that a leader without a directory streams to its followers (rule S4).
  *
- * A keyspace has one snapshot at a time. So a follower joins the current one if its first chunk still exists.
- * Otherwise it waits, and shares the next one with all other followers that have waited.
+ * A keyspace supports one snapshot at a time. A follower joins the current stream if its first chunk is still buffered.
+ * Otherwise it waits, and shares the next stream with all other waiting followers.
  *
- * Members and replicas never share a snapshot, and members come first. The slowest follower sets the pace of a
- * snapshot. A slow replica must not delay a member that the majority may depend on (rule C9).
+ * Members and replicas never share a stream, and members have priority. The slowest follower sets a stream's pace, and
+ * a slow replica must not delay a member that the quorum may depend on (rule C9).
  */
 export class StreamQueue {
   readonly #deps: SnapshotsDeps;
@@ -34,10 +34,10 @@ export class StreamQueue {
   }
 
   /**
-   * Ends transfers that have become useless. Those of a former leader would notice that only with their next chunk.
+   * Aborts transfers that have become useless. After a loss of leadership, they would only notice at their next chunk.
    *
-   * If the log no longer continues a snapshot, its followers would need the next one right after it. They would
-   * occupy the only snapshot of the keyspace almost all the time. So they back off, and saves can run meanwhile.
+   * If the log has been compacted past a snapshot, its followers would immediately need another, and would occupy the
+   * keyspace's only snapshot slot almost continuously. They back off instead, so that saves can run.
    */
   tick(): void {
     const { clock, host } = this.#deps;
@@ -62,7 +62,7 @@ export class StreamQueue {
     let pause: ApplyPause | undefined;
     this.#waiting.add(transfer);
     try {
-      // A former leader may be installing a snapshot itself. Its keys then belong to another index than its mark.
+      // A former leader may itself be installing a snapshot, in which case its keys do not match its applied index.
       while (!transfer.hasEnded && this.#leads) {
         const current = this.#current;
         if (current !== undefined && this.#mayJoin(current, transfer, indexMin))
@@ -105,7 +105,7 @@ export class StreamQueue {
     return this.#deps.host.raft.status().role === 'leader';
   }
 
-  /** Returns undefined if a save has begun meanwhile. */
+  /** Starts a new stream. Returns undefined if a save has taken the keyspace's only snapshot slot in the meantime. */
   #start(): SharedStream | undefined {
     const { store, machine, clock } = this.#deps;
     const { mark, state } = describeApplied(this.#deps);
@@ -116,7 +116,7 @@ export class StreamQueue {
     return this.#current;
   }
 
-  /** The majority may depend on a member, so it does not wait for a snapshot that only replicas receive. */
+  /** Aborts a stream that only replicas receive if `waiting` is for a member, because the quorum may depend on it. */
   #overtakeReplicas(waiting: OutgoingTransfer): void {
     const running = this.#current?.isOver === false ? this.#current.transfers : [];
     if (this.#isReplica(waiting) || !running.every((other) => this.#isReplica(other))) return;
