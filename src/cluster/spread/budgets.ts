@@ -1,13 +1,13 @@
 /**
- * The part of `maxMemory` that each shard may use. It follows from the placement table alone, so it is the same whichever
- * process leads the shard, and the fullest member stays within the limit.
+ * Each shard's share of `maxMemory`. The share depends only on the placement table, so it is the same whichever process
+ * leads the shard, and the member with the most shards stays within the limit.
  */
 import type { ShardMemory } from '../../native/addon-spread.js';
 import type { Configuration, Member, Placed, PlacementTable } from '../../raft/configuration.js';
 import type { LeaderReports } from '../leader-reports.js';
 import { type PlannedMove, targetOf, withMove } from './placement-table.js';
 
-/** Why the members must not change. */
+/** Why the memory limit prevents a membership change. */
 export interface MemoryConflict {
   readonly reason: string;
   /** A report is missing or may be outdated, so the change waits instead of being refused. */
@@ -22,9 +22,9 @@ export function partsOf(table: PlacementTable): number {
 }
 
 /**
- * Returns the first of `moves` that fills no member beyond the fullest one of `table` and `target`. So a member passes a shard
- * on before it receives the next one, and the parts do not shrink for a while. If full members exchange shards, there is no such
- * move, and one of them has to begin.
+ * Returns the first of `moves` that gives no member more shards than the fullest member has in `table` or `target`. A
+ * full member thus gives a shard away before receiving another, and the memory shares do not shrink temporarily. When
+ * full members swap shards, no such move exists, and the first move is returned.
  */
 export function firstThatFits(
   moves: readonly PlannedMove[],
@@ -37,10 +37,10 @@ export function firstThatFits(
 }
 
 /**
- * Returns why the cluster must not change to `members`, or undefined if it may. Fewer members, or a member in a new zone, can
- * make the part of each shard smaller.
+ * Returns why the memory limit forbids changing the membership to `members`, or undefined if it is allowed. Fewer
+ * members, or a member in a new zone, can shrink each shard's share.
  *
- * @param own - The settings of shard 0 in this process. Null without a memory limit.
+ * @param own - This process's memory settings for shard 0. Null without a memory limit.
  */
 export function memoryConflict(
   current: Configuration,
@@ -51,7 +51,7 @@ export function memoryConflict(
   const target = targetOf({ ...current, members });
   if (partsOf(target) <= partsOf(targetOf(current))) return undefined;
   const reason = excessIn(target, reports);
-  // Right after `CONFIG SET`, which the reason recommends, the reports still have the previous limit.
+  // The error message recommends `CONFIG SET`. Right after that command, reports still carry the previous limit.
   const isOutdated = (shard: number) => {
     const limit = reports.isSilent(shard) ? undefined : reports.get(shard)?.memoryLimit;
     return limit !== undefined && (limit.maxMemory !== own?.maxMemory || limit.policy !== own.policy);
@@ -64,7 +64,10 @@ export function memoryConflict(
     : { reason: `shard ${unknown} has not reported its size yet`, isPending: true };
 }
 
-/** Returns why a shard would not fit into its part after `move`, or undefined. A move that runs is in the table already. */
+/**
+ * Returns why a shard would exceed its memory share after `move`, or undefined. A move that is already running is part
+ * of the table, and is never rejected.
+ */
 export function excessAfter(
   { placement = [] }: Placed,
   move: PlannedMove,
@@ -76,8 +79,9 @@ export function excessAfter(
 }
 
 /**
- * Describes the largest shard that exceeds its part in `table`, and so could refuse all writes that need memory. With a policy
- * for all keys, the user has asked for keys to go at the limit. The `volatile` policies may find no key to evict.
+ * Describes the largest shard that exceeds its memory share under `table`, and so might reject all writes that
+ * allocate. Shards with an `allkeys` policy are exempt, because the user has opted into eviction. `volatile` policies
+ * are not, because they may find nothing to evict.
  */
 function excessIn(table: PlacementTable, reports: Pick<LeaderReports, 'get'>): string | undefined {
   const parts = partsOf(table);

@@ -1,4 +1,4 @@
-/** The founding records of a cluster with spread data. */
+/** Bootstrap records (`FoundingRecord`) for clusters with partial replication. */
 import { digestOf } from '../../base/digest.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import type { FirstShardRecovery } from '../../raft/configuration.js';
@@ -11,8 +11,9 @@ export function withPlacement(founding: FoundingRecord, copies: number): Foundin
 }
 
 /**
- * H13: returns the record of the cluster that continues all logs, after a recovery of shard 0. The first members stay, because
- * the logs begin with them. The id is not random, so two operators who choose the same survivor create one cluster.
+ * Returns the bootstrap record of the cluster that continues all logs after a recovery of shard 0 (H13). The initial
+ * members are kept, because the logs start from them. The cluster id is deterministic, so two operators who choose the
+ * same survivor create the same cluster.
  */
 export function continuedFounding(
   previous: FoundingRecord,

@@ -1,6 +1,6 @@
 /**
- * Decides when the placement table changes, on the leader of shard 0 (rule H5). The
- * table is in the log, and the progress in the reports of the other leaders, so the next leader continues where this one ends.
+ * Decides, on the leader of shard 0, when to change the placement table (rule H5). The table is in the log and the
+ * progress of moves is in the other leaders' reports, so a new leader resumes where its predecessor stopped.
  */
 
 import type { MemberReply } from '../../engine/member-requests.js';
@@ -21,10 +21,10 @@ import { excessAfter, firstThatFits } from './budgets.js';
 import { movesBetween, movesTo, type PlannedMove, targetOf, withMove } from './placement-table.js';
 import { RowRevisions } from './row-revisions.js';
 
-/** Whether a member has a running process that votes in shard 0 and does not close. */
+/** Whether a member has a running process that votes in shard 0 and is not closing. */
 type IsAvailable = (member: Member) => boolean;
 
-/** The moves for a configuration. `members` describes what the planner has used of them. */
+/** The cached plan for a configuration. `members` is the cache key: the member fields that the planner depends on. */
 interface Plan {
   readonly configuration: Configuration;
   readonly members: string;
@@ -32,7 +32,7 @@ interface Plan {
   readonly moves: readonly PlannedMove[];
 }
 
-/** The moves of a cluster with spread data. */
+/** Schedules shard moves between members, and reports their progress. */
 export class Moves {
   readonly #reports: LeaderReports;
   readonly #rowRevisions: RowRevisions;
@@ -44,9 +44,9 @@ export class Moves {
   }
 
   /**
-   * Returns the configuration after the next move or removal, or undefined if none is due. Only one shard is copied at a
-   * time. A move that cannot continue does not count, because its shard has no leader or its target has failed. Nor does
-   * a move to a member that is being removed, for example because its disk is full.
+   * Returns the configuration after the next move or member removal, or undefined if none is due. Only one shard is
+   * copied at a time. A stuck move, whose shard has no leader or whose target has failed, does not block other moves.
+   * Neither does a move to a member that is being removed, for example because its disk is full.
    */
   next(current: Configuration, isAvailable: IsAvailable): Configuration | undefined {
     const { members, placement = [] } = current;
@@ -62,8 +62,8 @@ export class Moves {
   }
 
   /**
-   * Returns the planned moves. The planner would stop the heartbeats of this thread for some milliseconds at each status. So its
-   * result is kept while the members stay the same, and the table only changes by the planned moves.
+   * Returns the planned moves. The planner blocks this thread's heartbeats for several milliseconds, too long for every
+   * status query. So its result is reused while the members are unchanged and the table changes only as planned.
    */
   #planned(configuration: Configuration): readonly PlannedMove[] {
     const last = this.#plan;
@@ -81,13 +81,13 @@ export class Moves {
     return this.#plan.moves;
   }
 
-  /** Returns the moves that run, followed by the planned ones. */
+  /** Returns the running moves, followed by the planned ones. */
   status(configuration: Configuration): MoveStatus[] {
     this.#rowRevisions.observe(configuration);
     const running = shardsOf(configuration).flatMap((shard) => {
       const row = rowOf(configuration, shard);
       const copies = this.#reports.get(shard)?.copies ?? row;
-      // After the recovery of a cluster, a member has no vote until its process returns. That is no move.
+      // After a cluster recovery, a member has no vote until its process returns. Do not report that as a move.
       const vacant = membersOfRow(configuration, shard).filter(
         ({ id, name }) => id === 0 && !copies.includes(name),
       );
@@ -105,8 +105,8 @@ export class Moves {
   }
 
   /**
-   * Returns the reply to a change of the member `name` that is not complete, or undefined. It waits for all moves
-   * that can be made, and for those of this member in any case.
+   * Returns the progress reply for an unfinished membership change of `name`, or undefined if it is complete. The
+   * change waits for all moves that can proceed, and for the moves involving `name` even if they are blocked.
    */
   replyWhileMoving(
     configuration: Configuration,
@@ -136,8 +136,9 @@ export class Moves {
   }
 
   /**
-   * Returns the copies that members fetch again after they have lost their data. Their previous process still has the
-   * vote, so the names show no move. But {@link next} starts no move until they are complete.
+   * Returns the shard copies that members are fetching again after losing their data. A member's previous process still
+   * holds the vote under the same name, so comparing names shows no move. But {@link next} starts no move until these
+   * copies are complete.
    */
   #refills(
     configuration: Configuration,
@@ -154,7 +155,10 @@ export class Moves {
     });
   }
 
-  /** A new member copies shard 0 before any move is planned, which can take as long as a move. Adds that progress to `reason`. */
+  /**
+   * Adds a new member's progress on shard 0 to `reason`. It copies that shard before any move is planned, which can
+   * take as long as a move.
+   */
   replyWhileJoining(reason: string, id: MemberId | undefined): MemberReply {
     const { progress, transfer } = this.#progressOfProcess(0, id);
     const text = progressText(progress);
@@ -175,7 +179,7 @@ export class Moves {
     const copying = report?.copying?.find((one) => one.id === id);
     if (report === undefined || copying === undefined) return { progress: {} };
     const { id: _, transfer, ...progress } = copying;
-    // Each leader numbers its own transfers.
+    // Transfer numbers are unique only per leader, so qualify them with the shard and term.
     return transfer === undefined
       ? { progress }
       : { progress, transfer: `${shard}.${report.term}.${transfer}` };
@@ -188,13 +192,13 @@ export class Moves {
     if (this.#reports.isSilent(shard)) return 'the shard has no leader';
     const isAbsent = members.some((member) => member.name === to && !isAvailable(member));
     if (isAbsent) return `${to} is not connected. Start it, or remove it`;
-    // H10: a lost copy is restored in any case, because refused writes do less harm than lost data.
+    // A lost copy is restored regardless of the memory limit: rejected writes do less harm than lost data (H10).
     const source = members.find(({ name }) => name === from);
     const isLost = source === undefined || (source.isLeaving && !isAvailable(source));
     return isLost ? undefined : excessAfter(configuration, move, this.#reports);
   }
 
-  /** Whether the voters of a shard differ from its row, and the shard can be expected to change that. */
+  /** Whether a shard's voters differ from its row in the placement table, and the shard can be expected to converge. */
   #isCopying(configuration: Configuration, shard: ShardId, isAvailable: IsAvailable): boolean {
     if (this.#reports.isSilent(shard)) return false;
     const report = this.#reports.get(shard);
@@ -207,8 +211,9 @@ export class Moves {
   }
 
   /**
-   * Returns a shard in which a member has a row or a vote, or could still get one, because its leader follows an older row.
-   * A shard without a leader thus delays only the removal of members that it can concern, if this process has a report of it.
+   * Returns a shard that blocks the member's removal: the member is in its placement row, votes in it, or could still
+   * become a voter because the shard's leader follows an older row. A leaderless shard therefore blocks only the
+   * removal of members it may involve, provided that this process has a report from it.
    */
   shardOf(configuration: Configuration, { name }: Member): ShardId | undefined {
     return shardsOf(configuration).find((shard) => {
@@ -219,7 +224,7 @@ export class Moves {
   }
 }
 
-/** Returns the shards that have a row. */
+/** Returns the shards that have a row in the placement table: all except shard 0. */
 function shardsOf({ placement = [] }: Configuration): ShardId[] {
   return [...placement.keys()].slice(1);
 }

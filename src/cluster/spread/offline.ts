@@ -1,4 +1,4 @@
-/** What `holdfast recover` does in addition with spread data. */
+/** The additional steps of `holdfast recover` under partial replication. */
 
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { damaged } from '../../log/durable-file.js';
@@ -22,19 +22,20 @@ import { missingShardsError } from './recovery-plan.js';
 type Options = { dir: string; name: string; members?: readonly Member[]; copies?: number | undefined };
 
 /**
- * Returns the members of a cluster that is made of an RDB file, or undefined for a survivor.
+ * Returns the members of a cluster that is created from an RDB file, or undefined when recovering from a survivor.
  *
- * The placement table gives no shard to a new member until it votes (rule H4). Such a member would be open as soon as it has
- * shard 0, while all other shards have their only copy on the first member. So with `copies`, the members count as ones that
- * return. They are in the first table, and `open()` waits for their shards (rule C13).
+ * The placement table assigns no shards to a new member until it votes (rule H4). Such a member would finish opening as
+ * soon as it has shard 0, while the only copy of every other shard is on the first member. So with `copies`, the
+ * members are marked as returning (`hasLeft`). That puts them in the first table, and makes `open()` wait for their
+ * shards (rule C13).
  */
 export function awaitedMembers({ members, copies }: Options): readonly Member[] | undefined {
   return copies === undefined ? members : members?.map((member) => ({ ...member, hasLeft: true }));
 }
 
 /**
- * Returns the placement table of a new cluster with spread data. Throws `NOT_ALLOWED` unless the survivor `id` votes in all shards.
- * Its files can also contain a shard that it has once followed without a vote, but that state can have any age.
+ * Returns the placement table for the new cluster. Throws `NOT_ALLOWED` unless the survivor `id` votes in all shards.
+ * Its files may also contain a shard that it once replicated as a non-voter, but that data can be arbitrarily stale.
  */
 export async function tablesOf(
   { dir, name, copies }: Options,
@@ -77,7 +78,7 @@ async function fieldsOf(path: string): Promise<Map<string, string>> {
   try {
     return await readAuxFields(path);
   } catch (error) {
-    // A shard writes nothing that holdfast does not support, so a later RDB version, for example, is a changed byte.
+    // Shards only write formats that holdfast supports, so anything else, such as a newer RDB version, is corruption.
     throw codeOf(error) === 'NOT_SUPPORTED' ? damaged(messageOf(error)) : error;
   }
 }

@@ -1,12 +1,13 @@
 /**
- * The placement table, and the moves that make it fit the members (rule H4). All functions are pure, so each leader of shard 0
- * plans the same moves from the same configuration. There are no scores and no measurements: a table that fits never changes.
+ * Plans the placement table, which has a row of member names for each shard, and the moves that rebalance it (rule H4).
+ * All functions are pure, so every leader of shard 0 plans the same moves from the same configuration. Load is not
+ * measured: a balanced table never changes.
  */
 import type { ShardId } from '../../engine/router.js';
 import { isNew, type Member, type Placed, type PlacementTable } from '../../raft/configuration.js';
 import { invariant } from '../../raft/invariant.js';
 
-/** The change of one row. Without `from` the row grows, and without `to` it shrinks. */
+/** A change to one shard's row. Without `from` it adds a copy, and without `to` it removes one. */
 export interface PlannedMove {
   readonly shard: ShardId;
   readonly from?: string | undefined;
@@ -24,14 +25,14 @@ export function withMove(table: PlacementTable, { shard, from, to }: PlannedMove
   return table.with(shard, to === undefined ? others : [...others, to]);
 }
 
-/** Returns the table that fits the members and is closest to the present one. It takes some milliseconds for 64 shards. */
+/** Returns the balanced table that is closest to the current one. Takes a few milliseconds for 64 shards. */
 export function targetOf(placed: Placed): PlacementTable {
   return new Planner(placed).solve();
 }
 
 /**
- * Returns the fewest moves from the present table to `target`. Rows that lack a copy come first, because their data is at
- * risk. Each move is valid by itself, so they can be made in any order. Rule H10 chooses one.
+ * Returns the fewest moves from the current table to `target`. Under-replicated shards come first, because their data
+ * is at risk. Each move is valid on its own, so they can run in any order. Rule H10 picks the order.
  */
 export function movesTo({ members, placement }: Placed, target: PlacementTable): PlannedMove[] {
   const hasSource = ({ from }: PlannedMove) => Number(members.some(({ name }) => name === from));
@@ -52,10 +53,10 @@ export function movesBetween(
   });
 }
 
-/** Stands for the member before the first step of a path. */
+/** Marks the start of a path, where there is no previous member. */
 const NONE = -1;
 
-/** For each member, the cheapest known way to a further copy: it takes that of `shards[member]` from `sources[member]`. */
+/** For each member, the cheapest known way to gain a copy: by taking `shards[member]` from `sources[member]`. */
 interface Paths {
   readonly costs: Float64Array;
   readonly shards: Int32Array;
@@ -63,30 +64,30 @@ interface Paths {
 }
 
 /**
- * Finds a table with these properties, in the order of their importance:
+ * Finds a table with these properties, in order of priority:
  *
- * 1. Each row has `copies` members, or all of them if there are fewer.
- * 2. The members of a row are spread over the zones as evenly as possible.
- * 3. The numbers of shards of the members are as even as possible.
+ * 1. Each row has `copies` members, or all members if there are fewer.
+ * 2. Each row's members are spread across zones as evenly as possible.
+ * 3. Members hold as equal a number of shards as possible.
  * 4. As many copies as possible stay where they are.
  *
- * This is a flow of minimum cost from the rows to the members, with one cost for each property. The planner adds one copy after
- * the other along the cheapest path, on which members can pass copies on. A greedy choice is shorter, but it can fill the
- * last rows only by moving copies that could have stayed.
+ * This is a minimum-cost flow from rows to members, with a cost term per property. The planner adds one copy at a time
+ * along the cheapest augmenting path, on which members can pass copies to each other. A greedy algorithm would be
+ * shorter, but could fill the last rows only by moving copies that could have stayed.
  */
 class Planner {
   readonly #before: PlacementTable;
   /** The members that can hold shards. Elsewhere in this class, a member is a position in this list. */
   readonly #names: readonly string[];
-  /** The zone of each member, as the position of its first member. Members without one count as different zones. */
+  /** Each member's zone, as the index of the first member in that zone. A member without a zone gets its own. */
   readonly #zones: readonly number[];
   readonly #copies: number;
   readonly #rows: number[][];
-  /** By shard and member: the cost of a further copy there, or Infinity if it has one. */
+  /** Indexed by shard, then member: the cost of adding a copy there, or Infinity if the member already has one. */
   readonly #costs: Float64Array[];
   /** The shards of each member. */
   readonly #held: Set<ShardId>[];
-  /** A change of one property outweighs all possible changes of the next. */
+  /** Weights chosen so that one unit of a property outweighs any possible change in the lower-priority properties. */
   readonly #loadCost: number;
   readonly #zoneCost: number;
 
@@ -125,7 +126,7 @@ class Planner {
     }
   }
 
-  /** Returns the cheapest way to each member for a further copy of `first` (Bellman and Ford, with a queue). */
+  /** Returns the cheapest path to each member for an additional copy of shard `first` (queue-based Bellman-Ford). */
   #cheapestPaths(first: ShardId): Paths {
     const count = this.#names.length;
     const costs = Float64Array.from(this.#costs[first] ?? []);
@@ -144,7 +145,9 @@ class Planner {
     return paths;
   }
 
-  /** Records the members for which the copy of `shard` on `source` is cheaper than the known ones. */
+  /**
+   * Relaxation step: updates the members for which taking `shard` from `source` is cheaper than their best known path.
+   */
   #passOn({ costs, shards, sources }: Paths, shard: ShardId, source: number, changed: Set<number>): void {
     const [zones, added] = [this.#zones, this.#costs[shard] as Float64Array];
     const before = (costs[source] as number) - this.#costOf(shard, source);
@@ -163,7 +166,7 @@ class Planner {
     );
   }
 
-  /** The cost of the copy of `shard` on `member`, beside the other ones in its row. */
+  /** The cost of placing `shard` on `member`, given the other members in its row. */
   #costOf(shard: ShardId, member: number): number {
     let cost = this.#before[shard]?.includes(this.#names[member] as string) ? 0 : 1;
     for (const other of this.#rows[shard] ?? [])

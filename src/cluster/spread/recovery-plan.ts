@@ -1,4 +1,8 @@
-/** Decides which shards have lost their majority, and which process continues each of them (rules H11 and H13). */
+/**
+ * Decides which shards have lost their majority, and picks the survivor from whose copy each one continues (rules H11
+ * and H13). A survey is one process's report of its logs and connections. Each recovery starts a new generation: a
+ * range of terms and indexes above all earlier ones.
+ */
 
 import { NO_ENTRY } from '../../archive/layout.js';
 import type { ShardId } from '../../engine/router.js';
@@ -15,16 +19,17 @@ import {
 import type { MemberId, SnapshotMark } from '../../raft/types.js';
 import { refused } from '../members/member-changes.js';
 
-/** What one process has of one shard. */
+/** One process's survey result for one shard. */
 type Found = ShardCopy & Omit<Survey, 'shards'>;
 
 /**
- * Returns the recoveries of all shards after shard 0 that cannot elect a leader, including those that have begun. `decided` must have
- * been read before the surveys were taken. If another operator starts a recovery meanwhile, both replace the same record, and
- * only one of them counts.
+ * Returns a recovery for every shard other than shard 0 that cannot elect a leader, including recoveries in progress.
+ * `decided` must have been read before the surveys were taken. If another operator starts a recovery concurrently, both
+ * plans replace the same record, and only one takes effect.
  *
- * @param includesFirst - Whether the same command recovers shard 0. It is then no error if no other shard needs a recovery.
- * @throws HoldfastError `HAS_QUORUM` if no shard needs a recovery; `NOT_ALLOWED` if `emptyShards` are not those without a copy.
+ * @param includesFirst - Whether the same command also recovers shard 0, in which case an empty plan is not an error.
+ * @throws HoldfastError `HAS_QUORUM` if no shard needs recovery; `NOT_ALLOWED` if `emptyShards` does not match the
+ *   shards that have no copy left.
  */
 export function planRecoveries(
   decided: Configuration,
@@ -51,8 +56,8 @@ export function planRecoveries(
 }
 
 /**
- * H13: returns the recovery of shard 0, or undefined if it can elect a leader. If `begun`, the one in the founding record, can
- * still complete, that one is returned, and `replaces` equals its generation.
+ * Returns the recovery of shard 0, or undefined if it can elect a leader (H13). If `begun`, the recovery in the
+ * bootstrap record, can still complete, it is returned with `replaces` equal to its generation.
  *
  * @throws HoldfastError `NOT_ALLOWED` if no process that may vote has a copy of shard 0.
  */
@@ -73,8 +78,8 @@ export function planFirstShard(
 }
 
 /**
- * H13: returns the name of a process that does not have all connections again which it had `before` the recovery of shard 0.
- * Without them, a working shard could be taken for lost, or continue from an older copy.
+ * Returns the name of a process that has not yet restored all the connections it had `before` the recovery of shard 0
+ * (H13). Planning without them could mistake a healthy shard for a lost one, or pick an older copy.
  */
 export function lateSurvivor(before: readonly Connections[], surveys: readonly Survey[]): string | undefined {
   const isBack = ({ id, connected }: Connections) =>
@@ -85,7 +90,10 @@ export function lateSurvivor(before: readonly Connections[], surveys: readonly S
   return (absent ?? before.find((process) => !isBack(process)))?.name;
 }
 
-/** B6: returns the end of the log with which each shard of `plan` continues. A shard that is given up continues with none. */
+/**
+ * Returns the last log entry from which each shard of `plan` continues, for the comparison with the archive (B6). A
+ * shard that restarts empty gets `NO_ENTRY`.
+ */
 export function continuedEnds(
   plan: readonly PlannedRecovery[],
   surveys: readonly Survey[],
@@ -96,7 +104,10 @@ export function continuedEnds(
   });
 }
 
-/** H13: returns for each shard the highest generation that a process has reached. A decision that none has acted on is void. */
+/**
+ * Returns, for each shard, the highest generation that any process has reached (H13). A recovery that was decided but
+ * that no process has acted on does not count.
+ */
 export function surveyedGenerations(shards: number, surveys: readonly Survey[]): number[] {
   return Array.from({ length: shards }, (_, shard) => reachedGeneration(shard, surveys));
 }
@@ -124,8 +135,8 @@ function planShard(
   const found = foundIn(shard, surveys);
   const recorded = recordOf(decided, shard);
   const generation = newestGeneration(decided, shard, surveys);
-  // Any copy may have the last acknowledged write, and the newest log contains the most of them (rule E2). The ids decide a
-  // tie, so that each process chooses the same survivor (rule H13).
+  // Any copy may have the last acknowledged write, and the newest log has the most such writes (rule E2). Ties are
+  // finally broken by id, so that every process picks the same survivor (rule H13).
   const copies = found
     .filter((copy) => copy.hasCopy && copy.mayVote && !isOutdone(copy, found))
     .sort(
@@ -137,12 +148,12 @@ function planShard(
   const mayLead = (copy: Found) => copy.isInContact || newestFirst(copy, best ?? copy) === 0;
   if (copies.some((copy) => isCurrent(copy) && mayLead(copy) && canElect(copy, found))) return undefined;
   const replaces = recorded?.generation ?? 0;
-  // A survivor acts on its record only until its log has reached the generation.
+  // A recorded survivor can still carry out its recovery only if its log has not yet reached the new generation.
   const named = found.find(({ id, last }) => id === recorded?.id && last.index < startOf(generation).index);
   const isPending = recorded?.generation === generation && !copies.some(isCurrent);
   if (isPending && named && (named.hasCopy || recorded.isEmpty)) {
-    // The first recovery of a shard in a new cluster skips generations, and its record does not name the previous one.
-    // No copy is older than generation 0, so that value turns off the warning of a copy from before an earlier recovery.
+    // A shard's first recovery in a new cluster skips generations, and its record does not name the previous one. Use 0
+    // in that case: no copy is older, so it suppresses the warning about a copy that predates an earlier recovery.
     const previous = generation % GENERATIONS_PER_CLUSTER > 1 ? generation - 1 : 0;
     return { ...recorded, replaces, ...lossOf(recorded, named, previous) };
   }
@@ -158,15 +169,15 @@ function planShard(
 }
 
 /**
- * Whether `copy` may be only a fragment, while a replica has a complete copy with a newer log. A recovery from `copy` would
- * overwrite the data of that replica, so the operator must get the chance to save it first.
+ * Whether `copy` may be incomplete while a replica has a complete copy with a newer log. Recovering from `copy` would
+ * overwrite the replica's data, so the operator must get a chance to save that data first.
  */
 function isOutdone(copy: Found, found: readonly Found[]): boolean {
   const isBetter = (other: Found) => other.hasCopy && other.isComplete && newestFirst(other, copy) < 0;
   return !copy.isComplete && found.some((other) => !other.mayVote && isBetter(other));
 }
 
-/** Returns what the operator has to know about the data with which a shard continues after the generation `previous`. */
+/** Describes the possible data loss of a recovery for the operator. `previous` is the generation being replaced. */
 function lossOf(
   { isEmpty }: ShardRecovery,
   { name, last, isComplete, stalenessMs }: Found,
@@ -182,10 +193,12 @@ function lossOf(
 }
 
 /**
- * Returns why the surveys may omit a copy or a leader, or undefined if they cover all processes that any of them reaches.
+ * Returns why the surveys may be missing a copy or a leader, or undefined if they cover every process that any surveyed
+ * process is connected to.
  *
- * @param asker - The name of the process that has taken the surveys.
- * @throws HoldfastError `NOT_ALLOWED` if waiting cannot help, because only members connect to a spare.
+ * @param asker - The name of the process that collected the surveys.
+ * @throws HoldfastError `NOT_ALLOWED` if waiting cannot help: `asker` is not a member, and only members connect to
+ *   spares.
  */
 export function gapOf(
   { members }: Configuration,
@@ -210,8 +223,8 @@ const newestFirst = (a: Found, b: Found): number => b.last.term - a.last.term ||
 const isVoter = ({ id, voters }: Found): number => Number(voters.includes(id));
 
 /**
- * Whether the process with the newest log reaches a quorum of its voters. A voter that has dropped a longer log does not
- * count, because it refuses that process for ever (rule H7).
+ * Whether `best` is connected to a quorum of its voters. A voter that has dropped the shard but had a longer log does
+ * not count, because it will never vote for `best` (rule H7).
  */
 function canElect(best: Found, found: readonly Found[]): boolean {
   const refuses = (voter: MemberId) =>
@@ -221,7 +234,9 @@ function canElect(best: Found, found: readonly Found[]): boolean {
   return [best.voters, best.outgoing].every((voters) => voters.length === 0 || hasQuorum({ voters }, counts));
 }
 
-/** Returns the process that starts a shard without keys. One from its row saves a move. */
+/**
+ * Picks the member that restarts a shard with no keys. Prefers one in the shard's placement row, which saves a move.
+ */
 function firstVoter(decided: Configuration, shard: ShardId, found: readonly Found[]): Found {
   const members = found.filter(({ id }) => decided.members.some((member) => member.id === id));
   const first = members.find(({ name }) => rowOf(decided, shard).includes(name)) ?? members[0];
@@ -254,7 +269,7 @@ function describeShards(decided: Configuration, shards: readonly ShardId[]): str
   return shards.map((shard) => `shard ${shard} (on ${rowOf(decided, shard).join(', ')})`).join(', ');
 }
 
-/** Returns the refusal to start a new cluster from the directory of `name`, which lacks these shards. */
+/** Returns the error for starting a new cluster from the directory of `name`, which is missing `shards`. */
 export function missingShardsError(
   name: string,
   decided: Configuration,
@@ -270,7 +285,10 @@ function recordOf({ recoveries }: Configuration, shard: ShardId): ShardRecovery 
   return recoveries?.find((recovery) => recovery.shard === shard);
 }
 
-/** Returns the configuration of shard 0 with the new recoveries that were planned from its records, or undefined if none is. */
+/**
+ * Adds the `wanted` recoveries to the configuration of shard 0, as a compare-and-set: each is added only if the record
+ * it was planned against is still current. Returns undefined if none is added.
+ */
 export function withRecoveries(
   current: Configuration,
   wanted: readonly PlannedRecovery[],

@@ -1,4 +1,4 @@
-/** How the leader of a shard follows its row of the placement table (rule H6). */
+/** How a shard's leader brings its voters in line with the shard's row in the placement table (rule H6). */
 import type { ShardId } from '../../engine/router.js';
 import {
   type Configuration,
@@ -21,13 +21,15 @@ export interface LeaderView {
 }
 
 /**
- * Returns the members that a shard should have now, on its way from `current` to its row in `decided`.
+ * Returns the members that a shard should have next, on its way from `current` to its row in `decided`.
  *
- * A process gets its vote as soon as it has the data. Until then, the voter that it replaces stays, so a move never lowers the
- * number of copies. Each member is decided by itself, so that one failed process does not keep another one from its vote.
+ * A process becomes a voter as soon as it has caught up. Until then, the voter it replaces stays, so a move never
+ * reduces the number of copies. Each member is handled independently, so one failed process does not delay another's
+ * promotion.
  *
- * A member without a vote in shard 0 keeps the one that it has here. After a recovery of shard 0 (rule H13), only the survivor
- * votes there for a moment. A working shard that followed would acknowledge writes that only one disk has.
+ * A member that has no vote in shard 0 keeps its vote in this shard. After a recovery of shard 0 (rule H13), the
+ * survivor is briefly the only voter there. A healthy shard that did the same would acknowledge writes stored on a
+ * single disk.
  */
 export function nextOfRow(
   current: Configuration,
@@ -51,7 +53,10 @@ export function nextOfRow(
   return isCopyLeft ? members : current.members;
 }
 
-/** Whether a running process is due a vote in a shard and does not have it yet, or this process cannot know that yet. */
+/**
+ * Whether a running process in the shard's row is not a voter yet. Also true if this process's table is too old to
+ * tell.
+ */
 export function awaitsVoter(
   committed: Configuration,
   decided: Configuration | undefined,
@@ -65,11 +70,12 @@ export function awaitsVoter(
 }
 
 /**
- * C13: whether a shard that moves away from a member still counts the vote of its previous process, which has lost its data.
- * The new process `self` does not take that vote, because it is not in the row. So the shard has a copy less until the move
- * ends, and would lose its majority if a deployment stopped the next member. A move without a running target cannot end.
+ * Whether a shard that is moving away from this member still counts the vote of the member's previous process, which
+ * lost its data (C13). The new process `self` does not take over that vote, because it is not in the shard's row. The
+ * shard is thus one copy short until the move finishes, and would lose its majority if a rollout stopped the next
+ * member. Returns false if the move's target is not running, because then the move cannot finish.
  *
- * @param report - The newest one of the shard's leader. Undefined if the first one has not arrived yet.
+ * @param report - The latest report from the shard's leader, or undefined if none has arrived yet.
  */
 export function countsPredecessor(
   decided: Configuration,
@@ -78,7 +84,7 @@ export function countsPredecessor(
   report: Pick<ShardReport, 'copies' | 'voters' | 'copying'> | undefined,
   isRunning: (id: MemberId) => boolean,
 ): boolean {
-  // A replacement raises the revision, so the founders need not wait for the first reports.
+  // Replacing a process raises the revision, so at revision 0 (just bootstrapped) there is no need to wait for reports.
   if (revisionOf(decided) === 0 || rowOf(decided, shard).includes(self.name)) return false;
   if (report === undefined) return true;
   const isListed = report.copies?.includes(self.name) === true && !report.voters.includes(self.id);
@@ -89,9 +95,9 @@ export function countsPredecessor(
 }
 
 /**
- * C13: whether a shard is in the last step of a change, which replaces a process that is no longer a voter of shard 0. That can
- * be the previous process of any member, because outgoing voters have no names. Its vote is needed until the step has ended, and
- * returns if the change is aborted (rule C11).
+ * Whether a shard is in a joint configuration that replaces a process which is no longer a voter of shard 0 (C13). That
+ * could be any member's previous process, because outgoing voters are recorded without names. Its vote is needed until
+ * the joint phase ends, and is restored if the change is aborted (rule C11).
  */
 export function replacesLostVote(decided: Configuration, { voters, joint }: Electorate): boolean {
   return joint !== undefined && voters.some((id) => !votersOf(decided).includes(id));

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { ShardId } from '../../engine/router.js';
 import { type Configuration, revisionOf } from '../../raft/configuration.js';
 
-/** Since which revision each row of the placement table is known to be the same (rule H5). */
+/** Tracks, for each row of the placement table, the revision since which it is known to be unchanged (rule H5). */
 export class RowRevisions {
   #last: Configuration | undefined;
   #revisions: readonly number[] = [];
@@ -13,8 +13,8 @@ export class RowRevisions {
   }
 
   /**
-   * Takes a committed configuration of shard 0. A follower can commit several at once, so the log supplies those in between.
-   * After a revision that the log lacks, any row may have changed.
+   * Records a committed configuration of shard 0. A follower can commit several at once, so the skipped ones are read
+   * from the log. If a revision is missing from the log, every row is assumed to have changed.
    */
   observe(committed: Configuration): void {
     if (this.#last === committed) return;

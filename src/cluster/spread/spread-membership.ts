@@ -1,6 +1,7 @@
 /**
- * Rule H13: a recovery of shard 0 creates a new cluster, which continues the logs of the previous one. So a process of the
- * previous cluster is not refused as a rival. It joins with all its data.
+ * Cluster membership under partial replication. Recovering shard 0 creates a new cluster that continues the previous
+ * cluster's logs (rule H13). A process of the previous cluster is therefore not rejected as a rival, but joins with all
+ * its data.
  */
 import type { HoldfastError } from '../../errors.js';
 import type { FoundingRecord } from '../../log/identity.js';
@@ -9,13 +10,13 @@ import type { Refusal } from '../../net/link.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import { Membership, type MembershipDeps } from '../members/membership.js';
 
-/** One of the two processes has sent the previous cluster id. With the code `IO`, they soon connect again. */
+/** Rejects a handshake in which one side sent the previous cluster id. The code `IO` makes both reconnect soon. */
 const RECOVERED: Refusal = { code: 'IO', message: 'the cluster was recovered', isMutual: true };
 /** The time that the processes get to connect again after a recovery of shard 0. */
 const SETTLE_MS = 3_000;
 
 interface Deps extends MembershipDeps {
-  /** Makes the record durable instead of the previous one, and ends the generation of shard 0. Throws if it cannot. */
+  /** Persists the record in place of the previous one, and ends shard 0's current generation. Throws on failure. */
   readonly storeContinued: (founding: FoundingRecord) => void;
   /** Returns the generation of this process's term in each shard, or undefined until all shards are open. */
   readonly generations: () => readonly number[] | undefined;
@@ -32,8 +33,9 @@ export class SpreadMembership extends Membership {
   }
 
   /**
-   * Whether this process has neither changed its cluster nor lost a connection in it during the last seconds. A recovery
-   * of shard 0 closes all connections. A second one that was planned just then would take running survivors for lost.
+   * Whether `SETTLE_MS` has passed since this process last switched clusters or lost a connection within its cluster.
+   * Recovering shard 0 closes all connections, so a second recovery planned right then would mistake running processes
+   * for lost ones.
    */
   get isSettled(): boolean {
     return this.#deps.now() - this.#unsettledAtMs >= SETTLE_MS;
@@ -44,7 +46,7 @@ export class SpreadMembership extends Membership {
     super.down(peer);
   }
 
-  /** Continues with all data in the cluster that a recovery of shard 0 has created. */
+  /** Switches to the cluster created by a recovery of shard 0, keeping all data. */
   continueAs(founding: FoundingRecord): void {
     this.#deps.storeContinued(founding);
     this.#unsettledAtMs = this.#deps.now();
@@ -57,12 +59,15 @@ export class SpreadMembership extends Membership {
     return isContinued ? RECOVERED : super.meetRival(rival);
   }
 
-  /** Joins the cluster of `rival` with all data, if that is allowed. Returns false if rule C16 applies instead. */
+  /**
+   * Joins the cluster of `rival` and keeps all data, if allowed. Returns false if the ordinary handling of rival
+   * clusters (rule C16) applies instead.
+   */
   #tryToJoin(own: Hello, rival: Hello): boolean {
     const continuation = continuationOf(own, rival);
     if (continuation === undefined || this.founding === undefined) return false;
     const generations = this.#deps.generations();
-    // A process connects before it has read its logs. A later handshake decides.
+    // This process has not read its logs yet. Leave the decision to a later handshake.
     if (generations === undefined) return true;
     if (isAheadOf(continuation, generations)) return false;
     try {
@@ -74,7 +79,7 @@ export class SpreadMembership extends Membership {
   }
 }
 
-/** The fields in which the founding record of a cluster differs from those of its ancestors. */
+/** The fields in which a recovered cluster's bootstrap record differs from those of its ancestors. */
 type Continuation = Required<Pick<FoundingRecord, 'clusterId' | 'ancestors' | 'recovery'>>;
 
 /** Returns the cluster of `rival` if it has continued the logs of the cluster of `process`, and otherwise undefined. */
@@ -86,11 +91,12 @@ function continuationOf(process: Hello, { clusterId, cluster }: Hello): Continua
 }
 
 /**
- * Whether a process has reached a generation of which the survivors knew nothing. Suppose that c, d and e recover a shard
- * of a, b and c, and are then lost. Now a and b return and recover shard 0. They are a majority of the other shard, so it
- * continues in its previous generation. If c joined weeks later, its higher term would replace all writes since then.
+ * Whether a process has reached a generation that the survivors did not know about. Suppose c, d and e recover a shard
+ * hosted on a, b and c, and are then lost. Now a and b return and recover shard 0. They form a majority of the other
+ * shard, so it continues in its previous generation. If c joined weeks later, its higher term would overwrite all
+ * writes since then.
  *
- * @param generations - Those of the terms of the process, by shard.
+ * @param generations - The generation of the process's term in each shard.
  */
 function isAheadOf({ recovery }: Continuation, generations: readonly number[]): boolean {
   return generations.some((generation, shard) => shard > 0 && generation > (recovery.surveyed[shard] ?? 0));

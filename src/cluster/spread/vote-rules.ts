@@ -1,6 +1,6 @@
 import type { VoteRules } from '../members/life-cycle.js';
 
-/** What `open()` and `close()` wait for if a member votes only in the shards of its rows (rules C12 and C13). */
+/** What `open()` and `close()` wait for when a member votes only in the shards placed on it (rules C12 and C13). */
 export const OWN_ROWS: VoteRules = {
   standings(shards) {
     const standings = shards.map(({ standing }) => standing).filter((standing) => standing !== 'guest');
@@ -8,10 +8,10 @@ export const OWN_ROWS: VoteRules = {
     return standings.map((standing) => (awaitsMove && standing === 'voter' ? 'joining' : standing));
   },
 
-  // Neither the rows of a process nor its newest configuration prove that it has no vote. The source of a move can be the only
-  // one that has the entry which removes it, and the others need its vote until that entry is committed (rule C5). A leader
-  // with an older table can also give a vote to a process that has left the row. A directory does not help in these cases,
-  // because a process that a successor replaces never returns.
+  // Neither the placement table nor a process's latest configuration proves that its vote is not needed. The source of
+  // a move may be the only process with the entry that removes it, and the other voters need its vote until that entry
+  // commits (rule C5). A leader with an older table can also promote a process that has left the row. Having a
+  // directory does not help in these cases, because a process that is replaced by a successor never returns.
   concerns: ({ standing, voters, isEligible }, id) =>
     standing !== 'guest' || isEligible === true || voters.includes(id),
 
@@ -20,7 +20,8 @@ export const OWN_ROWS: VoteRules = {
     return (standing === 'voter' || standing === 'guest') && revision === wanted;
   },
 
-  // One shard can lack its majority. The process must still pass on its votes in the others, so those come first.
+  // A shard may have lost its majority. The process must still hand over its votes in the other shards, so they go
+  // first.
   waiting: (shards, id, revision) =>
     shards
       .filter((shard) => shard.revision < revision || (shard.awaitsVoter && shard.voters.includes(id)))

@@ -1,9 +1,9 @@
 /**
- * Reads of all keys in a cluster with spread data: `SCAN`, `KEYS`, `DBSIZE` and `RANDOMKEY`. The leader of each shard runs
- * its part, and this file joins the replies as `native/src/command/route.rs` does for shards in one process. If a shard
- * fails, the whole read fails, because the caller would take a part of the keys for all of them.
+ * Whole-keyspace reads under partial replication: `SCAN`, `KEYS`, `DBSIZE` and `RANDOMKEY`. Each shard's leader runs
+ * its part, and this file merges the replies, as `native/src/command/route.rs` does for shards within one process. If
+ * any shard fails, the whole read fails, because the caller would mistake a partial result for a complete one.
  *
- * Each function sends its requests before it first waits. So they keep their place among the reads of a Redis client.
+ * Each function sends its requests before its first `await`, which preserves the order of a Redis client's reads.
  */
 import { addressedArgv, type Request } from '../../../commands/executor.js';
 import { HoldfastError } from '../../../errors.js';
@@ -13,7 +13,7 @@ import { decodeReply, splitArray } from '../../../resp-codec/reply.js';
 import type { Decode, ShardClient } from '../../app/client.js';
 import { processClock } from '../../clock.js';
 
-/** The clients for reads of the shards that a request covers, in the order of the shards. */
+/** The read clients of the shards that a request covers, in shard order. */
 type Readers = readonly Pick<ShardClient, 'shard' | 'request'>[];
 
 /** Returns the reply in the encoding of the log. Rejects with a {@link Refusal} if the command has failed. */
@@ -22,7 +22,7 @@ type Read = (request: Request, readers: Readers) => Promise<Buffer>;
 const FIRST_CURSOR = '0';
 const MINUS = 0x2d;
 
-/** The error reply of a shard. It stays encoded, because a Redis client receives it as it is. */
+/** A shard's error reply. It stays encoded, because it is passed on to Redis clients verbatim. */
 class Refusal {
   readonly reply: Buffer;
 
@@ -59,7 +59,7 @@ const keys: Read = async (request, readers) => {
   return Buffer.concat([header, ...parts.map(({ items }) => items)]);
 };
 
-/** Each shard draws a key. The size of a shard determines the probability that its key is the reply. */
+/** Draws one key from each shard, then picks one of them with a probability proportional to its shard's size. */
 const randomkey: Read = async (request, readers) => {
   const [drawn, sizes] = await Promise.all([
     askAll(request, readers),
@@ -78,8 +78,8 @@ const randomkey: Read = async (request, readers) => {
 };
 
 /**
- * One call reads one shard. All copies of a shard order its keys by the same hash. So a cursor stays valid on any process,
- * after an election, and after a move.
+ * Each call scans one shard. All copies of a shard order keys by the same hash, so a cursor stays valid across
+ * processes, elections and shard moves.
  */
 const scan: Read = async (request, readers) => {
   const [name = '', given = '', ...options] = request.argv;
@@ -100,10 +100,10 @@ function pageOf(cursor: string, found: Buffer): Buffer {
   return Buffer.concat([arrayHeader(2), encode.bytesOf(encode.bulk(cursor)), found]);
 }
 
-/** By the name of the command. `test/spread/all-shards.test.ts` checks that the command table has no further ones. */
+/** Keyed by command name. `test/spread/all-shards.test.ts` checks that this list is complete. */
 const READS: Readonly<Record<string, Read>> = { dbsize, keys, randomkey, scan };
 
-/** Runs a read with the route `all` on the shards of `readers`. `decode` converts the joined reply. */
+/** Runs a read with the route `all` on the shards of `readers`. `decode` converts the merged reply. */
 export async function readAllShards<R>(request: Request, readers: Readers, decode: Decode<R>): Promise<R> {
   const read = READS[request.command.name];
   if (read === undefined) throw new TypeError(`the replies of ${request.command.name} cannot be joined`);

@@ -1,4 +1,4 @@
-/** Keeps a shard in the memory of this process for a while, for work that needs all of its keys (rule H1). */
+/** Borrowing: temporarily replicates a shard to this process, for work that needs all of its keys (rule H1). */
 
 import { sleep } from '../../../base/timers.js';
 import { untilAborted } from '../../../base/wait.js';
@@ -15,8 +15,8 @@ import { saveShards } from './save-shards.js';
 const ASK_EVERY_MS = 50;
 
 /**
- * Returns a function that rejects when too many transfers of a shard have failed since now. The leader repeats them without
- * an end, for example while the disk of this process or its own is full. All later saves would wait for this one.
+ * Returns a check that rejects once too many snapshot transfers of `shard` have failed since this call. The leader
+ * retries forever, for example while either side's disk is full, and all later saves would queue behind the stuck one.
  */
 async function attemptLimit(
   peer: Pick<Peer, 'standings' | 'nameOf'>,
@@ -34,8 +34,8 @@ async function attemptLimit(
 }
 
 /**
- * Gives the saves and digests of one store the shards that its process lacks. They take turns, because each borrowed shard
- * needs memory, and each save of all shards needs the only snapshot of their keyspaces.
+ * Gives a store's saves and digests access to shards that this process does not host. Calls are serialized, because
+ * each borrowed shard costs memory, and a save of all shards needs each keyspace's only snapshot slot.
  */
 export class Borrower {
   readonly #peer: Peer;
@@ -47,18 +47,18 @@ export class Borrower {
   }
 
   /**
-   * Writes each shard to the existing file at its position in `paths`, all as they were at one moment during this call
-   * (rule H12). The leaders send their keys, so this process needs no memory for them. The progress is a fraction of 1.
+   * Writes each shard to the existing file `paths[shard]`, all as of a single point in time during this call (rule
+   * H12). The leaders stream the data, so this process needs no memory for it. Progress is reported from 0 to 1.
    *
-   * @throws HoldfastError `NO_QUORUM` if a shard has no leader; `TIMEOUT` if failures have interrupted each attempt; `IO`.
+   * @throws HoldfastError `NO_QUORUM` if a shard has no leader; `TIMEOUT` if every attempt was interrupted; `IO`.
    */
   saveShards(paths: readonly string[], format: SaveFormat, watched: Watched): Promise<void> {
     return this.#inTurn(() => saveShards(this.#peer, { paths, format }, watched), watched.signal);
   }
 
   /**
-   * Follows a shard without a vote until `work` has ended. Calls `work` when the keyspace of the shard contains all
-   * writes that were acknowledged before this call. Rejects with `NO_QUORUM` if the shard has no leader.
+   * Replicates a shard as a non-voter until `work` finishes. Calls `work` once the local keyspace contains every write
+   * acknowledged before this call. Rejects with `NO_QUORUM` if the shard has no leader.
    */
   borrow<T>(shard: ShardId, work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     const peer = this.#peer;
@@ -67,8 +67,9 @@ export class Borrower {
       this.#count(shard, 1);
       try {
         const checkAttempts = await attemptLimit(peer, shard);
-        // Copying can take minutes, so there is no time limit. Instead, the read fails if the shard has no leader or the store
-        // closes. Its reply also follows all messages that the worker has sent before, so `isHeld` is not outdated.
+        // Copying can take minutes, so there is no overall timeout. Instead, the `PING` fails if the shard has no
+        // leader or the store closes. Its reply also arrives after all earlier messages from the worker, so `isHeld` is
+        // current.
         for (;;) {
           // A shard without a leader replies only after `timeoutMs`, and `close()` must not wait that long for a save.
           await untilAborted(client.reads.request(['PING'], decodeText), signal);
@@ -85,14 +86,14 @@ export class Borrower {
   }
 
   /**
-   * Keeps a shard that this process holds until `work` has ended. Needs no leader. Returns the greatest possible age of
-   * its data in milliseconds, or `undefined` without calling `work` if this process lacks the shard.
+   * Runs `work` if this process hosts the shard, and prevents the shard from being dropped meanwhile. Needs no leader.
+   * Returns the data's maximum staleness in milliseconds, or `undefined` if the shard is not hosted here.
    */
   async ifHeld(shard: ShardId, work: () => Promise<unknown>): Promise<number | undefined> {
     const peer = this.#peer;
     this.#count(shard, 1);
     try {
-      // The worker handles this query after the line above, so it cannot drop the shard after its reply.
+      // The worker handles this query after the borrow above, so it cannot drop the shard after replying.
       const isHeld = (await peer.standings())[shard]?.isHeld;
       const stalenessMs = peer.shards.staleness([shard]);
       if (!isHeld) return undefined;
@@ -108,7 +109,7 @@ export class Borrower {
     return (await this.#peer.standings())[shard]?.hasMajority === true;
   }
 
-  /** Changes the number of callers that need a shard, unless the worker has stopped. */
+  /** Adjusts the worker's reference count of borrowers for `shard`, unless the worker has stopped. */
   #count(shard: ShardId, change: 1 | -1): void {
     if (!this.#peer.ended.aborted) this.#peer.worker.post({ type: 'borrow', shard, change });
   }

@@ -1,4 +1,4 @@
-/** Completes a page of changes with those of the shards that this process lacks. */
+/** Completes a change feed's page with changes fetched from the leaders of shards that this process does not host. */
 
 import { clearTimeout, setTimeout } from '../../../base/timers.js';
 import { type Deferred, deferred, within } from '../../../base/wait.js';
@@ -11,21 +11,24 @@ import { decodeReply } from '../../../resp-codec/reply.js';
 /** The position after a change, and its key. The last row of a page has only the position of the next page. */
 type Row = readonly Buffer[];
 
-/** A feed outlasts a failover, as it does on a process with the shard. */
+/** Errors that are retried, so that a feed survives a failover just as it does on a process that hosts the shard. */
 const TEMPORARY: ReadonlySet<string> = new Set(['NO_QUORUM', 'TIMEOUT', 'BUSY']);
-/** The pause before a page is requested again that a leader has not returned. */
+/** The delay before retrying a page that a leader failed to return. */
 const RETRY_MS = 100;
 /** How long a page waits for a leader. A later reply becomes part of a later page. */
 const WAIT_MS = 50;
-/** Each row has the positions of all shards. With this size of them, the replies of further leaders wait for the next page. */
+/**
+ * Limits a page's size, since every row carries the positions of all shards. Once the positions add up to this size,
+ * the remaining leaders' replies are deferred to the next page.
+ */
 const POSITIONS_BYTES_MAX = 4 * 1024 * 1024;
 
-/** A completed page. */
+/** A page that combines local changes with those fetched from leaders. */
 export interface WholePage {
   readonly page: Buffer;
-  /** Whether the next page may have more changes already. */
+  /** Whether more changes may already be available for the next page. */
   readonly mayHaveMore: boolean;
-  /** Whether the read of a leader has failed. */
+  /** Whether a read from any leader failed temporarily. */
   readonly hasFailed: boolean;
 }
 
@@ -35,16 +38,16 @@ interface Read {
   readonly after: string;
   /** Never rejects. */
   readonly ended: Promise<void>;
-  /** Set at the end. Returns no rows after a temporary failure, and throws any other one. */
+  /** Set once the read settles. Returns no rows after a temporary failure, and rethrows any other error. */
   rows?: () => Row[];
-  /** Whether a page was returned without it. */
+  /** Whether a page has already been returned without this read's result. */
   isLate: boolean;
 }
 
-/** A reader whose pages include the shards that this process lacks. */
+/** A change feed reader whose pages include the shards that this process does not host. */
 export class SpreadReader extends Reader {
   readonly #pages: LeaderPages;
-  /** Rejects the page that waits for leaders. */
+  /** The page that is waiting for leaders, so that `close` can reject it. */
   #page: Deferred<Buffer> | undefined;
   #retry: NodeJS.Timeout | undefined;
 
@@ -53,7 +56,7 @@ export class SpreadReader extends Reader {
     this.#pages = pages;
   }
 
-  /** Waits for the leaders of the other shards. */
+  /** Returns the local page, completed with the changes from the leaders of the other shards. */
   override async wholePage(pattern: Buffer, after: string | undefined): Promise<Buffer> {
     const local = this.page(pattern, after);
     this.#page = deferred();
@@ -75,10 +78,12 @@ export class SpreadReader extends Reader {
   }
 }
 
-/** The reads of one feed. They outlast a page, so that an unavailable shard does not delay the changes of the others. */
+/**
+ * One feed's reads from leaders. A read can outlive a page, so an unavailable shard does not delay the other shards.
+ */
 export class LeaderPages {
   readonly #read: ReadOnLeader;
-  /** By shard, with the oldest first. */
+  /** Keyed by shard, oldest read first. */
   readonly #reads = new Map<number, Read>();
   #onLateReply = (): void => {};
 
@@ -87,8 +92,8 @@ export class LeaderPages {
   }
 
   /**
-   * Adds the pages of the shards that the last row of `local` names. See `NativeSubscriber.readChanges`. Calls
-   * `onLateReply` when a leader replies that the result has left out.
+   * Adds the changes of the shards listed in the last row of `local` (see `NativeSubscriber.readChanges`). Calls
+   * `onLateReply` when a leader's reply arrives too late to be included in the result.
    */
   async complete(local: Buffer, pattern: Buffer, onLateReply: () => void): Promise<WholePage> {
     this.#onLateReply = onLateReply;
@@ -109,7 +114,8 @@ export class LeaderPages {
           parts[shard] = String(part);
           if (index < page.length - 1) rows.push([Buffer.from(parts.join('-')), ...key]);
         }
-        // The shard may have changed since a late reply was made, and the wake-up for that is used up.
+        // The shard may have changed after a late reply was produced, and the wake-up for that change is already
+        // consumed.
         mayHaveMore ||= read.isLate || parts[shard] !== read.after;
         hasFailed ||= page.length === 0;
       }
@@ -119,7 +125,7 @@ export class LeaderPages {
     return { page, mayHaveMore, hasFailed };
   }
 
-  /** Returns the read of this page, and starts it unless an earlier call has. */
+  /** Returns the read for this pattern and position, reusing one that an earlier call has started. */
   #start(shard: number, pattern: Buffer, after: string): Read {
     const earlier = this.#reads.get(shard);
     if (earlier?.after === after && earlier.pattern.equals(pattern)) return earlier;

@@ -1,4 +1,6 @@
-/** The reads of a process that may lack shards. The leader executes those that no lease allows here (rule H2). */
+/**
+ * The read path under partial replication. Reads that no lease allows locally are forwarded to the leader (rule H2).
+ */
 import type { ReadStrategy, Request } from '../../../commands/executor.js';
 import type { LeaderReads } from '../../../commands/spread-reads.js';
 import type { HoldfastError } from '../../../errors.js';
@@ -18,11 +20,11 @@ import { readAllShards } from './all-shards.js';
 /** Up to this size, copying a request chunk to the worker is faster than transferring its memory. */
 const COPIED_BYTES_MAX = 4 * 1024;
 
-/** The client of a shard that this process may lack. */
+/** The client of a shard that this process may or may not host. */
 export class SpreadClient extends ShardClient {
   /** Whether this process has the keys of the shard, as far as this thread knows. */
   isHeld = false;
-  /** Its requests are linearizable, but can overtake the pending requests of this client. */
+  /** The client for forwarded reads. They are linearizable, but can overtake requests pending on the `SpreadClient`. */
   readonly reads: ShardClient = new ReadClient(this.shard, this.channel);
 
   override receive(message: FromWorker): boolean {
@@ -44,19 +46,22 @@ export class SpreadClient extends ShardClient {
   }
 }
 
-/** Returns the client of a shard, in a thread that has chosen {@link SpreadClient}. */
+/** Returns a shard's client. The thread's clients must be instances of {@link SpreadClient}. */
 export function spreadClientOf(clients: readonly ShardClient[], shard: number): SpreadClient {
   const client = clients[shard];
   if (client instanceof SpreadClient) return client;
   throw new RangeError(`there is no shard ${shard}`);
 }
 
-/** For requests that only read. The leader executes them in order, outside of the log (rule H2). */
+/** Forwards read-only requests to the leader, which executes them in order without using the log (rule H2). */
 class ReadClient extends ShardClient {
   protected override readonly wholeBytesMax = Number.POSITIVE_INFINITY;
   protected override readonly mayTakeEffect = false;
 
-  /** Each chunk costs a message, so it waits for the end of the turn while others are under way. Its replies could not arrive earlier. */
+  /**
+   * While earlier reads are in flight, batches new ones until the end of the event loop turn. Each chunk costs a
+   * message, and its replies could not arrive any sooner.
+   */
   protected override schedule(flush: () => void): void {
     if (this.pending > this.writer.count) this.channel.defer(flush);
     else super.schedule(flush);
@@ -83,7 +88,7 @@ export const LEADER_READS: ReadPath = {
   leaderReadsOf,
 };
 
-/** Runs a read of all keys. The memory of this process suffices only if it has a lease for each shard. */
+/** Runs a whole-keyspace read. It is served locally only if this process has a lease for every shard. */
 function readAll<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrategy): R | Promise<R> {
   const { requests, decode } = operation;
   // A transaction never has the route `all`.

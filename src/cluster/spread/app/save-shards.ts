@@ -1,4 +1,4 @@
-/** Lets the shard worker save all shards at the same moment (rule H12), and waits for it. */
+/** Asks the shard worker for a point-in-time save of all shards (rule H12), and waits for the result. */
 
 import { MessageChannel } from 'node:worker_threads';
 import { deferred, untilAborted } from '../../../base/wait.js';
@@ -16,7 +16,7 @@ export async function saveShards(
   const { port1: here, port2: there } = new MessageChannel();
   const { promise, resolve, reject } = deferred();
   const progress = (done: number): void => {
-    // An exception in the listener of a port would end the process.
+    // An exception thrown in a `MessagePort` listener would crash the process.
     try {
       onProgress?.(done, 1);
     } catch (error) {
@@ -31,7 +31,7 @@ export async function saveShards(
     // A faulted worker does not reply on the port.
     await untilAborted(untilAborted(promise, peer.ended), signal);
   } finally {
-    // After an abort, the listener of the other signal would otherwise remain.
+    // Settle `promise`, or an abort by one signal would leak the listener on the other signal.
     resolve();
     here.close();
   }

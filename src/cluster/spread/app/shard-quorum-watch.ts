@@ -4,19 +4,21 @@ import type { Timers } from '../../../raft/types.js';
 import { QuorumWatch } from '../../app/quorum-watch.js';
 
 /**
- * With spread data, two failed members can stop one shard while all others work. Every process sees that loss. If it
- * counted as a lost quorum, a load balancer would remove all of them. So only shard 0 counts, in which all members vote, and
- * the loss of any other shard is reported by itself. The exception is a process that is cut off from members which others
- * reach. A lost shard counts there, because its keys probably work on the other processes.
+ * Tracks the quorum under partial replication, where two failed members can take down one shard while the rest work.
+ *
+ * Every process sees such an outage, so if it counted as a lost quorum, a load balancer would remove all of them. Only
+ * shard 0, in which all members vote, therefore determines the quorum, and other shards are reported individually. The
+ * exception is a process that is partitioned from members that other processes can reach. There a lost shard does
+ * count, because its keys are probably available through the other processes.
  */
 export class ShardQuorumWatch extends QuorumWatch {
   readonly #onShardChange: (shard: ShardId, lost: boolean) => void;
   /** Shards that have no leader now. */
   readonly #leaderless: Set<ShardId>;
-  /** Shards with a reported loss. */
+  /** Shards that have been reported as lost. */
   readonly #lost = new Set<ShardId>();
   #cutOffTimer: NodeJS.Timeout | undefined;
-  /** Whether this process has been cut off for `waitMs`. */
+  /** Whether another process has been better connected than this process for at least `waitMs`. */
   #isCutOff = false;
 
   constructor(
@@ -43,8 +45,9 @@ export class ShardQuorumWatch extends QuorumWatch {
   }
 
   /**
-   * Another process has begun or ceased to reach more members than this one. A member that returns connects to one process
-   * after the other. Without the delay, all but the first would be unready for that moment.
+   * Called when another process starts or stops reaching more members than this process does. The partition counts only
+   * after `waitMs`: a returning member reconnects to one process at a time, and all but the first would otherwise
+   * briefly report that they are not ready.
    */
   cutOffChanged(isCutOff: boolean): void {
     if (this.isStopped) return;
@@ -58,7 +61,10 @@ export class ShardQuorumWatch extends QuorumWatch {
     }, this.waitMs);
   }
 
-  /** `open()` does not wait for shards that this process lacks, so one may never have had a leader. */
+  /**
+   * Starts the timers of leaderless shards. `open()` does not wait for shards hosted elsewhere, so some may never have
+   * had a leader.
+   */
   override opened(): void {
     this.#restartTimers([...this.#leaderless]);
   }
@@ -80,15 +86,15 @@ export class ShardQuorumWatch extends QuorumWatch {
     if (shard === 0) this.#restartTimers([...this.timers.keys()]);
   }
 
-  /** Lets the shards other than 0 have the whole time for an election, from now on. */
+  /** Gives each of `shards`, except shard 0, a fresh timeout in which to elect a leader. */
   #restartTimers(shards: readonly ShardId[]): void {
     for (const shard of shards) if (!this.isStopped && shard !== 0) this.startTimer(shard);
   }
 
   protected override expired(shard: ShardId): void {
     if (shard === 0) super.expired(shard);
-    // A process that is cut off loses all leaders, which is one event and not one for each shard. The timer starts
-    // again when shard 0 has a leader.
+    // A partitioned process loses all leaders, which should be reported once rather than per shard. The shard's timer
+    // restarts when shard 0 has a leader again.
     if (this.#leaderless.has(0) || this.#lost.has(shard)) return;
     this.#lost.add(shard);
     this.#onShardChange(shard, true);

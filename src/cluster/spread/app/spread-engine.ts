@@ -1,4 +1,4 @@
-/** The application's thread of a peer with the option `copies`. */
+/** The application-thread engine of a peer with partial replication (the `copies` option). */
 import { clearInterval, setInterval } from '../../../base/timers.js';
 import type { LocalData } from '../../../engine/engine.js';
 import { shardOfSlot } from '../../../engine/router.js';
@@ -12,7 +12,7 @@ import { LEADER_READS, leaderReadsOf } from './read-path.js';
 import { ShardQuorumWatch } from './shard-quorum-watch.js';
 import { SpreadSaves } from './spread-saves.js';
 
-/** How often `open()` notes the shards for which it waits. */
+/** How often `open()` refreshes the list of shards it is waiting for. */
 const AWAITED_EVERY_MS = 500;
 
 export class SpreadEngine extends PeerEngine {
@@ -43,7 +43,7 @@ export class SpreadEngine extends PeerEngine {
 
   protected override localData(): LocalData {
     const { localSlots = [], shards } = this.options;
-    // Only these shards stay in this process for its whole life.
+    // Only shard 0 and the pinned shards are guaranteed to stay in this process.
     const data = super.localData([0, ...localSlots.map((slot) => shardOfSlot(slot, shards))]);
     const { requestBytes } = leaderReadsOf(this.peer.worker.mailbox.clients);
     return {
@@ -57,7 +57,7 @@ export class SpreadEngine extends PeerEngine {
     else super.emit(event);
   }
 
-  /** Only the worker knows the members of a shard. It replies in order, so the events keep theirs. */
+  /** Emits `shardQuorum`. Only the worker knows a shard's members. It replies in order, so events stay in order. */
   async #reportShard(shard: number, lost: boolean): Promise<void> {
     const shards = await this.peer.standings().catch(() => undefined);
     // The store is faulted or closed.
@@ -68,7 +68,7 @@ export class SpreadEngine extends PeerEngine {
   }
 }
 
-/** Also knows the shards for which `open()` waits. */
+/** Additionally tracks which shards `open()` is waiting for. */
 class SpreadOpening extends Opening {
   override start(): Promise<void> {
     const surveyor = setInterval(() => void this.#noteAwaited(), AWAITED_EVERY_MS);
@@ -79,7 +79,7 @@ class SpreadOpening extends Opening {
     return super.hasLeaders && this.awaited.every(({ hasLeader }) => hasLeader);
   }
 
-  /** The reason of waiting must be known at once, even if the worker hangs. So the worker is asked in advance. */
+  /** Polls the worker ahead of time, because the reason for waiting must be available immediately even if it hangs. */
   async #noteAwaited(): Promise<void> {
     const shards = await this.peer.standings().catch(() => []);
     this.awaited = shards

@@ -1,4 +1,4 @@
-/** Saves a cluster with spread data: writes a temporary file for each shard, and joins them. */
+/** Saves under partial replication: writes a temporary file per shard, then merges them into one RDB file. */
 import { resolve } from 'node:path';
 import { codeOf } from '../../../base/kinds.js';
 import type { LocalData } from '../../../engine/engine.js';
@@ -19,18 +19,18 @@ import { checkVersion, DEFAULT_RDB_VERSION, saveSnapshot, takeSnapshot } from '.
 import { checkMayReplace } from '../../../rdb/spread-files.js';
 import type { Borrower } from './borrow.js';
 
-/** Lets the thread of the port write the file for `PSYNC`. */
+/** Lets the RESP server's thread request the RDB file for `PSYNC`. */
 export interface SpreadSaveServices extends SaveServices {
-  /** Without `version`, it uses the oldest usual one that can store all values. */
+  /** Without `version`, uses the oldest common RDB version that can represent all values. */
   saveForClient(path: string, options: Pick<StoreSaveOptions, 'version' | 'stale'>): Promise<StoreSaveResult>;
-  /** Aborts the {@link saveForClient} with this path, because its client has left. */
+  /** Aborts the {@link saveForClient} call for `path`, because its client has disconnected. */
   abortSave(path: string): Promise<void>;
 }
 
-/** The saves and digests of a process with spread data. They need all shards, which it does not hold. */
+/** Saves and digests under partial replication. They need all shards, including those not hosted by this process. */
 export class SpreadSaves extends Saves {
   readonly #borrower: Borrower;
-  /** The saves for Redis clients by their paths. A signal cannot be sent from the thread of the port. */
+  /** Saves for Redis clients, keyed by path. An `AbortSignal` cannot be passed from the RESP server's thread. */
   readonly #forClients = new Map<string, AbortController>();
 
   constructor(data: () => LocalData, borrower: Borrower) {
@@ -38,7 +38,7 @@ export class SpreadSaves extends Saves {
     this.#borrower = borrower;
   }
 
-  /** The save itself waits for each shard. */
+  /** Does nothing, because the save itself waits for each shard. */
   override async catchUp(): Promise<void> {}
 
   override save(path: string, options: StoreSaveOptions): Promise<StoreSaveResult> {
@@ -72,11 +72,12 @@ export class SpreadSaves extends Saves {
 }
 
 /**
- * Writes all shards to one RDB file. It appears at `path` when it is complete and synced. A failure leaves no file.
- * All shards are from the same moment (rule H12). That needs their leaders, so a stale save visits them in turn instead.
+ * Writes all shards to one RDB file, which appears at `path` only when complete and synced. A failure leaves no file.
+ * All shards are captured at the same point in time (rule H12). That requires their leaders, so a `stale` save captures
+ * them one by one instead.
  *
- * @throws HoldfastError as `Store.save`; `NO_QUORUM` or `TIMEOUT` with the shard that cannot be copied. With `stale`, the
- * file lacks a shard without a majority instead, and names it.
+ * @throws HoldfastError As `Store.save`; `NO_QUORUM` or `TIMEOUT`, naming the shard that cannot be copied. With
+ *   `stale`, a shard without a majority is omitted instead, and listed as missing in the file.
  */
 async function saveSpread(
   borrower: Borrower,
@@ -87,12 +88,13 @@ async function saveSpread(
   const { signal, onProgress, stale, version = DEFAULT_RDB_VERSION, compress = true } = options;
   const startMs = native.boottimeMs();
   const output = await NewFile.create(resolve(path));
-  // These files are never committed. As temporary files of `path`, the next save removes them if this process is killed.
+  // The per-shard files are never committed. They are created as temporary files of `path`, so that the next save
+  // cleans them up if this process is killed.
   const parts: NewFile[] = [];
   try {
     for (const _ of keyspaces) parts.push(await NewFile.create(resolve(path)));
     const all = parts.map(({ temporary }) => temporary);
-    // The join counts as much as one shard.
+    // For progress reporting, the final merge weighs as much as one shard.
     const share = keyspaces.length / (keyspaces.length + 1);
     const watched = {
       ...(signal && { signal }),
@@ -119,8 +121,8 @@ async function saveSpread(
 }
 
 /**
- * Writes the shards of a stale save to `paths`, one after the other. Returns the files that were written, the AUX fields
- * for the joined file, and the greatest possible age of a shard.
+ * Writes the shards of a stale save to `paths`, one at a time. Returns the files written, the AUX fields for the merged
+ * file, and the maximum staleness of any shard.
  */
 async function saveInTurn(
   borrower: Borrower,
@@ -149,8 +151,8 @@ interface Part {
 }
 
 /**
- * Writes the file of one shard. Returns the greatest possible age of its data in milliseconds, or undefined if a stale save
- * cannot get the shard.
+ * Writes one shard of a stale save. Returns the data's maximum staleness in milliseconds, or undefined if the shard is
+ * unavailable.
  */
 async function saveShard(
   borrower: Borrower,
@@ -160,7 +162,8 @@ async function saveShard(
   const { shard, keyspace, path } = part;
   const { onProgress, signal, version = DEFAULT_RDB_VERSION, compress = true } = options;
   const take = () => {
-    // A full copy from a followed server can begin or end at any time, because another thread applies the entries.
+    // Checked before and after taking the snapshot: a full sync from an upstream Redis server can start or finish at
+    // any time, because another thread applies the entries.
     checkCopyIsComplete([keyspace]);
     const snapshot = takeSnapshot([keyspace], { version, compress });
     try {
@@ -175,7 +178,8 @@ async function saveShard(
     saveSnapshot([keyspace], take, { ...(onProgress && { onProgress }), ...(signal && { signal }) });
   const ageMs = await borrower.ifHeld(shard, write);
   if (ageMs !== undefined) return Math.ceil(ageMs);
-  // The attempt to borrow such a shard would fail only after `timeoutMs`, and many shards can be lost together.
+  // Skip a shard without a majority right away. Borrowing it would fail only after `timeoutMs`, and many shards can be
+  // down together.
   if (!(await borrower.hasMajority(shard))) return undefined;
   try {
     await borrower.borrow(shard, write, signal);

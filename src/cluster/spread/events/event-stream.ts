@@ -1,10 +1,11 @@
 /**
- * The frames between a guest and its outlet on the leader. Numbers are little-endian, and native code reads the items.
+ * Event streams between a guest (a process that does not host the shard) and its outlet (the leader's per-guest sender
+ * of events). Numbers are little-endian, and the items are parsed by native code.
  *
  *     eventsRequest, events:  u32 stream | u32 sequence | items
  *     eventsEnd:              u32 stream | u32 sender
  *
- * The guest opens a stream with the sequence number 0. If a frame is missing, the guest opens another stream.
+ * The guest opens a stream by sending sequence number 0. If a frame is lost, the guest opens a new stream.
  */
 import type { ShardId } from '../../../engine/router.js';
 import { protocolError } from '../../../errors.js';
@@ -15,7 +16,7 @@ import type { Network } from '../../transport.js';
 const HEADER_BYTES = 8;
 export const NO_ITEMS = Buffer.alloc(0);
 
-/** The sender of `eventsEnd`. While a shard moves, two processes can each have been the guest of the other. */
+/** Which side sent an `eventsEnd`. During a shard move, two processes can have had streams in both directions. */
 export const Side = { guest: 0, outlet: 1 } as const;
 type Side = (typeof Side)[keyof typeof Side];
 
@@ -40,11 +41,13 @@ export function decodeStreamFrame(body: Buffer): StreamFrame {
 
 function send({ shard, network }: Channel, to: MemberId, kind: FrameKind, body: StreamFrame): boolean {
   const writer = beginFrame(kind, shard, HEADER_BYTES + body.items.length);
-  // Outcomes use the same connection. So the invalidations of a write arrive before its reply.
+  // Command replies use the bulk connection too, so a write's invalidations arrive before its reply.
   return network.send(to, 'bulk', endFrame(writer.u32(body.stream).u32(body.sequence).bytes(body.items)));
 }
 
-/** Reports that a stream does not exist on this side. If the frame is lost, the next one of the stream repeats it. */
+/**
+ * Tells the peer that the stream does not exist on this side. If this is lost, the peer's next frame triggers it again.
+ */
 export function sendEnd(channel: Channel, to: MemberId, stream: number, side: Side): void {
   send(channel, to, FrameKind.eventsEnd, { stream, sequence: side, items: NO_ITEMS });
 }
@@ -67,7 +70,7 @@ export class EventStream {
     this.#kind = side === Side.guest ? FrameKind.eventsRequest : FrameKind.events;
   }
 
-  /** Returns whether `frame` is the next one of the other side, and then counts it. */
+  /** Returns whether `frame` has the expected sequence number, and if so advances the sequence. */
   accepts({ sequence }: StreamFrame): boolean {
     if (sequence !== this.#received) return false;
     this.#received = (sequence + 1) >>> 0;
@@ -75,8 +78,8 @@ export class EventStream {
   }
 
   /**
-   * Sends at most one frame. Calls `take` only if the connection has room, so what waits for a slow process stays in
-   * native code, where it has a limit.
+   * Sends at most one frame. Calls `take` only if the connection has room, so the backlog of a slow peer stays in
+   * native code, where it is bounded.
    */
   sendNext(take: () => Buffer | null): 'sent' | 'nothing' | 'full' {
     if (!this.#channel.network.hasCapacity(this.peer, 'bulk')) return 'full';

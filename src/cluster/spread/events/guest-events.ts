@@ -4,18 +4,24 @@ import type { MemberId } from '../../../raft/types.js';
 import type { Clock } from '../../clock.js';
 import { type Channel, EventStream, NO_ITEMS, Side, type StreamFrame, sendEnd } from './event-stream.js';
 
-/** A process that has not opened its shards yet ignores frames. So a stream without a reply is tested this often. */
+/** How often an unanswered stream is probed. A process that has not opened its shards yet ignores frames. */
 const PROBE_EVERY_MS = 1_000;
-/** The pause after an outlet has ended its stream. Its process may have lost the shard before this one learns that. */
+/**
+ * The delay before reopening a stream that the leader has ended. It may have dropped the shard without this process
+ * knowing yet.
+ */
 const REOPEN_AFTER_MS = 20;
 
-/** The side of the guest: sends the subscriptions of this process to the leader of a shard, and delivers its events. */
+/**
+ * The receiving side, on a process that does not host the shard: sends subscriptions to the shard's leader, and
+ * delivers the events that come back.
+ */
 export class GuestEvents {
   readonly #channel: Channel;
   readonly #native: NativeForwarding;
   readonly #clock: Clock;
   #stream: EventStream | undefined;
-  /** When the stream sends an empty request. Infinite after the first reply. */
+  /** When to send the next empty request as a probe. Infinity after the first reply. */
   #probeAtMs = 0;
   #openAtMs = 0;
   #hasReceived = false;
@@ -26,12 +32,12 @@ export class GuestEvents {
     this.#clock = clock;
   }
 
-  /** Whether any outlet has ever replied. */
+  /** Whether any leader has ever replied. */
   get hasReceived(): boolean {
     return this.#hasReceived;
   }
 
-  /** Receives the events from `leader`, or from no process if it is 0. Returns whether something has to wait. */
+  /** Streams events from `leader`, or stops streaming if it is 0. Returns whether the caller must retry shortly. */
   follow(leader: MemberId): boolean {
     if (this.#stream?.peer !== leader) this.close();
     if (leader === 0 || !this.#channel.network.isUp(leader)) return false;
@@ -62,7 +68,7 @@ export class GuestEvents {
     }
   }
 
-  /** A process has ended a stream. Without `stream`, its connection has closed. */
+  /** Handles the peer ending a stream. `stream` is omitted if the connection has closed. */
   ended(from: MemberId, stream = this.#stream?.id): void {
     if (this.#stream?.peer !== from || this.#stream.id !== stream) return;
     this.close();

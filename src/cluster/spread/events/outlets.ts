@@ -7,15 +7,18 @@ interface Outlet {
   /** The number of the native outlet. */
   readonly number: number;
   readonly stream: EventStream;
-  /** Whether the guest has ever needed events. Other guests get no frames after the first one. */
+  /** Whether the guest has ever subscribed to anything. If not, it gets no frames after the first. */
   isUsed: boolean;
-  /** Whether the guest has received the first frame. */
+  /** Whether the first frame has been sent to the guest. */
   isConfirmed: boolean;
-  /** Whether some of its events have to wait. */
+  /** Whether events for the guest are still waiting to be sent. */
   isLate: boolean;
 }
 
-/** The side of the leader: sends the events of one shard to the processes that lack it. */
+/**
+ * The leader's side: sends one shard's events to guests (processes that do not host the shard). An outlet is the state
+ * kept for one guest.
+ */
 export class Outlets {
   readonly #channel: Channel;
   readonly #native: NativeForwarding;
@@ -27,7 +30,10 @@ export class Outlets {
     this.#native = native;
   }
 
-  /** Handles a request. Refuses it unless this process `hasShard`. Throws `PROTOCOL` if it is malformed. */
+  /**
+   * Handles a guest's request. Opens a new stream only if this process `hasShard`. Throws `PROTOCOL` if the request is
+   * malformed.
+   */
   requested(from: MemberId, frame: StreamFrame, hasShard: boolean): void {
     if (hasShard && frame.sequence === 0 && this.#outlets.get(from)?.stream.id !== frame.stream) {
       this.remove(from);
@@ -69,11 +75,11 @@ export class Outlets {
   }
 
   /**
-   * Sends the new events, and with `reportsProgress` also a new log index. Returns whether some have to wait.
+   * Sends new events, and with `reportsProgress` also a new log index. Returns whether any events are still waiting.
    *
-   * A new outlet stays silent until this process `isCurrent`, which means that it has applied an entry of its term.
-   * Before that, the guest may have received later entries from the previous leader. It would count its new subscriptions
-   * as served up to those entries, and lose their messages if the leader changed again.
+   * A new outlet stays silent until this process `isCurrent`, meaning it has applied an entry of the current term.
+   * Until then, the guest may have received later entries from the previous leader. It would consider its new
+   * subscriptions served up to those entries, and lose their messages if the leader changed again.
    */
   send(reportsProgress: boolean, isCurrent: boolean): boolean {
     let isWaiting = false;
@@ -82,10 +88,10 @@ export class Outlets {
         outlet.isLate = true;
         continue;
       }
-      // The replies for a guest wait while its outlet is late, so even an unused outlet must get the chance to clear that flag.
+      // A guest's command replies are held back while `isLate` is set, so even an unused outlet must get to clear it.
       if (outlet.isConfirmed && !outlet.isUsed && !outlet.isLate) continue;
-      // A frame that the connection has refused is sent again unchanged, so it lacks the events of later entries. The outlet
-      // stays late for one more round. Otherwise the reply to a write could overtake the invalidation of its key.
+      // A frame that the connection refused is resent unchanged, so it does not include the events of later entries.
+      // Keep `isLate` set for one more round, or a write's reply could overtake the invalidation of its key.
       const isRepeated = outlet.stream.hasRefused;
       const result = outlet.stream.sendNext(() => this.#native.takeEvents(outlet.number, reportsProgress));
       outlet.isConfirmed ||= result === 'sent';

@@ -1,7 +1,8 @@
 /**
- * The events of one shard in a cluster with spread data: messages, invalidations, and news for blocked clients and feeds.
- * A process that holds the shard takes them from its own log, and any other one from the leader.
- * `native/src/keyspace/changes/spread/mod.rs` explains why none is lost or repeated when that changes.
+ * One shard's events under partial replication: pub/sub messages, cache invalidations, and notifications for blocked
+ * clients and change feeds. A process that hosts the shard derives them from its own log; any other process (a guest)
+ * receives them from the leader. `native/src/keyspace/changes/spread/mod.rs` explains why no event is lost or
+ * duplicated when the source changes.
  */
 import { native } from '../../../native/addon.js';
 import type { NativeForwarding } from '../../../native/addon-spread.js';
@@ -14,9 +15,12 @@ import { type Channel, decodeStreamFrame, Side } from './event-stream.js';
 import { GuestEvents } from './guest-events.js';
 import { Outlets } from './outlets.js';
 
-/** How soon frames are sent that wait for a connection or for the lock of a key. Neither causes an event. */
+/** The retry interval for frames blocked by a full connection or a key's lock. Neither signals when it becomes free. */
 const RETRY_MS = 2;
-/** How long `open()` waits for the first news of a lacked shard. A shard without a leader must not prevent the start. */
+/**
+ * How long `open()` waits for the leader's first event frame for a shard hosted elsewhere. The wait is bounded so that
+ * a leaderless shard cannot block startup.
+ */
 export const FIRST_NEWS_MS = 2_000;
 
 /** Dependencies of {@link ShardEvents}. */
@@ -32,7 +36,7 @@ export interface ShardEventsDeps extends Channel {
   readonly guard: (work: () => void) => void;
 }
 
-/** Both sides of one shard. */
+/** Forwards one shard's events in both roles: receiving them as a guest, and sending them to guests as the leader. */
 export class ShardEvents {
   readonly #deps: ShardEventsDeps;
   readonly #native: NativeForwarding;
@@ -58,9 +62,10 @@ export class ShardEvents {
   }
 
   /**
-   * Whether `open()` has to wait. Without a log index, a subscription or a feed would not know where it begins.
-   * The index of a heartbeat is not enough: a restarted leader reports that of its snapshot while it applies its log
-   * again, and a subscription would receive all those old messages. An outlet replies only after that.
+   * Whether `open()` must still wait for the leader's first event frame. Without its log index, a subscription or feed
+   * would not know where to start. A heartbeat's index is not enough: a restarted leader reports its snapshot's index
+   * while replaying its log, so a subscription would receive all those old messages. The leader sends its first event
+   * frame only after the replay.
    */
   awaitsNews(): boolean {
     const now = this.#deps.clock.now();
@@ -68,14 +73,14 @@ export class ShardEvents {
     return !this.#isHolder && !this.#guest.hasReceived && now < this.#startedAtMs + FIRST_NEWS_MS;
   }
 
-  /** A leader has applied the entry at `index`. */
+  /** Records that a leader has applied the entry at `index`. */
   noteApplied(index: LogIndex): void {
     if (this.#isHolder || index <= this.#knownIndex) return;
     this.#knownIndex = index;
     this.#native.noteApplied(index);
   }
 
-  /** This process has applied the entry at `index`. */
+  /** Called after this process has applied the entry at `index`. */
   entryApplied(index: LogIndex): void {
     this.noteApplied(index);
     this.update();
@@ -86,7 +91,7 @@ export class ShardEvents {
     if (!this.#isHolder) this.update();
   }
 
-  /** Handles a frame. Returns false if it has another kind. Throws `PROTOCOL` if it is malformed. */
+  /** Handles a frame. Returns false if it is not an event frame. Throws `PROTOCOL` if it is malformed. */
   frame(from: MemberId, kind: FrameKind, body: Buffer): boolean {
     if (kind !== FrameKind.eventsRequest && kind !== FrameKind.events && kind !== FrameKind.eventsEnd)
       return false;
@@ -99,7 +104,7 @@ export class ShardEvents {
     return true;
   }
 
-  /** Whether events for a guest have to wait. Its outcomes must not overtake them. */
+  /** Whether events for a guest are still waiting to be sent. Its command replies must not overtake them. */
   isLate(guest: MemberId): boolean {
     return this.#outlets.isLate(guest);
   }
@@ -109,13 +114,13 @@ export class ShardEvents {
     this.#guest.ended(peer);
   }
 
-  /** Called with each maintenance, which follows each entry within a few milliseconds. */
+  /** Called on each maintenance pass of the shard. */
   maintain(): void {
     this.update(true);
     this.#native.trim();
   }
 
-  /** Sends what is new. Must also be called when the leader or the connection to it has changed. */
+  /** Sends pending subscriptions and events. Must also be called when the leader or the connection to it changes. */
   update(reportsProgress = false): void {
     if (this.#isClosed) return;
     const { self, host, clock, guard } = this.#deps;
@@ -142,13 +147,16 @@ export class ShardEvents {
     return this.#deps.host.ready || this.#deps.host.leads;
   }
 
-  /** The source changes only between two entries, because the guest and its outlet count whole entries. */
+  /**
+   * Switches between the local log and the leader as the event source. This happens only between entries, because both
+   * ends of a stream count whole entries.
+   */
   #chooseSource(): void {
     const { host } = this.#deps;
     if (host.ready === this.#isHolder) return;
     if (host.applying) return;
     if (host.ready) {
-      // The leader is always ahead. If its events continued, the log of this process might never reach them.
+      // Close the stream first: the leader is always ahead, so the local log might never catch up with its events.
       this.#guest.close();
       this.#isHolder = this.#native.becomeHolder();
     } else {

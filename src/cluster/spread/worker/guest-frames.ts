@@ -1,5 +1,6 @@
 /**
- * The frames between a leader and a process that lacks the shard (rules H2 and H3). Numbers are little-endian.
+ * The frames between a shard's leader and a process that does not host the shard (rules H2 and H3). An outcome is the
+ * encoded result of one request. Numbers are little-endian.
  *
  *     reads:     count round | count firstId | request chunk
  *     outcomes:  u8 isRead | count key | count index | u32 offset | u32 total | bytes
@@ -23,7 +24,10 @@ const OUTCOMES_HEADER_BYTES = 25;
 
 /** Consecutive reads of one process. */
 export interface Reads {
-  /** Changes whenever the process sends its reads again, so that it recognizes outdated outcomes. */
+  /**
+   * Changes whenever the sender restarts its reads, for example with a new leader, so that it can discard stale
+   * outcomes.
+   */
   readonly round: number;
   /** The request id of the first read. */
   readonly firstId: number;
@@ -36,9 +40,9 @@ export interface SentOutcomes {
   readonly isRead: boolean;
   /** The session, or the round of the reads. */
   readonly key: number;
-  /** The index of the entry. For reads, a number that grows with each execution on this peer. */
+  /** The entry's log index. For reads, a counter that increases with each batch the leader executes. */
   readonly index: number;
-  /** Empty if the receiver of the reads cannot execute them. */
+  /** Empty if the peer that received the reads cannot execute them. */
   readonly outcomes: Buffer;
 }
 
@@ -54,7 +58,7 @@ export function encodeReads(shard: ShardId, { round, firstId, requests }: Reads)
   return endFrame(writer.count(round).count(firstId).bytes(requests));
 }
 
-/** Decodes and copies the body of such a frame. Throws `PROTOCOL` if it is malformed. */
+/** Decodes and copies the body of a `reads` frame. Throws `PROTOCOL` if it is malformed. */
 export function decodeReads(body: Buffer): Reads {
   return decoded(body, 'reads', (reader) => {
     return { round: reader.count(), firstId: reader.count(), requests: Buffer.from(reader.rest()) };
@@ -73,7 +77,7 @@ export function encodePiece(
   return { frame: endFrame(writer.bytes(bytes)), end: offset + bytes.length };
 }
 
-/** Decodes the body of such a frame. Throws `PROTOCOL` if it is malformed. */
+/** Decodes the body of an `outcomes` frame. Throws `PROTOCOL` if it is malformed. */
 export function decodePiece(body: Buffer): Piece {
   return decoded(body, 'outcomes', (reader) => {
     const head = { isRead: reader.flag(), key: reader.count(), index: reader.count() };
@@ -81,7 +85,7 @@ export function decodePiece(body: Buffer): Piece {
   });
 }
 
-/** Returns what `read` finds in the body of a frame. Throws `PROTOCOL` if that fails. */
+/** Parses a frame's body with `read`, and converts any exception to `PROTOCOL`. */
 export function decoded<T>(body: Buffer, what: string, read: (reader: ByteReader) => T): T {
   try {
     return read(new ByteReader(body));
@@ -90,13 +94,13 @@ export function decoded<T>(body: Buffer, what: string, read: (reader: ByteReader
   }
 }
 
-/** Joins the pieces from one process. After a missing piece, the rest of its outcomes is ignored. */
+/** Reassembles the pieces from one process. If a piece is lost, the rest of that batch of outcomes is ignored. */
 export class Pieces {
   #first: Piece | undefined;
   #parts: Buffer[] = [];
   #bytes = 0;
 
-  /** Returns the outcomes if `piece` completes them. They have memory of their own, because they go to another thread. */
+  /** Returns the outcomes if `piece` completes them. They get a dedicated buffer, because they go to another thread. */
   add(piece: Piece): SentOutcomes | undefined {
     if (piece.offset === 0) [this.#first, this.#parts, this.#bytes] = [piece, [], 0];
     const first = this.#first;
@@ -123,7 +127,10 @@ export function skipRequests(requests: Uint8Array, count: number): Uint8Array {
   return requests.subarray(at);
 }
 
-/** Splits the outcomes that a replica has collected by their sessions. `native/src/replica/spread/mod.rs` describes the layout. */
+/**
+ * Groups the outcomes collected by the native replica by session. `native/src/replica/spread/mod.rs` describes the
+ * layout.
+ */
 export function splitGuestOutcomes(collected: Uint8Array): Map<SessionId, Buffer> {
   const view = viewOf(collected);
   const parts = new Map<SessionId, Uint8Array[]>();

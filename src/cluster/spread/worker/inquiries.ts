@@ -1,18 +1,18 @@
-/** After this time without an outcome, a process asks the leader whether requests were lost. */
+/** After this long without a reply, a process retries its pending reads in case they were lost. */
 const INQUIRY_MS = 1_000;
 
-/** Decides when to send inquiries. The time between them doubles. */
+/** A retry timer with exponential backoff, for requests that have had no reply. */
 export class Inquiries {
   #sinceMs = 0;
   #afterMs = INQUIRY_MS;
 
-  /** Called when requests have outcomes, or when all of them were sent to another leader. */
+  /** Resets the backoff. Called when replies arrive, or when the pending requests are sent afresh. */
   restart(nowMs: number): void {
     this.#sinceMs = nowMs;
     this.#afterMs = INQUIRY_MS;
   }
 
-  /** Returns whether to send an inquiry now. */
+  /** Returns whether a retry is due, and if so doubles the timeout. */
   due(nowMs: number): boolean {
     if (nowMs - this.#sinceMs <= this.#afterMs) return false;
     this.#afterMs *= 2;

@@ -6,9 +6,9 @@ import { Barriers } from '../../shard/barriers.js';
 import { decodeOutcomes, type Reads, type SentOutcomes, skipRequests } from './guest-frames.js';
 import type { Outcomes, SpreadMachine } from './spread-machine.js';
 
-/** How long one turn of the event loop executes reads (rule G4). */
+/** The time budget for executing reads in one turn of the event loop (rule G4). */
 const TURN_MS = 5;
-/** Waiting frames are joined up to this size. Each further frame copies the earlier ones, so it has to be small. */
+/** Queued frames are merged up to this size. Each merge copies the earlier frames, so the limit must be small. */
 const JOINED_BYTES_MAX = 16 * 1024;
 const NO_BYTES = Buffer.alloc(0);
 
@@ -38,7 +38,7 @@ class Waiting {
     this.firstId = firstId;
     this.requests = requests;
     this.#endId = firstId;
-    // The rest of a malformed chunk can be too short for a request, so that skipping one makes no progress.
+    // A malformed chunk can end with too few bytes for a request, so also stop when skipping makes no progress.
     for (let rest = requests, bytes = 0; rest.length > 0 && rest.length !== bytes; this.#endId++) {
       bytes = rest.length;
       rest = skipRequests(rest, 1);
@@ -50,9 +50,9 @@ class Waiting {
   }
 
   /**
-   * Appends `next` if it continues these reads, and returns whether it did. An execution on the other thread costs a turn
-   * of the event loop, however few reads it has. A busy leader receives many frames in a turn, so it would fall behind
-   * without end if it executed them one by one.
+   * Appends `next` if it directly follows these reads, and returns whether it did. Each execution on the background
+   * thread costs an event loop turn, however few reads it contains. A busy leader receives many frames per turn, so
+   * executing them one by one would make it fall further and further behind.
    */
   join(next: Waiting): boolean {
     if (next.round !== this.round || next.firstId !== this.#endId) return false;
@@ -71,18 +71,19 @@ class Waiting {
 }
 
 /**
- * Executes the reads that processes send to the leader of a shard (rule H2). They pass a read barrier first, which costs no
- * message while the leader has its lease. The reads of each process run in their order, and the processes take turns.
+ * Executes the reads that processes forward to a shard's leader (rule H2). Reads first pass a read barrier (ReadIndex),
+ * which costs no messages while the leader holds its lease. Each process's reads run in order, and processes are served
+ * round-robin.
  */
 export class LeaderReads {
   readonly #deps: LeaderReadsDeps;
   #barriers: Barriers;
-  /** One item for each barrier. */
+  /** Reads waiting for their read barrier, one item per barrier. */
   #unconfirmed: Waiting[] = [];
   readonly #confirmed = new Map<MemberId, Waiting[]>();
   /** For each process with waiting reads, the last frame that was accepted. */
   readonly #newest = new Map<MemberId, Reads>();
-  /** Resolves when the reads on the other thread have ended. */
+  /** Resolves when the reads running on the background thread have finished. */
   #executing: Promise<void> | undefined;
   #isDeferred = false;
   #executions = 0;
@@ -92,7 +93,7 @@ export class LeaderReads {
     this.#barriers = this.#newBarriers();
   }
 
-  /** Whether reads are being executed, or wait for that. The keys must stay meanwhile. */
+  /** Whether reads are executing or queued for execution. The shard must not be dropped meanwhile. */
   get isBusy(): boolean {
     return this.#executing !== undefined || this.#confirmed.size > 0;
   }
@@ -102,14 +103,14 @@ export class LeaderReads {
     return this.#barriers.needsRequest;
   }
 
-  /** Accepts reads, or refuses them if this peer does not lead. A frame without requests cancels earlier ones. */
+  /** Queues reads, or rejects them if this peer is not the leader. A frame without requests cancels earlier reads. */
   add(from: MemberId, reads: Reads): void {
     if (reads.requests.length === 0) {
       this.#cancel(from, reads);
       return;
     }
     const newest = this.#newest.get(from);
-    // A process repeats reads that take long. Each copy would make the next reply later still.
+    // A process retries slow reads. Ignore the duplicates, because executing them would delay the next reply further.
     if (newest?.round === reads.round && reads.firstId <= newest.firstId) return;
     if (newest !== undefined && newest.round !== reads.round) this.forget(from);
     if (this.#deps.raft.status().role !== 'leader') {
@@ -122,7 +123,7 @@ export class LeaderReads {
     this.advance([]);
   }
 
-  /** Continues after replies of the Raft core, applied entries, or free space in a connection. */
+  /** Makes progress after read barrier replies, newly applied entries, or freed capacity on a connection. */
   advance(replies: readonly ReadState[]): void {
     const { raft, machine, clock } = this.#deps;
     for (const { id, index } of replies) this.#barriers.onReply(id, index);
@@ -132,13 +133,13 @@ export class LeaderReads {
       if (!queue.at(-1)?.join(reads)) queue.push(reads);
       this.#confirmed.set(reads.from, queue);
     }
-    // After a refusal, the request waits for the next tick. The core would refuse it again at once.
+    // If the Raft core rejected the barrier, retry on the next tick. An immediate retry would be rejected again.
     const id = replies.some(({ index }) => index < 0) ? undefined : this.#barriers.nextRequest();
     if (id !== undefined) raft.readIndex(clock.now(), id);
     this.#execute();
   }
 
-  /** Refuses the reads that have not passed their barrier. The others are linearizable in any later state. */
+  /** Rejects the reads that have not passed their barrier. Those that have remain linearizable in any later state. */
   leaderChanged(): void {
     const unconfirmed = this.#unconfirmed;
     this.#unconfirmed = [];
@@ -169,7 +170,7 @@ export class LeaderReads {
     );
   }
 
-  /** Once no read of a process waits, its repeated frames are accepted again, because their outcomes may be lost. */
+  /** Once a process has no queued reads, accepts its retries again, because the replies may have been lost. */
   #setQueue(from: MemberId, queue: Waiting[]): void {
     if (queue.length > 0) {
       this.#confirmed.set(from, queue);
@@ -190,7 +191,7 @@ export class LeaderReads {
   #execute(): void {
     const { clock, hasRoom, guard } = this.#deps;
     const untilMs = clock.now() + TURN_MS;
-    // `#executed` moves a process to the end of the map, so this loop reaches it again after the others.
+    // `#executed` moves a process to the end of the map, so this loop serves the processes round-robin.
     for (const [from, [reads]] of this.#confirmed) {
       if (this.#executing !== undefined || this.#isDeferred) return;
       if (reads !== undefined && hasRoom(from)) this.#start(reads);
@@ -225,7 +226,7 @@ export class LeaderReads {
     const { from, round } = reads;
     const queue = this.#confirmed.get(from);
     if (queue?.[0] !== reads) return;
-    // Reads can have been joined or cancelled during the execution, so only the outcomes tell which ones are finished.
+    // Reads may have been merged or cancelled during the execution, so only the outcomes tell which have finished.
     const last = outcomes === undefined ? undefined : decodeOutcomes(outcomes).at(-1);
     if (last !== undefined) reads.removeBefore(last.seq + 1);
     if (last === undefined || reads.isEmpty) queue.shift();

@@ -16,13 +16,13 @@ import type { SnapshotStore } from '../../snapshot/snapshot-store.js';
 import { POSTPONED_MS_MAX, pauseMsMax, replyOf, type SaveReply } from './save-frames.js';
 import type { SpreadSnapshots } from './spread-snapshots.js';
 
-/** The space that the file of a save must leave for the log, which is on the same disk and grows meanwhile. */
+/** Disk space that a save must leave free for the log, which shares the disk and keeps growing. */
 const SPARE_BYTES = 16 * 1024 * 1024;
 
 /** The parts of a shard that a {@link LeaderSave} uses. */
 export interface LeaderSaveDeps {
   readonly shard: ShardId;
-  /** The expected size of the file that a save has prepared and not completed yet, and its sum over all shards. */
+  /** The expected size of this shard's prepared but unwritten save file, and the total across all shards. */
   readonly unsaved: { bytes: number; total(): number };
   readonly host: Pick<ShardHost, 'raft' | 'leads' | 'applyingMs' | 'holdApply' | 'releaseApply' | 'flush'>;
   readonly machine: Pick<StateMachine, 'id' | 'applied' | 'appliedTerm'>;
@@ -34,10 +34,11 @@ export interface LeaderSaveDeps {
 }
 
 /**
- * The part of one leader in one attempt to save all shards at the same moment (rule H12). The saver calls its steps in order.
+ * One leader's part in one attempt at a point-in-time save of all shards (rule H12). The saving process drives the
+ * steps in order.
  *
- * A leader announces only the commits that it has applied (rule R6). So while it applies nothing, no process can
- * acknowledge a write that its snapshot lacks, unless another process has become the leader.
+ * A leader announces only commits that it has applied (rule R6). So while applying is paused, no process can
+ * acknowledge a write that is missing from the snapshot, unless another process has become leader.
  */
 export class LeaderSave {
   readonly #deps: LeaderSaveDeps;
@@ -46,7 +47,7 @@ export class LeaderSave {
   readonly #ending = new AbortController();
   /** Set during the pause. Cancels the timer that ends it. */
   #cancelPauseTimer: (() => void) | undefined;
-  /** The read barrier of {@link resume}, while it has no reply. */
+  /** The read barrier that {@link resume} is waiting for. */
   #barrier: { readonly id: number; readonly resolve: (isConfirmed: boolean) => void } | undefined;
   /** Set when the snapshot is taken. Resolves when {@link #file} is set. */
   #writing: Promise<void> | undefined;
@@ -59,7 +60,7 @@ export class LeaderSave {
     this.#beganAtMs = deps.clock.now();
   }
 
-  /** Whether this process has led since the first step, and has applied all entries of earlier leaders. */
+  /** Whether this process has been leader since the first step, and has applied all entries from earlier terms. */
   get leads(): boolean {
     const { host, machine } = this.#deps;
     return host.leads && host.raft.term === this.#term && machine.appliedTerm === this.#term;
@@ -70,14 +71,14 @@ export class LeaderSave {
   }
 
   /**
-   * Replies whether the snapshot could be taken now. A keyspace has one snapshot at a time, and writes must not pause
-   * while a save waits for that. Among many busy shards, one is always compacting its log, so no further one begins.
-   * Throws `IO` if the disk has no room for the files of this process.
+   * Replies whether the snapshot could be taken right now. A keyspace supports one snapshot at a time, and writes must
+   * not be paused while the save waits for that slot. With many busy shards, one is always compacting, so this also
+   * postpones new compactions. Throws `IO` if the disk has no room for this process's save files.
    */
   prepare(): SaveReply {
     const { host, machine, store, snapshots, clock } = this.#deps;
     if (!this.leads) return replyOf('refused', 'it is not the leader');
-    // All other shards would pause until this entry ends, and probably in vain.
+    // All other shards would stay paused until this entry finishes, and the attempt would probably fail anyway.
     if (host.applyingMs > pauseMsMax(host.raft)) return replyOf('refused', 'it is running a long command');
     this.#checkSpace();
     const now = clock.now();
@@ -85,7 +86,7 @@ export class LeaderSave {
     return replyOf(snapshots.isCompacting || store.io.isSaving(machine.id) ? 'wait' : 'done');
   }
 
-  /** Stops applying entries, and takes the snapshot. The pause ends by itself if {@link resume} does not follow. */
+  /** Stops applying entries and takes the snapshot. The pause times out if {@link resume} does not follow. */
   async pause(format: SaveFormat): Promise<SaveReply> {
     const { unsaved, host, machine, snapshots, clock } = this.#deps;
     if (this.#cancelPauseTimer !== undefined || this.hasSnapshot)
@@ -109,16 +110,16 @@ export class LeaderSave {
   }
 
   /**
-   * Ends the pause. The reply confirms that the shard has acknowledged no write between the snapshot and this call. A
-   * leader that is cut off does not know that it has been replaced, so that needs a read barrier.
+   * Ends the pause. A `done` reply confirms that the shard acknowledged no write between the snapshot and this call.
+   * That requires a read barrier, because a partitioned leader does not know that it has been replaced.
    */
   async resume(): Promise<SaveReply> {
     const { host, clock, guard } = this.#deps;
     const refusal = this.#refusal();
     this.#endPause();
     if (refusal !== undefined) return refusal;
-    // The other barriers of this shard count upwards from multiples of 2^16. So the id just below such a multiple is
-    // the least likely to be in use, and the reply to an earlier barrier is not taken for this one.
+    // This shard's other barrier ids count up from multiples of 2^16. An id just below such a multiple is the least
+    // likely to collide, which would let the reply to an earlier barrier confirm this one.
     const id = (clock.random32() + 1) * 2 ** 16 - 1;
     const { promise: isConfirmed, resolve } = deferred<boolean>();
     this.#barrier = { id, resolve };
@@ -144,11 +145,11 @@ export class LeaderSave {
     return { state: 'done', sizeBytes: file.sizeBytes, bytes: chunk.data };
   }
 
-  /** Ends the pause at once. Resolves when the keys are no longer read, and the file is gone. */
+  /** Ends the pause immediately. Resolves once the keyspace is no longer being read and the file is gone. */
   async end(): Promise<void> {
     const { unsaved, snapshots } = this.#deps;
     if (!this.hasSnapshot) {
-      // The log may be compacted before the next attempt postpones that again.
+      // Allow log compaction until the next attempt postpones it again.
       snapshots.postponedUntilMs = 0;
       unsaved.bytes = 0;
     }
@@ -160,8 +161,9 @@ export class LeaderSave {
   }
 
   /**
-   * A full disk would stop the writes of the log. All shards that this process leads write their files to the same disk at
-   * the same time, so the last one to be prepared checks their sum. The memory of the keys stands for the size of a file.
+   * Throws `IO` unless the save fits on the disk, because a full disk would stall the log. All shards led by this
+   * process write to the same disk concurrently, so the last one to be prepared checks their total. A file's size is
+   * estimated by the keyspace's memory usage.
    */
   #checkSpace(): void {
     const { unsaved, machine, store } = this.#deps;
@@ -186,17 +188,17 @@ export class LeaderSave {
   }
 
   /**
-   * Writes the snapshot to the disk of this process, so that a slow saver costs it no memory. The file takes space from
-   * the log until the save ends. It loses its name as soon as it is complete and open. Until then it is a draft, which the
-   * next start removes after a crash.
+   * Writes the snapshot to the local disk, so that a slow saving process costs this leader no memory. The file is
+   * unlinked as soon as it is complete and open, but takes up disk space until the save ends. Before that it is a
+   * draft, which the next start removes after a crash.
    */
   async #write(snapshot: NativeSnapshot): Promise<SnapshotSource | SaveReply> {
     const { machine, store } = this.#deps;
     const mark = { index: machine.applied, term: machine.appliedTerm };
     const path = store.draftPath(mark);
     try {
-      // Writers wait when a snapshot has too many old values. So this job does not queue behind those of other shards.
-      // It has no further threads instead, because all shards that this process leads are written at the same time.
+      // Writers block when a snapshot accumulates too many old values, so this job must not queue behind other shards'
+      // jobs. In exchange it uses no extra threads, because all shards led by this process are written concurrently.
       const job = translated(() => snapshot.save(path, 0, false), path);
       await resultOf(job, path, { signal: this.#ending.signal });
       return (await openFileSource(store.io, path, mark)) ?? replyOf('refused', 'its file was removed');
@@ -206,7 +208,10 @@ export class LeaderSave {
   }
 }
 
-/** Returns the reply for a step that has thrown. The store continues: its keys are intact, and the file is removed. */
+/**
+ * Converts a step's exception into a `failed` reply. The store keeps running: its keys are intact, and the file is
+ * removed.
+ */
 export function failureReplyOf(error: unknown): SaveReply {
   return replyOf('failed', `${error instanceof HoldfastError ? error.code : 'IO'} ${messageOf(error)}`);
 }

@@ -1,4 +1,4 @@
-/** Turns the changes of the placement table, and the reports of the leaders, into the event `move`. */
+/** Derives `move` events from changes to the placement table and from the shard leaders' reports. */
 import { type Configuration, type PlacementTable, rowOf } from '../../../raft/configuration.js';
 import type { LeaderReports } from '../../leader-reports.js';
 import type { HostEvent } from '../../protocol.js';
@@ -7,7 +7,9 @@ import { movesBetween, type PlannedMove } from '../placement-table.js';
 
 type MoveEvent = Extract<HostEvent, { event: 'move' }>;
 
-/** The moves as one process observes them. A move starts when its row changes, and finishes when the voters follow the row. */
+/**
+ * Tracks moves as seen by one process. A move starts when a shard's row changes, and finishes when its voters match.
+ */
 export class MoveEvents {
   readonly #reports: LeaderReports;
   readonly #emit: (event: MoveEvent) => void;
@@ -20,8 +22,8 @@ export class MoveEvents {
   }
 
   /**
-   * Called often with the committed configuration of shard 0, but only after this process has caught up. The tables that it
-   * replays at its start are no news.
+   * Called frequently with shard 0's committed configuration, but only once this process has caught up. Tables replayed
+   * at startup must not produce events.
    */
   observe(configuration: Configuration, moves: Pick<Moves, 'status'>): void {
     const { placement = [] } = configuration;

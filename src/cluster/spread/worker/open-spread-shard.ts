@@ -1,4 +1,4 @@
-/** Creates the parts of a shard that differ with spread data. */
+/** Creates the shard components that differ under partial replication. */
 import type { WorkerSettings } from '../../../options/open.js';
 import { memberOf, revisionOf } from '../../../raft/configuration.js';
 import type { MemberChangesDeps } from '../../members/member-changes.js';
@@ -17,7 +17,7 @@ type Parts = SnapshotsDeps &
   RoleDeps &
   Omit<SpreadShardDeps, 'snapshots' | 'survivor' | 'machine'> & { readonly settings: WorkerSettings };
 
-/** Also replaces the role of the host. */
+/** Creates a shard's membership and snapshot components, and replaces `host.role`. */
 export function openSpreadShard(parts: Parts, changing: MemberChangesDeps) {
   const { shard, self, settings, host, machine, reports } = parts;
   if (!(machine instanceof SpreadMachine))
@@ -44,7 +44,7 @@ class FirstShard extends SpreadShard {
   }
 
   override reported(): void {
-    // The leader may have waited for the end of a move.
+    // Wake the leader of shard 0, which may be waiting for this report to start the next move.
     if (this.#deps.host.leads) this.#deps.alarm.changed();
     this.maintained();
   }
@@ -55,8 +55,9 @@ class FirstShard extends SpreadShard {
   }
 
   /**
-   * After a restart, the commit index of shard 0 is that of its snapshot until a leader announces a newer one. The table at this
-   * index can be of any age, and its differences from the present voters would look like moves.
+   * Reports moves only once this process is ready. After a restart, shard 0's commit index is that of its snapshot
+   * until a leader announces a newer one. The table at that index can be arbitrarily old, and its differences from the
+   * current voters would look like moves.
    */
   override status(): Partial<HostStatus> {
     const { raft } = this.#deps;

@@ -3,28 +3,32 @@ import type { MemberId } from '../../../raft/types.js';
 import type { Network } from '../../transport.js';
 import { encodePiece, type SentOutcomes } from './guest-frames.js';
 
-/** A piece leaves only while fewer bytes wait for the connection, so that a large reply delays entries only briefly. */
+/**
+ * Pieces are sent only while the connection's backlog is below this, so a large reply delays log entries only briefly.
+ */
 const CONNECTION_BYTES_MAX = 2 * 1024 * 1024;
-/** With this size of waiting outcomes, no further reads of the process are executed. */
+/** Backpressure: with this many bytes of outcomes queued for a process, its further reads are not executed. */
 const READS_BYTES_MAX = 1024 * 1024;
-/** Entries cannot wait for a slow process. Above this size, their outcomes are left out, and the process asks again. */
+/**
+ * Applying entries cannot wait for a slow process. Beyond this backlog its outcomes are dropped, and it has to retry.
+ */
 const BYTES_MAX = 256 * 1024 * 1024;
 
 interface Queue {
   readonly waiting: SentOutcomes[];
-  /** How many bytes of the first outcomes have left. */
+  /** How many bytes of `waiting[0]` have been sent. */
   offset: number;
   bytes: number;
 }
 
-/** The outcomes that wait for the connections to other processes, in their order. */
+/** Per-process FIFO queues of outcomes (encoded replies) that are waiting for room on a connection. */
 export class Outbox {
   readonly #shard: ShardId;
   readonly #network: Pick<Network, 'hasCapacity' | 'send' | 'isUp'>;
   readonly #queues = new Map<MemberId, Queue>();
   readonly #mustWait: (to: MemberId) => boolean;
 
-  /** `mustWait` returns whether other frames for a process have to leave first. */
+  /** `mustWait` returns whether other frames for a process must be sent first. */
   constructor(shard: ShardId, network: Network, mustWait: (to: MemberId) => boolean) {
     this.#mustWait = mustWait;
     this.#shard = shard;
@@ -40,7 +44,10 @@ export class Outbox {
     return (this.#queues.get(to)?.bytes ?? 0) < READS_BYTES_MAX;
   }
 
-  /** Sends outcomes after the earlier ones. Returns false if they are left out. */
+  /**
+   * Queues outcomes behind the earlier ones. Returns false if they are dropped: the backlog is full or the peer is
+   * down.
+   */
   add(to: MemberId, sent: SentOutcomes): boolean {
     const queue = this.#queues.get(to) ?? { waiting: [], offset: 0, bytes: 0 };
     if (queue.bytes > BYTES_MAX || !this.#network.isUp(to)) return false;
@@ -55,7 +62,7 @@ export class Outbox {
     for (const [to, queue] of this.#queues) this.#send(to, queue);
   }
 
-  /** The connection has closed. The process repeats its requests on the next one. */
+  /** Discards the queue of a disconnected process, which will resend its requests after reconnecting. */
   clear(to: MemberId): void {
     this.#queues.delete(to);
   }

@@ -5,9 +5,9 @@ import type { PostFromShard } from '../../protocol.js';
 import { decodeOutcomes, type Reads, type SentOutcomes, skipRequests } from './guest-frames.js';
 import { Inquiries } from './inquiries.js';
 
-/** Size of the reads that a leader receives before their outcomes are known. A single chunk may be larger. */
+/** The maximum size of reads in flight to the leader. A single chunk may exceed it. */
 const WINDOW_BYTES_MAX = 4 * 1024 * 1024;
-/** The pause after a refusal, and the time between attempts while the leader cannot be reached. */
+/** The retry delay after a rejection, and while the leader is unreachable. */
 const RETRY_MS = 10;
 const NO_REQUESTS = new Uint8Array(0);
 
@@ -21,7 +21,7 @@ export interface OwnReadsDeps {
   readonly post: PostFromShard;
 }
 
-/** A request chunk, without the reads that have their outcomes. */
+/** The reads of a request chunk that are still unanswered. */
 interface Chunk {
   firstId: number;
   readonly endId: number;
@@ -30,20 +30,21 @@ interface Chunk {
 }
 
 /**
- * The reads that this process sends to the leader of a shard, until their outcomes arrive (rule H2).
+ * Tracks the reads that this process forwards to a shard's leader until they are answered (rule H2).
  *
- * A read has no effect, so it is simply sent again when the leader or the connection changes. But the pipeline of a Redis
- * client must never see an older state in a later reply. So outcomes count only if they belong to the newest round, and
- * if the leader has executed their reads in order. Anything else, also a refusal, begins a new round.
+ * Reads have no side effects, so they are simply resent, in a new round, when the leader or the connection changes. But
+ * a pipelining Redis client must never see an older state in a later reply. So outcomes are accepted only if they
+ * belong to the current round and the leader executed the reads in order. A gap, a reordering or a rejection starts a
+ * new round.
  */
 export class OwnReads {
   readonly #deps: OwnReadsDeps;
   readonly #inquiries = new Inquiries();
   readonly #chunks: Chunk[] = [];
   #nextId = 1;
-  /** Starts at random, because a leader can still send outcomes for the previous run of this process. */
+  /** Starts at a random value, because a leader may still send outcomes meant for this process's previous run. */
   #round: number;
-  /** The leader's number of the last execution that has counted in this round. */
+  /** The leader's execution counter from the last outcomes accepted in this round. */
   #execution = 0;
   /** How many of `#chunks` were sent in this round, and their size. */
   #sent = 0;
@@ -61,7 +62,7 @@ export class OwnReads {
     return this.#chunks.length > 0;
   }
 
-  /** When the next read is overdue. */
+  /** When the oldest pending read times out. */
   get deadlineMs(): Milliseconds {
     return this.#chunks[0]?.deadlineMs ?? Number.POSITIVE_INFINITY;
   }
@@ -91,16 +92,19 @@ export class OwnReads {
   }
 
   tick(now: Milliseconds): void {
-    // The round stays, so that the outcomes of the first copy still count if they are only late.
+    // Retry within the same round, so that the outcomes of the first attempt are still accepted if they are merely
+    // late.
     if (this.#sent > 0 && this.#inquiries.due(now))
       [this.#sent, this.#sentBytes, this.#retryAtMs] = [0, 0, now];
     if (now >= this.#retryAtMs) this.#send();
   }
 
   /**
-   * Rejects the reads with a deadline up to `untilMs`, and cancels them on the leader, so that later reads do not wait for
-   * them there. The round must stay. After a stall, reads time out as often as they had started. If that is more than once
-   * in a round trip, and each timeout began a round, no outcome would ever arrive in its own round again.
+   * Rejects the reads whose deadline is at or before `untilMs`, and cancels them on the leader so that later reads do
+   * not queue behind them.
+   *
+   * This must not start a new round. After a stall, reads time out at the rate at which they were issued. If that is
+   * more than once per round trip and each timeout started a round, every reply would arrive for an outdated round.
    */
   expire(untilMs: Milliseconds, code: 'NO_QUORUM' | 'TIMEOUT'): void {
     const { shard, post } = this.#deps;

@@ -1,4 +1,7 @@
-/** `store.members.recover()` with spread data, where each shard without a majority is recovered by itself (rules H11 and H13). */
+/**
+ * `store.members.recover()` under partial replication, where each shard that has lost its majority is recovered
+ * separately (rules H11 and H13).
+ */
 import type {
   LeaderlessRequest,
   MemberReply,
@@ -32,7 +35,7 @@ import {
 } from '../recovery-plan.js';
 import { SpreadMembership } from '../spread-membership.js';
 
-/** The parts of the process that an operator has asked. */
+/** The components of the process that handles the operator's recovery request. */
 interface Survivor {
   readonly setup: WorkerSetup;
   readonly self: Member;
@@ -49,7 +52,7 @@ interface Survivor {
   };
 }
 
-/** Returns the membership of a process, and the handler for an operator's request or for the survey of a process that has one. */
+/** Creates a process's membership, and the handler for operators' recovery requests and other processes' surveys. */
 export function recoverableMembership(
   deps: MembershipDeps,
   parts: () => Omit<Survivor, 'membership'>,
@@ -69,7 +72,8 @@ export function recoverableMembership(
 
 function storeContinued({ identity, worker }: Survivor, founding: FoundingRecord): void {
   identity?.refound(founding, identity.members);
-  // A leader must resign at once, as at a vote in a roll call. A shard that is not open yet enters the term with its first tick.
+  // Enter the new term now, so that a leader steps down immediately, as it does when voting in a roll call. A shard
+  // that is not open yet enters the term on its first tick.
   worker.rollCallShard(0)?.vote(startOf(founding.recovery?.generation ?? 0).term);
 }
 
@@ -80,7 +84,10 @@ function generationsOf({ setup, worker }: Survivor): number[] | undefined {
   return opened.map(({ term }) => generationOf(term));
 }
 
-/** Begins the recovery of shard 0 if it needs one. Otherwise plans those of the other shards, and changes nothing. */
+/**
+ * Starts the recovery of shard 0 if it needs one. Otherwise only plans the other shards' recoveries, without side
+ * effects.
+ */
 async function recover(survivor: Survivor, request: RecoverRequest): Promise<MemberReply> {
   const { self, membership, network, worker } = survivor;
   const { emptyShards = [], survivors } = request;
@@ -129,7 +136,10 @@ async function recover(survivor: Survivor, request: RecoverRequest): Promise<Mem
   };
 }
 
-/** Asks all connected processes what they have, because any of them may have the newest copy. Returns a reason if one is missing. */
+/**
+ * Asks all connected processes for the state of their logs, because any of them may have the newest copy. Returns a
+ * reason to wait if a survey is missing.
+ */
 async function surveyAll(survivor: Survivor, members: Configuration): Promise<Survey[] | string> {
   const { network, membership, setup } = survivor;
   const others = [...network.connected.values()].filter(({ id }) => membership.sharesCluster(id));

@@ -18,18 +18,20 @@ const REQUEST_BYTES = 19;
 const REPLY_HEADER_BYTES = 17;
 const PAUSE_MS_MIN = 1_000;
 
-/** How long an attempt waits for all leaders to be ready. They do not compact their logs meanwhile, which therefore grow. */
+/**
+ * How long an attempt waits for all leaders to be ready. Their logs grow meanwhile, because compaction is postponed.
+ */
 export const POSTPONED_MS_MAX = 60_000;
 
-/** The steps of a save in their order. The position in this list is the number in a frame. */
+/** The steps of a save, in order. A step's index in this list is its wire encoding. */
 const STEPS = ['prepare', 'pause', 'resume', 'read', 'end'] as const;
 const STATES = ['done', 'wait', 'refused', 'failed'] as const;
 
 /** Asks a leader for one step of a save. Only `end` gets no reply. */
 export interface SaveRequest extends SaveFormat {
-  /** The reply repeats this number, so that a late one is not taken for the reply to the next step. */
+  /** Echoed in the reply, so that a late reply is not mistaken for the reply to the next step. */
   readonly serial: number;
-  /** A random number, which is the same in all requests of one attempt. */
+  /** A random id shared by all requests of one attempt. */
   readonly save: number;
   readonly step: (typeof STEPS)[number];
 }
@@ -37,8 +39,8 @@ export interface SaveRequest extends SaveFormat {
 /** The result of a step. */
 export interface SaveReply {
   /**
-   * After `wait`, the saver repeats the request. After `refused`, the attempt is over, but the next one can succeed.
-   * After `failed`, it would fail in the same way.
+   * `wait`: resend the request. `refused`: this attempt is over, but the next may succeed. `failed`: another attempt
+   * would fail the same way.
    */
   readonly state: (typeof STATES)[number];
   /** For a `read` that is done: the size of the whole file. Otherwise 0. */
@@ -52,7 +54,10 @@ export function replyOf(state: SaveReply['state'], reason = ''): SaveReply {
   return { state, sizeBytes: 0, bytes: Buffer.from(reason) };
 }
 
-/** Returns how long a leader pauses at most. The pause needs a round trip, so the limit grows on a slow network (rule E13). */
+/**
+ * Returns the longest that a leader may pause. The pause spans a round trip, so the limit grows on a slow network (rule
+ * E13).
+ */
 export function pauseMsMax(raft: Pick<Raft, 'electionTimeoutMs'>): Milliseconds {
   return Math.max(PAUSE_MS_MIN, raft.electionTimeoutMs);
 }
@@ -64,7 +69,7 @@ export function encodeSaveRequest(shard: ShardId, request: SaveRequest): Buffer 
   return endFrame(writer.u8(STEPS.indexOf(step)).u8(version).u8(Number(compress)));
 }
 
-/** Decodes the body of such a frame. Throws `PROTOCOL` if it is malformed. */
+/** Decodes the body of a `saveRequest` frame. Throws `PROTOCOL` if it is malformed. */
 export function decodeSaveRequest(body: Buffer): SaveRequest {
   return decoded(body, 'a request of a save', (reader) => {
     const head = { serial: reader.count(), save: reader.count(), step: oneOf(STEPS, reader) };
@@ -79,7 +84,7 @@ export function encodeSaveReply(shard: ShardId, serial: number, reply: SaveReply
   return endFrame(writer.count(serial).u8(STATES.indexOf(state)).count(sizeBytes).bytes(bytes));
 }
 
-/** Decodes and copies the body of such a frame. Throws `PROTOCOL` if it is malformed. */
+/** Decodes and copies the body of a `saveReply` frame. Throws `PROTOCOL` if it is malformed. */
 export function decodeSaveReply(body: Buffer): SaveReply & Pick<SaveRequest, 'serial'> {
   return decoded(body, 'a reply of a save', (reader) => {
     const head = { serial: reader.count(), state: oneOf(STATES, reader) };

@@ -16,7 +16,7 @@ import {
   type SaveRequest,
 } from './save-frames.js';
 
-/** A chunk leaves only while fewer bytes wait for the connection, so that it delays entries only briefly. */
+/** Chunks are sent only while the connection's backlog is below this, so they delay log entries only briefly. */
 const CONNECTION_BYTES_MAX = 2 * 1024 * 1024;
 
 /** Dependencies of {@link SaveRequests}. */
@@ -26,22 +26,25 @@ export interface SaveRequestsDeps extends LeaderSaveDeps {
   readonly settings: Pick<WorkerSettings, 'self' | 'timeoutMs' | 'failFast'>;
 }
 
-/** A save for which this process was asked as the leader. */
+/** A save that this process is serving as the shard's leader. */
 interface Served {
   readonly from: MemberId;
   readonly save: LeaderSave;
-  /** Cancels the timer that ends the save when its saver has become silent. */
+  /** Cancels the timer that aborts the save if the saving process goes silent. */
   cancelTimer: () => void;
 }
 
-/** Sends the requests of this process's saves to the leader of one shard, and as that leader answers them (rule H12). */
+/**
+ * Both ends of the save protocol for one shard: sends this process's requests to the leader, and answers requests when
+ * this process is the leader (rule H12).
+ */
 export class SaveRequests {
   readonly #deps: SaveRequestsDeps;
   /** By {@link SaveRequest.save}, the oldest first. */
   readonly #served = new Map<number, Served>();
   /** The saves that have ended, but still use the keys or a file. */
   readonly #ending = new Set<Promise<void>>();
-  /** The requests of this process without a reply, by {@link SaveRequest.serial}. */
+  /** This process's in-flight requests, keyed by {@link SaveRequest.serial}. */
   readonly #asked = new Map<number, { readonly to: MemberId; readonly settle: (reply: SaveReply) => void }>();
   #serial = 0;
   #isClosed = false;
@@ -50,7 +53,7 @@ export class SaveRequests {
     this.#deps = deps;
   }
 
-  /** Whether a save may read the keys, which must stay meanwhile. */
+  /** Whether a save may be reading the keyspace. The shard must not be dropped meanwhile. */
   get isBusy(): boolean {
     return this.#served.size > 0 || this.#ending.size > 0;
   }
@@ -75,7 +78,8 @@ export class SaveRequests {
   ask(to: MemberId, unnumbered: Omit<SaveRequest, 'serial'>): Promise<SaveReply> {
     const { host, clock } = this.#deps;
     const serial = ++this.#serial;
-    // The other leaders pause no longer than this. But a chunk can wait behind those of all other shards.
+    // The other leaders pause for at most `pauseMsMax`, so waiting longer is pointless. A `read` gets more time,
+    // because its chunk can queue behind those of all other shards.
     const timeoutMs = unnumbered.step === 'read' ? ACK_TIMEOUT_MS : pauseMsMax(host.raft);
     const { promise, resolve: settle } = deferred<SaveReply>();
     const onLate = () => replyOf('refused', 'it has not replied in time');
@@ -85,7 +89,7 @@ export class SaveRequests {
     return reply.finally(() => this.#asked.delete(serial));
   }
 
-  /** Sends a request without waiting for a reply. Returns false if it cannot leave. */
+  /** Sends a request without waiting for a reply. Returns false if it cannot be sent. */
   tell(to: MemberId, request: SaveRequest): boolean {
     const { shard, self, network, clock } = this.#deps;
     if (this.#isClosed) return false;
@@ -110,7 +114,10 @@ export class SaveRequests {
     for (const { save } of this.#served.values()) save.advanced(reads);
   }
 
-  /** The connections to a peer are closed. Its saves end, so that no write waits for a saver that has crashed. */
+  /**
+   * Aborts a disconnected peer's saves, so that writes never wait for a crashed process, and fails the requests sent to
+   * it.
+   */
   peerDown(peer: MemberId): void {
     for (const [id, { from }] of this.#served) if (from === peer) this.#end(id);
     for (const { to, settle } of this.#asked.values())
@@ -162,12 +169,12 @@ export class SaveRequests {
   }
 
   #prepare(id: number, save: LeaderSave): SaveReply {
-    // Two saves that pause at the same time would each get the snapshots of some shards, and both would start again. So
-    // the leader of shard 0 lets one pass at a time. If all leaders did so, two saves could wait for each other.
+    // Two saves pausing concurrently would each get the snapshots of some shards, and both would have to restart. So
+    // the leader of shard 0 admits one save at a time. If every leader did that, two saves could deadlock.
     const first = [...this.#served].find(([, other]) => other.save.leads && !other.save.hasSnapshot)?.[0];
     const mustWait = this.#deps.shard === 0 && save.leads && first !== id;
     const reply = mustWait ? replyOf('wait') : save.prepare();
-    // The next request begins anew, because this process may be elected until then.
+    // Discard the state so that the next `prepare` starts afresh: this process may have been elected by then.
     if (reply.state === 'refused') this.#end(id);
     return reply;
   }

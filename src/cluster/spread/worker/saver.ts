@@ -1,6 +1,6 @@
 /**
- * Saves all shards of a cluster with spread data at the same moment, with one file for each shard (rule H12). It runs on the
- * shard worker, because all writes of the cluster would otherwise wait for a busy event loop of the application.
+ * Coordinates a point-in-time save of all shards under partial replication, with one file per shard (rule H12). It runs
+ * on the shard worker, because a busy application event loop would otherwise prolong the cluster-wide write pause.
  */
 
 import { randomInt } from 'node:crypto';
@@ -17,11 +17,11 @@ import type { SaveCalls, SaveJob } from '../../spread-protocol.js';
 import { POSTPONED_MS_MAX, type SaveReply, type SaveRequest } from './save-frames.js';
 import type { SpreadShard } from './spread-shard.js';
 
-/** How often a save begins before it gives up. Each attempt can pause the writes. */
+/** How many times a save is attempted. Each attempt can pause writes. */
 const ATTEMPTS_MAX = 5;
-/** The time between two attempts, in which the writes that have waited are applied. */
+/** The delay between attempts, which lets the paused writes be applied. */
 const RETRY_MS = 250;
-/** How soon a request is repeated after the reply `wait`. */
+/** The delay before resending a request that was answered with `wait`. */
 const POLL_MS = 20;
 /** The progress is reported when it has grown by this fraction. */
 const PROGRESS_STEP = 0.01;
@@ -29,10 +29,10 @@ const ADVICE = 'Try again, or use the option stale, with which each shard has it
 
 type Shard = Pick<SpreadShard, 'saves' | 'describe' | 'isIsolated'>;
 
-/** Ends an attempt for a reason that may be gone in the next one. */
+/** A transient failure, which aborts only the current attempt. */
 class Interruption extends Error {}
 
-/** Runs the job that the application sends through `port`, until it has ended or that port is closed. */
+/** Runs the save that the application thread requests through `port`. Closing `port` aborts it. */
 export function serveSave(shards: readonly Shard[], port: MessagePort): void {
   const ending = new AbortController();
   port.once('close', () => ending.abort());
@@ -108,14 +108,14 @@ class Attempt {
     const report = () => onProgress(parts.reduce((sum, { done }) => sum + done, 0) / parts.length);
     while ((await this.#all((part) => this.#prepareInTime(part))).includes(false)) await sleep(POLL_MS);
     await this.#all((part) => this.#ask(part, 'pause'));
-    // This is the moment of the save, if each leader confirms that it has paused until now.
+    // This instant is the save's point in time, provided that every leader confirms it has stayed paused until now.
     await this.#all((part) => this.#ask(part, 'resume'));
     await this.#all((part) => this.#receive(part, report));
   }
 
   /**
-   * Runs `step` for all shards. The first failure ends the pauses of all leaders at once. It is thrown only when all steps
-   * have ended, because the next attempt writes to the same files.
+   * Runs `step` for all shards. The first failure immediately ends every leader's pause, but is rethrown only after all
+   * steps have settled, because the next attempt writes to the same files.
    */
   async #all<T>(step: (part: Part) => Promise<T>): Promise<T[]> {
     const steps = this.#parts.map(step);
@@ -130,8 +130,8 @@ class Attempt {
   }
 
   /**
-   * As {@link #prepare}, but ends the attempt if the leaders have not been ready together for too long. A shard without a
-   * leader has its own limit, and its own error.
+   * Like {@link #prepare}, but aborts the attempt if the leaders are still not all ready after `POSTPONED_MS_MAX`. A
+   * leaderless shard has its own timeout and error.
    */
   async #prepareInTime(part: Part): Promise<boolean> {
     const isReady = await this.#prepare(part);
@@ -141,7 +141,9 @@ class Attempt {
     throw new Interruption(`${part.shard.describe()}: ${reason}`);
   }
 
-  /** Returns whether the present leader is ready. No write has paused yet, so an election only delays this attempt. */
+  /**
+   * Returns whether the current leader is ready. Writes are not paused yet, so an election only delays this attempt.
+   */
   async #prepare(part: Part): Promise<boolean> {
     const { saves } = part.shard;
     if (part.leader !== saves.leader) this.#end(part);
@@ -159,7 +161,7 @@ class Attempt {
   }
 
   async #receive(part: Part, onChunk: () => void): Promise<void> {
-    // The application removes the file when it aborts the save. It must not be created again.
+    // Open with `r+`: the application removes the file when it aborts the save, and it must not be recreated.
     const file = await open(part.path, 'r+');
     try {
       await file.truncate();

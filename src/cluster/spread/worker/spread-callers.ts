@@ -1,6 +1,6 @@
 /**
- * Lets several threads share the reads at the leader of a shard (rule H2). Each caller numbers its own reads, and the worker
- * numbers all of them. This module translates the request ids.
+ * Multiplexes the forwarded reads of several threads to a shard's leader (rule H2). Each calling thread numbers its own
+ * reads, while the worker numbers all reads in one sequence. This class translates between the two request ids.
  */
 import type { ShardId } from '../../../engine/router.js';
 import { type Caller, Callers } from '../../callers.js';
@@ -29,12 +29,12 @@ export class SpreadCallers extends Callers {
   }
 }
 
-/** Consecutive requests of one caller, with the ids of the worker. */
+/** Consecutive requests of one caller, in the worker's numbering. */
 interface IdRange {
   readonly caller: Caller;
   readonly firstId: number;
   lastId: number;
-  /** An id of the worker minus the id of the caller. */
+  /** The worker's id minus the caller's id. */
   readonly offset: number;
 }
 
@@ -42,7 +42,7 @@ interface IdRange {
 class ReadIds {
   readonly #shard: ShardId;
   readonly #requestCounts = new Map<Caller, number>();
-  /** Ascending. The last range remains when it is settled. */
+  /** In ascending order. The last range is kept even after all its reads have settled. */
   readonly #ranges: IdRange[] = [];
 
   constructor(shard: ShardId) {
@@ -59,8 +59,8 @@ class ReadIds {
   }
 
   /**
-   * Requests are applied in order, so each outcome belongs to the first range or is a repetition. A repetition
-   * is translated to an id that the caller has already settled, and is ignored there.
+   * Routes outcomes to their callers. Reads complete in order, so each outcome either belongs to the oldest unsettled
+   * range or is a duplicate. A duplicate maps to an id that the caller has already settled, and is ignored there.
    */
   outcomes(outcomes: Uint8Array, base: number): void {
     let start = 0;
@@ -68,7 +68,7 @@ class ReadIds {
     const sendUpTo = (position: number): void => {
       const range = this.#ranges[0];
       if (range === undefined || position === start) return;
-      // `postMessage` copies the whole memory of a view, so a part is first copied to memory of its own.
+      // `postMessage` copies a view's entire backing buffer, so copy a partial view to its own buffer first.
       const isWhole = position - start === outcomes.length;
       const part = isWhole ? outcomes : new Uint8Array(outcomes.subarray(start, position));
       range.caller({ type: 'outcomes', shard: this.#shard, base: base - range.offset, outcomes: part });

@@ -1,4 +1,4 @@
-/** What a state machine and its platform can do in addition with spread data. */
+/** Extends the state machine and its platform for partial replication. */
 import { native } from '../../../native/addon.js';
 import type { ShardMemory } from '../../../native/addon-spread.js';
 import { type WakeUps, wakeUpSocket } from '../../../native/wake-up-socket.js';
@@ -14,11 +14,12 @@ export class SpreadMachine extends StateMachine {
   protected readonly readWaitMs: number = 1;
 
   /**
-   * H2: executes the first reads of a request chunk, and returns their outcomes with numbers from `firstSeq` on. If they take
-   * long, it returns `pending`, and calls `onRead` later. {@link collectRead} must then be called before the next read.
+   * Executes a prefix of a request chunk's reads, and returns their outcomes numbered from `firstSeq` (H2). If they are
+   * slow, returns `pending` and calls `onRead` later. {@link collectRead} must then be called before the next read.
    */
   read(requests: Uint8Array, firstSeq: number, onRead: () => void): Outcomes | 'pending' {
-    // An entry on the other thread could lock a key for seconds, just after this thread has found it free.
+    // Do not read inline while the background thread executes an entry. It could lock a key for seconds, just after
+    // this thread has found the key unlocked.
     const mayInline = (this.log?.get(Field.executing) ?? -1) < 0;
     const outcomes = native.replicaRead(this.id, requests, firstSeq, mayInline, this.readWaitMs);
     if (outcomes !== false) return outcomes ?? undefined;
@@ -30,14 +31,14 @@ export class SpreadMachine extends StateMachine {
     return native.replicaCollect(this.id, true) ?? undefined;
   }
 
-  /** H10: returns the size and the limit of the shard, or null without a memory limit. */
+  /** Returns the shard's memory usage and limit, or null without a memory limit (H10). */
   memory(): ShardMemory | null {
     return native.replicaMemory(this.id);
   }
 }
 
 export interface SpreadPlatform extends Platform {
-  /** Reports that native code has events or subscriptions to send. Without it, shards exchange no events (rule H9). */
+  /** Signals that native code has events or subscriptions to send. If absent, shards forward no events (rule H9). */
   readonly wakeUps?: WakeUps | undefined;
 }
 

@@ -29,12 +29,15 @@ interface Deps extends MemberChangesDeps {
   readonly machine: Pick<SpreadMachine, 'memory'>;
 }
 
-/** The members of a shard with spread data. Shard 0 also changes the placement table (rule H5), and the others follow their rows (H6). */
+/**
+ * Membership changes under partial replication. Shard 0 also changes the placement table (rule H5), and every other
+ * shard adjusts its voters to match its row in that table (H6).
+ */
 export class SpreadMembers extends MemberChanges {
-  /** Only shard 0 uses them. */
+  /** Used only by shard 0. */
   readonly moves: Moves;
   readonly #deps: Deps;
-  /** Whether this process has begun the last step of a change of the voters, and has not reported its end. */
+  /** Whether this process has seen a joint configuration as the leader, and has not yet reported its completion. */
   #isCompleting = false;
 
   constructor(deps: Deps) {
@@ -43,7 +46,7 @@ export class SpreadMembers extends MemberChanges {
     this.moves = new Moves(deps.reports, () => deps.host.raft.configurations);
   }
 
-  /** The error of a call names the members of its shard instead. */
+  /** Gives no advice: a failed call's error names the members of its shard instead. */
   override remedy(): undefined {}
 
   override status(): ReturnType<MemberChanges['status']> {
@@ -63,7 +66,7 @@ export class SpreadMembers extends MemberChanges {
     return rowOf(network.members, shard).includes(self.name) ? super.standingIn(committed) : 'guest';
   }
 
-  /** The next move waits for the report of the new voters. */
+  /** Reports the new voters as soon as a joint change completes, because the next move waits for that report. */
   protected override lead(current: Configuration): void {
     const isJoint = current.outgoing.length > 0;
     if (this.#isCompleting && !isJoint && this.#deps.shard !== 0) this.#deps.network.reportVoters?.();
@@ -71,14 +74,14 @@ export class SpreadMembers extends MemberChanges {
     super.lead(current);
   }
 
-  /** Votes come before moves, because a deployment waits for them. */
+  /** Voter changes take priority over shard moves, because a rollout waits for them. */
   protected override decide(current: Configuration): boolean {
     if (super.decide(current)) return true;
     const next = this.moves.next(current, this.#isAvailable(current));
     return next !== undefined && this.begin(current, { ...next, revision: revisionOf(current) + 1 });
   }
 
-  /** Only shard 0 has the tables. */
+  /** Moves this shard's voters towards its row in `decided`. The fields that only shard 0 stores are left out. */
   protected override adopt(current: Configuration, decided: Configuration): void {
     const { shard, host } = this.#deps;
     const { copies: _, placement: __, recoveries: ___, ...shared } = decided;
@@ -91,12 +94,18 @@ export class SpreadMembers extends MemberChanges {
     return !member.isLeaving;
   }
 
-  /** Shard 0 is no measure for the others: it can spare one of five members, although that one has the only copy of a shard. */
+  /**
+   * Returns each shard's members separately. Shard 0 is not representative: it can tolerate losing one of five members
+   * even if that member has the only copy of another shard.
+   */
   protected override groupsOf(configuration: Configuration): Member[][] {
     return (configuration.placement ?? [[]]).map((_, shard) => membersOfRow(configuration, shard));
   }
 
-  /** H11: records the recoveries. The reply contains those that count, because another operator may have been faster. */
+  /**
+   * Records planned shard recoveries in the log (H11). The reply lists the recoveries actually in effect, because
+   * another operator may have been faster.
+   */
   override request(request: Parameters<MemberChanges['request']>[0]): MemberReply {
     if (request.action !== 'recoverShards') return super.request(request);
     const { configuration, committed } = this.#deps.host.raft.members;
@@ -114,7 +123,7 @@ export class SpreadMembers extends MemberChanges {
     return waiting('a majority has not confirmed the recovery yet');
   }
 
-  /** H5: a change that is complete in shard 0 also waits for the moves that it causes. */
+  /** A membership change that is complete in shard 0 also waits for the shard moves that it causes (H5). */
   protected override carryOut(
     configuration: Configuration,
     request: MemberChange,
@@ -132,14 +141,17 @@ export class SpreadMembers extends MemberChanges {
       : reply;
   }
 
-  /** H10: throws if the shards would not fit into the members after a change. Returns a reply while that is unknown. */
+  /**
+   * Throws if the shards would exceed their memory shares after the change (H10). Returns a waiting reply while that is
+   * unknown.
+   */
   #checkMemory(
     current: Configuration,
     request: MemberChange,
     member: Member | undefined,
   ): MemberReply | undefined {
     const requested = this.#requested(current.members, request);
-    // The caller repeats its request until all shards have moved. A change that has begun is not refused any more.
+    // The caller resends its request until all shards have moved, so do not reject a change that has already started.
     const hasBegun = request.action === 'add' || request.action === 'promote' ? member : member?.isLeaving;
     if (hasBegun || requested === current.members) return undefined;
     const conflict = memoryConflict(current, requested, this.#deps.machine.memory(), this.#deps.reports);
@@ -155,7 +167,10 @@ export class SpreadMembers extends MemberChanges {
     return process === undefined ? members : [...others.filter(({ name }) => name !== process.name), process];
   }
 
-  /** Handles a request about a member whose shards still move away: a repeated replacement, or the end of its removal. */
+  /**
+   * Handles a request about a member whose shards are still moving away: a retried `replace`, or an `add` or `promote`
+   * that cancels the removal.
+   */
   #whileLeaving(
     configuration: Configuration,
     request: MemberChange,
@@ -170,7 +185,7 @@ export class SpreadMembers extends MemberChanges {
     return this.awaitProcess(member.name);
   }
 
-  /** H5: only marks the member. Its shards then move away, and {@link Moves} removes it. */
+  /** Only marks the member as leaving. Its shards then move away, after which {@link Moves} removes it (H5). */
   protected override remove(configuration: Configuration, member: Member, heir?: Member): MemberReply {
     const marked = configuration.members.map(
       (other): Member => (other === member ? { ...member, isLeaving: true } : other),
@@ -186,7 +201,7 @@ export class SpreadMembers extends MemberChanges {
     return moving ?? waiting(`${member.name} has no shard left, and ${last}`);
   }
 
-  /** Returns a test of whether a member has a running process that votes and does not close. */
+  /** Returns a predicate: does a member have a running process that votes and is not closing? */
   #isAvailable(configuration: Configuration): (member: Member) => boolean {
     const succession = this.succession(configuration);
     return (member) => !succession.isVacant(member);

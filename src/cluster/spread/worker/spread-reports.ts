@@ -1,4 +1,6 @@
-/** The reports between processes, and the requests about members that depend on them, where each shard has its own voters. */
+/**
+ * Status reports between processes, and the membership requests that rely on them, when each shard has its own voters.
+ */
 
 import type { MemberReply, MemberRequest } from '../../../engine/member-requests.js';
 import type { ShardId } from '../../../engine/router.js';
@@ -34,7 +36,7 @@ export class SpreadMemberService extends MemberService {
     return super.isServing((shard) => shard === 0);
   }
 
-  /** Only if one of the members has a copy of the shard, or is due one. */
+  /** Whether any of `names` has a copy of the shard, or is assigned one by the placement table. */
   protected override concerns(shard: ShardId, names: readonly string[]): boolean {
     const { members } = this.deps.network;
     if (shard === 0 || members === undefined) return true;
@@ -67,7 +69,7 @@ export class SpreadReports extends Reports {
     this.#votersOf.delete(id);
   }
 
-  /** Tells the application when another process begins or ceases to reach more members than this one. */
+  /** Emits `cutOff` when another process starts or stops reaching more members than this process does. */
   override tick(): void {
     const { voters } = this.ownFields();
     const isCutOff = [...this.#votersOf.values()].some((count) => count > (voters ?? count));

@@ -43,14 +43,14 @@ import type { SpreadMachine, SpreadPlatform } from './spread-machine.js';
 import type { SpreadSnapshots } from './spread-snapshots.js';
 import { logEndOf, type SurvivorShard } from './survivor-shard.js';
 
-/** How soon outcomes are sent that wait for a connection. Free space in it causes no event. */
+/** The retry interval for outcomes blocked by a full connection, which does not signal when it has room again. */
 const RETRY_MS = 2;
 const NO_TABLE: PlacementTable = [];
 
 /** Dependencies of a {@link SpreadShard}. */
 export interface SpreadShardDeps extends RoleDeps {
   readonly self: MemberId;
-  /** Whether the process has started with the directory of an earlier run, and so has kept its id. */
+  /** Whether the process was restarted from an existing directory, and so has kept its id. */
   readonly restarted: boolean;
   readonly settings: Pick<WorkerSettings, 'self' | 'localSlots' | 'shards' | 'timeoutMs' | 'failFast'>;
   readonly host: ShardHost;
@@ -68,19 +68,20 @@ export interface SpreadShardDeps extends RoleDeps {
 }
 
 /**
- * The role of a process in a shard of a cluster with spread data (rules H1 to H13). It decides whether this process holds the
- * shard, sends its reads to the leader, and on the leader serves the processes that lack the shard.
+ * A process's role in one shard under partial replication (rules H1 to H13). It decides whether this process hosts the
+ * shard, and forwards its reads to the leader. On the leader, it also serves the guests: the processes that do not host
+ * the shard.
  */
 export class SpreadShard extends ShardRole {
   override readonly seesEntries = true;
-  /** Missing for shard 0, which every process holds. */
+  /** Undefined for shard 0, which every process hosts. */
   readonly events: ShardEvents | undefined;
   readonly saves: SaveRequests;
   readonly #deps: SpreadShardDeps;
   readonly #outbox: Outbox;
   readonly #leaderReads: LeaderReads;
   readonly #ownReads: OwnReads;
-  /** On the leader: the session of each process that needs its outcomes in frames. */
+  /** On the leader: the session of each guest. Guests apply no entries, so their outcomes must be sent to them. */
   readonly #guests = new Map<MemberId, SessionId>();
   readonly #pieces = new Map<MemberId, Pieces>();
   /** Whether the option `hold` names a key of this shard. */
@@ -91,7 +92,10 @@ export class SpreadShard extends ShardRole {
   };
   /** The table from which the memory limit of the shard was computed. */
   #table: PlacementTable | undefined;
-  /** A former leader still sends the outcomes of its own entries, because the sessions forget very long replies (rule X2). */
+  /**
+   * The end of the log at the last leader change. A former leader keeps sending guests the outcomes up to this index,
+   * because sessions do not cache very large replies (rule X2).
+   */
   #guestsUntil: LogIndex = 0;
   #appliedIndex: LogIndex = 0;
   #borrowers = 0;
@@ -128,7 +132,7 @@ export class SpreadShard extends ShardRole {
     else native.replicaSetGuests(machine.id, []);
   }
 
-  /** Whether reads of this process have no outcome yet, or outcomes for other processes have not left. */
+  /** Whether any forwarded read is unanswered or still executing, or outcomes for other processes are still unsent. */
   override get hasPending(): boolean {
     return this.#ownReads.hasPending || this.#leaderReads.isBusy || !this.#outbox.isEmpty;
   }
@@ -137,7 +141,7 @@ export class SpreadShard extends ShardRole {
     return Math.min(this.#ownReads.wakeAt, this.#retryAtMs);
   }
 
-  /** H1, H7: follows the log if this process needs the shard, and otherwise drops its data. */
+  /** Replicates the log if this process needs the shard, and otherwise drops the shard's data (H1, H7). */
   override maintain(): void {
     const { shard, settings, host, network, snapshots, post } = this.#deps;
     this.#divideLimit();
@@ -148,7 +152,7 @@ export class SpreadShard extends ShardRole {
     host.flush();
     this.#chooseOutcomes();
     this.events?.maintain();
-    // `open()` waits only for the shards that this process has to hold.
+    // `open()` waits only for the shards that this process must host.
     if (!isRequired && !this.#isReadyReported && !this.events?.awaitsNews()) {
       post({ type: 'ready', shard });
       this.#isReadyReported = true;
@@ -156,7 +160,7 @@ export class SpreadShard extends ShardRole {
     if (this.#holding.mayDrop && !this.#leaderReads.isBusy && !this.saves.isBusy) snapshots.drop();
   }
 
-  /** H1: a process ceases to be ready when it no longer follows the log. */
+  /** A process stops being ready for a shard when it no longer replicates the log (H1). */
   override observeReadiness(): void {
     const holding = this.#holding;
     if (holding.isOnRequest && (holding.isDropped || !holding.needsLog)) this.resetReadiness();
@@ -177,15 +181,19 @@ export class SpreadShard extends ShardRole {
     return this.hasKeys && super.mayUpload;
   }
 
-  /** H7: after a drop, the keyspace also lacks the last applied entry. No snapshot before that one is accepted. */
+  /**
+   * After a drop, the keyspace is missing even the last applied entry, so a snapshot at that index is needed too. Older
+   * snapshots are still rejected (H7).
+   */
   override lacksEntry(index: LogIndex): boolean {
     return super.lacksEntry(this.#holding.isDropped ? index + 1 : index);
   }
 
   /**
-   * H11: the log of a new generation may lack requests that already have their replies. The leader would wait for their numbers
-   * for ever, so each process begins a new session. Therefore a snapshot of that generation may also replace applied entries.
-   * The generation skips indexes, so nobody can tell afterwards whether its survivor had the last entry of the archive.
+   * Whether a shard recovery, which starts a new generation, lies between two terms (H11). The new log may be missing
+   * requests that were already answered. The leader would wait forever for their sequence numbers, so each process
+   * opens a new session. For the same reason, a snapshot of the new generation may replace applied entries. A
+   * generation also skips indexes, so it is impossible to tell later whether the survivor had the archive's last entry.
    */
   override beginsAnew(earlier: Term, later: Term): boolean {
     return generationOf(later) > generationOf(earlier);
@@ -261,13 +269,14 @@ export class SpreadShard extends ShardRole {
     this.#retryLater();
   }
 
-  /** H3: sends the outcomes of an entry to the processes that do not apply it. */
+  /** Sends an entry's outcomes to the guests, which do not apply the entry themselves (H3). */
   override entryApplied(index: LogIndex): void {
     const { machine, replicated } = this.#deps;
-    // Before the outcomes: a caller must not find its own write missing from its cache.
+    // Send invalidations before outcomes, so that a caller never reads a stale cache entry after its own write.
     this.events?.entryApplied(index);
     const collected = native.replicaTakeGuestOutcomes(machine.id);
-    // After a snapshot, a guest would take the outcomes for complete, although those of the replaced entries are missing.
+    // A former leader stops serving guests after `#guestsUntil`, or when a snapshot has skipped entries. A guest would
+    // otherwise assume it had all outcomes, although those of the skipped entries are missing.
     const isOver = !this.#deps.host.leads && (index > this.#guestsUntil || index !== this.#appliedIndex + 1);
     this.#appliedIndex = index;
     if (isOver) for (const guest of [...this.#guests.keys()]) this.#setGuest(guest, undefined);
@@ -284,7 +293,7 @@ export class SpreadShard extends ShardRole {
   override heard(message: Heartbeat, now: Milliseconds): void {
     super.heard(message, now);
     this.events?.noteApplied(message.commit);
-    // A guest applies no entry that could show it that a new leader serves.
+    // A guest applies no entries, so heartbeats are its only evidence that a new leader is serving.
     if (this.isGuest) this.#deps.host.observer.applied(message.term, now, false);
   }
 
@@ -324,7 +333,7 @@ export class SpreadShard extends ShardRole {
       .map(({ id, match }) => snapshots.copyingOf(id, Math.max(0, commit - match)));
   }
 
-  /** The log of a guest has outdated members, so it takes them from the reports of the leader. */
+  /** Returns the shard's membership status. A guest's own log is outdated, so it uses the leader's reports instead. */
   #membersStatus(): Partial<HostStatus> {
     const { shard, host, reports, network } = this.#deps;
     const { members } = host.raft;
@@ -363,14 +372,16 @@ export class SpreadShard extends ShardRole {
     };
   }
 
-  /** See `ShardStanding.awaitsMove`. A shard that cannot elect a leader does not move, so waiting for it is useless. */
+  /**
+   * See `ShardStanding.awaitsMove`. A shard that cannot elect a leader cannot move, so there is no point in waiting.
+   */
   get awaitsMove(): boolean {
     const { shard, self, restarted, settings, network, reports } = this.#deps;
     if (shard === 0 || network.members === undefined) return false;
     const report = reports.get(shard);
     if (reports.isSilent(shard) && !this.#reaches(report ?? { voters: [] })) return false;
-    // The lost vote can be that of any member, and its step normally takes a round trip. A step that hangs must not keep
-    // unrelated members from restarting. So only a new process waits, and only while the report is recent.
+    // The lost vote could be any member's, and the joint phase normally takes one round trip. A stuck joint phase must
+    // not block unrelated members from restarting, so only a new process waits, and only while the report is recent.
     const mayBeSuccessor = !restarted && report !== undefined && !reports.isSilent(shard);
     if (mayBeSuccessor && replacesLostVote(network.members, report)) return true;
     const process = { id: self, name: settings.self.name };
@@ -383,7 +394,7 @@ export class SpreadShard extends ShardRole {
     return hasQuorum(electorate, (id) => id === self || network.isUp(id));
   }
 
-  /** Returns the names of the connected voters. Ids decide, because an empty process can have the name of a voter. */
+  /** Returns the names of the connected voters. Matches by id, because a new, empty process can have a voter's name. */
   #connectedOf(voters: readonly MemberId[]): string[] {
     const { self, settings, network } = this.#deps;
     const names = voters.flatMap(
@@ -404,8 +415,8 @@ export class SpreadShard extends ShardRole {
   }
 
   /**
-   * Passes this shard's part of the memory limit to native code. Until shard 0 has caught up, the shard may use the whole
-   * limit. An older table could have fewer members, and a leader that used it would evict keys that fit.
+   * Passes this shard's share of the memory limit to native code. Until shard 0 has caught up, the shard may use the
+   * whole limit: an older table could have fewer members, and a leader using it would evict keys unnecessarily.
    */
   #divideLimit(): void {
     const { machine, network } = this.#deps;
@@ -414,7 +425,10 @@ export class SpreadShard extends ShardRole {
     this.#table = table;
   }
 
-  /** H3: a process takes the outcomes of its requests from the entries only while it follows the log closely. */
+  /**
+   * Chooses where this process gets its requests' outcomes: from its own log while it is caught up, and otherwise from
+   * the leader (H3).
+   */
   #chooseOutcomes(): void {
     const { host, replicated, clock } = this.#deps;
     if (!host.applying) replicated.native.setGuest(clock.now(), this.isGuest);
@@ -433,13 +447,16 @@ export class SpreadShard extends ShardRole {
     this.events?.beforeRequests();
   }
 
-  /** The log of a guest has outdated voters, so the Raft core cannot tell. */
+  /**
+   * Whether neither a leader nor a quorum is reachable. A guest's log has outdated voters, so its Raft core cannot
+   * tell.
+   */
   override get isIsolated(): boolean {
     const { shard, host, network, reports } = this.#deps;
     if (host.ready || host.raft.mayVote || network.members === undefined) return host.raft.isolated;
     if (network.isUp(host.raft.status().leader)) return false;
-    // During a move, the row names the target, while the source still votes and can elect the next leader. The last report
-    // names that source, but is outdated if the move has ended since. So a quorum by either of them counts.
+    // During a move, the row names the target, while the source still votes and can help elect the next leader. The
+    // last report names the source, but is stale if the move has finished since. So a quorum of either set counts.
     const row = { voters: votersOf({ ...network.members, members: membersOfRow(network.members, shard) }) };
     return !this.#reaches(row) && !this.#reaches(reports.get(shard) ?? row);
   }
@@ -479,7 +496,7 @@ export class SpreadShard extends ShardRole {
     const { leader } = host.raft.status();
     if (leader !== self)
       return network.hasCapacity(leader, 'bulk') && network.send(leader, 'bulk', encodeReads(shard, reads));
-    // The outcomes could otherwise arrive before the caller has recorded that the reads are sent.
+    // Defer a read sent to this process itself, or its outcomes could arrive before the caller has marked it as sent.
     this.#deps.clock.defer(() => this.#guard(() => this.#leaderReads.add(self, reads)));
     return true;
   }

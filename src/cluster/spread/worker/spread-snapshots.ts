@@ -8,34 +8,34 @@ import type { SnapshotsDeps } from '../../snapshot/snapshot-deps.js';
 import { Snapshots } from '../../snapshot/snapshots.js';
 import type { Copying, TransferAttempts } from '../../spread-protocol.js';
 
-/** The number with which a leader refuses a snapshot that it has not offered. Transfers count from 1. */
+/** The transfer id with which a leader reports that it cannot offer a snapshot. Real transfer ids start at 1. */
 const NO_TRANSFER = 0;
 
 type Deps = SnapshotsDeps & { readonly host: ShardHost; readonly machine: StateMachine };
 
-/** The snapshots of a shard that processes gain and drop (rules H1 and H7). */
+/** The snapshots of a shard that processes can start and stop hosting (rules H1 and H7). */
 export class SpreadSnapshots extends Snapshots {
   /**
-   * H12: until this time, no other snapshot starts, because a save of all shards is about to take one. That save waits until no
-   * shard has a snapshot, and would wait in vain if the shards took turns to upload one.
+   * Until this time, other snapshots are postponed because a save of all shards is about to take one (H12). The save
+   * needs a moment at which no shard has a snapshot, which might never come if the shards took turns uploading.
    */
   postponedUntilMs = 0;
   attempts: TransferAttempts = { count: 0, refusal: undefined };
   readonly #deps: Deps;
   /** Why the last snapshot has failed. */
   #failure = '';
-  /** The followers that know of that failure. */
+  /** The followers that have been told about `#failure`. */
   readonly #informed = new Set<MemberId>();
   /** Why the last transfer to a follower has failed, while that follower still needs a snapshot. */
   readonly #refusals = new Map<MemberId, string>();
-  /** Whether the log and the files still have the data that {@link drop} has freed. */
+  /** Whether the log and snapshot files still contain the data that {@link drop} has freed from memory. */
   #isDropUnsaved = false;
 
   constructor(deps: Deps) {
     super(deps);
     this.#deps = deps;
     if (!this.#holding.isDropped) return;
-    // H7: the last run may have ended after it had stored the snapshot without keys, and before it removed the older files.
+    // Finish an interrupted drop: the last run may have stored the empty snapshot but not removed the older files (H7).
     deps.log.compact(Number.POSITIVE_INFINITY);
     this.runReporting(deps.store.keepOnly(deps.log.mark));
   }
@@ -45,8 +45,8 @@ export class SpreadSnapshots extends Snapshots {
   }
 
   /**
-   * H7: frees the keys, unless a snapshot uses them. The next tick replaces the files by a snapshot without keys. After a
-   * crash before that, the previous files are still complete, and the process drops the shard again.
+   * Frees the shard's keys, unless a snapshot is using them (H7). A later tick replaces the files with an empty
+   * snapshot. If the process crashes before that, the old files are still complete, and it drops the shard again.
    */
   drop(): void {
     if (!this.isIdle) return;
@@ -55,7 +55,9 @@ export class SpreadSnapshots extends Snapshots {
     this.#isDropUnsaved = true;
   }
 
-  /** Returns how far a follower has copied the shard. Without a transfer, that is its `lag`. */
+  /**
+   * Returns a follower's progress in copying the shard: the bytes sent during a snapshot transfer, and otherwise `lag`.
+   */
   copyingOf(id: MemberId, lag: number): Copying {
     const [outgoing, failure] = [this.outgoing.get(id), this.#refusals.get(id)];
     if (outgoing === undefined) return { id, lag, failure };
@@ -96,13 +98,18 @@ export class SpreadSnapshots extends Snapshots {
     this.#isDropUnsaved = false;
   }
 
-  /** H7: a follower that has dropped its data accepts no snapshot from before its commit index. */
+  /**
+   * A follower that has dropped the shard rejects snapshots older than its commit index, so it needs a fresh one (H7).
+   */
   protected override oldestIndexFor(to: MemberId): LogIndex {
     const { host, machine } = this.#deps;
     return host.raft.followers().some(({ id, lacksData }) => id === to && lacksData) ? machine.applied : 0;
   }
 
-  /** A process that no longer follows must not slow down the writes by its old position when it asks again. */
+  /**
+   * Also forgets processes that have stopped replicating the shard, so that their old position does not throttle writes
+   * if they start again.
+   */
   protected override forgetFollowers(): void {
     const followerOf = (id: MemberId) => this.#deps.host.raft.followers().find((one) => one.id === id);
     for (const id of this.sent.keys()) {
@@ -120,7 +127,9 @@ export class SpreadSnapshots extends Snapshots {
     this.#informed.clear();
   }
 
-  /** H1: a follower that has borrowed the shard receives no offer, and would otherwise wait for one without an end. */
+  /**
+   * Also tells the follower why. A process that is borrowing the shard would otherwise wait forever for an offer (H1).
+   */
   protected override refuse(to: MemberId): void {
     if (this.#holding.isOnRequest) this.#inform(to, `the leader cannot take a snapshot (${this.#failure})`);
     super.refuse(to);
@@ -128,7 +137,8 @@ export class SpreadSnapshots extends Snapshots {
 
   #inform(to: MemberId, reason: string): void {
     this.#refusals.set(to, reason);
-    // Raft asks several times a second. The follower counts the refusals, and must outlast a single failure.
+    // Notify once per failure. Raft asks several times a second, and the follower gives up after a few refusals, so one
+    // failure must not count repeatedly.
     if (this.#informed.has(to)) return;
     this.#informed.add(to);
     const refusal = { transfer: NO_TRANSFER, offset: 0, creditBytes: 0, state: 'refused', reason } as const;
@@ -137,7 +147,7 @@ export class SpreadSnapshots extends Snapshots {
 
   protected override onAck(from: MemberId, ack: SnapshotAck): void {
     const outgoing = this.outgoing.get(from);
-    // Only the first refusal has the reason. The later ones reply to chunks that were already under way.
+    // Only the first refusal has the real reason. Later ones answer chunks that were already in flight.
     const isFirst = outgoing?.transfer === ack.transfer && !outgoing.hasEnded;
     if (ack.state === 'refused' && isFirst && this.#holding.isOnRequest) this.#refusals.set(from, ack.reason);
     if (ack.transfer === NO_TRANSFER) this.attempts = { count: this.attempts.count + 1, refusal: ack.reason };

@@ -1,4 +1,4 @@
-/** The parts that the shard worker uses with the option `copies`. `Layout` in `cluster/worker/worker.ts` describes them. */
+/** The shard worker's components under partial replication. See `Layout` in `cluster/worker/worker.ts`. */
 import type { FoundingRecord } from '../../../log/identity.js';
 import type { WorkerSettings } from '../../../options/open.js';
 import type { Configuration } from '../../../raft/configuration.js';
@@ -23,7 +23,7 @@ export function spreadLayout({ self }: WorkerSettings, copies: number) {
       const members = configuration.members.filter(({ isLeaving }) => !isLeaving).map(({ name }) => name);
       const isNews = members.length !== stayingCount;
       stayingCount = members.length;
-      // A store without peers uses `copies` only to apply the rules of production in a test.
+      // Do not warn a store without peers: it sets `copies` only to get production behavior in tests.
       const message = isNews && self.address !== '' ? tooFewMembersText(members.length, copies) : undefined;
       return message === undefined ? undefined : { event: 'tooFewMembers', members, copies, message };
     },

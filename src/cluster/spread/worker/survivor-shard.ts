@@ -19,7 +19,7 @@ import type { Network } from '../../transport.js';
 /** Dependencies of a {@link SurvivorShard}. */
 export interface SurvivorShardDeps
   extends Pick<SnapshotsDeps, 'shard' | 'machine' | 'log' | 'store' | 'clock' | 'guard'> {
-  /** This process, as the only voter. */
+  /** This process, which becomes the only voter if it is the survivor. */
   readonly member: Member;
   readonly host: ShardHost;
   readonly snapshots: Pick<Snapshots, 'runAlone'>;
@@ -30,8 +30,9 @@ export interface SurvivorShardDeps
 type Decision = Pick<ShardRecovery, 'generation' | 'id' | 'isEmpty'>;
 
 /**
- * Ends the previous generation of a shard in this process, and begins the next one if this process is the survivor. Each
- * step depends only on the logs, so a survivor with a directory continues after a crash.
+ * Ends a shard's previous generation in this process, and starts the next one if this process is the survivor: the copy
+ * chosen to continue the shard. Each step depends only on the logs, so a survivor with a directory resumes after a
+ * crash.
  */
 export class SurvivorShard {
   readonly #deps: SurvivorShardDeps;
@@ -40,21 +41,22 @@ export class SurvivorShard {
     this.#deps = deps;
   }
 
-  /** Makes the next step. Returns whether this process has to keep its data for a recovery. */
+  /** Takes the next recovery step. Returns whether this process must keep the shard's data for a recovery. */
   maintain(): boolean {
     const { member, host, machine, clock, snapshots } = this.#deps;
     const { raft } = host;
     const recovery = this.#recovery();
     if (recovery === undefined) return false;
-    // All processes do this, not only the survivor. Otherwise the lost voters could return while the survivor is down, and
-    // serve the shard for days. At its next start, the survivor would replace all of these writes by its old copy.
+    // Every process fences off the old generation, not only the survivor. Otherwise the lost voters could return while
+    // the survivor is down, and serve the shard for days. On restart, the survivor would overwrite all those writes
+    // with its old copy.
     raft.endGenerations(clock.now(), startOf(recovery.generation).term);
     host.flush();
     const { term, lastIndex } = raft.status();
     const start = startOf(recovery.generation);
     if (recovery.id !== member.id || generationOf(term) > recovery.generation || lastIndex >= start.index)
       return false;
-    // The process has dropped its copy since it was chosen. The next recovery finds that, and chooses another one.
+    // This process dropped its copy after being chosen. The next recovery will notice, and choose another survivor.
     if (holdingOf(raft).isDropped && !recovery.isEmpty) return false;
     holdingOf(raft).commitOwnLog();
     host.flush();
@@ -69,8 +71,8 @@ export class SurvivorShard {
     const { members, founding } = network;
     const first = founding?.recovery;
     if (shard === 0) return first && { ...first, isEmpty: false };
-    // H13: the decisions of the previous cluster are void. The survivor of shard 0 commits its whole log, which can end with a
-    // decision that the lost members have replaced by another one with the same generation.
+    // Ignore recoveries decided by the previous cluster (H13). The survivor of shard 0 commits its whole log, which may
+    // end with a decision that the lost members have since replaced with another of the same generation.
     return members?.recoveries?.find(
       (one) => one.shard === shard && one.generation > (first?.generation ?? 0),
     );
@@ -82,13 +84,13 @@ export class SurvivorShard {
     const { raft } = host;
     if (raft.installSnapshot(clock.now(), start) === 'refused') return;
     if (isEmpty) {
-      // The process may have received the first entries of the log. They would look like all of the data.
+      // Discard any log prefix that this process has received, which would otherwise pass for the complete data.
       holdingOf(raft).drop();
       machine.drop();
     }
     const state = { ...machine.save(), configuration: this.#configuration(start) };
     try {
-      // The new term must be on the disk first, because no log may end with a higher term than the stored one.
+      // Persist the new term first: a log must never end in a higher term than the stored one.
       await log.drained();
       if (store.isDurable) await store.save(machine.id, () => ({ mark: start, state }), signal);
       await log.setMark(start);
@@ -106,8 +108,9 @@ export class SurvivorShard {
   }
 
   /**
-   * Shard 0 keeps its members and its table, with a revision above each one that the other shards can have followed (rule C7).
-   * Any other shard has no revision, so it follows its row again at once (rule H6).
+   * Returns the new generation's configuration. Shard 0 keeps its members and placement table, with a revision higher
+   * than any that the other shards can have followed (rule C7). Other shards get no revision, so they immediately adopt
+   * their row of the table again (rule H6).
    */
   #configuration(start: SnapshotMark): Configuration {
     const { shard, host, member } = this.#deps;
@@ -124,7 +127,7 @@ export function logEndOf({ raft, ready }: ShardHost): LogEnd {
   const { lastIndex: index } = raft.status();
   const { configuration } = raft.members;
   const { isDropped, isWanted, needsLog, mayVote } = holdingOf(raft);
-  // Data that the process is about to drop would be gone before the decision arrives.
+  // A copy that is about to be dropped does not count: it would be gone before the recovery decision arrives.
   const hasCopy = !isDropped && index > 0 && (needsLog || isWanted === undefined);
   const last = { index, term: raft.termAt(index) ?? 0 };
   return {
