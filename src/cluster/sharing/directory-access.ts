@@ -61,10 +61,7 @@ const FINAL_CODES: ReadonlySet<unknown> = new Set(['FOREIGN', 'VERSION']);
 export interface DirectoryUser extends OptionListener {
   /** Whether this process, the lock holder, could step down to a replica now. */
   canHandOver(): boolean;
-  /**
-   * Turns this process into a replica of `member`. Resolves once no thread uses the files. Rejects if the store is
-   * faulted.
-   */
+  /** Makes this process a replica of `member`. Resolves once the files are unused. Rejects if the store is faulted. */
   handOver(member: StoredIdentity): Promise<void>;
   /** Recreates the identity file, which was deleted while this process held the lock. */
   restoreIdentity(): void;
@@ -343,10 +340,7 @@ export class DirectoryAccess {
     if (code !== before) this.#user.onDeclined(failure);
   }
 
-  /**
-   * Called just before `open()` resolves. Starts the periodic upkeep, which restores deleted files and compares
-   * options.
-   */
+  /** Called just before `open()` resolves. Starts periodically restoring deleted files and comparing options. */
   opened(): void {
     this.#optionWatch.opened();
     this.#publishOptions();
@@ -361,8 +355,7 @@ export class DirectoryAccess {
    */
   #scheduleUpkeep(last: UpkeepState): void {
     const run = async () => {
-      // On a hung mount, these asynchronous calls stall first, so the synchronous calls below never block the
-      // application.
+      // On a hung mount, these async calls stall first, so the synchronous calls below never block the application.
       const times = (await Promise.all(last.folders.map(changeTimeOf))).join();
       const next = { folders: last.folders, times, quietRounds: 0 };
       const quietRounds = times === last.times ? last.quietRounds : 0;
@@ -471,10 +464,7 @@ export class DirectoryAccess {
     this.#presence?.beginClose();
   }
 
-  /**
-   * Called when a process without the lock is faulted. It may hold part of the lock, which would block all other
-   * processes.
-   */
+  /** Called when a process without the lock is faulted. It may hold part of the lock, blocking all other processes. */
   withdraw(): void {
     this.beginClose();
     this.#giveUp();

@@ -131,10 +131,7 @@ class SocketRoute implements DirectorySocket {
     return [{ name, id, address: this.#socket.path }, ...others];
   }
 
-  /**
-   * Rereads the identity: the member's id changes when it repairs itself (rule C10), and a store without peers can be
-   * renamed.
-   */
+  /** Rereads the identity: a repair changes the member's id (rule C10), and a store without peers can be renamed. */
   maintain(): void {
     try {
       this.#member = readIdentity(this.#dir) ?? this.#member;

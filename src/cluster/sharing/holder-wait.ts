@@ -8,9 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { native } from '../../native/addon.js';
 import type { ArchiveWait } from '../protocol.js';
 
-/**
- * The reason text of a bounded wait contains a countdown. If the text is unchanged for this long, the holder is paused.
- */
+/** A bounded wait's reason contains a countdown. If the text is unchanged for this long, the holder is paused. */
 const STALE_MS = 30_000;
 const ENDS = { byItself: '+', otherwise: '-' } as const;
 

@@ -25,9 +25,7 @@ import { comparable, type SecretProofs, SecretProver } from './secret-comparison
 
 const PREFIX = 'options-';
 const RECORD_FILE = 'store-options';
-/**
- * Backoff between hand-overs. Each one stalls writes, so this limits the harm done by an application in a crash loop.
- */
+/** Backoff between hand-overs. Each one stalls writes, so this limits the harm of an application in a crash loop. */
 const HAND_OVER_PAUSES = { minMs: 2_000, maxMs: 60_000 } as const;
 /** How long a process must have been open before the holder hands over to it. Most scripts have exited by then. */
 const HEIR_AGE_MS = 2_000;
@@ -104,10 +102,7 @@ export class OptionWatch {
     return JSON.stringify(this.#own);
   }
 
-  /**
-   * Records the lock holder's options as those in effect. Does nothing until open, so a failed `open()` leaves no
-   * record.
-   */
+  /** Records the lock holder's options as those in effect. Skipped until open, so a failed `open()` never counts. */
   record(): void {
     if (!this.#own.isOpen) return;
     const [before, { options }] = [this.#readRecord(), this.#own];
@@ -149,10 +144,7 @@ export class OptionWatch {
     this.#removeLeftFiles();
   }
 
-  /**
-   * Called after acquiring the lock, with the lock file's previous line. Warns if the store's options change as a
-   * result.
-   */
+  /** Called after acquiring the lock, with the lock file's previous line. Warns if the store's options change. */
   tookOver(previousText: string | undefined): void {
     const previous = this.#holder && this.#noteHolder(previousText);
     const record = this.#readRecord();

@@ -82,9 +82,7 @@ async function openLog(
   };
 }
 
-/**
- * Estimates how many bytes `TakeOver.storeApplied` will write. A snapshot is estimated by the keyspace's memory usage.
- */
+/** Estimates the bytes that `TakeOver.storeApplied` will write, using the keyspace's memory usage for a snapshot. */
 function missingBytes(replicated: ReplicatedLog | undefined, stored: StoredLog, keyspace: number): number {
   if (replicated === undefined || stored.mark.index > replicated.applied) return 0;
   const missing = new TakeOver().missingEntries(replicated, stored);
@@ -105,10 +103,7 @@ function checkSpace(dir: string, neededBytes: number): void {
   throw new HoldfastError('IO', `${text}; free or enlarge the disk`);
 }
 
-/**
- * Opening the logs may have used the last file descriptors, and running out in the second phase would fault this
- * process.
- */
+/** The logs may have used the last file descriptors, and running out in the second phase would fault this process. */
 function checkDescriptors(dir: string): void {
   const spare: number[] = [];
   try {

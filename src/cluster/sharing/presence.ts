@@ -27,9 +27,7 @@ import { userId } from '../../platform/files.js';
 import { FolderSocket, socketsAreFiles } from '../../platform/local-sockets.js';
 
 const PREFIX = 'process-';
-/**
- * A process's state is encoded as its file's size. Extending a sparse file works even on a full disk, unlike a write.
- */
+/** A process's state is its file's size. Extending a sparse file works even on a full disk, unlike a write. */
 const State = { created: 0, open: 1, closing: 2 } as const;
 /** Marker file: the member has closed, and the last remaining process must pass its vote on (rule W7). */
 const VOTE_DUE = 'vote-due';

@@ -16,8 +16,7 @@ export function replicaSettingsOf(settings: WorkerSettings, { members }: StoredI
     role: 'replica',
     dir: undefined,
     listen: undefined,
-    // This cluster is persistent, so it never recovers by roll call, which a replica without `dir` would otherwise
-    // expect.
+    // A persistent cluster never recovers by roll call, which a replica without `dir` would otherwise expect.
     recovery: 'manual',
     // A sole voter is unreachable during every take-over. Calls should wait out that failover even with `failFast`.
     failFast: settings.failFast && members.length > 1,

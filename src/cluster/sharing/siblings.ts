@@ -10,9 +10,7 @@ import type { MemberId } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { Network } from '../transport.js';
 
-/**
- * Reply timeouts, which bound how long a process with a blocked event loop delays the metrics. Relaying takes longer.
- */
+/** Reply timeouts: how long a process with a blocked event loop can delay the metrics. Relaying takes longer. */
 const REPLY_MS = { direct: 1_000, relayed: 1_500 } as const;
 
 /** Dependencies of {@link Siblings}. */

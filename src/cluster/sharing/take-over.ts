@@ -14,9 +14,7 @@ import type { KeptCalls } from '../shard/shard-host.js';
 import type { StateMachine } from '../shard/state-machine.js';
 import type { SnapshotStore } from '../snapshot/snapshot-store.js';
 
-/**
- * The shard state that a process carries over from its time as a replica. Keys and sessions stay in the native replica.
- */
+/** The shard state that a process keeps from its time as a replica. Keys and sessions stay in the native replica. */
 export interface KeptShard {
   /** The in-memory log, paused between two entries. */
   readonly replicated: ReplicatedLog;
@@ -75,9 +73,7 @@ export class TakeOver {
     return term > stored.term ? { term, vote: 0 } : stored;
   }
 
-  /**
-   * Returns the applied entries that are missing on disk, or undefined if the in-memory log no longer has all of them.
-   */
+  /** Returns the applied entries missing on disk, or undefined if the in-memory log no longer has all of them. */
   missingEntries(replicated: ReplicatedLog, stored: StoredLog): Entry[] | undefined {
     const { base, applied } = replicated;
     if (base.index > stored.mark.index && termAt(stored, base.index) !== base.term) return undefined;

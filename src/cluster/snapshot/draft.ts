@@ -26,9 +26,7 @@ export function createDraft(deps: Pick<SnapshotsDeps, 'store' | 'machine'>, offe
   return (deps.store.isDurable ? fileDraft : stagedDraft)(deps.store, deps.machine.id, offer);
 }
 
-/**
- * With a directory, the snapshot must be written to a file anyway, which costs no memory. It is loaded once complete.
- */
+/** With a directory, the snapshot needs a file anyway, which costs no memory. The file is loaded once complete. */
 function fileDraft(store: SnapshotsDeps['store'], keyspace: number, { mark }: SnapshotOffer): Draft {
   const path = store.draftPath(mark);
   const opening = store.io.open(path, 'w');

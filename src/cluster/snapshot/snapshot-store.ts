@@ -26,9 +26,7 @@ export interface SnapshotOwner {
 export interface SnapshotState extends MachineState {
   /** The members at the snapshot's index. */
   readonly configuration: Configuration;
-  /**
-   * Set if this process has dropped the shard. The snapshot then has no keys, and only marks where the log starts (H7).
-   */
+  /** Set if this process has dropped the shard: the snapshot has no keys, and only marks the log's start (H7). */
   readonly isDropped?: boolean;
 }
 
@@ -52,9 +50,7 @@ const FIELDS: ReadonlySet<string> = new Set([
   DROPPED_FIELD,
   SESSIONS,
 ]);
-/**
- * Sessions are split into fields of this size, because with large cached replies they could exceed the string limit.
- */
+/** Sessions are split into fields of this size, because large cached replies could exceed the string size limit. */
 const SESSIONS_FIELD_BYTES = 16 * 1024 * 1024;
 
 const TERM_STARTS = listOf(

@@ -145,9 +145,7 @@ class Planner {
     return paths;
   }
 
-  /**
-   * Relaxation step: updates the members for which taking `shard` from `source` is cheaper than their best known path.
-   */
+  /** Relaxation step: updates the members for which taking `shard` from `source` beats their best known path. */
   #passOn({ costs, shards, sources }: Paths, shard: ShardId, source: number, changed: Set<number>): void {
     const [zones, added] = [this.#zones, this.#costs[shard] as Float64Array];
     const before = (costs[source] as number) - this.#costOf(shard, source);

@@ -234,9 +234,7 @@ function canElect(best: Found, found: readonly Found[]): boolean {
   return [best.voters, best.outgoing].every((voters) => voters.length === 0 || hasQuorum({ voters }, counts));
 }
 
-/**
- * Picks the member that restarts a shard with no keys. Prefers one in the shard's placement row, which saves a move.
- */
+/** Picks the member that restarts a shard with no keys. One from the shard's placement row saves a move. */
 function firstVoter(decided: Configuration, shard: ShardId, found: readonly Found[]): Found {
   const members = found.filter(({ id }) => decided.members.some((member) => member.id === id));
   const first = members.find(({ name }) => rowOf(decided, shard).includes(name)) ?? members[0];

@@ -53,10 +53,7 @@ export function nextOfRow(
   return isCopyLeft ? members : current.members;
 }
 
-/**
- * Whether a running process in the shard's row is not a voter yet. Also true if this process's table is too old to
- * tell.
- */
+/** Whether a running process in the shard's row is not a voter yet. Also true if the table is too old to tell. */
 export function awaitsVoter(
   committed: Configuration,
   decided: Configuration | undefined,

@@ -20,8 +20,7 @@ export const OWN_ROWS: VoteRules = {
     return (standing === 'voter' || standing === 'guest') && revision === wanted;
   },
 
-  // A shard may have lost its majority. The process must still hand over its votes in the other shards, so they go
-  // first.
+  // A shard may have lost its majority. The process must still pass on its votes in healthy shards, so they go first.
   waiting: (shards, id, revision) =>
     shards
       .filter((shard) => shard.revision < revision || (shard.awaitsVoter && shard.voters.includes(id)))

@@ -78,9 +78,7 @@ export class SpreadReader extends Reader {
   }
 }
 
-/**
- * One feed's reads from leaders. A read can outlive a page, so an unavailable shard does not delay the other shards.
- */
+/** One feed's reads from leaders. A read can outlive a page, so an unavailable shard does not delay other shards. */
 export class LeaderPages {
   readonly #read: ReadOnLeader;
   /** Keyed by shard, oldest read first. */
@@ -114,8 +112,7 @@ export class LeaderPages {
           parts[shard] = String(part);
           if (index < page.length - 1) rows.push([Buffer.from(parts.join('-')), ...key]);
         }
-        // The shard may have changed after a late reply was produced, and the wake-up for that change is already
-        // consumed.
+        // The shard may have changed since a late reply was produced, and that change's wake-up is already consumed.
         mayHaveMore ||= read.isLate || parts[shard] !== read.after;
         hasFailed ||= page.length === 0;
       }

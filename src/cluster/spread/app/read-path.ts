@@ -1,6 +1,4 @@
-/**
- * The read path under partial replication. Reads that no lease allows locally are forwarded to the leader (rule H2).
- */
+/** The read path under partial replication. Reads that no lease allows locally go to the leader (rule H2). */
 import type { ReadStrategy, Request } from '../../../commands/executor.js';
 import type { LeaderReads } from '../../../commands/spread-reads.js';
 import type { HoldfastError } from '../../../errors.js';

@@ -45,9 +45,7 @@ function send({ shard, network }: Channel, to: MemberId, kind: FrameKind, body: 
   return network.send(to, 'bulk', endFrame(writer.u32(body.stream).u32(body.sequence).bytes(body.items)));
 }
 
-/**
- * Tells the peer that the stream does not exist on this side. If this is lost, the peer's next frame triggers it again.
- */
+/** Tells the peer that the stream is unknown here. If this frame is lost, the peer's next one triggers it again. */
 export function sendEnd(channel: Channel, to: MemberId, stream: number, side: Side): void {
   send(channel, to, FrameKind.eventsEnd, { stream, sequence: side, items: NO_ITEMS });
 }

@@ -24,10 +24,7 @@ const OUTCOMES_HEADER_BYTES = 25;
 
 /** Consecutive reads of one process. */
 export interface Reads {
-  /**
-   * Changes whenever the sender restarts its reads, for example with a new leader, so that it can discard stale
-   * outcomes.
-   */
+  /** Changes when the sender restarts its reads, as after a leader change, so that it can discard stale outcomes. */
   readonly round: number;
   /** The request id of the first read. */
   readonly firstId: number;
@@ -127,10 +124,7 @@ export function skipRequests(requests: Uint8Array, count: number): Uint8Array {
   return requests.subarray(at);
 }
 
-/**
- * Groups the outcomes collected by the native replica by session. `native/src/replica/spread/mod.rs` describes the
- * layout.
- */
+/** Groups the native replica's collected outcomes by session. See `native/src/replica/spread/mod.rs` for the layout. */
 export function splitGuestOutcomes(collected: Uint8Array): Map<SessionId, Buffer> {
   const view = viewOf(collected);
   const parts = new Map<SessionId, Uint8Array[]>();

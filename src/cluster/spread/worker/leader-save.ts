@@ -208,10 +208,7 @@ export class LeaderSave {
   }
 }
 
-/**
- * Converts a step's exception into a `failed` reply. The store keeps running: its keys are intact, and the file is
- * removed.
- */
+/** Converts a step's exception to a `failed` reply. The store keeps running, because its keys are intact. */
 export function failureReplyOf(error: unknown): SaveReply {
   return replyOf('failed', `${error instanceof HoldfastError ? error.code : 'IO'} ${messageOf(error)}`);
 }

@@ -7,9 +7,7 @@ import { movesBetween, type PlannedMove } from '../placement-table.js';
 
 type MoveEvent = Extract<HostEvent, { event: 'move' }>;
 
-/**
- * Tracks moves as seen by one process. A move starts when a shard's row changes, and finishes when its voters match.
- */
+/** Tracks moves as one process sees them. A move starts when a shard's row changes, and ends when its voters match. */
 export class MoveEvents {
   readonly #reports: LeaderReports;
   readonly #emit: (event: MoveEvent) => void;

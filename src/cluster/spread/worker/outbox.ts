@@ -3,15 +3,11 @@ import type { MemberId } from '../../../raft/types.js';
 import type { Network } from '../../transport.js';
 import { encodePiece, type SentOutcomes } from './guest-frames.js';
 
-/**
- * Pieces are sent only while the connection's backlog is below this, so a large reply delays log entries only briefly.
- */
+/** Pieces are sent only while the connection's backlog is below this, so a large reply delays entries only briefly. */
 const CONNECTION_BYTES_MAX = 2 * 1024 * 1024;
 /** Backpressure: with this many bytes of outcomes queued for a process, its further reads are not executed. */
 const READS_BYTES_MAX = 1024 * 1024;
-/**
- * Applying entries cannot wait for a slow process. Beyond this backlog its outcomes are dropped, and it has to retry.
- */
+/** Applying entries cannot wait for a slow process. Beyond this backlog its outcomes are dropped, and it must retry. */
 const BYTES_MAX = 256 * 1024 * 1024;
 
 interface Queue {
@@ -44,10 +40,7 @@ export class Outbox {
     return (this.#queues.get(to)?.bytes ?? 0) < READS_BYTES_MAX;
   }
 
-  /**
-   * Queues outcomes behind the earlier ones. Returns false if they are dropped: the backlog is full or the peer is
-   * down.
-   */
+  /** Queues outcomes in order. Returns false if they are dropped because the backlog is full or the peer is down. */
   add(to: MemberId, sent: SentOutcomes): boolean {
     const queue = this.#queues.get(to) ?? { waiting: [], offset: 0, bytes: 0 };
     if (queue.bytes > BYTES_MAX || !this.#network.isUp(to)) return false;

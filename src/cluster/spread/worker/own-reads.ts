@@ -92,8 +92,7 @@ export class OwnReads {
   }
 
   tick(now: Milliseconds): void {
-    // Retry within the same round, so that the outcomes of the first attempt are still accepted if they are merely
-    // late.
+    // Retry within the same round, so that the first attempt's outcomes are still accepted if they are merely late.
     if (this.#sent > 0 && this.#inquiries.due(now))
       [this.#sent, this.#sentBytes, this.#retryAtMs] = [0, 0, now];
     if (now >= this.#retryAtMs) this.#send();

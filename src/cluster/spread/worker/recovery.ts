@@ -84,10 +84,7 @@ function generationsOf({ setup, worker }: Survivor): number[] | undefined {
   return opened.map(({ term }) => generationOf(term));
 }
 
-/**
- * Starts the recovery of shard 0 if it needs one. Otherwise only plans the other shards' recoveries, without side
- * effects.
- */
+/** Starts the recovery of shard 0 if it needs one. Otherwise only plans the recoveries of the other shards. */
 async function recover(survivor: Survivor, request: RecoverRequest): Promise<MemberReply> {
   const { self, membership, network, worker } = survivor;
   const { emptyShards = [], survivors } = request;

@@ -18,9 +18,7 @@ const REQUEST_BYTES = 19;
 const REPLY_HEADER_BYTES = 17;
 const PAUSE_MS_MIN = 1_000;
 
-/**
- * How long an attempt waits for all leaders to be ready. Their logs grow meanwhile, because compaction is postponed.
- */
+/** How long an attempt waits for all leaders to be ready. Compaction is postponed meanwhile, so their logs grow. */
 export const POSTPONED_MS_MAX = 60_000;
 
 /** The steps of a save, in order. A step's index in this list is its wire encoding. */
@@ -54,10 +52,7 @@ export function replyOf(state: SaveReply['state'], reason = ''): SaveReply {
   return { state, sizeBytes: 0, bytes: Buffer.from(reason) };
 }
 
-/**
- * Returns the longest that a leader may pause. The pause spans a round trip, so the limit grows on a slow network (rule
- * E13).
- */
+/** Returns a leader's maximum pause. It must span a round trip, so it grows on a slow network (rule E13). */
 export function pauseMsMax(raft: Pick<Raft, 'electionTimeoutMs'>): Milliseconds {
   return Math.max(PAUSE_MS_MIN, raft.electionTimeoutMs);
 }

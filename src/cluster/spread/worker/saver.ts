@@ -141,9 +141,7 @@ class Attempt {
     throw new Interruption(`${part.shard.describe()}: ${reason}`);
   }
 
-  /**
-   * Returns whether the current leader is ready. Writes are not paused yet, so an election only delays this attempt.
-   */
+  /** Returns whether the current leader is ready. Writes are not paused yet, so an election only delays the attempt. */
   async #prepare(part: Part): Promise<boolean> {
     const { saves } = part.shard;
     if (part.leader !== saves.leader) this.#end(part);

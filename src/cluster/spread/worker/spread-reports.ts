@@ -1,6 +1,4 @@
-/**
- * Status reports between processes, and the membership requests that rely on them, when each shard has its own voters.
- */
+/** Reports between processes, and the membership requests that rely on them, when each shard has its own voters. */
 
 import type { MemberReply, MemberRequest } from '../../../engine/member-requests.js';
 import type { ShardId } from '../../../engine/router.js';

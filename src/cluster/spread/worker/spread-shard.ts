@@ -372,9 +372,7 @@ export class SpreadShard extends ShardRole {
     };
   }
 
-  /**
-   * See `ShardStanding.awaitsMove`. A shard that cannot elect a leader cannot move, so there is no point in waiting.
-   */
+  /** See `ShardStanding.awaitsMove`. A shard that cannot elect a leader cannot move, so waiting is pointless. */
   get awaitsMove(): boolean {
     const { shard, self, restarted, settings, network, reports } = this.#deps;
     if (shard === 0 || network.members === undefined) return false;

@@ -55,9 +55,7 @@ export class SpreadSnapshots extends Snapshots {
     this.#isDropUnsaved = true;
   }
 
-  /**
-   * Returns a follower's progress in copying the shard: the bytes sent during a snapshot transfer, and otherwise `lag`.
-   */
+  /** Returns a follower's progress in copying the shard: bytes sent during a snapshot transfer, otherwise `lag`. */
   copyingOf(id: MemberId, lag: number): Copying {
     const [outgoing, failure] = [this.outgoing.get(id), this.#refusals.get(id)];
     if (outgoing === undefined) return { id, lag, failure };
@@ -98,9 +96,7 @@ export class SpreadSnapshots extends Snapshots {
     this.#isDropUnsaved = false;
   }
 
-  /**
-   * A follower that has dropped the shard rejects snapshots older than its commit index, so it needs a fresh one (H7).
-   */
+  /** A follower that dropped the shard rejects snapshots older than its commit index, so it needs a fresh one (H7). */
   protected override oldestIndexFor(to: MemberId): LogIndex {
     const { host, machine } = this.#deps;
     return host.raft.followers().some(({ id, lacksData }) => id === to && lacksData) ? machine.applied : 0;
@@ -127,9 +123,7 @@ export class SpreadSnapshots extends Snapshots {
     this.#informed.clear();
   }
 
-  /**
-   * Also tells the follower why. A process that is borrowing the shard would otherwise wait forever for an offer (H1).
-   */
+  /** Also tells the follower why. A process borrowing the shard would otherwise wait forever for an offer (H1). */
   protected override refuse(to: MemberId): void {
     if (this.#holding.isOnRequest) this.#inform(to, `the leader cannot take a snapshot (${this.#failure})`);
     super.refuse(to);
