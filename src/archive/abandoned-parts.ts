@@ -1,4 +1,4 @@
-/** Deletes the parts of snapshots that will never be completed, such as those of a process that has crashed (rule B9). */
+/** Deletes the parts of snapshots that will never be completed, for example after a crash (rule B9). */
 import { folders, type Place, partsIn, snapshotsIn } from './layout.js';
 import { type Objects, unlessDamaged } from './objects.js';
 
@@ -9,19 +9,19 @@ import { type Objects, unlessDamaged } from './objects.js';
 export const ABANDONED_MS = 20 * 60_000;
 
 /**
- * Earlier timelines are searched for two hours, so that the hourly search sees each of them, and only a few at a time, so that
- * a burst of restarts stays cheap. Parts that escape this are deleted with their timeline.
+ * Earlier timelines are searched for `forMs` after they end, so that the hourly retention run sees each of them. Only
+ * the newest few are searched, so that a burst of restarts stays cheap. Missed parts are deleted with their timeline.
  */
 const EARLIER = { forMs: 2 * 3_600_000, timelines: 8 } as const;
 
-/** When a timeline began, and when the next one did, by the clock of the storage. The present one ends at infinity. */
+/** When a timeline and its successor started, by the storage's clock. The current timeline ends at infinity. */
 export interface Lifetime {
   readonly number: number;
   readonly beganAtMs: number;
   readonly endedAtMs: number;
 }
 
-/** Searches the present timeline, which is the last of `lifetimes`, and those that have ended recently. */
+/** Deletes abandoned parts in the current timeline (the last of `lifetimes`) and in recently ended timelines. */
 export async function deleteAbandonedParts(
   objects: Objects,
   lifetimes: readonly Lifetime[],
@@ -33,7 +33,7 @@ export async function deleteAbandonedParts(
   );
   const present = lifetimes.slice(-1).filter(({ beganAtMs }) => beganAtMs < beforeMs);
   for (const { number: timeline } of [...present, ...earlier.slice(-EARLIER.timelines).reverse()]) {
-    // The expiry reports a damaged timeline.
+    // Skip a damaged timeline here. `prune` reports it when it looks for expired objects.
     const { shards = 0 } = (await objects.timeline(timeline).catch(unlessDamaged)) ?? {};
     const places = Array.from({ length: shards }, (_, shard) => ({ timeline, shard }));
     await Promise.all(places.map((place) => deleteIn(objects, place, beforeMs)));

@@ -1,6 +1,6 @@
 /**
- * All that a cluster does with its archive (rules B1 to B9). The methods keep no state, and their arguments and results are
- * plain data, so that another thread can execute them (`thread.ts`).
+ * The operations that a cluster performs on its archive (rules B1 to B9). The methods are stateless, and their
+ * arguments and results are plain data, so that they can run on another thread (`thread.ts`).
  */
 import { randomBytes } from 'node:crypto';
 import { codeOf, messageOf } from '../base/kinds.js';
@@ -35,7 +35,7 @@ const FORMAT = 1;
 const PUT_ID_BACK =
   'This object never changes, so put it back from any copy of the archive, or from an older version in the bucket. Otherwise give all peers an empty location as backup.to: a store that still has its data uploads it there';
 
-/** A timeline in a certain archive. */
+/** Identifies a timeline in a specific archive. */
 export interface Target {
   readonly archiveId: string;
   readonly timeline: number;
@@ -48,7 +48,7 @@ export interface Plan {
   readonly timeline: Timeline | undefined;
 }
 
-/** The statuses that a new one may follow: those of these runs, and the one with this number. */
+/** The statuses that a new status may follow: any stored by one of `runs`, or the one numbered `number`. */
 export interface Predecessors {
   readonly runs: readonly string[];
   readonly number?: number | undefined;
@@ -62,42 +62,42 @@ export interface Sample {
   readonly bytes: number;
 }
 
-/** Where the uploads of a shard continue. */
+/** A summary of a shard's chain of objects, which tells an uploader where to continue. */
 export interface Chain {
   /** The newest entry in the timeline. */
   readonly tip: SnapshotMark;
   /** The CRC-32 of that entry. 0 if it is unknown, or need not be compared. */
   readonly tipCrc: number;
-  /** Whether all objects are there that the state at `tip` needs. */
+  /** Whether all objects that are needed to restore `tip` exist. */
   readonly isRestorable: boolean;
-  /** The size of the snapshot with which a restore would begin, and the uncompressed size of the log objects after it. */
+  /** The size of the snapshot that a restore would start from, and the uncompressed size of the log after it. */
   readonly snapshotBytes: number;
   readonly logBytes: number;
   readonly logCount: number;
-  /** How many starts of timelines that restore would cross. */
+  /** How many timeline starts that restore would cross. */
   readonly startCount: number;
-  /** The wall clock in that snapshot or in the first of those objects. Undefined without any. */
+  /** The wall-clock time of that snapshot, or else of the first log object. Undefined if there is neither. */
   readonly sinceMs: number | undefined;
-  /** The wall clock in the last write. Only known for a chain that was read from the archive. */
+  /** The wall-clock time of the last write. Only known for a chain that was read from the archive. */
   readonly untilMs?: number | undefined;
 }
 
-/** A status before its field `due` is known. */
+/** A status as submitted by the writer. {@link Archive.putStatus} derives `due` from the previous status. */
 export type NewStatus = Omit<OwnerStatus, 'shards'> & { readonly shards: readonly Omit<ShardMarks, 'due'>[] };
 
-/** `overtaken`: another process has stored a status at the same time. `foreign`: an unknown run has stored the newest one. */
+/** `overtaken`: another process stored a status concurrently. `foreign`: an unknown run stored the newest status. */
 export type StatusResult = 'stored' | 'overtaken' | 'foreign';
 
 /** The methods of an {@link Archive}, which may run on another thread. */
 export type ArchiveCalls = Omit<Archive, 'open'>;
 
-/** An archive. Each method rejects with `IO` if a later call can succeed, and with `ARCHIVE` if an operator has to act. */
+/** An archive. Methods reject with `IO` if a retry can succeed, and with `ARCHIVE` if an operator has to act. */
 export class Archive {
   readonly #storage: ObjectStorage;
   readonly #options: Pick<CheckedBackupOptions, 'to' | 'mustExist' | 'readOnly'>;
   readonly #newId: () => string;
 
-  /** @param newId - Returns a random text. */
+  /** @param newId - Returns a random string. */
   constructor(
     storage: ObjectStorage,
     options: Pick<CheckedBackupOptions, 'to' | 'mustExist' | 'readOnly'>,
@@ -108,7 +108,7 @@ export class Archive {
     this.#newId = newId;
   }
 
-  /** Reads the id of the archive. An empty location receives one, unless the options forbid that. */
+  /** Reads the archive's id. Initializes an empty location with a new id, unless `mustExist` or `readOnly` is set. */
   async open(): Promise<Objects> {
     const { to } = this.#options;
     const root = this.#objects('');
@@ -126,7 +126,7 @@ export class Archive {
 
   async #create(root: Objects): Promise<void> {
     const timelines = await this.#storage.list(folders.timelines);
-    // Another process can have created both since this one has looked.
+    // Read `archive-id` again: another process may have created it and a timeline since `open` found it missing.
     if (timelines.length > 0 && (await root.find(names.archive)) === undefined)
       throw archiveError(
         `${root.to}/${names.archive} is missing, so the archive cannot be read. ${PUT_ID_BACK}`,
@@ -146,7 +146,7 @@ export class Archive {
     return new Objects(this.#storage, this.#options.to, archiveId);
   }
 
-  /** Reads who owns the archive, and whether `take-over` was run for this cluster. Writes nothing to an existing archive. */
+  /** Reads who owns the archive, and whether `take-over` was run for `clusterId`. Read-only on an existing archive. */
   async look(clusterId?: string): Promise<Look> {
     const objects = await this.open();
     const found = await objects.newestTimeline();
@@ -154,7 +154,7 @@ export class Archive {
     const { timeline: newest, storedAtMs } = found;
     let damage: string | undefined;
     const read = () => objects.newestStatus(newest.number);
-    // A running owner can replace its status between the listing and the download, but not twice in a row.
+    // Retry once: a running owner can replace its status between the listing and the download, but not twice in a row.
     const status = await read()
       .catch(read)
       .catch((error) => {
@@ -174,10 +174,10 @@ export class Archive {
   }
 
   /**
-   * Returns what a cluster that is bootstrapped now starts with. Leaves the archive as it is.
+   * Returns the state that a cluster bootstrapped now would start from. Does not claim the archive.
    *
-   * @param judged - The read that has allowed the restore. If the writer has continued since, the result is undefined.
-   *   Missing with `backup.readOnly`.
+   * @param judged - The ownership read on which the decision to restore was based. If the archive has a newer timeline
+   *   or status by now, the result is undefined. Omitted with `backup.readOnly`.
    */
   async plan(judged?: Pick<Look, 'newest' | 'status'>): Promise<Plan | undefined> {
     const objects = await this.open();
@@ -199,7 +199,7 @@ export class Archive {
     };
   }
 
-  /** B1: checks that the storage refuses to overwrite an object, and returns the time of its clock. */
+  /** Returns the storage's current time, using a probe object. Also checks that overwrites are refused (rule B1). */
   async now(): Promise<number> {
     const { to } = this.#options;
     const name = `${folders.probes}${this.#newId()}`;
@@ -217,19 +217,20 @@ export class Archive {
   }
 
   /**
-   * B4: begins a timeline. Resolves to false if another writer was faster. A timeline that begins with snapshots skips the
-   * numbers of lost timelines, because their objects would mix with its own.
+   * B4: starts a timeline. Resolves to false if another writer won the race. A timeline that starts with snapshots
+   * skips the numbers of lost timelines, because their leftover objects would mix with its own.
    *
-   * @param afterStatus - The newest status of the previous timeline. Its writer may return and store the next one at any
-   *   moment, so this call stores that one first. Only one of the two succeeds.
+   * @param afterStatus - The number of the previous timeline's newest status. The old writer may come back and store
+   *   the next status at any moment, so this call fences it by storing that status first. Only one of the two puts
+   *   succeeds.
    */
   async begin(archiveId: string, timeline: Timeline, afterStatus?: number): Promise<boolean> {
     const objects = await this.open();
-    // An archive that was emptied since the caller has read it must not get a timeline with its previous id.
+    // If the archive was emptied since the caller read it, it has a new id and must not get a timeline for the old id.
     if (objects.id !== archiveId) return false;
-    // The retention may have deleted the timeline with this number, if the caller has been paused for long.
+    // The put alone would not detect a stale caller: after a long pause, retention may have deleted this number.
     if (((await objects.newestTimeline())?.timeline.number ?? 0) >= timeline.number) return false;
-    // A bootstrap has checked the storage in `plan`.
+    // Check that the storage refuses overwrites. A bootstrap has already done so in `plan`.
     if (timeline.start === 'snapshots') await this.now();
     if (afterStatus !== undefined && !(await this.#fence(objects, timeline, afterStatus))) return false;
     const number =
@@ -237,7 +238,7 @@ export class Archive {
     return number !== undefined && objects.putTimeline({ ...timeline, number });
   }
 
-  /** Ends the lease of the previous writer by repeating its last status with the id of the new cluster. */
+  /** Revokes the previous writer's lease by storing a copy of its last status under the new cluster's id. */
   async #fence(objects: Objects, { number, owner }: Timeline, afterStatus: number): Promise<boolean> {
     if (owner === undefined) return false;
     const { clusterId: runId, intervalMs } = owner;
@@ -257,9 +258,9 @@ export class Archive {
   }
 
   /**
-   * B6: replaces the damaged object of a timeline with the content that the caller has read earlier. Only the run that has
-   * stored the newest status does so, because that status proves that the timeline is still its own. A restore between the
-   * deletion and the put is refused, as it was before.
+   * B6: rewrites a damaged `timelines/N` object from the copy that the caller read earlier. Only the run that stored
+   * the newest status may do so, because that status proves that it still owns the timeline. A restore between the
+   * delete and the put is refused, just as it was while the object was damaged.
    */
   async repairTimeline(archiveId: string, timeline: Timeline, runId: string): Promise<void> {
     const objects = await this.open();
@@ -270,7 +271,7 @@ export class Archive {
     await objects.putJson(names.timeline(number), timeline);
   }
 
-  /** Returns where the uploads of a shard continue. With `sample`, a damaged object among those counts as missing. */
+  /** Reads a shard's chain. With `sample`, also downloads some objects, and treats a damaged one as missing. */
   async chain(archiveId: string, { timeline, shard }: Place, sample?: Sample): Promise<Chain> {
     const objects = this.#objects(archiveId);
     const history = new ShardHistory(objects, shard);
@@ -322,13 +323,16 @@ export class Archive {
     throw archiveError(`${this.#options.to}/${name} already exists with different content. ${reason}`);
   }
 
-  /** B4: renews the lease by the next status. */
+  /** B4: renews the writer's lease by storing the next status. */
   putStatus({ archiveId, timeline }: Target, status: NewStatus, after: Predecessors): Promise<StatusResult> {
     const objects = this.#objects(archiveId);
     return this.#storeStatus(objects, timeline, after, (previous) => following(previous, status));
   }
 
-  /** Stores the next status unless the newest one is somebody else's, and deletes the earlier ones, also a damaged one. */
+  /**
+   * Stores the next status, unless `after` does not allow following the newest one. Then deletes all earlier statuses,
+   * including damaged ones.
+   */
   async #storeStatus(
     objects: Objects,
     timeline: number,
@@ -339,17 +343,19 @@ export class Archive {
     const previous = await objects.newestStatus(timeline).catch(unlessDamaged);
     if (previous && previous.number !== after.number && !after.runs.includes(previous.runId))
       return 'foreign';
-    // The status of another archive, which has replaced ours at this location, looks damaged.
+    // If another archive has replaced ours at this location, its status looks damaged. Compare the ids to rule that
+    // out.
     if (previous === undefined && (await this.open()).id !== objects.id) return 'foreign';
     const number = ((previous ?? (await listed()).at(-1))?.number ?? 0) + 1;
     if (!(await objects.putJson(names.status(timeline, number), next(previous)))) return 'overtaken';
     const all = await listed();
     await this.#storage.delete(all.filter((one) => one.number < number).map(({ name }) => name));
-    // If this request was delayed, the number can have been used and deleted meanwhile.
+    // If the put was delayed, another process may have used and deleted this number meanwhile, so success proves
+    // nothing.
     return all.some((one) => one.number > number) ? 'overtaken' : 'stored';
   }
 
-  /** Returns a time that the clock of the storage has reached, without storing anything. */
+  /** Returns a lower bound on the storage's current time, without writing anything. */
   time({ archiveId, timeline }: Target): Promise<number> {
     return storageTime(this.#objects(archiveId), timeline);
   }
@@ -357,27 +363,30 @@ export class Archive {
   /** B9: deletes the objects that are no longer needed at `nowMs`, by the clock of the storage. */
   async prune({ archiveId, timeline }: Target, retentionMs: number, nowMs: number): Promise<void> {
     const objects = this.#objects(archiveId);
-    // B6: a restore would be refused, and no snapshot changes that. The owner reports this error.
+    // B6: a lost later timeline blocks every restore, and no snapshot can fix that. Throw so that the owner reports it.
     const lost = await objects.lostTimeline(timeline);
     if (lost !== undefined) throw objects.lostTimelineError(lost, timeline);
     return prune(objects, timeline, retentionMs, nowMs);
   }
 
-  /** Deletes the parts of a snapshot that the caller has given up (rule B9), or a grant that it does not need. */
+  /** Deletes the parts of a snapshot that the caller has abandoned (rule B9), or a grant that it does not need. */
   discard(objects: readonly string[]): Promise<void> {
     return this.#storage.delete(objects);
   }
 }
 
-/** Returns the first number from `next` on that comes after all histories, or undefined if another process has begun a timeline. */
+/**
+ * Returns the first timeline number from `next` on that is above all leftover histories. Undefined if another process
+ * has started a timeline meanwhile.
+ */
 async function unusedFrom(objects: Objects, next: number): Promise<number | undefined> {
   const lost = await objects.lostTimeline(next - 1);
   if (lost !== undefined) return lost + 1;
-  // The other process may have skipped numbers itself, so the put of `next` would succeed.
+  // Check explicitly: the other process may have skipped numbers too, in which case a put of `next` would succeed.
   return ((await objects.newestTimeline())?.timeline.number ?? 0) < next ? next : undefined;
 }
 
-/** A bucket that refuses writes, for example because it is full, can still be restored. */
+/** Rethrows with a hint about `backup.readOnly`: a bucket that rejects writes, such as a full one, is restorable. */
 function adviseReadOnly(error: unknown): never {
   if (!(error instanceof HoldfastError) || codeOf(error) === 'CLOSED') throw error;
   const advice = 'To restore without writing to the archive, set backup.readOnly';
@@ -399,10 +408,12 @@ async function areIntact(objects: Objects, steps: readonly Step[], sample: Sampl
 }
 
 /**
- * Completes the status that follows `previous`. The marks never fall, because a peer that is cut off can store a status too.
+ * Builds the status that follows `previous`. Marks never move backwards, because a partitioned peer with stale marks
+ * can store a status too.
  *
- * What was committed at the previous status is due now, if the uploads have had the usual time for it. That is not so if a
- * new leader stores its status early, or if the archive was away meanwhile.
+ * Entries that were committed at the previous status become `due`, provided that about one regular status period has
+ * passed for uploading them. Otherwise, as when a new leader stores its status early or the archive was unreachable,
+ * only the entries that were already archived become due.
  */
 function following(previous: OwnerStatus | undefined, status: NewStatus): OwnerStatus {
   const periods = (status.atMs - (previous?.atMs ?? 0)) / (STATUS_INTERVALS * status.intervalMs);

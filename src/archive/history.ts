@@ -37,32 +37,32 @@ export type Step =
   /** The beginning of a restored timeline: the state continues at this mark. */
   | { readonly kind: 'start'; readonly timeline: number; readonly end: SnapshotMark };
 
-/** Whether a replay can begin with this step. */
+/** Whether a replay can start from this step: a snapshot or an empty timeline start. */
 export function isBase({ kind }: Step): boolean {
   return kind === 'snapshot' || kind === 'empty';
 }
 
-/** A part of the history in which the state after each entry can be restored. */
+/** A gapless range of history, in which the state after every entry can be restored. */
 export interface Span {
-  /** The oldest first, which is a snapshot or an empty start. */
+  /** Oldest first. The first step is a snapshot or an empty start. */
   readonly steps: readonly Step[];
   /** The state after the last step. */
   readonly tip: RestorePoint;
 }
 
-/** Returns a limit that no state of a timeline passes. */
+/** Returns an upper bound for all restore points of a timeline. */
 function endOf(timeline: number): RestorePoint {
   return { timeline, end: { term: Number.MAX_VALUE, index: 0 }, index: Number.MAX_VALUE };
 }
 
 const keyOf = ({ term, index }: SnapshotMark): string => `${term}-${index}`;
 
-/** What has been listed of one timeline. */
+/** The cached listings of one shard in one timeline. */
 interface Listed {
   readonly timeline: Pick<Timeline, 'number' | 'start' | 'logId'>;
-  /** In the order of their ends. */
+  /** Sorted by `end`. */
   readonly snapshots: readonly SnapshotObject[];
-  /** The log objects that end at `logsFrom` or later, in the order of their ends, and by their ends. */
+  /** The log objects that end at `logsFrom` or later, sorted by `end`. `logsByEnd` indexes the same objects. */
   logs: readonly LogObject[];
   logsByEnd: ReadonlyMap<string, LogObject>;
   logsFrom: SnapshotMark | undefined;
@@ -70,7 +70,7 @@ interface Listed {
   parts?: ReadonlySet<string>;
 }
 
-/** Stands for a timeline that does not exist. It has no parent and no objects, so each chain ends there. */
+/** A placeholder for a missing timeline. It has no parent and no objects, so every chain ends there. */
 function deadEnd(number: number): Listed {
   const timeline = { number, start: 'snapshots', logId: '' } as const;
   return { timeline, snapshots: [], logs: [], logsByEnd: new Map(), logsFrom: NO_ENTRY };
@@ -85,13 +85,13 @@ function findTimeline(objects: Objects, number: number): Promise<Timeline | unde
   });
 }
 
-/** The objects of one shard. It keeps its listings, so it does not see objects that arrive later. */
+/** The archived history of one shard. Listings are cached, so objects that arrive later are not seen. */
 export class ShardHistory {
   readonly shard: number;
   readonly #objects: Objects;
   readonly #listed = new Map<number, Listed>();
   readonly #timelines: Map<number, Promise<Timeline | undefined>>;
-  /** The last timeline that a chain has led to, but that does not exist. The retention may have deleted it. */
+  /** The most recent timeline that a chain referred to but that does not exist. Retention may have deleted it. */
   missingTimeline: number | undefined;
 
   constructor(objects: Objects, shard: number, timelines = new Map<number, Promise<Timeline | undefined>>()) {
@@ -106,7 +106,7 @@ export class ShardHistory {
     return Array.from({ length: shards }, (_, shard) => new ShardHistory(objects, shard, timelines));
   }
 
-  /** Returns the newest state of a timeline, restorable or not. Undefined if it still lacks its first snapshot. */
+  /** Returns a timeline's newest state, restorable or not. Undefined if it still awaits its first snapshot. */
   async tip(number: number): Promise<RestorePoint | undefined> {
     const listed = await this.#list(number);
     const newest = listed.snapshots.at(-1)?.end;
@@ -127,8 +127,8 @@ export class ShardHistory {
   }
 
   /**
-   * Yields the steps before `point`, the newest first. It continues behind a snapshot as long as there are log objects, and
-   * ends where a link is missing.
+   * Yields the steps that lead to `point`, newest first. Continues past a snapshot as long as older log objects exist,
+   * and stops at a missing link.
    *
    * @param onIncomplete - Called for each snapshot that the walk skips because a part is missing.
    */
@@ -178,9 +178,9 @@ export class ShardHistory {
   }
 
   /**
-   * Yields all that can be restored up to the end of a timeline, the newest span first. A span begins at a snapshot whose
-   * predecessor is missing. Before that gap, the history continues with the best object that has a lower mark, or else in
-   * the parent. A timeline that begins with snapshots has no parent.
+   * Yields all restorable spans up to the end of a timeline, newest first. A span starts at a snapshot whose
+   * predecessor is missing. Before that gap, the search continues with the newest restorable object that has a lower
+   * mark, or else in the parent timeline. A timeline that starts with snapshots has no parent.
    */
   async *spans(number: number): AsyncGenerator<Span> {
     for (let limit: RestorePoint | undefined = endOf(number); limit !== undefined; ) {
@@ -194,7 +194,8 @@ export class ShardHistory {
       try {
         for await (const step of this.backwards(tip)) chain.push(step);
       } catch (error) {
-        // The walk continues behind the snapshot that `tip` needs, and ends at an earlier timeline that is damaged.
+        // The walk goes past the snapshot that `tip` needs, and can hit a damaged earlier timeline. That only ends the
+        // span.
         if (!chain.some(isBase)) throw error;
         unlessDamaged(error);
       }
@@ -206,7 +207,7 @@ export class ShardHistory {
     }
   }
 
-  /** Returns the log objects of a timeline whose predecessor is missing. An outage of the archive leaves none of these. */
+  /** Returns a timeline's log objects whose predecessor is missing. An archive outage alone never produces these. */
   async orphans(number: number): Promise<LogObject[]> {
     const ends = new Set((await this.#ends(number)).map(keyOf));
     return (await this.#list(number)).logs.filter(({ from }) => !ends.has(keyOf(from)));
@@ -257,7 +258,10 @@ export class ShardHistory {
     return listed;
   }
 
-  /** An idle shard repairs a damaged snapshot by another one at the same entry, so the newest complete one counts. */
+  /**
+   * Returns the most recently stored complete snapshot at `end`. There can be several, because an idle shard repairs a
+   * damaged snapshot by uploading another at the same entry.
+   */
   async #snapshotAt(
     listed: Listed,
     end: SnapshotMark,
@@ -271,7 +275,7 @@ export class ShardHistory {
     return undefined;
   }
 
-  /** A snapshot that lacks a part does not count, so a restore uses the previous one and the log. */
+  /** Whether all parts exist. A restore skips an incomplete snapshot, and uses the previous one plus the log. */
   async #hasParts(listed: Listed, snapshot: SnapshotObject): Promise<boolean> {
     listed.parts ??= new Set(
       (await this.#objects.storage.list(folders.parts(snapshot))).map(({ name }) => name),
@@ -279,11 +283,14 @@ export class ShardHistory {
     return partsOf(snapshot).every((name) => listed.parts?.has(name));
   }
 
-  /** A week has tens of thousands of log objects, so only those from the previous snapshot on are listed. */
+  /**
+   * Finds the log object that ends at `end`. A week has tens of thousands of log objects, so the first listing starts
+   * at the preceding snapshot.
+   */
   async #logEndingAt(listed: Listed, end: SnapshotMark): Promise<LogObject | undefined> {
     const isListed = listed.logsFrom !== undefined && compareMarks(listed.logsFrom, end) <= 0;
     const before = listed.snapshots.findLast((one) => compareMarks(one.end, end) < 0);
-    // A caller that has gone behind one listing will probably follow the whole chain.
+    // A caller that walks past the first listing will probably follow the whole chain, so list everything then.
     if (!isListed) await this.#listLogs(listed, (listed.logsFrom ? undefined : before?.end) ?? NO_ENTRY);
     return listed.logsByEnd.get(keyOf(end));
   }

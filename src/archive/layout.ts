@@ -1,5 +1,6 @@
 /**
- * The objects of an archive and their names. A name has all that is needed to follow a chain, so a listing is sufficient.
+ * The objects of an archive and their names. Names encode the links between objects, so following a chain only takes a
+ * listing.
  *
  *     archive-id                                   the format and the random id
  *     timelines/N                                  a Timeline
@@ -15,13 +16,13 @@ import type { FoundingRecord } from '../log/identity.js';
 import type { SnapshotMark } from '../raft/types.js';
 import { ARCHIVE_ID, METADATA_BYTES_MAX, type StoredObject } from './storage/storage.js';
 
-/** The size at which a log object or a part of a snapshot ends. */
+/** The target size of a log object, and the size of a snapshot part. */
 export const OBJECT_BYTES = 8 * 1024 * 1024;
-/** The size limit for the entries of a log object. It ends with the entry that crosses its usual size. */
+/** The maximum uncompressed size of a log object. Its last entry may cross {@link OBJECT_BYTES}. */
 const LOG_BYTES_MAX = OBJECT_BYTES + limits.frameBytesMax;
-/** The most parts in all snapshots of a shard in one timeline: 8 TiB. The names of the parts are computed from this count. */
+/** Limit on the parts of all snapshots of one shard and timeline (8 TiB). It bounds the part names we generate. */
 const PARTS_MAX = 2 ** 20;
-/** The owner stores a status after this many intervals. */
+/** The status period: the owner stores a status once per this many upload intervals. */
 export const STATUS_INTERVALS = 3;
 
 /** The mark before the first entry of a log. */
@@ -32,32 +33,35 @@ export interface Writer {
   /** The name of the peer, and its option `backup.intervalMs`. */
   readonly name: string;
   readonly intervalMs: number;
-  /** The random id of its run. The founders of the next timeline all use the id of their new cluster instead. */
+  /** The random id of the process's run. A new cluster that fences the previous writer uses its cluster id instead. */
   readonly runId: string;
-  /** Identifies its data directory until its machine restarts. No copy has the same value. Missing without `dir`. */
+  /** Identifies the data directory until the machine reboots. A copy has a different id. Missing without `dir`. */
   readonly directoryId?: string | undefined;
 }
 
 /** The history that one cluster has written, with the settings on which its replay depends. */
 export interface Timeline
   extends Pick<FoundingRecord, 'shards' | 'limits' | 'version' | 'hashSecret' | 'logId'> {
-  /** Timelines count from 1. The one with the highest number is the present one. */
+  /** Timelines are numbered from 1. The highest number is the current timeline. */
   readonly number: number;
   /** The cluster that uploads to it. Missing after `rewind`, so that the next empty cluster need not wait. */
   readonly owner?: Writer & { readonly clusterId: string };
-  /** What precedes the first objects: no keys, a state of an earlier timeline, or data that only snapshots can bring. */
+  /** The initial state: no keys, existing data that must first be uploaded as snapshots, or a restore point. */
   readonly start: 'empty' | 'snapshots' | RestoredStart;
-  /** With `snapshots`: the owner's highest term when the timeline began. No other object shows it before the first status. */
+  /** If `start` is `snapshots`: the owner's highest term at the start. Nothing else records it before a status. */
   readonly term?: number | undefined;
 }
 
-/** How far a shard had come when a status was stored. */
+/** A shard's commit and upload progress at the time of a status. */
 export interface ShardMarks {
-  /** The last committed entry. `termCrc` is the CRC-32 of the first entry of its term, which differs between two copies. */
+  /**
+   * The last committed entry. `termCrc` is the CRC-32 of its term's first entry, which tells apart two copies of a
+   * directory that have used the same term.
+   */
   readonly applied: SnapshotMark & { readonly termCrc?: number | undefined };
   /** The last entry that was uploaded. */
   readonly archived: SnapshotMark;
-  /** The entry that was committed one status earlier. Nothing may continue before it without the consent of an operator. */
+  /** The entry that was committed one status earlier. Continuing from an older state needs an operator's consent. */
   readonly due: SnapshotMark;
 }
 
@@ -65,13 +69,13 @@ export interface ShardMarks {
 export interface OwnerStatus extends Writer {
   /** The wall clock of the writer. */
   readonly atMs: number;
-  /** Set if a new cluster has repeated the previous status to end its lease: when that one was stored. */
+  /** Set if a new cluster stored this status as a copy to fence the old writer: when the original was stored. */
   readonly renewedAtMs?: number | undefined;
-  /** Set if the status that a new cluster had to repeat was missing or damaged. Empty `shards` then prove nothing. */
+  /** Set if the status to be copied for fencing was missing or damaged. An empty `shards` then proves nothing. */
   readonly hasLostMarks?: boolean | undefined;
-  /** For how long the writer has known no leader of shard 0. */
+  /** How long the writer has been without a known leader of shard 0. */
   readonly leaderlessMs: number;
-  /** Whether the whole cluster has closed, so that a successor need not wait, unless it has seen the cluster at work. */
+  /** Whether the whole cluster closed cleanly. A successor then need not wait, unless it saw the cluster running. */
   readonly isClosed: boolean;
   readonly shards: readonly ShardMarks[];
 }
@@ -82,12 +86,12 @@ export interface Place {
   readonly shard: number;
 }
 
-/** What the name of a log object says. */
+/** The metadata encoded in a log object's name. */
 export interface LogFacts {
-  /** The entry before its first one, and its last one. */
+  /** `from` is the entry before the object's first entry, and `end` is its last entry. */
   readonly from: SnapshotMark;
   readonly end: SnapshotMark;
-  /** The latest wall clock in its entries. */
+  /** The highest wall-clock time in its entries. */
   readonly wallMs: number;
   /** The CRC-32 of its last entry (rule B3). */
   readonly endCrc: number;
@@ -95,7 +99,7 @@ export interface LogFacts {
   readonly sizeBytes: number;
 }
 
-/** What the name of a snapshot says. */
+/** The metadata encoded in a snapshot's name. */
 export interface SnapshotFacts {
   /** Its last entry, and the wall clock in that entry. */
   readonly end: SnapshotMark;
@@ -143,7 +147,7 @@ export function firstTermOf({ start, term = 0 }: Timeline): number {
   return typeof start === 'string' ? term : start.term;
 }
 
-/** Numbers have a fixed width, so that the order of the names is that of the numbers. */
+/** Pads numbers to a fixed width, so that names sort in numeric order. */
 const padded = (value: number, digits = 16): string => String(value).padStart(digits, '0');
 const markText = ({ term, index }: SnapshotMark): string => `${padded(term)}-${padded(index)}`;
 const historyOf = (timeline: number): string => `history/${padded(timeline, 8)}/`;
@@ -205,8 +209,9 @@ function numbersOf({ name }: StoredObject, count: number): number[] | undefined 
 }
 
 /**
- * Returns the timelines or statuses in a listing, each with the number in its name. Like the other parsers, it accepts only
- * names exactly as {@link names} writes them. A stray `timelines/1` sorts last, and would otherwise pass for the newest timeline.
+ * Returns the timelines or statuses in a listing, each with the number in its name. Like the other parsers, it accepts
+ * only names exactly as {@link names} writes them. A stray `timelines/1` sorts last, and would otherwise be mistaken
+ * for the newest timeline.
  */
 export function numbered(listing: readonly StoredObject[]): (StoredObject & { readonly number: number })[] {
   return listing
@@ -222,7 +227,7 @@ export function partsIn(listing: readonly StoredObject[]): (StoredObject & { rea
   });
 }
 
-/** Returns the timelines of the objects in a listing of `history/`. Parts and the status 0 are no evidence of one. */
+/** Returns the timeline number of each object in a listing of `history/`, ignoring snapshot parts and status 0. */
 export function timelinesIn(listing: readonly StoredObject[]): number[] {
   const pattern = /^history\/(\d{8})\/(?:status\/0*[1-9]|shard-\d+\/(?:log|snapshots)\/\d)/;
   return listing.flatMap(({ name }) => pattern.exec(name)?.slice(1).map(Number) ?? []);

@@ -40,7 +40,7 @@ export function unlessDamaged(error: unknown): undefined {
 export const PUT_BACK_OR_REWIND =
   'Put the files back, or accept the loss with `holdfast backups rewind --latest`';
 
-/** Returns the error for a newest timeline that is damaged or lost. Without an earlier one, there is nothing to rewind to. */
+/** Returns the error for a damaged or lost newest timeline. Suggests `rewind` only if an earlier timeline exists. */
 export function timelineError(text: string, hasEarlier: boolean): HoldfastError {
   return archiveError(`${text}. ${hasEarlier ? PUT_BACK_OR_REWIND : 'Put it back, or use an empty archive'}`);
 }
@@ -58,16 +58,16 @@ export class Objects {
     this.id = id;
   }
 
-  /** The checksum also covers the id and the name, so it exposes an object that was renamed or comes from another archive. */
+  /** The checksum also covers the archive id and the name, to detect renamed objects and those of other archives. */
   #checksum(name: string, content: Uint8Array): Buffer {
     const sum = crc32(content, crc32(`${this.id}/${name}`));
     return Buffer.from(`\n${sum.toString(16).padStart(8, '0')}\n`);
   }
 
-  /** Resolves to false if an object with this name has another content. */
+  /** Stores an object. Resolves to false if the name already exists with different content. */
   async put(name: string, content: Uint8Array): Promise<boolean> {
     const logBytes = logSizeOf(name);
-    // The upload must fail rather than the restore.
+    // Reject a size that a restore would refuse, so that the failure shows at upload time.
     if (logBytes === undefined ? content.length > bytesMaxOf(name) : content.length !== logBytes)
       throw archiveError(
         `${this.to}/${name} would have ${content.length} bytes, which a restore would refuse`,
@@ -127,7 +127,7 @@ export class Objects {
     return timeline;
   }
 
-  /** Returns the present timeline with the time at which it began, or undefined if the archive is empty. */
+  /** Returns the current timeline and when it was stored, or undefined if the archive is empty. */
   async newestTimeline(): Promise<{ readonly timeline: Timeline; readonly storedAtMs: number } | undefined> {
     const all = numbered(await this.storage.list(folders.timelines));
     const newest = all.at(-1);
@@ -139,13 +139,15 @@ export class Objects {
   }
 
   /**
-   * Returns the highest timeline after `present` that has a history but no object in `timelines/`, or undefined if there is none.
-   * Either that object is lost, or somebody has emptied the archive, and its owner has uploaded for a moment without noticing.
+   * Returns the highest timeline after `present` that has objects in `history/` but none in `timelines/`, if any.
+   * Either the timeline object was lost, or the archive was emptied and its owner kept uploading briefly before it
+   * noticed.
    */
   async lostTimeline(present: number): Promise<number | undefined> {
     const last = timelinesIn(await this.storage.list(folders.histories, names.afterHistory(present))).at(-1);
     if (last === undefined) return undefined;
-    // Another cluster may have begun a timeline since the caller has looked. It stores that object before any other one.
+    // Another cluster may have started a timeline since the caller's read. It stores `timelines/N` before any upload,
+    // so a second listing tells that case from a loss.
     const begun = numbered(await this.storage.list(folders.timelines)).at(-1)?.number ?? 0;
     return begun > present ? undefined : last;
   }
@@ -157,18 +159,18 @@ export class Objects {
   }
 
   /**
-   * Stores a timeline, and resolves to false if another one has its number. An empty status 0 comes first. So a timeline
-   * without any status has lost objects, while one that only has status 0 has really had no upload (rule B6).
+   * Stores a timeline. Resolves to false if its number is taken. An empty status 0 is stored first, so that a timeline
+   * with no status at all is known to have lost objects, while one with only status 0 is merely new (rule B6).
    */
   async putTimeline(timeline: Timeline): Promise<boolean> {
     await this.put(names.status(timeline.number, 0), new Uint8Array());
     return this.putJson(names.timeline(timeline.number), timeline);
   }
 
-  /** Resolves to undefined if the owner has stored no status yet. Rejects with `ARCHIVE` if the status is missing or damaged. */
+  /** Resolves to undefined if the owner has stored no status yet. Rejects with `ARCHIVE` if it is lost or damaged. */
   async newestStatus(timeline: number): Promise<StoredStatus | undefined> {
     const folder = folders.status(timeline);
-    // A listing of a directory is not atomic, so it can miss both a status and the one that is replacing it.
+    // List twice if needed: a directory listing is not atomic, and can miss both a status and its replacement.
     const last = async () => numbered(await this.storage.list(folder)).at(-1);
     const newest = (await last()) ?? (await last());
     if (newest === undefined)

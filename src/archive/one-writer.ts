@@ -1,6 +1,6 @@
 /**
- * Rule B4: decides whether a process may write to an archive. Every kind of start asks {@link judge}, and so does a running
- * store after each read of the archive. docs/consensus/archive.md has the state diagram.
+ * Rule B4 (one writer per archive): decides whether a process may write to an archive. {@link judge} is called on every
+ * kind of start, and by a running store after each read. docs/consensus/archive.md has the state diagram.
  */
 import { createHash } from 'node:crypto';
 import type { FoundingRecord } from '../log/identity.js';
@@ -10,19 +10,19 @@ import type { StoredStatus } from './objects.js';
 
 /** The writer counts as dead after this many intervals without a status. */
 export const SILENT_INTERVALS = 6;
-/** Its own cluster waits one interval less, so that a restarted store gets the archive back before a stray restores it. */
+/** The writer's own cluster waits one interval less, so that a restarted store beats a stray empty process. */
 const SILENT_INTERVALS_OWN = SILENT_INTERVALS - 1;
-/** The clock of S3 has whole seconds, so an age can appear this much longer than it is. */
+/** S3 timestamps have a resolution of one second, so an age can be overestimated by this much. */
 const CLOCK_STEP_MS = 1_000;
 
-/** Who owns an archive, as one process has read it. */
+/** The result of reading who owns an archive. */
 export interface Look {
   readonly archiveId: string;
-  /** The present timeline. Undefined if the archive is empty. */
+  /** The current timeline. Undefined if the archive is empty. */
   readonly newest: Timeline | undefined;
-  /** Its newest status. Undefined before the first one, and with `damage`. */
+  /** The timeline's newest status. Undefined before the first status, or if `damage` is set. */
   readonly status?: StoredStatus | undefined;
-  /** Why the status cannot be read, so that nobody knows what the timeline should contain. */
+  /** Why the status is unreadable. Without it, there is no record of what the timeline should contain. */
   readonly damage?: string | undefined;
   /** When the status was stored, or else the timeline, by the clock of the storage. */
   readonly renewedAtMs?: number;
@@ -30,19 +30,22 @@ export interface Look {
   readonly isGranted: boolean;
 }
 
-/** The process that asks. */
+/** The process that wants to write to the archive, or to restore from it. */
 export interface Claimant {
   /** Undefined for a process that is about to bootstrap a cluster. */
   readonly founding: Pick<FoundingRecord, 'clusterId' | 'ancestors' | 'origin' | 'hashSecret'> | undefined;
   /** See {@link Writer.directoryId}. */
   readonly directoryId: string | undefined;
-  /** Whether a run is this process, or one with which it has shared its cluster. A copy of a directory never is (rule I6). */
+  /** Whether a run is this process or a known peer in its cluster. Never true for a copied directory (rule I6). */
   readonly knowsRun: (runId: string) => boolean;
-  /** Whether its shards contain the writes that these marks describe. Undefined while it cannot tell. */
+  /** Whether the claimant's shards contain the writes that these marks describe. Undefined while it cannot tell. */
   readonly descendsFrom: (shards: readonly ShardMarks[], isClosed: boolean) => boolean | undefined;
-  /** For how long the archive has certainly had no newer status. */
+  /** A lower bound on how long the newest status has gone without renewal. */
   readonly silentMs: number;
-  /** How often it has seen another writer with a leader renew its status. Such a writer may close only to restart. */
+  /**
+   * How many status renewals the claimant has seen from another writer that had a leader. If such a writer closes, it
+   * may only be restarting.
+   */
   readonly renewals: number;
 }
 
@@ -54,21 +57,23 @@ export type Foreign =
   | 'copy'
   /** The timeline has the id of this cluster, but no readable status. */
   | 'damaged'
-  /** This store has run beside the writer, and one of the two goes back to a copy of the other's directory. */
+  /**
+   * This store has run concurrently with the writer, and one of the two started from a copy of the other's directory.
+   */
   | 'rival'
   | 'stranger';
 
 /** The result of {@link judge}. */
 export type Verdict =
-  /** Its cluster is the writer. */
+  /** The claimant's cluster is the writer. */
   | { readonly kind: 'write' }
-  /** It may become the writer of its cluster's timeline, by storing the next status. */
+  /** The claimant may become the writer of its cluster's existing timeline, by storing the next status. */
   | { readonly kind: 'resume' }
-  /** It may begin the next timeline. Without `isForced`, it must store the next status of the present one first. */
+  /** The claimant may start the next timeline. Unless `isForced`, it must first fence the current one's writer. */
   | { readonly kind: 'begin'; readonly start: Timeline['start']; readonly isForced: boolean }
-  /** It may bootstrap a cluster from the archive. */
+  /** The claimant may bootstrap a cluster from the archive. */
   | { readonly kind: 'restore' }
-  /** The writer may still be running. `leftMs` is 0 if only the shards of the claimant are not ready. */
+  /** The writer may still be running. `leftMs` is 0 if the claimant is only waiting for its own shards. */
   | { readonly kind: 'wait'; readonly leftMs: number }
   | { readonly kind: 'foreign'; readonly why: Foreign };
 
@@ -83,7 +88,7 @@ export function judge(look: Look, claimant: Claimant): Verdict {
   return isRefused && look.isGranted ? { kind: 'begin', start: 'snapshots', isForced: true } : verdict;
 }
 
-/** The timeline has the claimant's cluster id. That is no proof, because a copy of its directory has the id too. */
+/** Judges a claimant whose cluster id owns the timeline. The id proves nothing, since a copied directory has it too. */
 function judgeOwn(look: Look, claimant: Claimant): Verdict {
   const { status, damage } = look;
   const writer = writerOf(look);
@@ -103,18 +108,20 @@ function judgeOther(look: Look, claimant: Claimant, founding: NonNullable<Claima
   const next = (newest?.number ?? 0) + 1;
   if (claim?.timeline === next) {
     const start = origin?.restored ?? 'empty';
-    // Another founder may have stored the next status already.
+    // Another member of the new cluster may already have stored the fencing status, under the cluster's id.
     const isUnchanged = (status?.number ?? 0) === claim.afterStatus || status?.runId === clusterId;
     if (isUnchanged || endsAt(status, start)) return { kind: 'begin', start, isForced: false };
   }
   const begin = { kind: 'begin', start: 'snapshots', isForced: false } as const;
   if (newest === undefined) return begin;
   if (newest.owner !== undefined && ancestors.includes(newest.owner.clusterId)) {
-    // A drill can recover a copy of a directory, and must not take the archive while the original cluster restarts.
+    // A recovery drill on a copied directory must not take the archive while the original cluster restarts. Forcing
+    // `renewals` above 0 makes a closed status insufficient, so the recovery waits for the lease to expire.
     const patient = { ...claimant, renewals: Math.max(1, claimant.renewals) };
     return status?.runId === clusterId ? begin : afterWriter(look, patient, SILENT_INTERVALS, begin);
   }
-  // Each restore, recovery and rewind keeps the hash secret. A store that has restored with `backup.readOnly` has no claim.
+  // Restore, recovery and rewind all keep `hashSecret`, so an equal secret means related data. A store restored with
+  // `backup.readOnly` never claimed the archive, so the owner is not its successor.
   const isRelated = newest.hashSecret === founding.hashSecret;
   const isReadOnlyCopy = origin?.archiveId === archiveId && claim === undefined;
   const isLater = next >= (claim?.timeline ?? 0) && !isReadOnlyCopy;
@@ -124,8 +131,8 @@ function judgeOther(look: Look, claimant: Claimant, founding: NonNullable<Claima
 /** Returns `verdict` if the writer has stopped, or has been silent for this number of intervals. */
 function afterWriter(look: Look, claimant: Claimant, intervals: number, verdict: Verdict): Verdict {
   if (hasStopped(look, claimant)) return verdict;
-  // A store with data that has run beside the writer is a copy, so an outage of the writer gives it no right. A single
-  // renewal proves nothing, because the last request of a crashed predecessor can take effect late.
+  // A store with data that has run concurrently with the writer is a copy, and must not take over when the writer has
+  // an outage. One observed renewal is not proof, because a crashed predecessor's last request can take effect late.
   if (claimant.founding !== undefined && claimant.renewals > 1) return { kind: 'foreign', why: 'rival' };
   const leftMs = silenceLeftMs(look, claimant.silentMs, intervals);
   return leftMs > 0 ? { kind: 'wait', leftMs } : verdict;
@@ -134,14 +141,14 @@ function afterWriter(look: Look, claimant: Claimant, intervals: number, verdict:
 function hasStopped(look: Look, { founding, directoryId, knowsRun, renewals }: Claimant): boolean {
   const [{ status }, writer] = [look, writerOf(look)];
   if (writer === undefined || (hasClosed(status) && renewals === 0)) return true;
-  // The rest of a cluster, or its recovery, need not wait for a minority that has long been without a leader.
+  // A writer that has long been leaderless is a minority. The rest of its cluster, or a recovery, need not wait for it.
   if (
     founding !== undefined &&
     status !== undefined &&
     status.leaderlessMs >= SILENT_INTERVALS * status.intervalMs
   )
     return true;
-  // The claimant now has the lock of the writer's directory, or is that writer after a recovery.
+  // The writer has also stopped if the claimant now holds its directory lock, or is the same process after a recovery.
   return (directoryId !== undefined && writer.directoryId === directoryId) || knowsRun(writer.runId);
 }
 
@@ -165,10 +172,13 @@ export function writerOf({ newest, status }: Pick<Look, 'newest' | 'status'>): W
   return newest?.owner && (status ?? newest.owner);
 }
 
-/** Whether a cluster has closed, and `start` has all of its entries. Each of its peers stores such a status, some of them late. */
+/**
+ * Whether the cluster has closed and `start` covers everything it archived. Every closing peer stores a final status,
+ * some of them late, so a newer status does not always mean newer writes.
+ */
 function endsAt(status: StoredStatus | undefined, start: Timeline['start']): boolean {
   if (!hasClosed(status) || typeof start === 'string') return false;
-  // The marks of a skipped timeline are not comparable with the points. It must still be without a first snapshot.
+  // A skipped timeline's marks are not comparable with the points. It just must still be missing a first snapshot.
   if (start.skippedTimeline !== undefined) return status.shards.some(({ archived }) => archived.index === 0);
   return status.shards.every(({ archived }, shard) => {
     const end = start.points[shard]?.end;
@@ -177,16 +187,16 @@ function endsAt(status: StoredStatus | undefined, start: Timeline['start']): boo
 }
 
 /**
- * Returns the id that `holdfast backups take-over --cluster` needs for a cluster. Two copies of a directory have one cluster
- * id, so between them the id also names the timeline that is to end. A repeated command then cannot help a later copy.
- * The archive does not know the clusters that may ask, so only check digits can expose a mistyped id.
+ * Returns the id to pass to `holdfast backups take-over --cluster` for a cluster. Copies of a directory share a cluster
+ * id, so if that id owns the archive, the result also depends on the current timeline's number. Re-running an old
+ * command then cannot authorize a later copy. The archive has no list of valid clusters, so check digits catch typos.
  */
 export function grantIdOf(look: Pick<Look, 'newest'>, clusterId: string): string {
   if (look.newest?.owner?.clusterId !== clusterId) return withCheckDigits(clusterId);
   return withCheckDigits(sha256(`${clusterId}/${look.newest.number}`));
 }
 
-/** Whether {@link grantIdOf} can have returned this id. */
+/** Whether `id` has valid check digits, as every result of {@link grantIdOf} does. */
 export function isGrantId(id: string): boolean {
   return id === withCheckDigits(id);
 }
@@ -205,8 +215,8 @@ export type TermStart = SnapshotMark & { readonly crc?: number | undefined };
 /**
  * Whether a shard continues the history that a status describes.
  *
- * After a power failure (P3) or a roll call (L6), it may be missing the writes of the last moments, but none that were due.
- * A copy that has run on its own has another first entry in the same term, or has never reached that term.
+ * After a power failure (P3) or a roll call (L6), the shard may be missing the most recent writes, but none that were
+ * `due`. A copy that has run independently has a different first entry in the same term, or never reached that term.
  *
  * @param terms - The newest terms of the shard, in ascending order.
  * @param last - Its last entry.
@@ -221,14 +231,18 @@ export function descends(
   const { crc } = terms.find(({ term }) => term === applied.term) ?? {};
   if (applied.term > last.term || (crc && applied.termCrc && crc !== applied.termCrc)) return false;
   const later = terms.findIndex(({ term }) => term > applied.term);
-  // The list no longer goes back to that term, as after a thousand elections while the archive was unreachable.
+  // `terms` no longer goes back to the status's term, as after a thousand elections during an archive outage. There is
+  // nothing to compare, so accept the shard.
   if (later === 0) return true;
   const [before, after] = [terms[later - 1], terms[later]];
   const common = before && after ? { term: before.term, index: after.index - 1 } : last;
   return compareMarks(common, requiredMark(marks, isClosed)) >= 0;
 }
 
-/** Returns the last entry that a store must have to continue after a status. Only a crash excuses the loss of the last writes. */
+/**
+ * Returns the entry that a store must have to continue after a status. After a clean close that is the last committed
+ * entry; only a crash may lose the most recent writes.
+ */
 export function requiredMark({ applied, due }: ShardMarks, isClosed: boolean): SnapshotMark {
   return isClosed ? applied : due;
 }

@@ -1,32 +1,35 @@
-/** The option `backup`, and what a store reports about it. */
+/** The `backup` option. */
 import type { Duration } from '../option-checks.js';
 import type { StorageOptions } from './storage/storage.js';
 
 /**
- * Where and how the cluster sends its snapshots and its log all the time. A cluster that starts without data restores
- * itself from there. See docs/operations/recovery.md.
+ * Configures continuous backup of the cluster's snapshots and log. A cluster that starts without data restores itself
+ * from this archive. See docs/operations/recovery.md.
  */
 export interface BackupOptions {
   /**
-   * The archive: `s3://bucket/prefix`, or an existing directory that all peers share. S3 needs the package
-   * `@aws-sdk/client-s3`, which finds the credentials as it does for any other program.
+   * The archive's location: `s3://bucket/prefix`, or an existing directory that all peers share. S3 requires the
+   * package `@aws-sdk/client-s3`, and uses its default credential chain.
    */
   to: string | URL;
   /** The URL of an S3 server other than Amazon's, such as R2 or SeaweedFS. Default: none. */
   endpoint?: string | undefined;
-  /** The region of the bucket. Default: that of the SDK, as in `AWS_REGION`. */
+  /** The bucket's region. Default: the SDK's configuration, such as `AWS_REGION`. */
   region?: string | undefined;
-  /** The time between two uploads of the log. If all machines are lost, so are the writes of up to two intervals. Default: 10 s. */
+  /** The time between log uploads. Losing all machines loses up to two intervals of writes (RPO). Default: 10 s. */
   intervalMs?: Duration;
-  /** How far back each moment can be restored. Default: 7 days. */
+  /** How far back point-in-time restore is possible. Default: 7 days. */
   retentionMs?: Duration;
-  /** Refuses to start from an empty archive, which is what a mistyped prefix looks like. Default: false. */
+  /** Refuses to start from an empty archive, which guards against a mistyped prefix. Default: false. */
   mustExist?: boolean;
-  /** Starts from the archive, but never writes to it and does not wait for its owner, as a staging system needs it. Default: false. */
+  /**
+   * Restores from the archive, but never writes to it and does not wait for its owner to stop. Useful for staging
+   * systems. Default: false.
+   */
   readOnly?: boolean;
 }
 
-/** The option `backup` with its defaults. */
+/** The `backup` option after validation, with defaults applied. */
 export interface CheckedBackupOptions extends StorageOptions {
   readonly intervalMs: number;
   readonly retentionMs: number;
@@ -34,7 +37,7 @@ export interface CheckedBackupOptions extends StorageOptions {
   readonly readOnly: boolean;
 }
 
-/** Returns the arguments with which `holdfast backups` finds an archive, for a command that an operator can paste. */
+/** Returns the `holdfast backups` arguments that select this archive, for commands that an operator can paste. */
 export function archiveArguments({ to, endpoint, region }: StorageOptions): string {
   return [to, endpoint && `--endpoint ${endpoint}`, region && `--region ${region}`].filter(Boolean).join(' ');
 }

@@ -22,10 +22,11 @@ export interface Source {
 }
 
 /**
- * Returns what a cluster without data starts with. `present` is the newest timeline.
+ * Returns the state that a cluster without data restores. `present` is the newest timeline.
  *
- * @param status - The newest status. It must have been read before this call, or it could name objects that arrive later.
- * @throws HoldfastError `ARCHIVE` if a shard lacks an object, or ends before an entry that the status demands.
+ * @param status - The newest status. It must be read before this call, or it could promise objects that were uploaded
+ *   after the listings.
+ * @throws HoldfastError `ARCHIVE` if a shard is missing an object, or ends before an entry that the status promises.
  */
 export async function newestState(
   objects: Objects,
@@ -39,8 +40,9 @@ export async function newestState(
 }
 
 /**
- * B6: skips the timelines that have never had a first snapshot of every shard. Such a timeline has never been a backup, and a
- * crash just before it began would have restored its predecessor too. Returns `present` if there is nothing to fall back to.
+ * B6: returns the timeline to restore from, skipping timelines that never got a first snapshot of every shard. Such a
+ * timeline was never a usable backup, and a crash just before it started would have restored its predecessor too.
+ * Returns `present` if there is nothing to fall back to.
  */
 export async function sourceOf(
   objects: Objects,
@@ -55,8 +57,8 @@ export async function sourceOf(
 }
 
 /**
- * A missing snapshot alone proves nothing, because it may have been lost. So the status must say that the shard has uploaded
- * nothing, and the shard must have no log object either, since those only follow a snapshot.
+ * Whether some shard provably never uploaded its first snapshot. A missing snapshot alone may have been lost. So the
+ * status must also show nothing archived, and the shard must have no log objects, which only follow a snapshot.
  */
 async function wasNeverComplete(objects: Objects, { timeline, status }: Source): Promise<boolean> {
   if (timeline.start !== 'snapshots' || status?.hasLostMarks) return false;
@@ -68,8 +70,9 @@ async function wasNeverComplete(objects: Objects, { timeline, status }: Source):
 }
 
 /**
- * Returns undefined if the previous timeline has the data of another store, as after a `take-over` from a stranger. An
- * application must not come back with that data. Each restore, recovery and rewind keeps the hash secret.
+ * Returns the timeline before `skipped`, or undefined if it holds an unrelated store's data, as after a `take-over`.
+ * The application must not come back with that data. Related timelines share `hashSecret`, because restore, recovery
+ * and rewind all keep it.
  */
 async function predecessorOf(objects: Objects, skipped: Source): Promise<Source | undefined> {
   const { number, hashSecret, shards } = skipped.timeline;
@@ -91,7 +94,7 @@ async function predecessorOf(objects: Objects, skipped: Source): Promise<Source 
 /**
  * Returns the newest state of each shard in one timeline.
  *
- * @throws HoldfastError `ARCHIVE` if a shard is missing an object, or ends before an entry that the status demands.
+ * @throws HoldfastError `ARCHIVE` if a shard is missing an object, or ends before an entry that the status promises.
  */
 export async function completeTips(
   objects: Objects,
@@ -109,7 +112,7 @@ export async function completeTips(
   return points;
 }
 
-/** B6: returns the newest state of a shard, or undefined if it lacks an object or an entry that `status` demands. */
+/** B6: returns a shard's newest state, or undefined if an object or an entry that `status` promises is missing. */
 export async function completeTip(
   history: ShardHistory,
   timeline: number,
@@ -122,8 +125,8 @@ export async function completeTip(
 }
 
 /**
- * Returns the start of a timeline at these points. Its term begins a generation that the archive has not used, because the
- * lost entries after the points have had the same indexes as the new ones will (rules L6 and P5).
+ * Returns the start of a timeline that continues from `points`. Its term opens a generation that the archive has never
+ * used, because new entries will reuse the indexes of the entries lost after `points` (rules L6 and P5).
  *
  * @param usedTerm - The highest term in the objects that the points leave behind.
  */

@@ -1,4 +1,4 @@
-/** Deletes what no moment within the retention needs, but never the newest restorable state (rule B9). */
+/** Deletes objects that no state within the retention period needs. Always keeps the newest restorable state (B9). */
 import { codeOf, messageOf } from '../base/kinds.js';
 import type { RestorePoint } from '../log/archive-origin.js';
 import { deleteAbandonedParts, type Lifetime } from './abandoned-parts.js';
@@ -26,17 +26,17 @@ const READS_AT_ONCE = 16;
 
 type Dated = Timeline & Lifetime;
 
-/** Returns a time that the clock of the storage has reached: that of the newest status, or else of the timeline. */
+/** Returns a lower bound on the storage's current time: when the newest status, or else timeline, was stored. */
 export async function storageTime(objects: Objects, timeline: number): Promise<number> {
   const status = numbered(await objects.storage.list(folders.status(timeline))).at(-1);
   return (status ?? (await objects.newestTimeline()))?.storedAtMs ?? 0;
 }
 
 /**
- * Deletes abandoned parts, and expired objects and timelines. Does nothing unless `owned` is the present timeline. It stores
- * nothing, so it also works in a full bucket.
+ * Deletes abandoned parts, and expired objects and timelines. Does nothing unless `owned` is the current timeline.
+ * Writes nothing, so it also works on a full bucket.
  *
- * @param nowMs - A time that the clock of the storage has reached.
+ * @param nowMs - A lower bound on the storage's current time.
  */
 export async function prune(
   objects: Objects,
@@ -93,8 +93,8 @@ function damageError({ number, error }: Damaged): Error {
 }
 
 /**
- * One search for expired objects. It lists only the timelines that began before the cutoff, and deletes each of them once it
- * is empty. So its cost does not grow with the number of restarts, apart from one read for each younger timeline.
+ * One retention pass. It lists only the timelines that started before the cutoff, and deletes each once it is empty. So
+ * its cost does not grow with the number of restarts, apart from one read per newer timeline.
  */
 export class Expiry {
   readonly #objects: Objects;
@@ -102,7 +102,7 @@ export class Expiry {
   readonly #cutoffMs: number;
   /** The timelines that began before the cutoff. No other timeline has an old object. */
   readonly #old: readonly Dated[];
-  /** The timelines that keep an object, or that the restore of a kept state passes through. */
+  /** The timelines that still have a retained object, or that the restore of a retained state passes through. */
   readonly #inUse = new Set<number>();
 
   constructor(objects: Objects, timelines: readonly Dated[], cutoffMs: number) {
@@ -114,7 +114,7 @@ export class Expiry {
 
   async run(): Promise<void> {
     const restorable = await this.newestRestorableTimeline();
-    // The last state of a timeline has lasted until the next timeline began, however old its objects are.
+    // A timeline's last state stays current until the next timeline starts, however old its objects are.
     const ended = this.#old.filter(
       ({ number, endedAtMs }) => number < restorable && endedAtMs < this.#cutoffMs,
     );
@@ -127,8 +127,9 @@ export class Expiry {
   }
 
   /**
-   * Returns the newest timeline in which all shards can be restored, or else the oldest one. A timeline that begins with
-   * snapshots replaces its predecessor only when the last shard has one. It is public, so that the simulator can break it.
+   * Returns the newest timeline in which all shards can be restored, or else the oldest timeline. A timeline that
+   * starts with snapshots supersedes its predecessor only once every shard has one. Public so that the simulator can
+   * override it.
    */
   async newestRestorableTimeline(): Promise<number> {
     const [oldest, ...later] = this.#timelines;
@@ -141,8 +142,8 @@ export class Expiry {
   }
 
   /**
-   * Returns the names of the expired objects of one shard, in two batches. Snapshots go before their parts, so that an
-   * interruption never leaves a snapshot that looks complete.
+   * Returns the names of one shard's expired objects, in two batches. Snapshots are deleted before their parts, so that
+   * an interruption never leaves a snapshot that looks complete but is not.
    *
    * @param lasting - The old timelines whose last state is kept.
    */
@@ -158,7 +159,7 @@ export class Expiry {
       if (last === undefined && history.missingTimeline !== undefined)
         throw this.#lostBase({ timeline: number, shard: history.shard }, history.missingTimeline);
       if (last !== undefined) kept.push(last);
-      // A newer state that is missing an object stays too, because the operator may put that object back.
+      // Also keep a newer state that is missing an object, because the operator may put that object back.
       const tip = await history.tip(number);
       if (tip !== undefined && compareMarks(tip.end, newestMark(last?.end)) > 0) kept.push(tip);
     }
@@ -175,8 +176,9 @@ export class Expiry {
   }
 
   /**
-   * A failed upload can take effect late, and then ends the newest chain, while the uploader continues from an object of its own
-   * on another branch. So each log object of the present timeline stays until a snapshot has passed it.
+   * Returns every point from which an uploader might still continue. An upload that failed can take effect late and
+   * become the newest tip, while the uploader continues from its own object on another branch. So every log object of
+   * the current timeline is kept until a snapshot has passed it.
    */
   #uploadersTips(all: readonly (LogObject | SnapshotObject)[]): RestorePoint[] {
     const present = all.filter(({ timeline }) => timeline === this.#timelines.at(-1)?.number);
@@ -184,7 +186,10 @@ export class Expiry {
     return after.map(({ timeline, end }) => ({ timeline, end, index: end.index }));
   }
 
-  /** The operator may still put the object back, so nothing that it would make restorable may be deleted. */
+  /**
+   * Returns the error that aborts the pass when a chain has lost its base. The operator may still put the missing
+   * object back, so nothing that depends on it may be deleted.
+   */
   #lostBase(place: Place, parent: number): Error {
     return archiveError(
       `${lostBaseText(this.#objects, place, parent)}. No expired backup is deleted meanwhile`,
@@ -219,21 +224,22 @@ export class Expiry {
     return needed;
   }
 
-  /** The present timeline is never among `unused`, so the next timeline still gets a new number. */
+  /** Deletes unused timelines. The current timeline is never among them, so timeline numbers are never reused. */
   async #deleteTimelines(unused: readonly Dated[]): Promise<void> {
     if (unused.length === 0) return;
     const spared = await this.#withHighestTerm([...unused, ...this.#timelines.slice(-1)]);
     for (const { number } of unused.filter((timeline) => timeline !== spared)) {
       const listing = await this.#objects.storage.list(folders.history(number));
       const rest = [...partsIn(listing), ...numbered(listing)].map(({ name }) => name);
-      // The timeline goes last, because the next search finds the rest only through it.
+      // Delete `timelines/N` last: after an interruption, the next pass finds the remaining objects only through it.
       if (!(await this.#delete([rest, [names.timeline(number)]]))) return;
     }
   }
 
   /**
-   * `rewind` must begin above every term that the archive has seen (rule P5). That term is usually in the present timeline,
-   * but a cluster that took the archive over can have lower terms than its predecessor.
+   * Returns the timeline with the highest term. It must be kept, because `rewind` has to start above every term that
+   * the archive has seen (rule P5). It is usually the current timeline, but a cluster that took over the archive can
+   * have lower terms than its predecessor.
    */
   async #withHighestTerm(timelines: readonly Dated[]): Promise<Dated | undefined> {
     let highest: { readonly timeline: Dated; readonly term: number } | undefined;
@@ -246,7 +252,10 @@ export class Expiry {
     return highest?.timeline;
   }
 
-  /** Resolves to false, and deletes nothing, if another timeline has begun since the listings. It may need an older state. */
+  /**
+   * Deletes the batches in order. Resolves to false, and deletes nothing, if a new timeline has started since the
+   * listings, because that timeline may depend on an older state.
+   */
   async #delete(batches: readonly string[][]): Promise<boolean> {
     const { storage } = this.#objects;
     if (batches.every((batch) => batch.length === 0)) return true;

@@ -22,15 +22,18 @@ import { RESTORED_START } from '../log/archive-origin.js';
 import { MARK } from '../log/mark-shape.js';
 import type { OwnerStatus, ShardMarks, Timeline, Writer } from './layout.js';
 
-/** Fields of later releases pass unchecked, and copying a deeply nested one to another thread would overflow the stack. */
+/**
+ * Nesting limit. Unknown fields from later releases are not validated, and copying a deeply nested value to another
+ * thread would overflow the stack.
+ */
 const DEPTH_MAX = 16;
 
 const between = (min: number, max: number) =>
   shapeOf<number>((value) => typeof value === 'number' && value >= min && value <= max);
 
-/** Ids appear in messages, in object names, and in commands that an operator pastes into a shell. */
+/** Ids are restricted because they appear in messages, object names, and commands that are pasted into a shell. */
 const ID = shapeOf<string>((value) => typeof value === 'string' && /^[\w-]{1,64}$/.test(value));
-/** A successor waits for several of the owner's intervals. */
+/** Bounded because a successor waits for several of the owner's intervals. */
 const INTERVAL = between(0, limits.backupIntervalMsMax);
 const TIME = between(0, limits.dateMsMax);
 
@@ -41,7 +44,7 @@ const WRITER: Fields<Writer> = {
   directoryId: optional(string),
 };
 
-/** The last committed entry of a shard, as statuses and reports have it. */
+/** The last committed entry of a shard, as it appears in statuses and reports. */
 export const APPLIED = objectOf<ShardMarks['applied']>({
   index: count,
   term: count,
@@ -74,7 +77,7 @@ const TIMELINE = objectOf<Timeline>({
   logId: ID,
 });
 
-/** The content of the timeline that is stored as `stored`. Its parents must have lower numbers, so that no walk through them cycles. */
+/** Returns the shape of timeline number `stored`. Parents must have lower numbers, which rules out cycles. */
 export function timelineShape(stored: number): Shape<Timeline> {
   return (value) => {
     const path = TIMELINE(value);

@@ -1,6 +1,6 @@
 /**
- * Runs an `Archive` on a thread of its own. Loading the SDK, signing 8 MiB or sorting a long listing takes longer than
- * a heartbeat may wait.
+ * Runs an `Archive` on a dedicated thread. Loading the SDK, signing 8 MiB or sorting a long listing would block the
+ * shard worker for longer than a heartbeat can wait.
  */
 import type { Worker } from 'node:worker_threads';
 import { codeOf } from '../base/kinds.js';
@@ -10,16 +10,16 @@ import { startThread } from '../native/threads.js';
 import type { ArchiveCalls } from './archive.js';
 import type { CheckedBackupOptions } from './options.js';
 
-/** The calls of an archive, and the end of its use. */
+/** A handle to an archive that runs on its own thread. */
 export interface OpenArchive {
   readonly calls: ArchiveCalls;
   /** Rejects the pending calls, and frees the thread and the connections. */
   close(): Promise<void>;
 }
 
-/** The functions of the thread. */
+/** The functions that the archive thread exposes. */
 export interface ArchiveThread {
-  /** Loads the code of the storage, without a request. */
+  /** Loads the storage backend's modules, without making a request. */
   load(): Promise<void>;
   call(name: keyof ArchiveCalls, args: readonly unknown[]): Promise<unknown>;
 }
@@ -28,8 +28,8 @@ export interface ArchiveThread {
 let preloaded: OpenArchive | undefined;
 
 /**
- * W3: starts the thread for the next call of {@link openArchive}, because the packages may be missing during a take-over.
- * Never rejects: after a failure, the first call of the archive starts another thread.
+ * W3: starts the thread for the next {@link openArchive} call in advance, because the packages may be missing from disk
+ * by the time a standby takes over. Never rejects: after a failure, the first archive call starts a new thread.
  */
 export async function preloadArchive(options: CheckedBackupOptions): Promise<void> {
   const archive = newArchive(options);
@@ -37,7 +37,7 @@ export async function preloadArchive(options: CheckedBackupOptions): Promise<voi
   await archive.load().catch(() => {});
 }
 
-/** Ends the thread of {@link preloadArchive} if it was never used. It would keep the shard worker alive. */
+/** Stops the thread of {@link preloadArchive} if it was never used. It would keep the shard worker alive. */
 export function closePreloadedArchive(): void {
   void preloaded?.close();
 }
@@ -49,7 +49,7 @@ export function openArchive(options: CheckedBackupOptions): OpenArchive {
   return archive;
 }
 
-/** Starts the thread with the first call, and again after it has failed. */
+/** Returns an archive whose thread starts on the first call, and restarts on the next call after a failure. */
 function newArchive(options: CheckedBackupOptions): OpenArchive & Pick<ArchiveThread, 'load'> {
   let running: { worker: Worker; link: ThreadLink<object, ArchiveThread> } | undefined;
   let closed: HoldfastError | undefined;

@@ -1,4 +1,4 @@
-/** The timelines of an archive as an operator sees them, and the two changes that an operator can make (rules B4 and B5). */
+/** The operator's view of an archive's timelines, and the `rewind` and `take-over` operations (rules B4 and B5). */
 import { messageOf } from '../base/kinds.js';
 import type { RestorePoint } from '../log/archive-origin.js';
 import { nextRollCallTerm } from '../raft/generation.js';
@@ -9,7 +9,7 @@ import { sourceOf, startAt } from './restore-plan.js';
 import { timelineShape } from './shapes.js';
 import type { StoredObject } from './storage/storage.js';
 
-/** A timeline with the time at which it began, by the clock of the storage, and the last sign of life of its owner. */
+/** A timeline, with its start time by the storage's clock and its owner's last status. */
 export interface StoredTimeline {
   readonly timeline: Timeline;
   readonly storedAtMs: number;
@@ -22,11 +22,11 @@ export class Timelines {
   /** The readable timelines, the oldest first. */
   readonly all: readonly StoredTimeline[];
   readonly present: StoredTimeline;
-  /** The timeline that a restore loads. It is an earlier one while `present` is missing its first snapshots (rule B6). */
+  /** The timeline that a restore loads. Earlier than `present` while that still awaits first snapshots (rule B6). */
   readonly source: StoredTimeline;
-  /** Why nobody can tell whether `present` has the newest state: its status is damaged, or a later timeline is damaged or lost. */
+  /** Set if `present` may not have the newest state: its status is damaged, or a later timeline is damaged or lost. */
   readonly damage: unknown;
-  /** The errors of the damaged timelines before `present`, by their numbers. They matter only for states that depend on them. */
+  /** The errors of damaged timelines before `present`, by number. They affect only states that depend on them. */
   readonly damagedEarlier: ReadonlyMap<number, unknown>;
   /** The number of the next timeline. */
   readonly #next: number;
@@ -62,10 +62,10 @@ export class Timelines {
           damaged.set(number, error);
           return unlessDamaged(error);
         });
-      // A timeline that is not damaged can be gone too, because the retention has deleted it since the listing.
+      // The timeline is either damaged, or retention has deleted it since the listing.
       if (timeline === undefined) continue;
       damage = undefined;
-      // A running owner can replace its status between the listing and the download, but not twice in a row.
+      // Retry once: a running owner can replace its status between listing and download, but not twice in a row.
       const status = await objects
         .newestStatus(number)
         .catch(() => objects.newestStatus(number))
@@ -105,8 +105,8 @@ export class Timelines {
   }
 
   /**
-   * Stores the next timeline, which begins at `points` and has no owner, so that the next empty cluster restores it at once.
-   * The previous owner stops its uploads when it sees that.
+   * Stores a new timeline that starts at `points`. It has no owner, so the next empty cluster restores it immediately.
+   * The previous owner stops uploading when it sees the new timeline.
    *
    * @param points - A restorable state of each shard, all from the history of one timeline.
    */
@@ -122,7 +122,7 @@ export class Timelines {
     );
   }
 
-  /** Clients may remember positions from any timeline, also from one that was given up (rule P5). */
+  /** Returns the highest term in any timeline. Clients may hold feed positions even from abandoned ones (rule P5). */
   async #highestTerm(): Promise<number> {
     let highest = newestMark();
     for (const { timeline, status } of this.all) {
@@ -132,7 +132,7 @@ export class Timelines {
         highest = newestMark(highest, tip?.end, status?.shards[history.shard]?.applied);
       }
     }
-    // An unreadable timeline has begun with the next generation at most, and the names of its objects show any later one.
+    // An unreadable timeline started in the next generation at most. Any later term shows in its objects' names.
     const isAllRead = this.#next === this.present.timeline.number + 1;
     const listings = [await this.laterObjects()];
     for (const number of this.damagedEarlier.keys())
@@ -151,7 +151,7 @@ export class Timelines {
 
   /** Allows a cluster to begin the next timeline with snapshots of its own data. Returns the number of that timeline. */
   async grant(clusterId: string): Promise<number> {
-    // This rejects if the newest timeline is damaged. No cluster could use the grant then.
+    // Rejects if the newest timeline is damaged, because no cluster could use the grant then.
     await this.objects.newestTimeline();
     await this.objects.putJson(names.grant(this.present.timeline.number + 1, clusterId), {});
     return this.#next;

@@ -14,8 +14,8 @@ let opening: Promise<Archive> | undefined;
 function open(): Promise<Archive> {
   opening ??= openStorage(options).then((storage) => new Archive(storage, options));
   return opening.catch((error: unknown) => {
-    // A thread remembers a failed import, even if a descriptor or the package was missing only for a moment. The next call
-    // gets a new thread.
+    // Crash this thread, so that the next call gets a new one. A thread caches a failed import, even if the package was
+    // missing or file descriptors ran out only briefly.
     queueMicrotask(() => {
       throw error;
     });

@@ -1,22 +1,22 @@
-/** The time limit and the cancellation that both storages apply to their requests. */
+/** Timeouts and cancellation for requests, shared by the S3 and directory backends. */
 
 import { clearTimeout, setTimeout } from '../../base/timers.js';
 import { untilAborted } from '../../base/wait.js';
 import { HoldfastError } from '../../errors.js';
 import { isObjectName } from './storage.js';
 
-/** A request gets its time limit once more for each of these amounts of data that it transfers. */
+/** A request's timeout is extended by one base timeout for each this many bytes that it transfers. */
 const BYTES_PER_TIMEOUT = 4 * 1024 * 1024;
 
-/** One request to a storage, while it runs. */
+/** One in-flight request to a storage. */
 export interface Call {
-  /** Aborts when the caller has got an error because of the time limit or `close()`. */
+  /** Aborted when the request times out or `close()` is called. The caller has then received an error. */
   readonly signal: AbortSignal;
   /** Restarts the time limit, with enough time to transfer `bytes` over a slow connection. */
   allowTimeFor(bytes: number): void;
 }
 
-/** The running requests of one storage. */
+/** Tracks the in-flight requests of one storage. */
 export class Calls {
   readonly #location: string;
   readonly #timeoutMs: number;
@@ -30,8 +30,8 @@ export class Calls {
   }
 
   /**
-   * Runs `work`, and rejects after the time limit or at `close()` even if `work` ignores its signal. A system call on a
-   * hanging mount cannot be aborted, and neither can the search of the SDK for credentials.
+   * Runs `work`, and rejects on timeout or `close()` even if `work` ignores its signal. Neither a system call on a hung
+   * mount nor the SDK's credential lookup can be aborted.
    *
    * @param action - Such as "read log/1", for errors.
    */
@@ -73,7 +73,7 @@ export class Calls {
       throw this.error('ARCHIVE', `use ${JSON.stringify(name)}`, 'it is not a valid object name');
   }
 
-  /** Rejects the running requests, and all later ones. */
+  /** Rejects all in-flight and future requests. */
   close(): void {
     this.#isClosed = true;
     for (const controller of this.#running) controller.abort(this.#closedError());

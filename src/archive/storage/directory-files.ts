@@ -80,7 +80,7 @@ export async function withPinnedPaths<T>(
   }
 }
 
-/** A pinned path contains the number of a descriptor, which tells an operator nothing. This replaces it in a system error. */
+/** Replaces pinned paths in a system error with real ones. A pinned path only shows a file descriptor number. */
 function withRealPaths(error: unknown, realPaths: ReadonlyMap<string, string>): unknown {
   if (!isError(error)) return error;
   for (const field of ['path', 'dest']) {

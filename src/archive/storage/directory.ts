@@ -14,17 +14,17 @@ import { Listing } from './listing.js';
 import { ARCHIVE_ID, METADATA_BYTES_MAX, type ObjectStorage, type StoredObject } from './storage.js';
 
 /**
- * The most system calls that run at once. A call on a hanging mount keeps its thread until the mount returns, and the
- * application needs the same four threads of libuv for its files, DNS and crypto.
+ * The maximum number of concurrent system calls. A call on a hung mount blocks its thread until the mount recovers, and
+ * the application needs the same four libuv threads for its own files, DNS and crypto.
  */
 const THREADS_MAX = 2;
 
-/** Temporary files are directly in the archive's directory, so that one short listing finds those of killed processes. */
+/** Prefix of temporary files. They live in the root, so that one short listing finds those left by killed processes. */
 const TEMPORARY = '.holdfast-temporary-';
 /** A younger temporary file may belong to a running put on another host. */
 const TEMPORARY_AGE_MS_MAX = 3_600_000;
 const PUTS_PER_SWEEP = 100;
-/** How often a put starts again because a concurrent delete has removed its folder. */
+/** How many times a put is attempted if concurrent deletes keep removing its folder. */
 const LINK_ATTEMPTS = 10;
 
 /** How many entries of a folder one system call returns. */
@@ -33,7 +33,7 @@ const ENTRIES_PER_READ = 1_024;
 const PERMISSION = 'Let the user of this process read and write the directory and all its files';
 const HARD_LINKS = 'Use a file system that supports hard links, such as NFS, or a bucket';
 const PATH = 'Correct the path of the archive';
-/** The errors that do not pass by themselves. All others, such as a full disk or a stale handle of NFS, can. */
+/** Remedies for permanent errors. All others, such as a full disk or a stale NFS handle, count as transient. */
 const REMEDIES: Readonly<Record<string, string>> = {
   EACCES: PERMISSION,
   EPERM: PERMISSION,
@@ -53,7 +53,7 @@ export class DirectoryStorage implements ObjectStorage {
   readonly #root: string;
   readonly #calls: Calls;
   readonly #listedMax: number;
-  /** Starts the steps that wait for a thread, the oldest first. */
+  /** The wake-up callbacks of the steps that are waiting for a thread, oldest first. */
   readonly #waiting = new Set<() => void>();
   #busyThreads = 0;
   #puts = 0;
@@ -73,7 +73,7 @@ export class DirectoryStorage implements ObjectStorage {
       try {
         await writePrivate(temporary, bytes);
         await this.#checkOwners(temporary, name);
-        // The caller has got its error long ago if the mount has hung, and no longer expects the object to appear.
+        // If the mount hung, the caller has long since received a timeout error, and no longer expects the object.
         call.signal.throwIfAborted();
         const isEqual = await this.#publish(temporary, name, bytes);
         await syncFolder(this.#root);
@@ -145,8 +145,8 @@ export class DirectoryStorage implements ObjectStorage {
   }
 
   /**
-   * Rule I8: refuses an object that the owner of the archive could not read, and a path through a symbolic link. The owner of
-   * the temporary file counts instead of the user of this process, because a network file system can assign another one.
+   * Rule I8: refuses to write an object that the archive's owner could not read, or to write through a symbolic link.
+   * Checks the temporary file's owner rather than this process's user, because a network file system can map users.
    */
   async #checkOwners(temporary: string, name: string): Promise<void> {
     const action = `write ${name}`;
@@ -167,12 +167,12 @@ export class DirectoryStorage implements ObjectStorage {
       try {
         return await withPinnedPaths(this.#root, name, create, async (path, folders) => {
           const isEqual = (await isCreated(link(temporary, path))) || (await hasContent(path, bytes));
-          // Folders and an equal object that exist are synced too: their creator may have been killed before its sync.
+          // Sync even if the folders and an equal object already existed: their creator may have died before syncing.
           for (const folder of folders) await syncFolder(folder.path);
           return isEqual;
         });
       } catch (error) {
-        // Another process has removed an empty folder. On NFS, its open descriptor is then stale.
+        // Retry if another process has removed an empty folder on the path. On NFS, that shows as `ESTALE`.
         if (!['ENOENT', 'ESTALE'].includes(codeOf(error) ?? '') || attempt === LINK_ATTEMPTS) throw error;
       }
     }
@@ -190,7 +190,7 @@ export class DirectoryStorage implements ObjectStorage {
     });
   }
 
-  /** Each file is a step with its own time limit, so that a long listing of a slow volume succeeds. */
+  /** Lists a folder recursively. Each file has its own timeout, so that a long listing of a slow volume succeeds. */
   async #collect(folder: string, listing: Listing): Promise<void> {
     const action = `list ${folder}`;
     const step = <T>(work: (call: Call) => Promise<T>) =>
@@ -214,7 +214,7 @@ export class DirectoryStorage implements ObjectStorage {
   /** Removes the old temporary files of killed processes. Only puts do this, so that a reader changes nothing. */
   async #removeLeftFiles(signal: AbortSignal): Promise<void> {
     if (this.#puts++ % PUTS_PER_SWEEP !== 0) return;
-    // Each put changes the directory, so this is a recent time by the same clock that has dated the files.
+    // Every put touches the directory, so its mtime is a recent time from the same clock as the files' mtimes.
     const nowMs = (await stat(this.#root)).mtimeMs;
     for await (const { name } of await opendir(this.#root)) {
       signal.throwIfAborted();
@@ -229,8 +229,8 @@ export class DirectoryStorage implements ObjectStorage {
   }
 
   /**
-   * Resolves to undefined if the path that `work` uses is missing, but rejects if the whole directory is. It tries twice,
-   * because a mount can return between the failure and the check, and the archive would then look empty.
+   * Resolves to undefined if the path that `work` uses is missing, but rejects if the archive's root is. Tries twice,
+   * because a mount can come back between the failure and the check, which would make the archive look empty.
    */
   async #unlessMissing<T>(work: () => Promise<T>): Promise<T | undefined> {
     for (let attempt = 0; attempt < 2; attempt++) {
@@ -253,7 +253,7 @@ export class DirectoryStorage implements ObjectStorage {
       } catch (error) {
         throw await this.#explain(action, error);
       } finally {
-        // The thread is free only now, even if the time limit has rejected the call earlier.
+        // Release the thread only now: the system call kept it busy even if the request timed out earlier.
         this.#passOnThread();
       }
     });

@@ -11,7 +11,7 @@ const TIMEOUT_MS = 20_000;
  * Returns the storage at `options.to`, which is a result of `parseLocation`. It makes no request, so only the first
  * call shows whether the storage can be used.
  *
- * @throws HoldfastError `ARCHIVE` with the command that installs the SDK, if a bucket needs it.
+ * @throws HoldfastError `NEEDS_PACKAGE` if a bucket needs the SDK and it is not installed.
  */
 export async function openStorage(
   options: StorageOptions,

@@ -39,7 +39,7 @@ export class Listing {
     return name.startsWith(this.#folder) && name > this.#after && isObjectName(name);
   }
 
-  /** Whether the subfolder `name`, without its final slash, can contain such an object. */
+  /** Whether the subfolder `name`, given without a trailing slash, can contain objects that belong in the result. */
   includesFolder(name: string): boolean {
     return isObjectName(name) && (`${name}/` > this.#after || this.#after.startsWith(`${name}/`));
   }

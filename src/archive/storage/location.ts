@@ -1,10 +1,10 @@
-/** The syntax of `backup.to`. The table of options imports this file, so it loads neither the addon nor the SDK. */
+/** Parses `backup.to`. The options table imports this file, so it must load neither the addon nor the SDK. */
 import { resolve } from 'node:path';
 import { unescape as unescapeUrl } from 'node:querystring';
 import { fileURLToPath } from 'node:url';
 import { withoutCredentials } from '../../errors.js';
 
-/** A scheme has at least two letters, so that a drive of Windows counts as a path. */
+/** A scheme has at least two letters, so that a Windows drive letter counts as a path. */
 const SCHEME = /^([a-z][a-z\d+.-]+):/i;
 /** `URL` is not used, because it would percent-encode the prefix. The tools of AWS take a prefix literally. */
 const S3 = /^s3:\/\/([\w.-]+)(?:\/([^?#]*))?$/i;
@@ -37,12 +37,12 @@ export function parseLocation(to: string | URL): string {
   );
 }
 
-/** Returns undefined if `to` is no valid `s3://` location. */
+/** Parses an `s3://` location. Returns undefined if `to` is not a valid one. */
 export function bucketOf(to: string): BucketLocation | undefined {
   const [, bucket, path = ''] = S3.exec(to) ?? [];
   const trimmed = path.replace(/\/+$/, '');
   const parts = trimmed === '' ? [] : trimmed.split('/');
-  // Some servers and proxies normalize these parts, so that a listing would return other names than were stored.
+  // Some servers and proxies normalize these segments, so listed names would differ from the stored names.
   if (bucket === undefined || parts.some((part) => ['', '.', '..'].includes(part))) return undefined;
   return { bucket, prefix: parts.map((part) => `${part}/`).join('') };
 }

@@ -1,4 +1,4 @@
-/** Decides which errors of the SDK pass by themselves, and what an operator has to do about the others. */
+/** Classifies SDK errors as transient or permanent, and provides the remedy for permanent ones. */
 import { codeOf, isError, messageOf } from '../../base/kinds.js';
 
 /** The properties that the SDK adds to an error if the server has replied. `name` is then the error code of S3. */
@@ -9,7 +9,7 @@ interface ServerError extends Error {
   readonly Region?: string;
 }
 
-/** A proxy can reply with a whole page. */
+/** Error messages are truncated, because a proxy can reply with a whole web page. */
 const REASON_LENGTH_MAX = 400;
 
 const CREDENTIALS =
@@ -17,11 +17,11 @@ const CREDENTIALS =
 const ACCESS =
   'Check that the bucket exists, and allow the credentials s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject';
 const REGION = 'Set the option region to the region of the bucket';
-/** The remedy if the reply does not look like one of S3. */
+/** The remedy if the reply does not look like an S3 response. */
 export const CHECK_ENDPOINT =
   'Check the bucket, the region, and that endpoint is the address of an S3 server';
 
-/** By the error code of S3. */
+/** Remedies by S3 error code. */
 const REMEDIES: ReadonlyMap<string, string> = new Map([
   ['InvalidAccessKeyId', 'Correct the access key (AWS_ACCESS_KEY_ID), or the endpoint'],
   ['SignatureDoesNotMatch', 'Correct the secret key (AWS_SECRET_ACCESS_KEY)'],
@@ -38,8 +38,8 @@ const REMEDIES: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Error codes that pass although their status blames the client. The SDK renews expired tokens, and corrects its clock
- * by the reply. Servers have different codes for a full bucket, but all contain "Quota".
+ * Error codes that are transient despite a 4xx status. The SDK renews expired tokens, and corrects clock skew from the
+ * reply. Servers use different codes for a full bucket, but all contain "Quota".
  */
 const PASSING =
   /^(ExpiredToken|TokenRefreshRequired|RequestTime|RequestExpired|SlowDown|Throttl|BadDigest|IncompleteBody)|Quota/;
@@ -53,7 +53,7 @@ export function statusOf(error: unknown): number | undefined {
   return $metadata?.httpStatusCode ?? $response?.statusCode;
 }
 
-/** Whether the object is missing. The status 404 is not enough: a missing bucket or a proxy without a route has it too. */
+/** Whether the object is missing. Status 404 is not enough: a missing bucket or a misrouted proxy returns it too. */
 export function isMissingObject(error: unknown): boolean {
   return isError(error) && error.name === 'NoSuchKey';
 }
@@ -75,10 +75,10 @@ export function reasonOf(error: unknown, redact: (text: string) => string): stri
 }
 
 /**
- * Returns what an operator has to do, or undefined if a later request can succeed without that.
+ * Returns what an operator has to do, or undefined if the error is transient.
  *
- * @param hadCredentials - Whether the SDK has found credentials before. It reports an outage of their source, such as
- *   the metadata service of EC2, with the same error as a process that has none.
+ * @param hadCredentials - Whether the SDK has found credentials before. It throws the same error for an outage of the
+ *   credential source, such as the EC2 metadata service, as for having no credentials at all.
  */
 export function remedyOf(error: unknown, hadCredentials: boolean): string | undefined {
   if (!isError(error)) return undefined;
@@ -87,7 +87,7 @@ export function remedyOf(error: unknown, hadCredentials: boolean): string | unde
   if (status === undefined) return remedyWithoutReply(error);
   const remedy = REMEDIES.get(error.name);
   if (remedy !== undefined) return remedy;
-  // With a status of success, the connection has broken within the body.
+  // An error with a 2xx status means that the connection broke while the body was being read.
   if (status < 300 || status >= 500 || PASSING_STATUSES.includes(status) || PASSING.test(error.name))
     return undefined;
   return status === 401 || status === 403 ? ACCESS : CHECK_ENDPOINT;

@@ -1,4 +1,4 @@
-/** An archive in a bucket of S3, or of a server with the same protocol. */
+/** An archive in an S3 bucket, on Amazon or on a compatible server. */
 import { createHash, getFips } from 'node:crypto';
 import type { Readable } from 'node:stream';
 import type * as Sdk from '@aws-sdk/client-s3';
@@ -14,12 +14,12 @@ import { METADATA_BYTES_MAX, type ObjectStorage, type StorageOptions, type Store
 
 /** S3 redirects from this region to that of the bucket. R2, MinIO and SeaweedFS accept it. */
 const DEFAULT_REGION = 'us-east-1';
-/** The second attempt covers a kept connection that the server has just closed. For outages, the callers repeat. */
+/** The second attempt covers a keep-alive connection that the server has just closed. Callers retry on outages. */
 const SDK_ATTEMPTS = 2;
-/** How often a put is sent while other requests write or delete the same object. */
+/** How many times a put is attempted while other requests write or delete the same object. */
 const PUT_ATTEMPTS = 4;
 const DELETES_AT_ONCE = 8;
-/** A page of a listing counts as at least this many entries, so that an endless series of empty pages reaches the limit too. */
+/** Each listing page counts as at least this many entries, so that endless empty pages also hit the limit. */
 const PAGE_ENTRIES_MIN = 250;
 /** The size limit of a listing or an error. A page has 1,000 keys of at most 1,024 bytes, which XML can make six times as long. */
 const XML_BYTES_MAX = 8 * 1024 * 1024;
@@ -28,7 +28,8 @@ const VERSION_WARNING_OFF = 'AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED';
 /**
  * Loads the SDK, which is an optional package. It makes no request.
  *
- * @throws HoldfastError `ARCHIVE` if the SDK is missing.
+ * @throws HoldfastError `NEEDS_PACKAGE` if the SDK is not installed; `ARCHIVE` if it cannot be loaded, or `IO` if
+ *   that is due to a resource shortage.
  */
 export async function openBucket(
   location: BucketLocation,
@@ -81,8 +82,8 @@ class S3Storage implements ObjectStorage {
       // Many other servers refuse the CRC headers that the SDK sends by default. `put` sends an MD5 digest instead.
       requestChecksumCalculation: 'WHEN_REQUIRED',
       responseChecksumValidation: 'WHEN_REQUIRED',
-      // `Calls` ends our own requests earlier. This limit is for those that fetch credentials: all later requests wait
-      // for the same fetch, so one that never ends would stop the archive for good.
+      // `Calls` times out our own requests sooner. These timeouts are for credential fetches: all later requests wait
+      // for the same fetch, so a hung fetch would block the archive forever.
       requestHandler: { connectionTimeout: 2 * timeoutMs, socketTimeout: 2 * timeoutMs },
     });
   }
@@ -91,7 +92,7 @@ class S3Storage implements ObjectStorage {
     this.#calls.checkName(name);
     for (let attempt = 1; attempt <= PUT_ATTEMPTS; attempt++) {
       if (await this.#create(name, bytes)) return true;
-      // The object can be missing: it has been deleted since, or the competing put has failed or is still running.
+      // The object can still be missing: it was deleted since, or the competing put failed or is still in flight.
       const existing = await this.#read(name, bytes.length);
       if (existing !== undefined) return existing !== 'tooLarge' && existing.equals(bytes);
     }
@@ -120,7 +121,7 @@ class S3Storage implements ObjectStorage {
     return listing.sorted();
   }
 
-  /** `DeleteObjects` would need fewer requests, but the servers do not agree on the checksum that it requires. */
+  /** Deletes objects one by one. `DeleteObjects` needs fewer requests, but servers disagree on its checksum. */
   async delete(names: readonly string[]): Promise<void> {
     for (const name of names) this.#calls.checkName(name);
     const deleteOne = (name: string) =>
@@ -162,7 +163,7 @@ class S3Storage implements ObjectStorage {
         ...this.#address(name),
         Body: bytes,
         IfNoneMatch: '*',
-        // A bucket with Object Lock refuses a put without a digest. In the mode FIPS, Node.js has no MD5.
+        // A bucket with Object Lock refuses a put without a digest. In FIPS mode, Node.js has no MD5.
         ...(getFips() ? { ChecksumAlgorithm: 'SHA256' } : { ContentMD5: md5(bytes) }),
       });
       try {
@@ -189,7 +190,7 @@ class S3Storage implements ObjectStorage {
     const page = await this.#request(action, ({ signal }) =>
       this.#client.send(command, { abortSignal: signal }),
     );
-    // The SDK takes any reply with the status 200 for a listing, so a web server would look like an empty archive.
+    // The SDK accepts any 200 reply as a listing, so a plain web server would look like an empty archive.
     if (page.IsTruncated === undefined || (page.IsTruncated && !page.NextContinuationToken))
       throw this.#calls.error('ARCHIVE', action, `the reply is not an S3 object list. ${CHECK_ENDPOINT}`);
     return page;
@@ -218,7 +219,10 @@ class S3Storage implements ObjectStorage {
     });
   }
 
-  /** The option `followRegionRedirects` of the SDK does not remember the region, so it would send each object twice. */
+  /**
+   * Follows a region redirect and remembers the region. The SDK's `followRegionRedirects` does not remember it, and
+   * would send every object twice.
+   */
   async #inRegionOfBucket<T>(send: () => Promise<T>): Promise<T> {
     const tried = this.#region;
     try {
@@ -244,7 +248,7 @@ async function readBody(body: Readable, bytesMax: number): Promise<Buffer | 'too
   return Buffer.concat(chunks);
 }
 
-/** The SDK calls this for each reply that it parses. Its own function would read a body of any size into memory. */
+/** Collects each reply that the SDK parses, up to a size limit. The SDK's default collector has no limit. */
 async function readXml(body: Readable): Promise<Uint8Array> {
   const content = await readBody(body, XML_BYTES_MAX);
   if (content === 'tooLarge') throw new HoldfastError('IO', `the reply has more than ${XML_BYTES_MAX} bytes`);
@@ -265,7 +269,7 @@ function createClient(sdk: typeof Sdk, config: Sdk.S3ClientConfig): Sdk.S3Client
   }
 }
 
-/** Returns the region of the environment or the profile. The SDK has no default, and offers its search only in a client. */
+/** Returns the region from the environment or profile, or the default. Only a client exposes the SDK's lookup. */
 async function configuredRegion(sdk: typeof Sdk): Promise<string> {
   const client = createClient(sdk, {});
   try {
@@ -278,9 +282,9 @@ async function configuredRegion(sdk: typeof Sdk): Promise<string> {
 }
 
 /**
- * Returns a name shortly before `after`, from which the server lists. SeaweedFS compares the name of a subfolder without
- * its slash, so a listing after `b-1` would lack `b/1`. The result therefore ends before each name that such a folder
- * can have, and `list` drops the surplus objects.
+ * Returns a `StartAfter` value shortly before `after`. SeaweedFS compares subfolder names without their slash, so a
+ * listing after `b-1` would omit `b/1`. The result therefore sorts before any such folder's name, and `list` filters
+ * out the extra objects.
  */
 function safeStart(folder: string, after: string): string {
   if (!after.startsWith(folder)) return after;

@@ -4,8 +4,8 @@ import { HoldfastError } from '../../errors.js';
 import { bucketOf } from './location.js';
 
 /**
- * Throws `NEEDS_PACKAGE` if the location `to` needs the SDK, and that is not installed. It does not load the SDK, which takes
- * long. A process with data starts without its archive, so it would otherwise only report the missing package later.
+ * Throws `NEEDS_PACKAGE` if the location `to` needs the SDK and it is not installed. Does not load the SDK, which is
+ * slow. A process with data starts without its archive, so without this check the error would only surface later.
  */
 export function checkSdk(to: string): void {
   if (bucketOf(to) === undefined) return;

@@ -1,6 +1,6 @@
-/** Where the objects of an archive are kept: a bucket of S3, or a directory. */
+/** The interface of the storage backends for an archive: an S3 bucket or a directory. */
 
-/** The name of the first object of every archive. In a directory, its owner is the owner of the archive. */
+/** The name of the first object of every archive. In a directory, the user who owns this file owns the archive. */
 export const ARCHIVE_ID = 'archive-id';
 
 /** The size limit of an object without user data. The largest one, the status of 64 shards, has about 12 KiB. */
@@ -38,16 +38,16 @@ export interface StoredObject {
 }
 
 /**
- * A flat collection of objects that are never changed.
+ * A flat collection of immutable objects.
  *
- * Each method ends within a limited time, and rejects with a `HoldfastError`. The code `IO` means that the storage is away,
- * slow or full, so that a later call can succeed. `ARCHIVE` means that an operator has to act, as for wrong credentials, a
- * missing bucket or a missing directory. Its message then has the remedy. No message contains credentials.
+ * Every method has a timeout, and fails with a `HoldfastError`. `IO` means that the storage is unreachable, slow or
+ * full, so a retry can succeed. `ARCHIVE` means that an operator has to act, for example on wrong credentials or a
+ * missing bucket or directory; the message then includes the remedy. No message contains credentials.
  */
 export interface ObjectStorage {
   /**
-   * Stores an object durably and atomically, unless one with this name exists. Resolves to whether the object now has these
-   * bytes. So an existing object with equal content counts as success, because a request can be repeated after a lost reply.
+   * Stores an object durably and atomically, unless the name exists. Resolves to whether the object now has these
+   * bytes. An existing object with equal content counts as success, so that a put can be retried after a lost reply.
    */
   put(name: string, bytes: Uint8Array): Promise<boolean>;
   /**
@@ -63,8 +63,8 @@ export interface ObjectStorage {
    * @param after - Only objects with a greater name are returned.
    */
   list(folder: string, after?: string): Promise<StoredObject[]>;
-  /** Deletes objects. A missing one is no error. */
+  /** Deletes objects. Missing objects are ignored. */
   delete(names: readonly string[]): Promise<void>;
-  /** Frees the connections. Running and later calls reject with the code `CLOSED`. */
+  /** Releases the connections. In-flight and later calls reject with `CLOSED`. */
   close(): void;
 }
