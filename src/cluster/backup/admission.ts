@@ -1,6 +1,6 @@
 /**
- * Rule B5: holds back the loaded shards of a process until it may serve. They neither campaign nor accept a call before that,
- * so no entry point can acknowledge a write.
+ * Rule B5: holds back a process's loaded shards until the archive's ownership has been checked. Until then the shards
+ * neither campaign nor accept calls, so no entry point can acknowledge a write that the archive would never receive.
  */
 import type { ArchiveCalls } from '../../archive/archive.js';
 import { compareMarks } from '../../archive/layout.js';
@@ -18,7 +18,10 @@ import { whyNotStarted } from './ownership-messages.js';
 import { LISTEN_MS } from './restore.js';
 import type { UploadedShard } from './uploader.js';
 
-/** How long a store waits for the first reply of the archive after it has loaded its data, which can starve that request. */
+/**
+ * How long a restarted store waits for the archive's first reply before it serves anyway. Counted from the end of
+ * loading, because loading the data can starve that request.
+ */
 const PROMPT_MS = 5_000;
 
 /** Dependencies of an {@link Admission}. */
@@ -31,10 +34,14 @@ export interface AdmissionDeps {
   readonly shards: readonly UploadedShard[];
 }
 
-/** `lost`: another cluster has won the archive from which this one was bootstrapped. */
+/**
+ * The outcome of an {@link Admission}. `lost`: this cluster was bootstrapped from the archive, but another cluster
+ * claimed the archive first. `successor`: the store's data has since been restored, recovered or rewound. `copy`: the
+ * archive has newer writes from another copy of this directory.
+ */
 export type Decision = 'serve' | 'lost' | 'successor' | 'copy';
 
-/** The decision about one start. */
+/** Decides, once per start, whether the process may serve. */
 export class Admission {
   readonly #deps: AdmissionDeps;
   readonly #loadedAtMs: Milliseconds;
@@ -51,7 +58,7 @@ export class Admission {
     this.#isUnclaimed = isFounder && founding.origin?.claim !== undefined && deps.shards.every(isUntouched);
   }
 
-  /** Why `open()` waits. */
+  /** The reason that `open()` reports while it waits for the decision. */
   get wait(): ArchiveWait {
     const { options, ownership } = this.#deps;
     const action = this.#isUnclaimed ? 'become the owner of' : 'check who owns';
@@ -62,7 +69,7 @@ export class Admission {
   /** Returns undefined while the shards have to wait. */
   decide(): Decision | undefined {
     const { shards, founded, clock } = this.#deps;
-    // A leader has passed this check itself, and a member of a working cluster keeps serving.
+    // A leader has already been admitted itself, and a member that hears one is part of a working cluster.
     if (shards.some(({ shard, reports }) => reports.get(shard) !== undefined)) return 'serve';
     const decision = this.#isUnclaimed
       ? this.#decideClaim()
@@ -77,7 +84,8 @@ export class Admission {
     const { ownership, founded } = this.#deps;
     const { look, verdict } = ownership;
     if (look?.newest?.owner?.clusterId === founded.founding.clusterId) return 'serve';
-    // An archive that was emptied meanwhile, and a grant, need snapshots, which only a serving store can take.
+    // If the archive was emptied meanwhile, or an operator granted a take-over, the new timeline starts with snapshots.
+    // Only a serving store can take those, so waiting for the timeline would deadlock.
     if (verdict?.kind === 'begin') return verdict.start === 'snapshots' ? 'serve' : undefined;
     return verdict && 'lost';
   }
@@ -91,7 +99,10 @@ export class Admission {
     return verdict.kind === 'wait' && this.#isOldCopy(look) ? 'copy' : 'serve';
   }
 
-  /** One member of several may simply lag, so only a single store knows before its election that it is missing writes. */
+  /**
+   * Whether this directory is missing writes that the archive's status requires. Only a single-voter store can tell
+   * before its election, because a member of a larger cluster may simply be lagging.
+   */
   #isOldCopy({ newest, status }: Look): boolean {
     const { founded, shards } = this.#deps;
     if (!this.#isAlone || status === undefined || newest?.owner?.clusterId !== founded.founding.clusterId)
@@ -102,12 +113,13 @@ export class Admission {
       const { lastIndex: index } = raft.status();
       const isShort =
         compareMarks({ index, term: raft.termAt(index) ?? 0 }, requiredMark(marks, status.isClosed)) < 0;
-      // A power failure can remove all entries of the newest term, but not the term itself.
+      // A power failure can lose all entries of the newest term, but not the persisted term. So a higher term in the
+      // status must come from another copy.
       return isShort || marks.applied.term > raft.term;
     });
   }
 
-  /** Whether this process is the only voter of each shard. A spare of a single voter is not. */
+  /** Whether this process is the only voter of every shard. False on a spare next to a single voter. */
   get #isAlone(): boolean {
     const { shards, founded } = this.#deps;
     return shards.every(({ host }) =>
@@ -115,7 +127,7 @@ export class Admission {
     );
   }
 
-  /** Returns the error for a decision other than `serve`. Never rejects. */
+  /** Returns the error message for a decision other than `serve`. Never rejects. */
   async explain(decision: Exclude<Decision, 'serve'>): Promise<string> {
     const { archive, options, ownership, founded, shards } = this.#deps;
     const { look } = ownership;
@@ -135,7 +147,7 @@ function firstIndexOf({ origin }: FoundingRecord, shard: number): number {
   return origin?.restored === undefined ? 0 : restoredMark(origin.restored, shard).index;
 }
 
-/** Returns the wall clock in the last entry of a shard that has not applied any entry since it was loaded. */
+/** Returns the wall-clock time of a shard's last write. The shard must not have applied entries since loading. */
 function lastWriteOf({ host, replicated, machine }: UploadedShard): number {
   for (let index = host.raft.status().lastIndex; index > host.raft.base.index; index--) {
     const { kind, data } = replicated.entry(index);

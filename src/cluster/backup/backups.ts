@@ -1,11 +1,11 @@
 /**
- * The option `backup` on the shard worker (rules B1 to B9). This class creates its parts.
+ * Implements the `backup` option on the shard worker (rules B1 to B9). {@link Backups} wires up these components:
  *
- *     before the founding     FoundingCheck    reads the archive, and waits for its previous owner
- *     before a shard opens    Restore          loads the state that the founding record names
- *     before it serves        Admission        waits until the cluster owns its new timeline, and refuses an outdated directory
- *     from then on            Ownership        becomes the writer, and notices when another store has
- *                             Uploads          sends entries, snapshots and statuses
+ *     before bootstrap       FoundingCheck    reads the archive, and waits for its previous owner to stop
+ *     before a shard opens   Restore          loads the restore point named in the `FoundingRecord`
+ *     before serving         Admission        waits until the cluster owns its timeline; refuses a stale directory
+ *     while running          Ownership        becomes the writer, and detects when another store has taken over
+ *                            Uploads          uploads entries, snapshots and statuses
  */
 
 import { setMaxListeners } from 'node:events';
@@ -32,15 +32,18 @@ import { Restore } from './restore.js';
 import type { Continues } from './uploader.js';
 import { Uploads } from './uploads.js';
 
-/** The longest time between two looks at the logs. */
+/** Upper bound on the interval between ticks, which check the logs for entries to upload. */
 const TICK_MS_MAX = 250;
-/** How often a process that closes checks whether its uploads are complete. */
+/** How often a closing process checks whether its uploads are complete. */
 const FLUSH_POLL_MS = 5;
 
-/** How long a process that closes waits for the deletion of an unfinished snapshot. The retention deletes what is left. */
+/** How long a closing process waits for an unfinished snapshot's parts to be deleted. Retention deletes the rest. */
 const DISCARD_MS_MAX = 2_000;
 
-/** How long a process that gives its cluster up stays connected, so that its report arrives, and how long it may upload. */
+/**
+ * Timing for a process that abandons its cluster: it stays connected for `min` so that its report reaches the peers,
+ * then uploads for at most `max`.
+ */
 const GIVE_UP_MS = { min: 200, max: 10_000 } as const;
 
 const PREVIOUS_WRITER =
@@ -63,25 +66,28 @@ export interface BackupsDeps {
   readonly guard: (work: () => void) => void;
 }
 
-/** All that a process does with its archive. Without the option, it only joins a restored cluster and notices the difference. */
+/**
+ * Coordinates everything a process does with its archive. Without the `backup` option, the process can still join a
+ * restored cluster, and reports a mismatch if its peers have the option.
+ */
 export class Backups {
   readonly restore: Restore;
-  /** Undefined without the option, and with `backup.readOnly`. */
+  /** Undefined without the `backup` option, or with `backup.readOnly`. */
   readonly uploads: Uploads | undefined;
   readonly #deps: BackupsDeps;
   readonly #peers: BackupPeers;
   readonly #ending = new AbortController();
   readonly #archive: OpenArchive | undefined;
-  /** Undefined for a replica. It has no say in a founding, and uploads nothing. */
+  /** Undefined on a replica, which neither takes part in a bootstrap nor uploads. */
   readonly #ownership: Ownership | undefined;
-  /** A replica uses it only for recoveries. */
+  /** On a replica, used only for recoveries. */
   readonly #check: FoundingCheck | undefined;
-  /** Set while the loaded shards wait. */
+  /** Set while the loaded shards are waiting for permission to serve. */
   #admission: Admission | undefined;
   #cancelTimer: (() => void) | undefined;
   #closing: BackupReport['closing'];
   #outdated: BackupReport['outdated'];
-  /** What the application and the other processes have been told. */
+  /** What was last reported to the application and to peers, so that only changes are reported. */
   readonly #told: { wait?: ArchiveWait | undefined; report?: object | undefined; state?: string } = {};
 
   constructor(deps: BackupsDeps) {
@@ -89,7 +95,8 @@ export class Backups {
     const { backup: options, self, role, shards: shardCount } = settings;
     const onChange = () => this.#tick();
     this.#deps = deps;
-    // During an outage, each download of a restore waits with this signal. Node would warn of a leak above ten of them.
+    // During an archive outage, every download of a restore listens on this signal. Node.js would warn of a leak above
+    // ten listeners.
     setMaxListeners(0, this.#ending.signal);
     this.#peers = new BackupPeers(network, deps.knownRuns);
     this.#archive = options && deps.openArchive(options);
@@ -117,7 +124,7 @@ export class Backups {
       this.uploads = new Uploads({ ...shared, shardCount, ownership: this.#ownership, onFork });
   }
 
-  /** Begins to read the archive. */
+  /** Starts the periodic tick, which reads the archive and drives the uploads. */
   start(): void {
     const { settings, clock } = this.#deps;
     if (settings.backup === undefined || this.#ending.signal.aborted) return;
@@ -127,21 +134,22 @@ export class Backups {
     this.#tick();
   }
 
-  /** For {@link BackupsDeps.knownRuns} of the next run of this process. */
+  /** The runs known so far, including this one. Passed as {@link BackupsDeps.knownRuns} to this process's next run. */
   get knownRuns(): KnownRuns {
     const { runId, network } = this.#deps;
     return new Map([...this.#peers.known, [runId, network.founding?.clusterId ?? '']]);
   }
 
-  /** What a roll call has to ask. Undefined if it needs no archive. */
+  /** The archive checks that a roll call must pass. Undefined on a replica, or without the `backup` option. */
   get rollCall(): RollCallArchive | undefined {
     return this.#deps.settings.role === 'member' ? this.#check : undefined;
   }
 
   /**
-   * B6: checks the logs with which a recovery would continue. Returns false until the archive has replied.
+   * B6: checks that the logs a recovery would continue from are not behind the archive. Returns false until the archive
+   * has replied.
    *
-   * @throws HoldfastError `ARCHIVE` if it has writes that they lack, or if this process cannot find that out.
+   * @throws HoldfastError `ARCHIVE` if the archive has writes that the logs are missing, or this process cannot check.
    */
   allowsRecovery(ends: readonly { readonly shard: ShardId; readonly last: SnapshotMark }[]): boolean {
     const results = ends.map(({ shard, last }) => (this.#check ? this.#check.isBehind(shard, last) : false));
@@ -158,7 +166,10 @@ export class Backups {
     throw archiveError(`${text}. ${remedy}`);
   }
 
-  /** A roll call continues without the archive, because nobody could decide otherwise. A recovery has an operator. */
+  /**
+   * Returns why the log cannot be compared with the archive, if it cannot. A roll call continues in that case, because
+   * it runs unattended. A recovery is refused, because an operator is there to decide.
+   */
   #whyUnchecked(shard: ShardId, last: SnapshotMark): string | undefined {
     const { backup, self } = this.#deps.settings;
     if (backup !== undefined) return backup.readOnly ? undefined : this.#check?.whyUnread(shard, last);
@@ -166,12 +177,15 @@ export class Backups {
     return other && `${self.name} has no backup option. Run the recovery on ${other.name}, which has it`;
   }
 
-  /** Adds the state of the archive to the record of a cluster that this process founds. */
+  /** Adds the archive's restore plan to the `FoundingRecord` of a cluster that this process is bootstrapping. */
   completeFounding(founding: FoundingRecord): FoundingRecord {
     return this.#check?.complete(founding) ?? founding;
   }
 
-  /** This process belongs to a cluster. A mistyped location looks like a first start, so the founders warn of one. */
+  /**
+   * Called once this process belongs to a cluster. Warns if it bootstrapped the cluster from an empty archive, because
+   * a mistyped location looks exactly like a first start.
+   */
   founded({ founding: { origin, members }, restarted, self }: Founded): void {
     this.#peers.self = self;
     const isFounder = !restarted && members.some(({ id }) => id === self);
@@ -180,8 +194,8 @@ export class Backups {
   }
 
   /**
-   * B5: all shards are loaded. Resolves to whether they may begin to serve; if not, the store is faulted or has ended.
-   * Returns undefined if there is nothing to wait for.
+   * B5: called when all shards are loaded. Resolves to whether they may start serving; if not, the store has faulted or
+   * closed. Returns undefined if there is nothing to wait for.
    *
    * @param hasServed - Whether this process has already served the data as a standby.
    */
@@ -212,7 +226,8 @@ export class Backups {
     this.#admission = undefined;
     if (decision === undefined || decision === 'serve') return decision === 'serve';
     const message = await admission.explain(decision);
-    // Without a directory, nothing ties the process to its cluster, so `open()` starts it again and waits for the winner.
+    // Without a directory, nothing ties the process to the cluster that lost the race for the archive. So `open()`
+    // restarts the process, which then waits for the winner.
     this.#fail({ code: 'ARCHIVE', message }, decision === 'lost' && this.#deps.settings.dir === undefined);
     return false;
   }
@@ -225,7 +240,7 @@ export class Backups {
     });
   }
 
-  /** What this process tells the others. Undefined without the option. */
+  /** The backup state that this process reports to its peers. Undefined without the `backup` option. */
   get report(): BackupReport | undefined {
     if (this.#archive === undefined) return undefined;
     const { archiveId, target, statusNumber } = this.#ownership ?? {};
@@ -244,12 +259,13 @@ export class Backups {
     };
   }
 
-  /** Another process has reported. */
+  /** Handles a backup report from a peer. `report` is undefined if the peer has no `backup` option. */
   heard(from: MemberId, report: BackupReport | undefined): void {
     const { settings, network, emit } = this.#deps;
     this.#peers.heard(from, report);
     this.#tellWait();
-    // A process that does not ask the archive itself would pass the record of the abandoned cluster to each new one.
+    // If a peer has abandoned this cluster, abandon it too. A process that does not check the archive itself would
+    // otherwise hand the abandoned cluster's `FoundingRecord` to every newly started process.
     const { outdated } = report ?? {};
     if (outdated !== undefined && outdated.clusterId === network.founding?.clusterId)
       void this.#giveUp(outdated);
@@ -263,14 +279,15 @@ export class Backups {
     emit({ event: 'backupFailed', code: 'ARCHIVE', message: `${text}. Give all peers the same option` });
   }
 
-  /** The application has begun to close the store. */
+  /** Called when the application starts closing the store. */
   beginClose(): void {
     this.#closing ??= 'begun';
     this.#tick();
   }
 
   /**
-   * B8: uploads what no other process would. Resolves to the reason if that is not done after `timeoutMs`.
+   * B8: on close, uploads the writes that no other process would upload. Resolves to undefined on success, or to the
+   * reason why the upload did not finish within `timeoutMs`.
    *
    * @param isLastCopy - Whether no other process has the data, although not all voters have closed (rule C19).
    */
@@ -298,15 +315,17 @@ export class Backups {
     this.#tick();
     const { target, problem, verdict } = this.#ownership;
     if (target === undefined && this.uploads?.haveBeenLed && (isLastCopy || peers.areAllClosing)) {
-      // A store with a directory loses nothing, and has been reporting its problem all the time.
+      // A store with a directory loses no data, and has already been reporting this problem while it ran.
       if (problem !== undefined) return this.#deps.settings.dir === undefined ? problem.message : undefined;
       if (verdict?.kind === 'wait') return PREVIOUS_WRITER;
     }
-    // A successor starts as soon as it reads the last status, so that must not come before the last upload of another peer.
+    // A successor starts restoring as soon as it reads the final status, so wait until every peer has finished
+    // uploading before storing that status.
     const isAnyUploading = () => peers.isAnyAt('begun', 'uploading');
     await this.#until(deadlineMs, () => !peers.areAllClosing || !isAnyUploading());
     if (!peers.areAllClosing || isAnyUploading()) return undefined;
-    // B4: the store keeps running during a take-over. The last status would let an empty process take the archive meanwhile.
+    // B4: the store keeps running while a standby takes over. A final status would let an empty process claim the
+    // archive in the meantime.
     if (peers.hasStandby) return undefined;
     let isStored = this.uploads === undefined;
     void this.uploads?.putLastStatus().then(() => {
@@ -317,12 +336,12 @@ export class Backups {
   }
 
   /**
-   * Resolves to whether the archive has all that this process has to give it.
+   * Uploads this process's remaining writes. Resolves to false if the deadline passes first.
    *
-   * A replica can keep writing while this process uploads. So the shards stop acknowledging writes, and a second upload takes
-   * the rest. They stop only after the first one has succeeded, because an archive that is away must not hold up any write.
-   * If all voters close, the slower ones first get half of the time to complete their own calls, and so do the snapshots
-   * that speed up the next start.
+   * A replica can keep writing during the upload. So the shards then stop acknowledging writes (`seal`), and a second
+   * upload sends the rest. Sealing waits for the first upload to succeed, because an unreachable archive must not block
+   * writes. If all voters are closing, up to half of the remaining time first goes to slower voters finishing their own
+   * calls, and to snapshots that speed up the next start.
    */
   async #uploadAll(deadlineMs: Milliseconds, continues: Continues): Promise<boolean> {
     const { clock, guard } = this.#deps;
@@ -348,7 +367,7 @@ export class Backups {
     });
   }
 
-  /** Polls until `isDone` or the end of the store, and resolves to false at the deadline. */
+  /** Polls `isDone`. Resolves to true when it holds or the store closes, and to false at the deadline. */
   async #until(deadlineMs: Milliseconds, isDone: () => boolean): Promise<boolean> {
     const { clock, guard } = this.#deps;
     for (let result = false; !this.#ending.signal.aborted; ) {
@@ -361,11 +380,12 @@ export class Backups {
     return true;
   }
 
-  /** Ends all work at once. Resolves when no thread uses a keyspace. Idempotent. */
+  /** Stops all work immediately. Resolves when no thread uses a keyspace. Idempotent. */
   async close(): Promise<void> {
     this.#ending.abort(storeClosed());
     this.#cancelTimer?.();
-    // The logs must be closed even if the thread of the archive hangs in a mount. The worker ends only after that thread.
+    // Not awaited: the logs must be closed even if the archive thread is stuck on a hung mount. The shard worker still
+    // exits only after that thread does.
     void this.#archive?.close();
     await this.uploads?.stop();
   }
@@ -375,7 +395,10 @@ export class Backups {
     else this.#deps.fault({ code: failure.code, message: failure.message });
   }
 
-  /** B6: ends this process, after it has told the others. Its other shards can have writes that the archive still lacks. */
+  /**
+   * B6: abandons a cluster that is outdated compared with the archive. Tells the peers, uploads, and then faults the
+   * store. The upload matters because the other shards can have writes that are not archived yet.
+   */
   async #giveUp({ code, message }: Failure): Promise<void> {
     const { clock, network, emit, fault } = this.#deps;
     if (this.#outdated !== undefined) return;
@@ -392,12 +415,12 @@ export class Backups {
     if (this.#ending.signal.aborted) return;
     this.#deps.guard(() => {
       const { network, settings } = this.#deps;
-      // A read-only cluster needs the id of the archive only for its founding.
+      // With `backup.readOnly`, the archive's id is needed only for the bootstrap, so stop polling after that.
       if (!settings.backup?.readOnly || network.founding === undefined) this.#ownership?.tick();
       this.uploads?.tick();
       this.#tellWait();
       this.#tellState();
-      // A new status can wait for the next regular report.
+      // A change of `statusNumber` alone is not urgent, and goes out with the next periodic report.
       const report = this.#archive && { ...this.report, statusNumber: undefined };
       if (isDeepStrictEqual(report, this.#told.report)) return;
       this.#told.report = report;
@@ -409,7 +432,10 @@ export class Backups {
     return this.restore.wait ?? this.#admission?.wait ?? this.#check?.wait;
   }
 
-  /** A replica, or a founder that is done with its own restore, has no leader until a majority of the founders is done. */
+  /**
+   * Emits `archiveWait` when the reason for waiting changes. Falls back to a peer's progress, because a replica, or a
+   * voter that has finished its own restore, has no leader until a majority of the initial voters has finished.
+   */
   #tellWait(): void {
     const other = this.#peers.find(({ progress }) => progress !== undefined);
     const ofOther = other && {
@@ -421,7 +447,10 @@ export class Backups {
     this.#told.wait = wait;
   }
 
-  /** Emits an event when the uploads begin to work or to fail. The object that a message names is no news, nor is the kind of an outage. */
+  /**
+   * Emits an event when uploads start working or start failing. To avoid duplicate events, errors count as equal if
+   * they differ only in words with digits (object names), and all `IO` errors count as equal.
+   */
   #tellState(): void {
     const { to, timeline, error, ageMs } = this.uploads?.status() ?? {};
     const isWorking = to !== undefined && timeline !== undefined && ageMs !== undefined;

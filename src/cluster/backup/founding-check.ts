@@ -1,4 +1,4 @@
-/** Asks the archive before a roll call founds a cluster, or lets a shard continue (rules B5 and B6). */
+/** Checks the archive before a roll call bootstraps a cluster or lets a shard continue (rules B5 and B6). */
 import type { ArchiveCalls, Plan } from '../../archive/archive.js';
 import { compareMarks, newestMark, type Timeline } from '../../archive/layout.js';
 import { archiveError } from '../../archive/objects.js';
@@ -19,18 +19,18 @@ import type { Ownership } from './ownership.js';
 import { type BackupPeers, SAME_ARCHIVE } from './peers.js';
 import { Task } from './task.js';
 
-/** How long a result of the archive is used. A roll call asks several times a second. */
+/** How long a reply from the archive is cached. A roll call asks several times a second. */
 const FRESH_MS = 5_000;
 const NEVER = Number.NEGATIVE_INFINITY;
-/** Matches no archive with a timeline, so that a plan can only report its damage. */
+/** Matches no archive that has a timeline, so `plan` can throw for damage but cannot allow a restore of it. */
 const NOTHING_JUDGED = { newest: undefined };
 
-/** The entry that a log has to reach in a roll call. */
+/** The cached minimum entry that a shard's log must reach for a roll call to continue from that log. */
 interface Floor {
   readonly task: Task;
-  /** Undefined while the archive is asked, and if it has not replied. */
+  /** Undefined while a read is in flight, and after a failed read. */
   mark?: SnapshotMark | undefined;
-  /** When the last attempt to read it has begun, and when one has ended last. */
+  /** When the latest read started (`askedAtMs`), and when a read last finished or failed (`atMs`). */
   askedAtMs: Milliseconds;
   atMs: Milliseconds;
 }
@@ -46,17 +46,17 @@ export interface FoundingCheckDeps {
   readonly peers: BackupPeers;
   readonly ownership: Pick<Ownership, 'archiveId' | 'failure' | 'look' | 'verdict' | 'watch' | 'invalidate'>;
   readonly onChange: () => void;
-  /** Ends this process. With `isOutdated`, a process that is still opening starts again without its cluster. */
+  /** Faults the store. With `isOutdated`, a process that is still opening discards its cluster and starts again. */
   readonly fail: (failure: Failure, isOutdated?: boolean) => void;
 }
 
-/** The decisions of a roll call that depend on the archive. Each returns false until the archive has replied. */
+/** The roll call's decisions that depend on the archive. Each returns false until the archive has replied. */
 export class FoundingCheck implements RollCallArchive {
   readonly #deps: FoundingCheckDeps;
   readonly #planning: Task;
   #plan: (Plan & { readonly atMs: Milliseconds }) | undefined;
   #askedAtMs: Milliseconds = NEVER;
-  /** For each shard in a roll call. An empty log has its own, because more is required of it. */
+  /** Keyed by shard and by whether its log is empty, because an empty log is held to a stricter floor. */
   readonly #floors = new Map<string, Floor>();
 
   constructor(deps: FoundingCheckDeps) {
@@ -68,7 +68,7 @@ export class FoundingCheck implements RollCallArchive {
     return new Task(this.#deps.clock, this.#deps.options.intervalMs, this.#deps.onChange);
   }
 
-  /** Why the founding waits. Undefined if no roll call asks for one. */
+  /** Why the bootstrap is waiting. Undefined unless a roll call has recently asked to bootstrap. */
   get wait(): ArchiveWait | undefined {
     const { options, clock, network, ownership } = this.#deps;
     if (network.founding !== undefined || clock.now() - this.#askedAtMs > FRESH_MS) return undefined;
@@ -82,7 +82,7 @@ export class FoundingCheck implements RollCallArchive {
     if (look === undefined || verdict?.kind !== 'wait' || options.readOnly)
       return {
         reason: `the new cluster starts when all its peers have read the archive ${options.to}`,
-        // Each request has a time limit, so a plan that has not failed is making progress.
+        // Every request has a timeout, so a running `plan` call that has not failed is making progress.
         endsByItself: this.#planning.isRunning,
       };
     const text = `${options.to} belongs to the cluster of peer ${writerOf(look)?.name}`;
@@ -115,7 +115,7 @@ export class FoundingCheck implements RollCallArchive {
     const { look, verdict } = ownership;
     const difference = look?.newest && this.#settingsError(look.newest);
     if (difference !== undefined) fail(difference);
-    // A damaged status is an error of the restore, which need not wait for any writer.
+    // With a damaged status, go ahead without waiting for the writer: `plan` then fails with the damage.
     const mayRestore = options.readOnly || verdict?.kind === 'restore' || look?.damage !== undefined;
     if (look === undefined || difference !== undefined || !mayRestore) return false;
     const plan = this.#plan;
@@ -134,7 +134,7 @@ export class FoundingCheck implements RollCallArchive {
     if (plan === undefined) ownership.invalidate();
   }
 
-  /** The entries must be executed by the same rules as at first, or they would have other effects. */
+  /** Returns an error if the timeline was written with incompatible settings, which would change what replay does. */
   #settingsError({ shards, limits, version }: Timeline): HoldfastError | undefined {
     const { settings, versions, options } = this.#deps;
     const limit = differingLimit(limits, { ...settings.limits });
@@ -150,7 +150,10 @@ export class FoundingCheck implements RollCallArchive {
     return archiveError(`${options.to} was written with ${difference}. ${remedy}`);
   }
 
-  /** Returns the record of a new cluster with the result of {@link mayFound}. The replay needs the same order of the keys. */
+  /**
+   * Adds the plan that {@link mayFound} has read to the record of a new cluster. The cluster inherits the archived
+   * `hashSecret`, because replay depends on the same key order.
+   */
   complete(founding: FoundingRecord): FoundingRecord {
     const plan = this.#plan;
     if (plan === undefined)
@@ -159,9 +162,11 @@ export class FoundingCheck implements RollCallArchive {
   }
 
   /**
-   * Suppose that the only survivor was cut off for some minutes, or has not copied the data yet. The archive then has more
-   * than any process, and a roll call would silently go back. So each process gives its cluster up, and the next founding
-   * restores the archive. An archive that is away must not keep a survivor with data from continuing.
+   * Whether a roll call may continue a shard from a log that ends at `last`.
+   *
+   * Suppose that the only survivor was partitioned for some minutes, or has not copied the data yet. The archive is
+   * then ahead of every process, and continuing would silently roll back writes. So every process abandons the cluster,
+   * and the next bootstrap restores from the archive. An unreachable archive does not block a survivor that has data.
    */
   mayContinue(shard: ShardId, last: SnapshotMark): boolean {
     const { options, fail } = this.#deps;
@@ -172,7 +177,10 @@ export class FoundingCheck implements RollCallArchive {
     return isBehind === false;
   }
 
-  /** Whether a log that ends at `last` lacks writes that the archive has demanded. Undefined until the archive has replied. */
+  /**
+   * Whether a log that ends at `last` is missing writes that the archive requires. Undefined until the archive has
+   * replied. If the archive cannot be read, a non-empty log counts as not behind.
+   */
   isBehind(shard: ShardId, last: SnapshotMark): boolean | undefined {
     const { clock } = this.#deps;
     const isEmpty = last.index === 0;
@@ -183,12 +191,12 @@ export class FoundingCheck implements RollCallArchive {
     return !isEmpty && this.whyUnread(shard, last) !== undefined ? false : undefined;
   }
 
-  /** Returns why {@link isBehind} cannot read the archive. Undefined if it has, or may still get a reply. */
+  /** Returns why {@link isBehind} cannot read the archive. Undefined after a successful read, or if one is pending. */
   whyUnread(shard: ShardId, last: SnapshotMark): string | undefined {
     const { clock, options } = this.#deps;
     const { task, mark, askedAtMs, atMs } = this.#floorOf(shard, last);
     if (mark !== undefined) return undefined;
-    // Only a recent failure counts. The one of an earlier roll call says nothing about the archive now.
+    // Only a recent failure counts. A failure during an earlier roll call says nothing about the archive now.
     if (clock.now() - atMs <= FRESH_MS) return task.failure?.message;
     return task.isRunning && clock.now() - askedAtMs > FRESH_MS ? `${options.to} does not reply` : undefined;
   }
@@ -211,22 +219,26 @@ export class FoundingCheck implements RollCallArchive {
     }
   }
 
-  /** The newest uploads do not count against a log with data, because each follower lags by a moment. */
+  /**
+   * Reads the entry that the shard's log must reach. A non-empty log only has to reach `due`, not the newest upload,
+   * because every follower lags slightly.
+   */
   async #readFloor(shard: ShardId, isEmpty: boolean): Promise<SnapshotMark> {
     const { archive, network } = this.#deps;
     const { clusterId, ancestors = [], origin } = network.founding ?? {};
     const start = origin?.restored && { index: 0, term: origin.restored.term };
     const { archiveId, newest, status, damage } = await archive.look();
-    // A recovered cluster begins its timeline only when all shards work. Until then, that of an ancestor has its writes.
+    // A recovered cluster starts its own timeline only once all shards work. Until then, its writes are in an
+    // ancestor's timeline.
     const isOwn = [clusterId, ...ancestors].includes(newest?.owner?.clusterId ?? '');
     if (newest === undefined || !isOwn) return newestMark(start);
     const timeline = newest.number;
     if (damage !== undefined) throw archiveError(damage);
     const { due, archived } = status?.shards[shard] ?? {};
     if (!isEmpty) return newestMark(start, due);
-    // If the objects are lost, only the status shows that the shard has had writes.
+    // An empty log must match everything known. If objects were lost, only the status shows that the shard had writes.
     const { tip } = await archive.chain(archiveId, { timeline, shard });
-    // A timeline that begins with snapshots has had data, even before the first upload.
+    // A timeline that starts with snapshots implies existing data, even before its first upload.
     const first = newest.start === 'snapshots' ? { index: 1, term: 0 } : undefined;
     return newestMark(start, first, due, archived, tip);
   }

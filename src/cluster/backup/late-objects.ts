@@ -1,9 +1,9 @@
 /**
- * Finds log objects that another store has uploaded to the timeline of this one (rule B4).
+ * Detects log objects that another store has uploaded to this store's timeline (rule B4).
  *
- * Suppose that a writer is cut off from the archive, and a copy of its directory resumes the timeline. The uploads of the
- * writer can still arrive until it notices that. They usually have a lower term than those of the copy, so they never become
- * the tip of the chain, and the hourly check does not see them.
+ * Suppose that the writer is partitioned from the archive, and a copy of its directory resumes the timeline. The old
+ * writer's uploads can still arrive until it notices. They usually have a lower term than the copy's uploads, so they
+ * never become the tip of the chain, and the hourly audit misses them.
  */
 import type { ArchiveCalls } from '../../archive/archive.js';
 import { compareMarks, type LogObject, type Place, STATUS_INTERVALS } from '../../archive/layout.js';
@@ -11,12 +11,13 @@ import type { Milliseconds, SnapshotMark } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 
 /**
- * The first search runs after one status period, and the pause then doubles. The last one runs after this time, and after at
- * least three periods. By then, the previous writer has stopped its uploads, and its requests have timed out.
+ * The first search runs after one status period, and the delay then doubles. Searching stops once this time and at
+ * least three status periods have passed. By then the previous writer has stopped uploading, and its requests have
+ * timed out.
  */
 const SEARCH_MS = 5 * 60_000;
 
-/** The searches in one shard, during one term of its leader. */
+/** Searches one shard for late objects, for the duration of one leader term. */
 export class LateObjects {
   readonly #archive: ArchiveCalls;
   readonly #clock: Pick<Clock, 'now'>;
@@ -26,7 +27,7 @@ export class LateObjects {
   readonly #beganAtMs: Milliseconds;
   readonly #lastAfterMs: Milliseconds;
   #nextAfterMs: Milliseconds;
-  /** The names that the last search has found. The other store can keep uploading after its first object was reported. */
+  /** The foreign objects found by the last search. The other store can keep uploading after the first report. */
   #found: ReadonlySet<string> = new Set();
 
   constructor(
@@ -48,7 +49,7 @@ export class LateObjects {
     return this.#clock.now() - this.#beganAtMs >= this.#nextAfterMs;
   }
 
-  /** Returns the first new object for which `isForeign` holds, and which no earlier search has found. */
+  /** Returns the first object after the initial tip that passes `isForeign` and was not in the previous search. */
   async search(isForeign: (log: LogObject) => boolean): Promise<LogObject | undefined> {
     const afterMs = this.#clock.now() - this.#beganAtMs;
     const logs = await this.#archive.logsFrom(this.#place, this.#tip);

@@ -6,13 +6,16 @@ import type { LateObjects } from './late-objects.js';
 import type { SnapshotUpload } from './snapshot-upload.js';
 import type { Task } from './task.js';
 
-/** The chain that this process continues. It is read again in each term, because others may have uploaded meanwhile. */
+/**
+ * The state of the chain of objects that this process appends to. It is re-read in every term, because other processes
+ * may have uploaded meanwhile.
+ */
 export interface OwnChain {
   readonly target: Target;
   readonly term: Term;
-  /** Reads the chain, stores log objects and publishes snapshots, one at a time. So no object lacks its predecessor. */
+  /** Serializes reading the chain, storing log objects and publishing snapshots, so that no link is skipped. */
   readonly links: Task;
-  /** Stores the parts of a snapshot meanwhile. */
+  /** Uploads the parts of a snapshot, concurrently with `links`. */
   readonly parts: Task;
   /** Checks that the chain can be restored. */
   readonly audits: Task;
@@ -22,10 +25,10 @@ export interface OwnChain {
   snapshots: number;
   /** Set from when an object is found missing, damaged or foreign, until a snapshot repairs the chain. */
   damage?: Failure | undefined;
-  /** Whether a large log object is being stored. */
+  /** Whether the upload of a large log object is in flight. */
   isLarge?: boolean;
   snapshot?: SnapshotUpload | undefined;
-  /** A snapshot whose parts are stored, and when it was begun. It is published when the log has reached it. */
+  /** A snapshot whose parts are all uploaded, with its start time. Published once the archived log reaches it. */
   stored?:
     | { readonly upload: SnapshotUpload; readonly facts: SnapshotFacts; readonly beganAtMs: Milliseconds }
     | undefined;

@@ -3,7 +3,10 @@ import { type Foreign, grantIdOf, type Look, writerOf } from '../../archive/one-
 import { archiveArguments, type CheckedBackupOptions } from '../../archive/options.js';
 import { type BackupPeers, SAME_ARCHIVE } from './peers.js';
 
-/** A process cannot tell a rollout that changes the option from a lasting difference, so the message has to fit both. */
+/**
+ * Returns why uploads to an empty archive have not started, if a voter uses a different archive or none. A process
+ * cannot tell a rollout of a new `backup.to` from a permanent mismatch, so the message covers both.
+ */
 export function whyNotBegun(
   { to }: CheckedBackupOptions,
   peers: BackupPeers,
@@ -18,13 +21,13 @@ export function whyNotBegun(
   return `${text} This is expected during a rollout that changes backup.to, and ends with it. If none is in progress: ${SAME_ARCHIVE}`;
 }
 
-/** Returns the problem of a process whose archive has the same id as that of `peer`, but not its newest status. */
+/** Returns the message for a process whose archive has the same id as `peer`'s, but is missing its newest status. */
 export function whyNotShared({ to }: CheckedBackupOptions, peer: string): string {
   const text = `${to} is missing uploads that peer ${peer} finds at its backup.to, so the two use different copies of one archive`;
   return `${text}. This is expected during a rollout that changes backup.to, and ends with it. If none is in progress: ${SAME_ARCHIVE}`;
 }
 
-/** Returns the problem of a running store. */
+/** Returns the message that explains why a running store may not write to its archive. */
 export function whyNotWriter(
   options: CheckedBackupOptions,
   look: Look,
@@ -46,7 +49,10 @@ export function whyNotWriter(
   return `${text} peer ${name} is writing to it. One of the two stores runs on a copy of the other's directory. Give the copy another archive, or backup.readOnly. To make this store the writer, stop the other one and ${takeOver}`;
 }
 
-/** B5: returns why a stopped store does not start. The times are those of each side's last write, if it is known. */
+/**
+ * B5: returns the message for a store that is refused at startup. `lastWrites` has the time of the last write in the
+ * directory and in the archive, where known.
+ */
 export function whyNotStarted(
   options: CheckedBackupOptions,
   look: Look,
@@ -62,7 +68,7 @@ export function whyNotStarted(
   return `this store does not start with ${options.to}, because ${whoHasContinued(look, why)}. ${times}. ${advice}. If this is a copy for a test, give it another archive, or backup.readOnly`;
 }
 
-/** Returns the clause that says what has replaced the data of a store in its archive. */
+/** Returns the clause of a message that says what has superseded this store's data in the archive. */
 export function whoHasContinued(look: Look, why: 'successor' | 'copy'): string {
   const { name } = writerOf(look) ?? {};
   if (name === undefined) return 'it was rewound';

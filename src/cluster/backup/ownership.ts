@@ -1,4 +1,4 @@
-/** Reads who owns the archive, and acts on the verdict of rule B4. */
+/** Polls who owns the archive, and claims it when `judge` allows that (rule B4: one writer per archive). */
 import type { ArchiveCalls, Target } from '../../archive/archive.js';
 import { names, STATUS_INTERVALS, type Timeline, type Writer } from '../../archive/layout.js';
 import { unlessDamaged } from '../../archive/objects.js';
@@ -24,21 +24,24 @@ import type { BackupPeers } from './peers.js';
 import { Task } from './task.js';
 import { WriterWatch } from './writer-watch.js';
 
-/** A process that is not the writer reads the archive again after this time, and doubles it up to one interval. */
+/** Initial polling interval of a process that is not the writer. It doubles up to `backup.intervalMs`. */
 const FIRST_PAUSE_MS = 500;
-/** With a short interval and a slow archive, each read would otherwise be outdated when it ends. */
+/**
+ * Minimum time for which a read stays valid. With a short interval and a slow archive, every read would otherwise be
+ * stale by the time it completes.
+ */
 const DOUBT_MS_MIN = 30_000;
 
 /** What an {@link Ownership} needs to know about the shards of its process. */
 export interface OwnShards {
-  /** Whether all shards are loaded. Until then the restore can fail, and must have changed nothing in the archive. */
+  /** Whether all shards are loaded. Until then the restore can still fail, so the archive must not be claimed. */
   readonly areLoaded: boolean;
   /** Whether each shard has had a leader. */
   readonly haveBeenLed: boolean;
   /** The highest term of any shard. */
   readonly term: Term;
   descendsFrom: Claimant['descendsFrom'];
-  /** Stores the status that follows the one with the number `after`, whoever has written that one. */
+  /** Takes over the lease by storing the status after number `after`, whichever run wrote that status. */
   resume(target: Target, after: number): Promise<unknown>;
 }
 
@@ -53,18 +56,21 @@ export interface OwnershipDeps {
   readonly peers: BackupPeers;
   /** Returns undefined with `backup.readOnly`. */
   readonly shards: () => OwnShards | undefined;
-  /** A cluster with data has begun in an empty archive. A mistyped prefix or an unmounted volume looks like that. */
+  /**
+   * Called when a cluster with data has started uploading to an empty archive. That can indicate a mistyped prefix or
+   * an unmounted volume.
+   */
   readonly onEmpty: () => void;
   readonly onChange: () => void;
 }
 
-/** The owner of the archive as this process has read it last, and what follows from that. */
+/** Tracks the archive's owner as last read by this process, and the resulting verdict on whether it may write. */
 export class Ownership {
   readonly watch: WriterWatch;
   readonly #deps: OwnershipDeps;
   readonly #task: Task;
   #look: Look | undefined;
-  /** The cluster for which `#look` was read. It has checked the grants of only that one. */
+  /** The cluster id for which `#look` was read. `#look.isGranted` is valid only for that cluster. */
   #lookedFor: string | undefined;
   #lookedAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
   #pauseMs: Milliseconds = FIRST_PAUSE_MS;
@@ -74,7 +80,7 @@ export class Ownership {
   #target: Target | undefined;
   /** Whether the last read has missed a status that a peer had seen before that read began. */
   #hasMissedStatus = false;
-  /** Whether a repair of the timeline's object has begun and not finished. */
+  /** Whether a repair of the damaged `timelines/N` object has started but not completed. */
   #isRepairing = false;
 
   constructor(deps: OwnershipDeps) {
@@ -91,17 +97,17 @@ export class Ownership {
     return this.#look?.archiveId;
   }
 
-  /** Undefined until the archive has been read for the present cluster of this process. */
+  /** Undefined until the archive has been read for this process's current cluster. */
   get verdict(): Verdict | undefined {
     return this.#lookedFor === this.#deps.network.founding?.clusterId ? this.#verdict : undefined;
   }
 
-  /** The timeline that this cluster writes to. It remains the same object for as long as that is so. */
+  /** The timeline that this cluster writes to. Callers can compare it by identity: it changes with the timeline. */
   get target(): Target | undefined {
     return this.verdict?.kind === 'write' ? this.#target : undefined;
   }
 
-  /** B6: whether a restore skips the present timeline until each shard has a snapshot in it. */
+  /** B6: whether the current timeline starts with snapshots, so that a restore skips it until every shard has one. */
   get beginsWithSnapshots(): boolean {
     return this.#look?.newest?.start === 'snapshots';
   }
@@ -112,12 +118,15 @@ export class Ownership {
     return this.target === undefined || damage !== undefined ? undefined : (status?.number ?? 0);
   }
 
-  /** The timeline whose expired objects this cluster may delete. A full bucket refuses the status that would resume it. */
+  /**
+   * The timeline whose expired objects this cluster may delete. Includes a timeline that it is about to resume, because
+   * a full bucket rejects the resuming status until space is freed.
+   */
   get prunable(): Target | undefined {
     return this.verdict?.kind === 'resume' ? this.#target : this.target;
   }
 
-  /** Whether another store may have become the writer since the last read, so that uploads have to wait for the next one. */
+  /** Whether the last read is so old that another store may have become the writer. Uploads then wait for a read. */
   get isInDoubt(): boolean {
     const { clock, options } = this.#deps;
     return clock.now() - this.#lookedAtMs > Math.max(DOUBT_MS_MIN, SILENT_INTERVALS * options.intervalMs);
@@ -154,7 +163,7 @@ export class Ownership {
     return this.#deps.shards()?.descendsFrom([], false) !== undefined;
   }
 
-  /** Makes the next tick read the archive, because a write has shown that the last read is outdated. */
+  /** Makes the next tick re-read the archive. Called when another request has shown that the last read is stale. */
   invalidate(): void {
     this.#lookedAtMs = Number.NEGATIVE_INFINITY;
   }
@@ -164,11 +173,12 @@ export class Ownership {
     const { clock, options } = this.#deps;
     this.#judge();
     const step = this.#nextStep();
-    // After a lost race, the next read shows the winner. The pause only matters if the archive contradicts itself.
+    // After losing a race for the archive, the next read shows the winner and no step remains. So this rate limit only
+    // matters if the archive's replies are inconsistent.
     if (step !== undefined && clock.now() - this.#triedAtMs >= Math.min(options.intervalMs, FIRST_PAUSE_MS))
       this.#task.start(async () => {
         this.#triedAtMs = clock.now();
-        // If the step keeps failing, this process must still notice that another one has succeeded.
+        // Re-read even if the step fails, or this process would never notice that another process has succeeded.
         await step().finally(() => this.#read());
       });
     else if (clock.now() - this.#lookedAtMs >= this.#readAfterMs) this.#task.start(() => this.#read());
@@ -205,21 +215,26 @@ export class Ownership {
     );
     [this.#look, this.#lookedFor, this.#lookedAtMs] = [look, clusterId, beganAtMs];
     this.#judge();
-    // B1: a copy of an archive has the same id, so only the statuses show that two peers use different locations. Without
-    // this check, each leader would upload its shards to its own copy, and no copy could be restored.
-    // A number that goes down means that the archive has lost its statuses, and the peer will notice that too.
+    // B1: a copy of an archive has the same id, so only the status numbers reveal that two peers use different
+    // locations. Without this check, each leader would upload its shards to its own copy, and no copy could be
+    // restored. A decreasing number is a different case: the archive has lost statuses, which the peer will also see.
     const after = this.statusNumber ?? seenByPeer;
     this.#hasMissedStatus = this.target === target && after >= before && after < seenByPeer;
     const isWaiting = this.#verdict?.kind === 'wait' && this.#verdict.leftMs > 0;
-    // The writer may have been silent for long before this process started. A full bucket refuses the probe.
+    // The writer may have gone silent long before this process started, so ask the storage's clock for the status's
+    // age. That probe writes an object and fails on a full bucket, so errors are ignored.
     if (!isWaiting || !this.watch.needsClock || options.readOnly) return;
     this.watch.setClock(await archive.now().catch(() => undefined));
     this.#judge();
   }
 
-  /** Rejects with the damage even if it was repaired, so that it is reported. The next read shows whether it is gone. */
+  /**
+   * Reads the archive's owner, and tries to repair the timeline object if that fails with `ARCHIVE`. Rejects even after
+   * a successful repair, so that the damage is reported. The next read shows whether it is fixed.
+   */
   async #lookOrRepair(clusterId: string | undefined): Promise<Look> {
-    // A repair deletes the damaged object first. If its put has failed, a read would replace the only intact copy, in `#look`.
+    // A repair deletes the damaged object, then stores it again. If that put failed, finish the repair first: a read
+    // would overwrite `#look`, which holds the only intact copy of the timeline.
     if (this.#isRepairing) await this.#repairTimeline();
     return this.#deps.archive.look(clusterId).catch(async (error) => {
       if (codeOf(error) === 'ARCHIVE') await this.#repairTimeline().catch(() => {});
@@ -246,7 +261,7 @@ export class Ownership {
     if (look === undefined || this.#lookedFor !== network.founding?.clusterId) return;
     const { archiveId, newest, damage } = look;
     const isSame = this.#target?.archiveId === archiveId && this.#target.timeline === newest?.number;
-    // The writer replaces a damaged status by its next one.
+    // Keep the `write` verdict despite a damaged status, because the writer's next status replaces it.
     if (damage !== undefined && isSame && this.#verdict?.kind === 'write') return;
     this.#verdict = this.judge(look, {
       founding: network.founding,
@@ -259,11 +274,11 @@ export class Ownership {
     if (!isSame) this.#target = newest && { archiveId, timeline: newest.number };
     const isWriter = this.#verdict.kind === 'write';
     peers.writer = isWriter ? writerOf(look)?.runId : undefined;
-    // The unknown runs were members of this cluster, from which this process was cut off.
+    // The renewals counted so far came from members of this same cluster, while this process was partitioned from them.
     if (isWriter) this.watch.renewals = 0;
   }
 
-  /** A method, so that the simulator can break the rule. */
+  /** A method only so that the simulator can override it to inject a bug. */
   judge(look: Look, claimant: Claimant): Verdict {
     return judge(look, claimant);
   }
@@ -274,7 +289,7 @@ export class Ownership {
     if (look === undefined || founding === undefined || !shards?.areLoaded) return undefined;
     if (verdict?.kind === 'resume' && target !== undefined)
       return () => shards.resume(target, look.status?.number ?? 0);
-    // The writer needs no grant, and a copy could use it weeks later.
+    // Delete a grant that the writer does not need. Otherwise a copy of its directory could use it weeks later.
     if (verdict?.kind === 'write' && look.isGranted && target !== undefined) {
       const grant = names.grant(target.timeline + 1, grantIdOf(look, founding.clusterId));
       return () => this.#deps.archive.discard([grant]);
@@ -284,7 +299,7 @@ export class Ownership {
     return verdict.start !== 'snapshots' || isReady ? () => this.#begin(look, verdict, founding) : undefined;
   }
 
-  /** B1: a running cluster begins in an empty archive only if all voters have that archive. */
+  /** B1: a running cluster starts a timeline in an empty archive only if all voters report that archive's id. */
   #doVotersAgree(archiveId: string): boolean {
     const { peers } = this.#deps;
     const voters = peers.otherVoters;

@@ -1,4 +1,4 @@
-/** What the processes tell each other about their archives. */
+/** Tracks the backup state that the other processes report. */
 import type { Target } from '../../archive/archive.js';
 import { votersOf } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
@@ -10,7 +10,7 @@ type PeersNetwork = Pick<Network, 'connected' | 'members' | 'founding'>;
 /** Cluster ids by run id. */
 export type KnownRuns = ReadonlyMap<string, string>;
 
-/** A status names one run, so only the most recent ones matter. */
+/** How many run ids are remembered. A status names only the run that stored it, so only recent runs matter. */
 const RUNS_MAX = 64;
 
 /** The reports of the other processes. */
@@ -19,10 +19,10 @@ export class BackupPeers {
   self: MemberId = 0;
   /** The run that has stored the newest status, if this process knows that it belongs to its cluster. */
   writer: string | undefined;
-  /** The cluster of each known run, the most recently heard one last. */
+  /** The cluster id of each known run, ordered from least to most recently heard. */
   readonly #runs: Map<string, string>;
   readonly #network: PeersNetwork;
-  /** The value is undefined for a process without the option `backup`. */
+  /** The latest report of each peer. The value is undefined for a peer without the `backup` option. */
   readonly #reports = new Map<MemberId, BackupReport | undefined>();
 
   constructor(network: PeersNetwork, known: KnownRuns = new Map()) {
@@ -30,19 +30,19 @@ export class BackupPeers {
     this.#runs = new Map(known);
   }
 
-  /** B4: the runs that have been connected to this process in its present cluster, and the writers that they have reported. */
+  /** B4: the runs known to belong to this process's current cluster: peers it has heard, and writers they reported. */
   get runs(): string[] {
     return [...this.#runs].flatMap(([run, clusterId]) =>
       clusterId === this.#network.founding?.clusterId ? run : [],
     );
   }
 
-  /** What the next run of this process has to know, after a standby has taken over. */
+  /** All known runs, to be passed on to this process's next run after a standby takeover. */
   get known(): KnownRuns {
     return this.#runs;
   }
 
-  /** Of a process that is gone, only the fact remains that a voter has closed. */
+  /** Records a peer's report. Drops the reports of disconnected peers, except for voters that were closing. */
   heard(from: MemberId, report: BackupReport | undefined): void {
     this.#reports.set(from, report);
     if (report?.clusterId !== undefined)
@@ -65,12 +65,12 @@ export class BackupPeers {
     return members && votersOf(members).filter((id) => id !== this.self);
   }
 
-  /** Whether no voter continues after this process. */
+  /** Whether all other voters are closing or have closed, so that none outlives this process. */
   get areAllClosing(): boolean {
     return this.otherVoters?.every((id) => this.isClosing(id)) ?? false;
   }
 
-  /** Whether a process with the option `backup` waits for the lock of a directory, and will continue in place of its member. */
+  /** Whether a standby with the `backup` option is waiting for a directory lock, and will replace its member. */
   get hasStandby(): boolean {
     return [...this.#network.connected].some(
       ([id, { waiting }]) => waiting && this.#reports.get(id) !== undefined && !this.isClosing(id),
@@ -97,7 +97,7 @@ export class BackupPeers {
     return undefined;
   }
 
-  /** B1: returns a connected process that has read a later status of this timeline than the one with `number`. */
+  /** B1: returns a connected peer that has read a status of `target` with a higher number than `number`. */
   aheadOf(target: Target | undefined, number: number | undefined): ReturnType<BackupPeers['find']> {
     if (target === undefined || number === undefined) return undefined;
     return this.find(
@@ -107,8 +107,8 @@ export class BackupPeers {
   }
 
   /**
-   * B1: compares the archives of these other processes with `archiveId`. Returns true if all have read it, false while one has not
-   * reported any, and otherwise a sentence that names the difference.
+   * B1: checks that the peers in `ids` use the archive `archiveId`. Returns true if all do, a description of the
+   * mismatch if one does not, and otherwise false while some peer has not reported an archive yet.
    */
   agreement(ids: readonly MemberId[], archiveId: string): boolean | string {
     let isKnown = true;
@@ -124,6 +124,6 @@ export class BackupPeers {
   }
 }
 
-/** What to do about a result of {@link BackupPeers.agreement}. */
+/** The remedy for a mismatch that {@link BackupPeers.agreement} reports. */
 export const SAME_ARCHIVE =
   'Give all peers the same bucket, or a directory that they all share. A local directory on each host would get only part of the data';

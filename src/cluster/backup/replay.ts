@@ -13,9 +13,9 @@ import type { MachineState, StateMachine } from '../shard/state-machine.js';
 import { SnapshotStore } from '../snapshot/snapshot-store.js';
 
 const ENTRY_HEADER_BYTES = 12;
-/** How much is downloaded in advance, in uncompressed bytes. Small objects are limited by their number, because each one is a request. */
+/** Prefetch limits: uncompressed bytes, and a number of objects because each small object costs a request. */
 const AHEAD = { bytes: 4 * OBJECT_BYTES, objects: 16 } as const;
-/** How long entries are executed before the thread attends to its connections. */
+/** How long replay runs before it yields to the event loop, so that the thread can serve its connections. */
 const SLICE_MS = 20;
 /** P5: the number of terms whose first entries a snapshot lists. */
 const TERMS_MAX = 1_024;
@@ -40,12 +40,12 @@ export function* entriesOf(content: Uint8Array, from: SnapshotMark): Generator<A
   }
 }
 
-/** Returns the error for an entry that no peer can have written, although its object has a valid checksum. */
+/** Returns the error for an entry that no peer could have written, although its object's checksum is valid. */
 export function damagedEntry({ name, shard }: LogObject, index: LogIndex, reason: string): Error {
   return archiveError(`${name} is damaged at entry ${shard}:${index}: ${reason}`);
 }
 
-/** Throws `ARCHIVE` if the term or a clock of an entry is out of range. Its requests are checked by whoever decodes them. */
+/** Throws `ARCHIVE` if an entry's term or timestamps are out of range. Its requests are validated when decoded. */
 export function checkEntry(log: LogObject, { index, term, payload }: ArchivedEntry): void {
   const { groupMs = 0, wallMs = 0, trustedMs = 0, addedMs = 0 } = timeOf(payload) ?? {};
   if (term > log.end.term) throw damagedEntry(log, index, 'its term is higher than that of the last entry');
@@ -55,13 +55,13 @@ export function checkEntry(log: LogObject, { index, term, payload }: ArchivedEnt
 
 /** Dependencies of a {@link Replay}. */
 export interface ReplayDeps {
-  /** A state machine that has applied nothing yet, and hashes by the secret of the timeline. */
+  /** A state machine that has applied nothing yet, and uses the timeline's `hashSecret`. */
   readonly machine: Pick<StateMachine, 'id' | 'replay' | 'save' | 'restore'>;
   readonly io: SnapshotIo;
   readonly clock: Pick<Clock, 'now' | 'defer'>;
-  /** Returns the checked content of an object. */
+  /** Returns the content of an object, with its checksum verified. */
   readonly get: (name: string) => Promise<Uint8Array>;
-  /** Called after each object with its size. An exception ends the replay. */
+  /** Called with the size of each downloaded object. Throwing aborts the replay. */
   readonly onProgress: (bytes: number) => void;
 }
 
@@ -94,10 +94,13 @@ export class Replay {
   readonly #deps: ReplayDeps;
   readonly #steps: readonly Step[];
   readonly #objects: ReturnType<typeof objectsOf>;
-  /** The downloads of the next objects. */
+  /** The prefetched downloads, in replay order. */
   readonly #ahead: { readonly bytes: number; readonly content: Promise<Uint8Array> }[] = [];
   #requested = 0;
-  /** The last entry that was executed, and the first one of each term. The machine learns terms only from a log. */
+  /**
+   * The last replayed entry, and the first entry of each term. Tracked here because the state machine normally learns
+   * terms from a log, and replay has none.
+   */
   #last = NO_ENTRY;
   #terms: SnapshotMark[] = [];
 
@@ -107,7 +110,10 @@ export class Replay {
     this.#deps = deps;
   }
 
-  /** Executes all steps, and returns the state besides the keys. After a failure, the keys belong to no known entry. */
+  /**
+   * Executes all steps, and returns the state machine's metadata (everything except the keys). After a failure, the
+   * keys do not correspond to any known log index.
+   */
   async run(): Promise<MachineState> {
     for (const step of this.#steps) {
       if (step.kind === 'snapshot') await this.#load(step);
@@ -133,7 +139,7 @@ export class Replay {
       const object = this.#objects[this.#requested++];
       if (object === undefined) break;
       const content = this.#deps.get(object.name);
-      // A failure counts when its object is reached. An earlier one may end the replay before that.
+      // Avoid an unhandled rejection: a prefetch is awaited only when its turn comes, and the replay may fail first.
       content.catch(() => {});
       this.#ahead.push({ bytes: object.bytes, content });
     }
@@ -156,7 +162,8 @@ export class Replay {
         new SnapshotStore({ clusterId: logId, shard }, undefined, io).stateOf(name, aux, end),
       );
     } catch (error) {
-      // With the code `CORRUPT`, `open()` would take the directory of this process for damaged, and try to repair it.
+      // Report `CORRUPT` as `ARCHIVE`. Otherwise `open()` would treat the local directory as damaged and try to repair
+      // it.
       if (codeOf(error) !== 'CORRUPT' && codeOf(error) !== 'ARCHIVE') throw error;
       throw damagedSnapshot(snapshot, error);
     } finally {
@@ -166,7 +173,8 @@ export class Replay {
 
   async #replayLog(log: Step & { kind: 'log' }, content: Uint8Array): Promise<void> {
     await this.#execute(log, content).catch((error) => {
-      // The addon reports an entry that it cannot decode as `FAULTED`. A panic has that code too, but is no damage of the archive.
+      // The addon reports an entry that it cannot decode as `FAULTED`. A panic has the same code but does not mean that
+      // the archive is damaged, so check the message too.
       const isMalformed =
         codeOf(error) === 'FAULTED' && messageOf(error).includes('an entry cannot be applied');
       throw isMalformed ? damagedEntry(log, this.#last.index, messageOf(error)) : error;

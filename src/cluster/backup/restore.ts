@@ -1,4 +1,4 @@
-/** Loads the restore point of a new cluster into the shards of a founder, before they are opened (rule B7). */
+/** Restores a new cluster's shards from the archive on its initial voters, before the shards open (rule B7). */
 
 import type { ArchiveCalls } from '../../archive/archive.js';
 import type { Step } from '../../archive/history.js';
@@ -19,24 +19,24 @@ import type { MachineState, StateMachine } from '../shard/state-machine.js';
 import type { SnapshotState, SnapshotStore } from '../snapshot/snapshot-store.js';
 import { bytesOf, Replay } from './replay.js';
 
-/** The pause before a request to an archive that is away is repeated. */
+/** The delay before a request to an unreachable archive is retried. */
 const RETRY_MS = 1_000;
 /** How often the progress is reported. */
 const PROGRESS_MS = 1_000;
-/** How long a process that cannot start by itself listens for a leader before it gives up. Leaders report twice a second. */
+/** How long a process that cannot start on its own waits to hear a leader. Leaders report twice a second. */
 export const LISTEN_MS = 2_000;
 
 type RestoreEvent = Extract<HostEvent, { event: 'restore' }>;
 
 /** Dependencies of a {@link Restore}. */
 export interface RestoreDeps {
-  /** Undefined if this process lacks the option `backup`. */
+  /** Undefined if this process has no `backup` option. */
   readonly archive: { readonly calls: ArchiveCalls; readonly to: string } | undefined;
   readonly clock: Clock;
   readonly emit: (event: HostEvent) => void;
   /** Called when {@link Restore.wait} has changed. */
   readonly onChange: () => void;
-  /** Aborted when the store ends. */
+  /** Aborted when the store closes. */
   readonly signal: AbortSignal;
 }
 
@@ -52,19 +52,19 @@ export interface EmptyShard {
   readonly hasLeader: () => boolean;
 }
 
-/** The content of the storage after a restore or a take-over. */
+/** A shard's stored log and in-memory state after a restore or a take-over. */
 export interface Restored {
   readonly stored: StoredLog;
   /** The state in memory. Undefined if none was loaded, or if the snapshot on the disk is newer and has to be loaded. */
   readonly state: SnapshotState | undefined;
 }
 
-/** The restores of all shards of a process. */
+/** Restores the shards of one process, and reports their combined progress. */
 export class Restore {
   readonly #deps: RestoreDeps;
-  /** For each shard that is being restored, why its last request has failed. */
+  /** The shards being restored, each with the error message of its last request if that request failed. */
   readonly #running = new Map<ShardId, string | undefined>();
-  /** The steps that were requested in advance. A failed request gives undefined, and its shard asks again. */
+  /** Prefetched restore steps. A failed prefetch resolves to undefined, and the shard then requests its steps again. */
   readonly #stepsAhead = new WeakMap<RestorePoint, Promise<Step[] | undefined>>();
   #doneBytes = 0;
   #totalBytes = 0;
@@ -85,11 +85,12 @@ export class Restore {
   }
 
   /**
-   * Prepares a shard without any entry. Does nothing unless the cluster was founded from an archive.
+   * Prepares a shard whose log is empty. Does nothing unless the cluster was bootstrapped from an archive.
    *
-   * Each process first enters the term of the restore. With its empty log, it then never campaigns (rule L4), so the shard
-   * cannot start empty. A founder then loads the restore point, and stores it as its first snapshot. After a crash before
-   * that, its log is still empty, and it begins again. All other processes get a snapshot from the leader.
+   * Every process first persists the restore's term. With an empty log in that term it never campaigns (rule L4), so
+   * the shard cannot start without its data. An initial voter then loads the restore point and saves it as its first
+   * snapshot. If it crashes before that, its log is still empty and it starts over. All other processes get a snapshot
+   * from the leader.
    */
   async prepare(empty: EmptyShard): Promise<Restored> {
     const { shard, founding, self } = empty;
@@ -118,7 +119,7 @@ export class Restore {
     return { stored: { ...stored, mark }, state };
   }
 
-  /** Enters the term of the restore. It is a method, so that the simulator can break it. */
+  /** Persists the restore's term. A method only so that the simulator can override it to inject a bug. */
   async fence(stored: StoredLog, { term }: RestoredStart): Promise<StoredLog> {
     if (stored.hardState.term >= term) return stored;
     const hardState = { term, vote: 0 };
@@ -128,8 +129,9 @@ export class Restore {
   }
 
   /**
-   * Returns undefined if the load fails while the other founders already work. That also covers a founder which returns
-   * after weeks, when the retention has deleted the restore point.
+   * Loads the shard from the archive. If that fails but the shard already has a leader, returns undefined so that the
+   * leader can send a snapshot instead. This also covers an initial voter that returns after weeks, when retention has
+   * deleted the restore point.
    */
   async #loadUnlessLed(empty: EmptyShard, restored: RestoredStart): Promise<MachineState | undefined> {
     const { shard, machine, hasLeader } = empty;
@@ -166,7 +168,10 @@ export class Restore {
     return state;
   }
 
-  /** Only a few shards load at a time. The later ones follow their chains meanwhile, which takes several round trips. */
+  /**
+   * Prefetches the restore steps of the later shards. Only a few shards load at a time, and following a chain takes
+   * several round trips.
+   */
   #listAhead(
     { shard, founding, self }: EmptyShard,
     points: readonly RestorePoint[],
@@ -187,7 +192,7 @@ export class Restore {
     }
   }
 
-  /** Repeats a request while the archive is away, as long as no leader can help. */
+  /** Retries a request while the archive is unreachable, unless a leader appears that can send a snapshot instead. */
   async #persist<T>({ shard, hasLeader }: EmptyShard, request: () => Promise<T>): Promise<T> {
     for (;;) {
       try {
@@ -195,7 +200,7 @@ export class Restore {
         if (this.#running.get(shard) !== undefined) this.#set(shard, undefined);
         return result;
       } catch (error) {
-        // The downloads in advance outlive a replay that has failed.
+        // Prefetches outlive a failed replay, so also stop retrying once the shard is no longer being restored.
         if (codeOf(error) !== 'IO' || hasLeader() || !this.#running.has(shard)) throw error;
         this.#set(shard, messageOf(error));
         await this.#pause(RETRY_MS);

@@ -2,8 +2,8 @@ import type { Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 
 /**
- * The time from which the retention counts back (rule B9). It follows the timestamps of the statuses, and never reads the wall
- * clock of this process.
+ * The clock against which retention measures the age of objects (rule B9). It follows the storage's timestamps on the
+ * statuses, and never reads this process's wall clock.
  */
 export class RetentionClock {
   readonly #clock: Pick<Clock, 'awake'>;
@@ -14,11 +14,11 @@ export class RetentionClock {
   }
 
   /**
-   * Returns a time that the clock of the storage has reached.
+   * Returns the current time for retention: a time that the storage's clock has already reached.
    *
-   * A full bucket refuses the statuses, so while their timestamp stands still, the monotonic clock continues it. The timestamp
-   * can also jump ahead, because a directory is dated by the wall clock of some host. So the result advances at most twice as
-   * fast as the monotonic clock, which is enough to catch up after an outage.
+   * A full bucket rejects new statuses, so while `storedAtMs` does not change, the result advances with the monotonic
+   * clock. `storedAtMs` can also jump ahead, because files in a directory get their times from some host's wall clock.
+   * So the result advances at most twice as fast as the monotonic clock, which is enough to catch up after an outage.
    *
    * @param storedAtMs - The timestamp of the newest status, which has just been read.
    */

@@ -1,4 +1,4 @@
-/** When the chain of a shard is so long that it needs a snapshot (rule B2). */
+/** Thresholds at which a shard's chain of log objects is long enough to need a new snapshot (rule B2). */
 import type { Chain } from '../../archive/archive.js';
 import { OBJECT_BYTES } from '../../archive/layout.js';
 

@@ -11,20 +11,20 @@ import { ApplyPause } from '../snapshot/apply-pause.js';
 import type { TakenSnapshot } from '../snapshot/shared-stream.js';
 import { describeApplied, type SnapshotsDeps } from '../snapshot/snapshot-deps.js';
 
-/** The most that a stream returns at once. */
+/** The maximum size of one read from the snapshot stream. */
 const READ_BYTES = 2 * 1024 * 1024;
 /** How many parts are uploaded at the same time. */
 const PARTS_IN_FLIGHT = 2;
-/** How often a part is sent before the snapshot fails. */
+/** How many times the upload of a part is attempted before the snapshot fails. */
 const PART_ATTEMPTS = 3;
-/** The old values of changed keys wait in memory until they are uploaded. Above this size, the snapshot is given up. */
+/** Old values of changed keys are buffered in memory until uploaded. Above this size, the snapshot is cancelled. */
 const BUFFERED_BYTES_MAX = 256 * 1024 * 1024;
 /** How often to check whether the snapshot can be taken. */
 const POLL_MS = 5;
 
 /** Dependencies of a {@link SnapshotUpload}. */
 export interface SnapshotUploadDeps extends SnapshotsDeps {
-  /** Returns false while the snapshot of a leader is installed, so that the keys belong to no known index. */
+  /** Returns false while a snapshot from the leader is being installed, because the keys then match no log index. */
   readonly mayTake: () => boolean;
   /** Returns the CRC-32 of an entry, or 0. */
   readonly crcAt: (index: LogIndex) => number;
@@ -35,7 +35,7 @@ export interface SnapshotUploadDeps extends SnapshotsDeps {
 
 type Taken = TakenSnapshot & Pick<SnapshotFacts, 'wallMs' | 'endCrc'>;
 
-/** The parts of one snapshot, from the moment in which it is taken. */
+/** Takes one snapshot and uploads its parts. The caller publishes the snapshot afterwards. */
 export class SnapshotUpload {
   readonly #deps: SnapshotUploadDeps;
   #taken: Taken | undefined;
@@ -43,7 +43,7 @@ export class SnapshotUpload {
   #isEncoded = false;
   /** The upload of each part that {@link discard} would delete, by its name. */
   readonly #puts = new Map<string, Promise<void>>();
-  /** The archive has a part that was stored at this time or later. */
+  /** When the upload of the newest stored part started: a lower bound on when the archive last received a part. */
   #renewedAtMs: Milliseconds | undefined;
 
   constructor(deps: SnapshotUploadDeps) {
@@ -55,12 +55,12 @@ export class SnapshotUpload {
     return this.#taken?.mark;
   }
 
-  /** Whether it occupies the only snapshot that a keyspace can have, or waits for it. */
+  /** Whether this upload holds, or is waiting for, the keyspace's single snapshot slot. */
   get usesKeyspace(): boolean {
     return !this.#isEncoded && !this.#isCancelled;
   }
 
-  /** Whether writers change keys so much faster than the archive receives them that the snapshot has to be given up. */
+  /** Whether writes outpace the upload so much that the buffered old values exceed their limit. */
   get isTooLarge(): boolean {
     return (this.#taken?.stream.bufferedBytes() ?? 0) > BUFFERED_BYTES_MAX;
   }
@@ -70,12 +70,12 @@ export class SnapshotUpload {
     return this.#renewedAtMs !== undefined && this.#deps.clock.now() - this.#renewedAtMs > ABANDONED_MS / 2;
   }
 
-  /** The snapshot is about to be published. That request can take effect even if it fails, so the parts have to stay. */
+  /** Call before publishing, so that {@link discard} keeps the parts: even a failed publish request can take effect. */
   keep(): void {
     this.#puts.clear();
   }
 
-  /** B9: deletes the parts after {@link run} has ended. Never rejects, because the retention deletes what is left. */
+  /** B9: deletes the uploaded parts after {@link run} has finished. Never rejects: retention deletes any leftovers. */
   async discard(): Promise<void> {
     const puts = new Map(this.#puts);
     this.#puts.clear();
@@ -83,7 +83,9 @@ export class SnapshotUpload {
     if (puts.size > 0) await this.#deps.discard([...puts.keys()]).catch(() => {});
   }
 
-  /** Frees the snapshot at once, even while the upload of a part hangs. Resolves when no thread works for it. */
+  /**
+   * Releases the snapshot immediately, even if a part's upload hangs. Resolves when no thread is using the snapshot.
+   */
   async cancel(): Promise<void> {
     this.#isCancelled = true;
     await this.#taken?.stream.close();
@@ -133,7 +135,7 @@ export class SnapshotUpload {
     this.#renewedAtMs = Math.max(beganAtMs, this.#renewedAtMs ?? 0);
   }
 
-  /** Repeats a failed request. Otherwise a large snapshot would never be complete on a link that loses one now and then. */
+  /** Retries a failed put. Otherwise a large snapshot would never complete over a link that drops some requests. */
   async #persist(put: () => Promise<void>): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       try {
@@ -144,14 +146,14 @@ export class SnapshotUpload {
     }
   }
 
-  /** Waits for a moment between two entries in which no other snapshot exists (rule S1). */
+  /** Waits until no other snapshot of the keyspace is running, then takes one between two entries (rule S1). */
   async #take(): Promise<Taken | undefined> {
     const { store, machine, clock, guard } = this.#deps;
     let pause: ApplyPause | undefined;
     try {
       while (!this.#isCancelled) {
         if (store.io.isSaving(machine.id)) {
-          // The wait can be long, so entries must not be held back meanwhile.
+          // The other snapshot can take a long time, so resume applying entries while waiting for it.
           pause?.end();
           pause = undefined;
         } else {

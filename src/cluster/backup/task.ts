@@ -3,16 +3,16 @@ import type { Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { Failure } from '../protocol.js';
 
-/** The longest pause after a failure. It is short, because the archive gets older meanwhile. */
+/** The maximum retry delay after a failure. It is short, because the backup lag grows in the meantime. */
 const RETRY_MS_MAX = 2_000;
 
-/** Work with the archive that runs once at a time, and pauses after a failure. A failure never affects the store. */
+/** Runs archive work one call at a time, with a delay after a failure. Failures are recorded, never thrown. */
 export class Task {
   readonly #clock: Pick<Clock, 'now'>;
   readonly #intervalMs: Milliseconds;
   readonly #onEnd: () => void;
   #isRunning = false;
-  /** When the present run or series of failed runs has begun. */
+  /** When the current run, or the current series of failed runs, started. */
   #sinceMs: Milliseconds = 0;
   #retryAtMs: Milliseconds = 0;
   #failure: Failure | undefined;
@@ -33,13 +33,13 @@ export class Task {
     return this.#failure;
   }
 
-  /** The failure that an operator should hear of. A single lost request is none, if a repetition succeeds within an interval. */
+  /** The failure to report to the operator. `IO` errors are suppressed until they have lasted for one interval. */
   get problem(): Failure | undefined {
     const isLasting = this.#clock.now() - this.#sinceMs >= this.#intervalMs;
     return this.#failure?.code !== 'IO' || isLasting ? this.#failure : undefined;
   }
 
-  /** Starts `work`, unless the previous run has not ended, or has just failed. */
+  /** Starts `work`, unless the previous run is still in flight or its retry delay has not passed. */
   start(work: () => Promise<void>): void {
     if (this.#isRunning || this.#clock.now() < this.#retryAtMs) return;
     this.#isRunning = true;

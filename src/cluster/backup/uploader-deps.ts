@@ -2,7 +2,7 @@ import type { ArchiveCalls, Sample } from '../../archive/archive.js';
 import type { CheckedBackupOptions } from '../../archive/options.js';
 import type { Milliseconds } from '../../raft/types.js';
 
-/** The uploads that need much memory or time, so that a process runs only a few of them at once. */
+/** The kinds of upload that are expensive in memory or time, so that a process limits their concurrency. */
 export type Heavy = 'snapshot' | 'largeLog';
 
 /** What all shards of a process share. */
@@ -15,8 +15,8 @@ export interface UploaderDeps {
   readonly isInDoubt: () => boolean;
   /** B6: how often the leader checks that its shard can be restored, and how much it downloads for that. */
   readonly audit: Omit<Sample, 'seed'> & { readonly everyMs: Milliseconds };
-  /** The archive has entries that this shard has lost. */
+  /** Called when the archive has entries that this shard has lost. */
   readonly onFork: (message: string) => void;
-  /** An upload has ended, so the next step may be possible. */
+  /** Called when an upload has finished, so that the next step can start. */
   readonly onChange: () => void;
 }

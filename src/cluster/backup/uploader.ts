@@ -29,16 +29,16 @@ import { SnapshotUpload } from './snapshot-upload.js';
 import { Task } from './task.js';
 import type { Heavy, UploaderDeps } from './uploader-deps.js';
 
-/** The pause after a snapshot that failed or gave way begins at one interval, and doubles up to this many. */
+/** After a failed or cancelled snapshot, the backoff starts at one interval and doubles up to this many intervals.  */
 const BACKOFF_INTERVALS_MAX = 12;
 
-/** B6: the first check comes early, because a store that restarts more often than hourly would otherwise never make one. */
+/** B6: the first audit runs early, or a store that restarts more often than hourly would never run one. */
 const FIRST_AUDIT_MS = 5 * 60_000;
 
 /** A log object above this size counts as large. Copying it takes the shard worker some milliseconds. */
 const LARGE_BYTES = OBJECT_BYTES / 8;
 
-/** The open shard. */
+/** The parts of an open shard that the uploader uses. */
 export interface UploadedShard extends SnapshotsDeps {
   readonly host: ShardHost;
   readonly machine: StateMachine;
@@ -47,15 +47,15 @@ export interface UploadedShard extends SnapshotsDeps {
   readonly reports: Pick<LeaderReports, 'get'>;
 }
 
-/** Returns whether another process keeps running after this one has ended. */
+/** Returns whether the process `id` keeps running after this process has closed. */
 export type Continues = (id: MemberId) => boolean;
 
 /**
- * The uploads of one shard in one process.
+ * Uploads one shard from one process.
  *
- * The leader uploads. If there is none, or its uploads fail or go to another timeline, each voter uploads what it has applied.
- * Otherwise the last writes before the loss of a majority would never arrive. Several uploaders do no harm, because each
- * sends only committed entries, and continues an object whose last entry is in its own log.
+ * Normally the leader uploads. If there is no leader, or its uploads fail or go to another timeline, each voter uploads
+ * what it has applied. Otherwise the last writes before a loss of the majority would never be archived. Concurrent
+ * uploaders are safe: each sends only committed entries, and only extends an object whose last entry is in its log.
  */
 export class Uploader {
   readonly #shard: UploadedShard;
@@ -64,9 +64,9 @@ export class Uploader {
   #chain: OwnChain | undefined;
   /** When a leader was last known to upload. */
   #ledAtMs: Milliseconds;
-  /** When the last log object was cut that had all applied entries. */
+  /** When this process last cut a log object that included all applied entries. */
   #cutAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
-  /** How many snapshots in a row have failed or given way, and until when the next one waits. */
+  /** The number of consecutive failed or cancelled snapshots, and when the backoff for the next one expires. */
   #failedSnapshots = 0;
   #snapshotAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
   /** The newest entry that is known to be in the archive, and in which timeline. */
@@ -74,9 +74,9 @@ export class Uploader {
   #archivedIn: Target | undefined;
   /** The archive has all writes that were acknowledged before this time of the lease clock. */
   #completeAtMs: Milliseconds | undefined;
-  /** The log began after this index when the shard was opened. */
+  /** The log's base index when the shard was opened. */
   readonly #openedAfter: LogIndex;
-  /** While this process closes: the entry up to which it uploads. */
+  /** Set while this process is closing: the last entry that it has to upload. */
   #flushed: SnapshotMark | undefined;
   #isSealed = false;
   #auditAtMs: Milliseconds;
@@ -107,8 +107,8 @@ export class Uploader {
   }
 
   /**
-   * B4: whether this shard continues the history in a status. Undefined until it has applied an entry of its leader's term,
-   * and so all that was committed before. True if this process does not hold the shard.
+   * B4: whether this shard's history continues the one that a status describes. Undefined until the shard has applied
+   * an entry of the current term, and thus all earlier commits. True if this process does not host the shard.
    */
   descendsFrom(marks: ShardMarks | undefined, isClosed: boolean): boolean | undefined {
     const { host, machine } = this.#shard;
@@ -117,7 +117,7 @@ export class Uploader {
     return marks === undefined || descends(machine.terms, this.#applied, marks, isClosed);
   }
 
-  /** What the leader has reported, if it uploads to the timeline of this process, or if this process knows of none. */
+  /** The leader's reported backup state, unless this process has a `#target` and the leader's differs from it. */
   get #ofLeader(): (ShardBackup & { readonly atMs: Milliseconds }) | undefined {
     const report = this.#report;
     const { archiveId, timeline } = this.#target ?? report?.backup?.target ?? {};
@@ -131,12 +131,12 @@ export class Uploader {
     return host.leads ? undefined : reports.get(shard);
   }
 
-  /** Whether this process uploads now. */
+  /** Whether this process is currently responsible for uploading the shard. */
   get isUploading(): boolean {
     return this.#chain !== undefined;
   }
 
-  /** Whether an upload of this kind runs. */
+  /** Whether an upload of this kind is in flight. */
   runs(kind: Heavy): boolean {
     return kind === 'snapshot' ? this.#chain?.snapshot !== undefined : this.#chain?.isLarge === true;
   }
@@ -150,7 +150,7 @@ export class Uploader {
     return this.#failedSnapshots === 0 && chain.links.failure === undefined && !isPostponed && !needsKeyspace;
   }
 
-  /** The archive is reachable again, so the earlier failures say nothing about the next snapshot. */
+  /** Called when the archive is reachable again: earlier failures should no longer delay the next snapshot. */
   resetBackoff(): void {
     this.#failedSnapshots = 0;
     this.#snapshotAtMs = Number.NEGATIVE_INFINITY;
@@ -176,27 +176,27 @@ export class Uploader {
     };
   }
 
-  /** The log has to keep the entries after this index for the archive. Undefined if it already lacks some of them. */
+  /** The log must keep the entries after this index for upload. Undefined if some of them are already compacted. */
   get neededAfter(): LogIndex | undefined {
     const { index: base } = this.#shard.host.raft.base;
     const indexes = [this.#archived?.index ?? this.#openedAfter, this.#boundary?.index];
     return indexes.find((index) => index !== undefined && index >= base);
   }
 
-  /** The size of those entries. */
+  /** The size of the entries after {@link neededAfter}. */
   get backlogBytes(): number {
     const index = this.neededAfter;
     return index === undefined || index > this.#applied.index ? 0 : this.#shard.host.raft.bytesAfter(index);
   }
 
-  /** A log object has to end at the snapshot that is being uploaded, because a chain has links only between objects. */
+  /** The last entry of the pending snapshot. A log object must end there, because chains link only whole objects. */
   get #boundary(): SnapshotMark | undefined {
     return this.#chain?.stored?.facts.end ?? this.#chain?.snapshot?.mark;
   }
 
   /**
-   * B8: this process closes, so it uploads what it has applied without waiting for the interval. Returns whether that is done,
-   * or is left to a leader that continues.
+   * B8: called repeatedly while closing. Requests an upload of all applied entries without waiting for the interval.
+   * Returns true once they are archived, or if a leader that keeps running will upload them.
    */
   flush(continues: Continues): boolean {
     if (!this.#shard.host.role.mayUpload || this.#isLeftToLeader(continues)) return true;
@@ -211,8 +211,8 @@ export class Uploader {
   }
 
   /**
-   * B8: applies no further entry, so that {@link flush} reaches an end. A leader announces only what it has applied (rule R6).
-   * So from now on no other process gets a reply to a write from this one, even if it is elected once more before it ends.
+   * B8: stops applying entries, so that {@link flush} can finish. A leader announces only commits that it has applied
+   * (rule R6), so this process acknowledges no further write for a peer, even if it is re-elected before it exits.
    */
   seal(): void {
     if (!this.#isSealed) void this.#shard.host.holdApply();
@@ -220,8 +220,8 @@ export class Uploader {
   }
 
   /**
-   * Whether another process leads that will upload all acknowledged writes. A new leader has applied those of its predecessor
-   * only when it has announced a commit of its own term. It may never get that far if this process takes the majority with it.
+   * Whether another process leads and will upload all acknowledged writes. A new leader is only known to have applied
+   * its predecessor's writes once it commits in its own term, which may never happen if this exit costs the majority.
    */
   #isLeftToLeader(continues: Continues): boolean {
     const { raft } = this.#shard.host;
@@ -229,7 +229,7 @@ export class Uploader {
     return raft.termAt(raft.status().commit) === raft.term;
   }
 
-  /** Makes the next step. `target` is the timeline that the cluster owns. */
+  /** Starts any upload that is due. `target` is the timeline that the cluster owns. */
   tick(target: Target | undefined): void {
     const { host, clock } = this.#shard;
     if (target !== this.#target) this.#forgetUnlessIn(target);
@@ -247,7 +247,7 @@ export class Uploader {
     this.#continue(this.#chain);
   }
 
-  /** Ends the uploads. Resolves when no snapshot uses the keyspace any more. */
+  /** Stops uploading. Resolves when no snapshot uses the keyspace any more. */
   async stop(): Promise<void> {
     const { snapshot, stored } = this.#chain ?? {};
     this.#chain = undefined;
@@ -255,7 +255,7 @@ export class Uploader {
     await snapshot?.cancel();
   }
 
-  /** B9: cancels a running snapshot, and starts no other. Returns whether all parts of this process have been published or deleted. */
+  /** B9: cancels a running snapshot and prevents new ones. Returns whether all parts are published or deleted. */
   abandonSnapshot(): boolean {
     this.#hasAbandoned = true;
     void this.#chain?.snapshot?.cancel();
@@ -275,15 +275,15 @@ export class Uploader {
   }
 
   /**
-   * Takes over what the leader has reported. Its `ageMs` counts from the moment of sending, or else the writes that it
-   * acknowledged while the report travelled would appear to be archived. Only the wall clocks tell that moment. They may differ,
-   * so the travel is taken to last between nothing and half an interval.
+   * Adopts the leader's reported upload progress. Its `ageMs` is relative to when the report was sent; counting from
+   * receipt would make writes acknowledged in transit look archived. The send time is estimated from the two wall
+   * clocks. Those can be skewed, so the transit time is clamped to between zero and half an interval.
    */
   #hear(): void {
     const report = this.#ofLeader;
     if (report === undefined) return;
     const { target, archived, ageMs, wallMs, atMs } = report;
-    // A new timeline has no entry at first, and the marks of the previous one must not be reported for it.
+    // A new timeline starts with nothing archived, so the previous timeline's progress must not be reported for it.
     if (target !== undefined || archived.index > 0) this.#forgetUnlessIn(target);
     if (archived.index === 0) return;
     const { clock } = this.#shard;
@@ -292,7 +292,7 @@ export class Uploader {
     this.#note(archived, ageMs === undefined ? undefined : sentAtMs - ageMs);
   }
 
-  /** A process without a timeline of its own repeats what the leader reports, and that can be about an earlier timeline. */
+  /** Resets the progress if it is for another timeline, as when it was adopted from the leader's earlier reports. */
   #forgetUnlessIn(target: Target | undefined): void {
     if (!isDeepStrictEqual(target, this.#archivedIn)) this.#archived = this.#completeAtMs = undefined;
     this.#archivedIn = target;
@@ -337,14 +337,14 @@ export class Uploader {
     if (isNeeded && this.#maySnapshot(chain)) chain.parts.start(() => this.#putParts(chain));
   }
 
-  /** B3: whether the log has this entry, and so all entries after it. It is a method, so that the simulator can break it. */
+  /** B3: whether this entry is applied and still in the local log. A method so that the simulator can override it. */
   contains({ index, term }: SnapshotMark): boolean {
     return index <= this.#applied.index && this.#shard.host.raft.termAt(index) === term;
   }
 
   /**
-   * Index and term identify an entry only as long as no directory goes back. A single store that starts on an old copy of its
-   * volume uses the same terms and indexes again, and would append its entries to those of the other history.
+   * Compares the archived tip's checksum with the local entry's. Index and term are not enough: a single store started
+   * on an old copy of its volume reuses both, and would append its entries to the other copy's history.
    */
   #hasSameTip({ tip, tipCrc }: Pick<Chain, 'tip' | 'tipCrc'>): boolean {
     const own = tipCrc === 0 ? 0 : this.#crcAt(tip.index);
@@ -367,10 +367,10 @@ export class Uploader {
     return isAwaited || bytes >= OBJECT_BYTES || clock.now() - this.#cutAtMs >= this.#deps.options.intervalMs;
   }
 
-  /** The retention can delete only what precedes a snapshot, so even a few writes get one within half of it. */
+  /** Retention can only delete what precedes a snapshot, so even a few writes get one after half the retention. */
   #isSnapshotDue(state: Chain): boolean {
     const { snapshotBytes, logBytes, logCount, sinceMs } = state;
-    // A store that only ever runs for a moment has to take this snapshot while it closes.
+    // This also applies while closing, because a short-lived store has no other chance to shorten its chain.
     if (
       crossesManyStarts(state) &&
       !this.#isSealed &&
@@ -403,7 +403,7 @@ export class Uploader {
     const start = { timeline, shard, tip: state.tip };
     chain.lateObjects = new LateObjects(archive, this.#shard.clock, options.intervalMs, start);
     if (!state.isRestorable && state.tip.index > 0) this.#noteDamage(chain);
-    // The writes before this term may have waited for almost an interval already.
+    // Upload immediately: writes from before this term may already have waited for almost an interval.
     this.#cutAtMs = Number.NEGATIVE_INFINITY;
     if (state.isRestorable) this.#note(state.tip, undefined);
   }
@@ -414,25 +414,25 @@ export class Uploader {
     return host.leads && isIdle && clock.now() >= this.#auditAtMs;
   }
 
-  /** B6: reads the chain as a restore would. If that fails, or ends before `expected`, the next upload is a snapshot. */
+  /** B6: reads the chain as a restore would. If it is broken or ends before `expected`, a snapshot repairs it. */
   async #audit(chain: OwnChain, expected: Chain): Promise<void> {
     const { shard, clock } = this.#shard;
     const { archiveId, timeline } = chain.target;
     const { objects, bytes } = this.#deps.audit;
     const { snapshots } = chain;
-    // A check that fails is retried soon.
+    // If the request below fails, retry after one status period instead of a full audit period.
     this.#auditAtMs = clock.now() + STATUS_INTERVALS * this.#deps.options.intervalMs;
     const sample = { objects, bytes, seed: clock.random32() };
     const found = await this.#deps.archive.chain(archiveId, { timeline, shard }, sample);
     this.#auditAtMs = clock.now() + this.#deps.audit.everyMs;
-    // After a new snapshot, the retention may have deleted the objects that were checked.
+    // Ignore the result if a snapshot was published meanwhile: retention may have deleted the audited objects.
     if (chain !== this.#chain || chain.state === undefined || chain.snapshots !== snapshots) return;
     if (!found.isRestorable || compareMarks(found.tip, expected.tip) < 0) this.#noteDamage(chain);
-    // Somebody else has uploaded. The next step checks whether those entries are ours.
+    // Another process has extended the chain. The next tick checks whether its entries match the local log.
     else if (!chain.links.isRunning && compareMarks(found.tip, chain.state.tip) > 0) chain.state = found;
   }
 
-  /** B4: reports an object of another store. A restore could prefer it to ours, so a snapshot and an audit follow. */
+  /** B4: reports an object from another store. A restore could prefer it, so this forces a snapshot and an audit. */
   async #findLateObject(chain: OwnChain): Promise<void> {
     const late = await chain.lateObjects?.search((log) => chain === this.#chain && this.#isForeign(log));
     if (late === undefined) return;
@@ -442,7 +442,7 @@ export class Uploader {
     chain.damage = { code: 'ARCHIVE', message: `${text}. ${remedy}` };
   }
 
-  /** Whether an object ends with an entry that this leader has never had. A higher term may belong to its successor. */
+  /** Whether an object's last entry is not in this leader's history. A higher term may be a legitimate successor. */
   #isForeign({ end, endCrc }: LogObject): boolean {
     if (!this.#hasAllEntries || end.term > this.#applied.term) return false;
     const marks = { applied: end, archived: end, due: end };
@@ -532,7 +532,7 @@ export class Uploader {
     this.#snapshotAtMs = this.#shard.clock.now() + backoffMs(this.#failedSnapshots++, pauses);
   }
 
-  /** Makes a snapshot count, by the object that names its parts. */
+  /** Publishes a snapshot by storing the object that names its parts. Only then can a restore use the snapshot. */
   async #publish(
     chain: OwnChain,
     state: Chain,
@@ -545,7 +545,7 @@ export class Uploader {
       names.snapshot({ ...chain.target, shard }, facts),
       Buffer.from(JSON.stringify(facts)),
     );
-    // If the clock of the storage has jumped, the retention may have taken the parts for abandoned.
+    // Verify the parts: if the storage's clock has jumped, retention may have deleted them as abandoned.
     const { archiveId, timeline } = chain.target;
     const point = { timeline, end: facts.end, index: facts.end.index };
     const steps = await this.#deps.archive.stepsTo(archiveId, shard, point).catch(unlessDamaged);
@@ -573,7 +573,7 @@ export class Uploader {
     if (chain === this.#chain) this.#note(tip, beganAtMs || undefined);
   }
 
-  /** A log that only begins after the tip has a gap. One that has other entries there has lost some, and that must be said. */
+  /** Reports archived entries that this shard has lost. A log merely compacted past the tip is a gap, not a fork. */
   #reportFork(state: Chain, snapshot: SnapshotMark): void {
     const { shard, host } = this.#shard;
     const { tip } = state;
@@ -583,7 +583,7 @@ export class Uploader {
     this.#deps.onFork(`${text}. They stay there for backup.retentionMs; see \`holdfast backups list\``);
   }
 
-  /** A leader has all committed entries, so a newer one in the archive comes from a later leader, or from a lost directory. */
+  /** A leader has all committed entries, so a newer archived entry comes from a later leader or a lost directory. */
   #problemOf({ links, parts, audits, state, damage }: OwnChain): Failure | undefined {
     const isBehind = state !== undefined && this.#hasAllEntries && compareMarks(this.#applied, state.tip) < 0;
     if (!isBehind) return damage ?? links.problem ?? parts.problem ?? audits.problem;

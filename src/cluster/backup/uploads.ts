@@ -16,12 +16,12 @@ import { Task } from './task.js';
 import { type Continues, type UploadedShard, Uploader } from './uploader.js';
 import type { Heavy, UploaderDeps } from './uploader-deps.js';
 
-/** The most that the logs of all shards keep for the archive. After a longer outage, the next upload is a snapshot. */
+/** The total log size that all shards retain for upload. After a longer outage, the next upload is a snapshot. */
 const KEPT_BYTES_MAX = 256 * 1024 * 1024;
-/** How many shards may run an upload of each kind at once. After an outage, all of them would begin in the same turn. */
+/** Concurrency limits per kind of upload. Without them, all shards would start in the same tick after an outage. */
 const AT_ONCE: Readonly<Record<Heavy, number>> = { snapshot: 2, largeLog: 4 };
 const UPKEEP_MS_MAX = 3_600_000;
-/** How much of the archive each such check downloads, in all shards together. */
+/** How much one round of audits downloads to verify checksums, across all shards. */
 const SAMPLE = { objects: 64, bytes: 64 * 1024 * 1024 } as const;
 
 /** Returns the time between two searches for expired objects, and between two checks that a restore would succeed. */
@@ -39,15 +39,15 @@ export interface UploadsDeps extends Omit<UploaderDeps, 'hasRoomFor' | 'isInDoub
   readonly peers: Pick<BackupPeers, 'runs'>;
   readonly shardCount: number;
   readonly clock: Clock;
-  /** Replaces {@link KEPT_BYTES_MAX}, so that the simulator has gaps. */
+  /** Overrides {@link KEPT_BYTES_MAX}, so that the simulator can produce gaps in the archived history. */
   readonly archiveKeptBytesMax?: number | undefined;
-  /** Undefined for a replica, which only repeats what the leaders report. */
+  /** Undefined on a replica, which only relays what the leaders report. */
   readonly ownership:
     | Pick<Ownership, 'target' | 'prunable' | 'problem' | 'isInDoubt' | 'invalidate' | 'beginsWithSnapshots'>
     | undefined;
 }
 
-/** The timeline for which a process stores the statuses, and when the next status and the next deletion are due. */
+/** The timeline for which this process stores statuses, and when the next status and retention run are due. */
 interface Duty {
   readonly target: Target;
   statusAtMs: Milliseconds;
@@ -56,7 +56,10 @@ interface Duty {
   awaitsSnapshots: boolean;
 }
 
-/** The work of an owner. Whoever uploads shard 0 also stores the statuses, and its leader deletes the expired objects. */
+/**
+ * Drives the uploaders of all shards. The process that uploads shard 0 also stores the statuses, and the leader of
+ * shard 0 deletes expired objects.
+ */
 export class Uploads implements OwnShards {
   areLoaded = false;
   readonly #deps: UploadsDeps;
@@ -71,7 +74,7 @@ export class Uploads implements OwnShards {
   #isClosing = false;
   /** When this process last knew a leader of shard 0. */
   #ledAtMs: Milliseconds;
-  /** When shard 0 could first be compared with the archive. */
+  /** When shard 0 first became current enough to be compared with the archive. */
   #currentSinceMs: Milliseconds | undefined;
 
   constructor(deps: UploadsDeps) {
@@ -82,7 +85,7 @@ export class Uploads implements OwnShards {
     this.#retentionClock = new RetentionClock(deps.clock);
   }
 
-  /** A shard is open. */
+  /** Registers a shard that has been opened. */
   add(shard: UploadedShard): void {
     const hasRoomFor = (kind: Heavy) =>
       !(kind === 'snapshot' && shard.snapshots.isPostponed) &&
@@ -106,7 +109,8 @@ export class Uploads implements OwnShards {
   descendsFrom(shards: readonly ShardMarks[], isClosed: boolean): boolean | undefined {
     const results = this.#uploaders.map((uploader, shard) => uploader.descendsFrom(shards[shard], isClosed));
     if (results[0] === undefined) return undefined;
-    // With `copies`, one shard can be without a majority for long. The others must not stay without backups.
+    // With partial replication (`copies`), one shard can be without a majority for a long time. Stop waiting for it
+    // eventually, so that the other shards still get backed up.
     const { clock, options } = this.#deps;
     this.#currentSinceMs ??= clock.now();
     const isOverdue = clock.now() - this.#currentSinceMs >= SILENT_INTERVALS * options.intervalMs;
@@ -117,7 +121,7 @@ export class Uploads implements OwnShards {
     return this.#putStatus(target, false, after);
   }
 
-  /** All shards are open. */
+  /** Called once all shards are open. */
   start(): void {
     this.#uploaders = [...this.#shards]
       .sort(([left], [right]) => left - right)
@@ -161,12 +165,14 @@ export class Uploads implements OwnShards {
     this.#announceSnapshots(duty);
     if (now >= duty.statusAtMs && uploaders[0]?.isUploading)
       this.#status.start(async () => {
-        // An unknown run can be a new member whose report is about to arrive, so the next attempt comes early.
+        // `foreign` means that an unknown run stored the newest status. That can be a new member whose report has not
+        // arrived yet, so retry after one interval instead of a full period.
         const isForeign = (await this.#putStatus(target, false)) === 'foreign';
         if (this.#status.failure !== undefined) for (const uploader of uploaders) uploader.resetBackoff();
         duty.statusAtMs = now + (isForeign ? options.intervalMs : periodMs);
       });
-    // A process that crashes during each snapshot may never live for a whole period, and its parts would pile up.
+    // Run retention early, during the first snapshot. A process that crashes during every snapshot may never live for a
+    // full period, and its abandoned parts would pile up.
     const isEarly = !this.#hasPruned && uploaders.some((uploader) => uploader.runs('snapshot'));
     if ((isEarly || now >= duty.pruneAtMs) && host?.leads)
       this.#pruning.start(async () => {
@@ -196,7 +202,7 @@ export class Uploads implements OwnShards {
     return (
       this.#uploaders
         .map((one) => one.status())
-        // Before a resume, this process repeats the marks of its leader, which may upload to another archive.
+        // Before resuming a timeline, this process relays its leader's progress, which may be for another archive.
         .map((shard) => ({
           applied: shard.applied,
           archived: isDeepStrictEqual(shard.target, target) ? shard.archived : NO_ENTRY,
@@ -217,7 +223,7 @@ export class Uploads implements OwnShards {
     return result;
   }
 
-  /** B8: makes the next step of a process that ends. Returns whether the archive has all that only this process can give it. */
+  /** B8: called repeatedly while closing. Returns whether everything that this process must upload is archived. */
   flush(continues: Continues): boolean {
     this.#isClosing = true;
     const areFlushed = this.#uploaders.map((uploader) => uploader.flush(continues)).every(Boolean);
@@ -225,7 +231,7 @@ export class Uploads implements OwnShards {
     return areFlushed && !this.#status.isRunning;
   }
 
-  /** B8: lets no shard of this process acknowledge a further write. */
+  /** B8: stops all shards of this process from acknowledging further writes. */
   seal(): void {
     for (const uploader of this.#uploaders) uploader.seal();
   }
@@ -235,11 +241,14 @@ export class Uploads implements OwnShards {
     return this.#uploaders.map((uploader) => uploader.abandonSnapshot()).every(Boolean);
   }
 
-  /** Stores the status that tells a successor that it need not wait. Without it, a successor only starts later. Never rejects. */
+  /**
+   * Stores the final status (`isClosed`), which lets a successor start without waiting for the lease to expire. Never
+   * rejects, because a failure only delays the successor.
+   */
   async putLastStatus(): Promise<void> {
     const target = this.#deps.ownership?.target;
     if (target === undefined) return;
-    // Another peer can take the same number, but each one only once.
+    // Another closing peer can win the same status number. Each peer wins only once, so this loop terminates.
     for (let result: StatusResult | undefined = 'overtaken'; result === 'overtaken'; )
       result = await this.#putStatus(target, true).catch(() => undefined);
   }
@@ -249,7 +258,10 @@ export class Uploads implements OwnShards {
     await Promise.all([...this.#shards.values()].map(({ uploader }) => uploader.stop()));
   }
 
-  /** Returns the index after which the log of a shard is kept. Above the limit, the shards with more than their part give up. */
+  /**
+   * Returns the index after which a shard's log must be retained for upload. When the total backlog exceeds the limit,
+   * shards above their equal share get undefined, and fall back to a snapshot.
+   */
   neededAfter(shard: ShardId): LogIndex | undefined {
     const { ownership, shardCount, archiveKeptBytesMax: bytesMax = KEPT_BYTES_MAX } = this.#deps;
     const uploader = this.#shards.get(shard)?.uploader;
@@ -260,7 +272,10 @@ export class Uploads implements OwnShards {
     return isTooLong ? undefined : uploader.neededAfter;
   }
 
-  /** Returns what the leader of a shard reports. Shard 0 also carries the problems of the statuses, for all other processes. */
+  /**
+   * Returns a shard's backup state for the leader's report. Shard 0 also carries status and retention failures, so that
+   * all other processes see them.
+   */
   statusOf(shard: ShardId): ShardBackup | undefined {
     const status = this.#shards.get(shard)?.uploader.status();
     const ofDuty = shard === 0 && this.#duty ? (this.#status.problem ?? this.#pruning.problem) : undefined;

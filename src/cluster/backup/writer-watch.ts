@@ -4,13 +4,14 @@ import type { Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 
 /**
- * Measures for how long the writer of an archive has been silent (rule B4). Reading the clock of the storage takes several
- * writes, so that is done once. From then on, the local clock counts from the first read that has shown each status.
+ * Measures how long the archive's writer has gone without storing a status (rule B4). Reading the storage's clock takes
+ * several writes, so it is done at most once. Otherwise the silence is measured on the local clock, from the first read
+ * that returned the current status.
  */
 export class WriterWatch {
   /** How often a writer outside of this cluster has renewed its status while it had a leader. */
   renewals = 0;
-  /** For how long the archive has certainly had no newer status than in the last read. */
+  /** A lower bound on how long the status in the last read has gone without renewal. */
   silentMs: Milliseconds = 0;
   readonly #clock: Pick<Clock, 'now'>;
   #look: Look | undefined;
@@ -23,7 +24,7 @@ export class WriterWatch {
     this.#clock = clock;
   }
 
-  /** Whether the newest status may be much older than the first read. */
+  /** Whether the storage's clock is needed, because the newest status may be much older than the first read. */
   get needsClock(): boolean {
     return !this.#hasAskedClock && !this.#isRenewalSeen;
   }
@@ -34,7 +35,7 @@ export class WriterWatch {
     return this.#isRenewalSeen && this.silentMs <= (STATUS_INTERVALS + 1) * intervalMs;
   }
 
-  /** Notes a read that began at `beganAtMs`. `isOwn`: whether the writer belongs to the cluster of this process. */
+  /** Records a read that started at `beganAtMs`. `isOwn`: whether the writer belongs to this process's cluster. */
   observe(look: Look, beganAtMs: Milliseconds, isOwn: boolean): void {
     const previous = this.#look;
     this.#look = look;
@@ -46,14 +47,15 @@ export class WriterWatch {
     this.silentMs = Math.max(0, beganAtMs - this.#renewedAtMs);
   }
 
-  /** A read has failed. The writer may not reach the archive either, so its silence counts again from now. */
+  /** Called after a failed read. Restarts the count for a writer that was seen alive, since it may share the outage. */
   interrupt(): void {
     if (this.renewals > 0) this.#renewedAtMs = this.#clock.now();
   }
 
   /**
-   * Notes the time of the storage, or that it could not be read. The writer can have renewed its status since the last read,
-   * but each write that relies on {@link silentMs} names the status that it follows, and then fails.
+   * Records the storage's current time, or undefined if it could not be read. The writer may have renewed its status
+   * since the last read, which makes {@link silentMs} too large. That is safe: every write that relies on it names the
+   * status that it follows, and fails if there is a newer one.
    */
   setClock(storageMs: number | undefined): void {
     this.#hasAskedClock = true;

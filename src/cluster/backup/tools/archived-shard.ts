@@ -19,7 +19,7 @@ export interface TimedSpan extends Span {
   readonly untilMs: number | undefined;
 }
 
-/** The clocks of an entry. The name of an object has no group clock. */
+/** The timestamps of an entry. `groupMs` is missing if they come from an object's name. */
 export interface Clocks {
   readonly wallMs: number;
   readonly groupMs?: number;
@@ -69,8 +69,9 @@ export class ArchivedShard {
   }
 
   /**
-   * Returns until when the state at the end of the newest span is known to have held. An idle shard has no later entry, so a
-   * status of the owner has to say that it has applied none. Otherwise its uploads may just have stopped.
+   * Returns the latest time at which the state at the end of the newest span is known to have been current. Having no
+   * later entry can mean an idle shard or stalled uploads, so the time extends past the last entry only if the owner's
+   * status confirms that nothing more was applied.
    */
   knownUntilMs({ tip, untilMs = 0 }: TimedSpan): number {
     const { status } = this.end;
@@ -89,12 +90,12 @@ export class ArchivedShard {
     try {
       for await (const span of this.history.spans(this.end.timeline.number)) {
         const untilMs = await this.timeAfter(span.steps);
-        // The empty start of the first timeline remains when the retention has deleted all that followed it.
+        // Skip a span without entries: the first timeline's empty start remains after retention has deleted the rest.
         if (untilMs === undefined && spans.length > 0) continue;
         spans.push({ ...span, fromMs: await this.#timeOfBase(span.steps), untilMs });
       }
     } catch (error) {
-      // The history ends at a damaged timeline. The spans that were found until then do not depend on it.
+      // A damaged earlier timeline just ends the history. The spans found so far do not depend on it.
       const endsAtDamage = [...this.timelines.damagedEarlier.values()]
         .map(messageOf)
         .includes(messageOf(error));
@@ -118,14 +119,17 @@ export class ArchivedShard {
   async clocksAfter(steps: readonly (Step | SnapshotObject)[]): Promise<Clocks | undefined> {
     for (const step of steps.toReversed()) {
       if (!('wallMs' in step)) continue;
-      // A name has the highest time in its object, which is not the last one if the clock was set back.
+      // An object's name has the highest timestamp in it, which is not the last entry's if the clock was set back.
       const clocks = step.kind === 'log' ? (await this.#clocksOf(step)).at(-1) : step;
       if (clocks?.wallMs) return clocks;
     }
     return undefined;
   }
 
-  /** A damaged object must not hide the rest of the history, so the time in its name stands for its entries. */
+  /**
+   * Returns the timestamps of a log object's entries. For a damaged object, falls back to the time in its name, so that
+   * the rest of the history stays visible.
+   */
   async #clocksOf(log: LogStep): Promise<Clocks[]> {
     const entries = await this.entriesOf(log).catch(unlessDamaged([log]));
     return entries.filter(({ wallMs }) => wallMs > 0);
@@ -157,7 +161,7 @@ export class ArchivedShard {
     }
   }
 
-  /** Returns the places in `logs` that the time `atMs` can mean, the oldest first. Undefined stands for the end of the log. */
+  /** Returns the positions in `logs` that `atMs` can refer to, oldest first. Undefined means the end of the log. */
   crossingsOf(logs: readonly LogStep[], atMs: number): Promise<(Crossing | undefined)[]> {
     const read = async (log: LogStep) => (await this.entriesOf(log)).filter(({ wallMs }) => wallMs > 0);
     return crossingsOf(logs, atMs, read, (log) => read(log).catch(unlessDamaged([])));
@@ -178,20 +182,20 @@ export class ArchivedShard {
     return [...before.reverse(), ...after];
   }
 
-  /** Returns the first entry with requests that the state at `point` lacks. Undefined if there is none, or it is unreadable. */
+  /** Returns the first entry with requests after the given restore point. Undefined if none exists or is readable. */
   async firstAfter({ timeline, end, index }: RestorePoint): Promise<ListedEntry | undefined> {
     const all = await this.logs();
     const own = all.filter(
       (log) => log.timeline === timeline && log.untilIndex > index && compareMarks(log.end, end) >= 0,
     );
-    // A later timeline can have branched off earlier, so its indexes say nothing.
+    // A later timeline may have branched off before the point, so its indexes are not comparable with `index`.
     const logs = own.length > 0 ? own : all.filter((log) => log.timeline > timeline);
     const select = (entries: TimedEntry[]) =>
       entries.filter((entry) => own.length === 0 || entry.index > index);
     return (await this.#collect(logs, 1, undefined, select).catch(unlessDamaged([]))).at(0);
   }
 
-  /** The downloads begin with one object and then double, because most searches end in the first one. */
+  /** Collects up to `count` matching entries. Batches start at one object and double, since most searches end there. */
   async #collect(
     logs: readonly LogStep[],
     count: number,

@@ -1,4 +1,4 @@
-/** Tells the operator how far an archive reaches, which time a state has, and which writes that state leaves out. */
+/** Builds the texts that tell an operator how far an archive reaches, and which writes a restore would lose. */
 import { newestMark } from '../../../archive/layout.js';
 import { native } from '../../../native/addon.js';
 import type { ArchivedShard, Clocks, TimedSpan } from './archived-shard.js';
@@ -22,7 +22,7 @@ export function agedText(ms: number): string {
   return `${timeText(ms)} (${durationText(native.wallMs() - ms)} ago)`;
 }
 
-/** Says until when the archive has the writes of all `shards`, and whether the cluster can have made later ones. */
+/** Describes up to what time the writes of all `shards` are archived, and whether later writes may exist. */
 export async function coverageText(shards: readonly ArchivedShard[]): Promise<string> {
   const { end, timelines } = shards[0] as ArchivedShard;
   const { present, source } = timelines;
@@ -49,7 +49,10 @@ async function timelineCoverageText(shards: readonly ArchivedShard[]): Promise<s
   return `${text}. Later writes may not have been uploaded: a running cluster uploads every ${durationText(intervalMs)}.`;
 }
 
-/** The leader's clock may have been ahead in its last upload, but no object contains writes from after it was stored. */
+/**
+ * Returns the time up to which a shard is archived, capped at the last upload time. The leader's clock may have been
+ * ahead, but an object cannot contain writes made after it was stored.
+ */
 function coveredUntilMs(shard: ArchivedShard, newest: TimedSpan): number {
   const knownMs = shard.knownUntilMs(newest);
   const { storedAtMs, status } = shard.end;
@@ -58,7 +61,7 @@ function coveredUntilMs(shard: ArchivedShard, newest: TimedSpan): number {
   return knownMs > uploadedMs + STEP_MS ? uploadedMs : knownMs;
 }
 
-/** Says which time `positions` have, and how much they lose compared with the end of the history in `newest`. */
+/** Describes the time of the state at `positions`, and which writes it omits from the history in `newest`. */
 export async function lossText(
   positions: readonly Position[],
   newest: readonly ArchivedShard[],
@@ -79,16 +82,19 @@ export async function lossText(
   return `${state} It leaves out up to ${durationText(durationMs)} of writes${count}${when}.`;
 }
 
-/** What one shard leaves out. `entries` is 0 if the two states are in different timelines, whose indexes cannot be compared. */
+/** The writes that one shard loses. `entries` is 0 across timelines, because their indexes are not comparable. */
 interface Loss {
   readonly fromMs: number;
   readonly untilMs: number;
   readonly entries: number;
-  /** The time between the two by the group clock, which does not jump (rule D3). Undefined unless both entries are readable. */
+  /** The duration by the group clock, which never jumps (rule D3). Undefined unless both entries are readable. */
   readonly elapsedMs?: number;
 }
 
-/** A wall clock that has jumped would make a loss of seconds look like a day, or a loss of hours like nothing. */
+/**
+ * Returns the duration and time range of the lost writes. Uses the group clock if the wall clock has jumped, which
+ * could make a loss of seconds look like a day, or a loss of hours look like nothing.
+ */
 function extentOf(losses: readonly Loss[]): { readonly durationMs: number; readonly when: string } {
   const durationOf = ({ fromMs, untilMs, elapsedMs = untilMs - fromMs }: Loss) => elapsedMs;
   if (losses.some((loss) => Math.abs(loss.untilMs - loss.fromMs - durationOf(loss)) > STEP_MS)) {
@@ -107,7 +113,7 @@ async function lossOf(position: Position | undefined, shard: ArchivedShard): Pro
   const { timeline, status, storedAtMs } = shard.end;
   const tip = newestMark((await shard.history.tip(timeline.number))?.end);
   const known = newestMark(tip, status?.shards[shard.shard]?.applied);
-  // For entries that are in no object, only the status has a time.
+  // If the last applied entries were never uploaded, the status has the only timestamp for them.
   const last: Clocks | undefined =
     known.index > tip.index ? status && { wallMs: status.atMs } : await lastClocksOf(shard);
   const fromMs = position?.wallMs ?? storedAtMs;

@@ -11,10 +11,10 @@ export interface TimedEntry extends ArchivedEntry {
   readonly groupMs: number;
 }
 
-/** A greater change counts as a step of the clock. Entries are up to a second away from their leader's clock (rule D3). */
+/** A larger change counts as a clock jump. Entry timestamps are within a second of the leader's clock (rule D3). */
 export const STEP_MS = 2_000;
 
-/** The place where the clock passes the time: before `entry`, which is in `logs[at]`. */
+/** A position where the wall clock passes the requested time: just before `entry`, which is in `logs[at]`. */
 export interface Crossing {
   readonly at: number;
   readonly entry: TimedEntry;
@@ -24,7 +24,7 @@ export interface Crossing {
 type Read = (log: LogStep) => Promise<TimedEntry[]>;
 
 /**
- * Returns the places in `logs` that `atMs` can mean, the oldest first. Undefined stands for the end of the log.
+ * Returns the positions in `logs` that `atMs` can refer to, oldest first. Undefined means the end of the log.
  *
  * Suppose that the leader's clock is a day ahead for a second at 09:00, and the operator asks for 10:00. The clock passes 10:00
  * when it jumps ahead, and again an hour later. The group clock does not jump (rule D3), so comparing the two clocks
@@ -60,7 +60,10 @@ export async function crossingsOf(
   return jumps.size < crossings.length ? crossings.filter((one) => !jumps.has(one)) : crossings;
 }
 
-/** A name has the highest time in its object. So a clock that steps back leaves two names out of order, unless the log ends first. */
+/**
+ * Whether the clock may have been set back within `logs[at]`. Each name has its object's highest timestamp, so a
+ * backward jump leaves two adjacent names out of order, unless the log ends first.
+ */
 function mayStepBack(logs: readonly LogStep[], at: number): boolean {
   const [before = 0, own = 0, after = 0] = [at - 1, at, at + 1].map((one) => logs[one]?.wallMs);
   return before > own || own > after;

@@ -1,4 +1,4 @@
-/** Writes a moment of an archive as an RDB file. */
+/** Exports an archive's state at a point in time as an RDB file. */
 import { resolve } from 'node:path';
 import { ioError } from '../../../errors.js';
 import { joinFiles } from '../../../rdb/join.js';
@@ -21,11 +21,11 @@ export interface Exported {
 }
 
 /**
- * Replays one shard at a time, and joins their files. The file appears at `path` when it is complete and synced. A failure
- * leaves no file.
+ * Replays the shards one at a time, and merges them into one RDB file. The file appears at `path` only once it is
+ * complete and synced. A failure leaves no file.
  *
- * A state machine has the clocks of its last entry. So the file has the keys that were alive then, and their expiry times refer
- * to the wall clock in that entry (rule D3).
+ * A replayed state machine's clocks stop at its last entry. So the file contains the keys that were alive at that time,
+ * and their expiry times refer to that entry's wall clock (rule D3).
  */
 export async function exportFile(
   positions: readonly Position[],
@@ -41,7 +41,8 @@ export async function exportFile(
     onProgress(doneBytes, totalBytes);
   };
   const output = await NewFile.create(resolve(path));
-  // These files are never committed. As temporary files of `path`, the next export removes them if this process is killed.
+  // The per-shard files are never committed. They are temporary files of `path`, so the next export removes them if
+  // this process is killed.
   const parts: NewFile[] = [];
   try {
     let version = DEFAULT_RDB_VERSION;
@@ -65,7 +66,7 @@ export async function exportFile(
   }
 }
 
-/** Returns the RDB version of the file. */
+/** Replays one shard and saves it to `path`. Returns the RDB version of the file. */
 async function saveShard(
   { shard, steps }: Position,
   path: string,

@@ -1,4 +1,4 @@
-/** Finds the state of each shard at the moment that an operator has named. */
+/** Resolves the point in time that an operator has requested to a restorable state of each shard. */
 import type { Step } from '../../../archive/history.js';
 import { archiveError } from '../../../archive/objects.js';
 import { codeOf, messageOf } from '../../../base/kinds.js';
@@ -11,7 +11,7 @@ import { ArchivedShard, logsIn, type TimedSpan } from './archived-shard.js';
 import type { LogStep } from './crossings.js';
 
 const SEE_LIST = 'See `holdfast backups list`';
-/** The commands that delete keys in all shards, each by an entry of its own. */
+/** The commands that delete keys in all shards, with a separate log entry in each shard. */
 const IN_EACH_SHARD = ['FLUSHALL', 'FLUSHDB'];
 
 /** A moment in the history of all shards. */
@@ -20,7 +20,7 @@ export type Moment =
   | { readonly atMs: number }
   /** The state before these entries, by shard. The other shards end before the time of the earliest of them. */
   | { readonly before: ReadonlyMap<number, LogIndex> }
-  /** The state that a new cluster would restore. It is refused if the archive lacks writes (rule B6). */
+  /** The state that a new cluster would restore. Refused if the archive is missing promised writes (rule B6). */
   | 'newest'
   /** The newest state that has all of its objects. */
   | 'latest';
@@ -56,8 +56,8 @@ export async function positionsAt(shards: readonly ArchivedShard[], moment: Mome
 }
 
 /**
- * Reads all objects that the restore of a position needs, because a listing does not show a damaged one. With `mayGoBack`,
- * returns the position before the first damaged log object.
+ * Downloads every object that restoring `position` needs, because a listing does not reveal damage. Returns `position`
+ * if all are intact. With `mayGoBack`, a damaged log object yields the position just before that object.
  *
  * @throws HoldfastError `ARCHIVE` for any other damage.
  */
@@ -128,7 +128,7 @@ async function locatorBefore(
     const shard = shards[number];
     if (shard === undefined)
       throw new HoldfastError('NOT_FOUND', `the archived cluster has no shard ${number}: check --before`);
-    // After a shard has lost writes, two spans can have this index. The operator has most likely seen the newer one.
+    // After a shard has lost writes, two spans can contain this index. The operator most likely means the newer span.
     const log = (await shard.logs()).findLast(
       ({ from, untilIndex }) => from.index < index && index <= untilIndex,
     );
@@ -144,8 +144,8 @@ async function locatorBefore(
 }
 
 /**
- * Returns the time of an entry that `--before` names. A flush is refused, because its entries in the other shards can be a
- * moment older, and those shards would then come back empty.
+ * Returns the time of the entry that `--before` names, at which the other shards are cut off. Refuses FLUSHALL and
+ * FLUSHDB: their entries in the other shards can be slightly older, so those shards would be restored empty.
  */
 async function timeForOthers(shard: ArchivedShard, log: LogStep, index: LogIndex): Promise<number> {
   const name = `entry ${shard.shard}:${index}`;
@@ -161,12 +161,19 @@ async function timeForOthers(shard: ArchivedShard, log: LogStep, index: LogIndex
   );
 }
 
-/** The state before the first entry of an object does not depend on that object, which may be damaged. */
+/**
+ * Returns the point just before entry `index`. For the first entry of an object, the point refers to the previous
+ * object, so that it is restorable even if this object is damaged.
+ */
 function pointBefore({ timeline, from, end }: LogStep, index: LogIndex): RestorePoint {
   return { timeline, end: index - 1 === from.index ? from : end, index: index - 1 };
 }
 
-/** @param isExact - False if the archive may end before `atMs`, as it does when an entry has ended the processes. */
+/**
+ * Returns the restore point of a shard at `atMs`.
+ *
+ * @param isExact - False if the archive may end before `atMs`, as it does when an entry has crashed the processes.
+ */
 async function pointAt(shard: ArchivedShard, atMs: number, isExact: boolean): Promise<RestorePoint> {
   const newest = await newestSpan(shard);
   const spans = await shard.spans();
@@ -180,7 +187,8 @@ async function pointAt(shard: ArchivedShard, atMs: number, isExact: boolean): Pr
   await refuseGivenUp(shard, span, atMs);
   const point = await pointBeforeLater(shard, span, atMs);
   if (point !== undefined) return point;
-  // An idle shard has no later entry, and its last state holds until now. Before a gap, nobody knows how long it held.
+  // No entry follows `atMs` in this span. If the shard was idle, its last state is still valid at `atMs`. If a gap
+  // follows, it is unknown how long that state lasted.
   if (atMs === span.untilMs) return span.tip;
   if (span === newest && (await shard.isComplete())) {
     if (isExact) refuseUnknown(shard, span, atMs);
@@ -193,7 +201,10 @@ async function pointAt(shard: ArchivedShard, atMs: number, isExact: boolean): Pr
   throw archiveError(`${timeText(atMs)} cannot be restored: ${shard.where} has a gap ${gap}`);
 }
 
-/** Without an owner that may still write, the last state holds until now. */
+/**
+ * Throws if `atMs` is later than the archive is known to cover. After a clean close or a rewind nobody can have written
+ * more, so any time is accepted.
+ */
 function refuseUnknown(shard: ArchivedShard, span: TimedSpan, atMs: number): void {
   const { timeline, status } = shard.end;
   if (timeline.owner === undefined || status?.isClosed) return;
@@ -222,8 +233,9 @@ async function pointBeforeLater(
 }
 
 /**
- * Suppose that an operator has rewound to 10:00, finds that too early, and now asks for 10:30. The present timeline has no
- * entry between the two, so it would silently give 10:00 again. The writes of 10:30 are in the timeline that was given up.
+ * Throws if the writes at `atMs` were undone by a rewind. Suppose that an operator rewinds to 10:00, finds that too
+ * early, and asks for 10:30. The current timeline has no entries in between, so it would silently return the 10:00
+ * state again. The writes up to 10:30 are in the abandoned timeline.
  */
 async function refuseGivenUp(shard: ArchivedShard, { steps }: TimedSpan, atMs: number): Promise<void> {
   const { timelines, history } = shard;

@@ -26,7 +26,7 @@ export class OfflineMachine {
     this.#deps = { ...deps, machine, clock: processClock };
   }
 
-  /** Executes the steps that follow the present state. */
+  /** Executes `steps` on top of the current state. */
   async replay(steps: readonly Step[]): Promise<void> {
     await new Replay(steps, this.#deps).run();
   }

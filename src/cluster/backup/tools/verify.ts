@@ -19,15 +19,18 @@ import { OfflineMachine } from './offline-machine.js';
 export interface Verified {
   /** Why a restore of the newest state would fail. Undefined if it would succeed. */
   readonly refusal: string | undefined;
-  /** The number of objects with a right checksum. */
+  /** The number of objects with a valid checksum. */
   readonly objects: number;
   /** The number of snapshots that have the same data as the replay of the entries before them. */
   readonly snapshots: number;
-  /** Each names an object, and what is wrong with it. Without a `refusal`, a restore needs none of these objects, or cannot notice the problem. */
+  /**
+   * One message per bad object. If `refusal` is undefined, a restore either needs none of these objects or cannot
+   * detect the problem.
+   */
   readonly problems: readonly string[];
 }
 
-/** One check of an archive. It holds one shard in memory at a time, and downloads each sound object once. */
+/** One verification of an archive. Holds one shard in memory at a time, and avoids re-checking intact objects. */
 export class Verification {
   readonly #timelines: Timelines;
   readonly #objects: Objects;
@@ -35,7 +38,7 @@ export class Verification {
   readonly #watched: Required<Watched>;
   readonly #sound = new Set<string>();
   readonly #problems = new Set<string>();
-  /** The objects that the trial restore has executed, and the digests of the snapshots with which it began. */
+  /** The objects that the trial restore has replayed, and the digests of the snapshots that it started from. */
   readonly #restored = new Set<string>();
   readonly #digests = new Map<string, string>();
   #equalSnapshots = 0;
@@ -50,7 +53,7 @@ export class Verification {
 
   /**
    * Restores the newest state of `shards`, replays their earlier history, and then checks the remaining objects of all
-   * timelines. Rejects if the archive is away.
+   * timelines. Rejects if the archive is unreachable.
    */
   async run(shards: readonly ArchivedShard[]): Promise<Verified> {
     // The spans are listed first, so that the trial restore covers their ends even while the owner keeps uploading.
@@ -82,7 +85,7 @@ export class Verification {
     return messageOf(error);
   }
 
-  /** Does what a cluster without data does, with the same functions, and so rejects if its restore would fail. */
+  /** Runs a trial restore with the same functions as a real bootstrap, so it rejects if a real restore would fail. */
   async #restore(shards: readonly ArchivedShard[]): Promise<void> {
     const { end } = shards[0] as ArchivedShard;
     if (end === this.#timelines.present && this.#timelines.damage !== undefined) throw this.#timelines.damage;
@@ -149,8 +152,8 @@ export class Verification {
   }
 
   /**
-   * Loads the first step, compares it with the digest `replayed`, and executes the others. Returns the digest after them, or
-   * undefined after a failure.
+   * Loads the first step, compares its digest with `replayed`, and replays the remaining steps. Returns the resulting
+   * digest, or undefined after a failure.
    */
   async #replaySection(
     shard: ArchivedShard,
@@ -171,7 +174,7 @@ export class Verification {
       const reason = this.#reasonOf(error);
       const from =
         base?.kind === 'snapshot' ? `${this.#objects.to}/${base.name}` : `the start of ${shard.where}`;
-      // The check of the objects names an unreadable one, unless the retention has just deleted it.
+      // An unreadable object is reported later by `#checkObjects`, unless retention has just deleted it.
       if (!isUnreadable) this.#problems.add(`the replay from ${from} fails: ${reason}`);
       return undefined;
     } finally {
@@ -179,12 +182,15 @@ export class Verification {
     }
   }
 
-  /** A listed object that is gone is no problem, because a running owner deletes old ones. A snapshot goes before its parts. */
+  /**
+   * Checks an object and its parts. A listed object that has vanished is fine, because a running owner deletes expired
+   * ones. Retention deletes a snapshot before its parts, so a part counts as missing only if the snapshot still exists.
+   */
   async #checkObject(object: SnapshotObject | LogObject): Promise<void> {
     let missing: string | undefined;
     for (const part of object.kind === 'snapshot' ? partsOf(object) : []) {
       if (await this.#exists(part)) continue;
-      // One missing part makes the snapshot useless, and a forged name can announce a million of them.
+      // Stop at the first missing part: the snapshot is already useless, and a forged name can claim a million parts.
       missing = part;
       break;
     }
@@ -192,7 +198,7 @@ export class Verification {
       this.#problems.add(`${this.#objects.to}/${missing} is missing`);
   }
 
-  /** Checks the checksum of an object, unless that was done before. */
+  /** Returns whether an object exists. Verifies its checksum unless already done, and records damage as a problem. */
   async #exists(name: string): Promise<boolean> {
     if (this.#sound.has(name)) return true;
     try {
