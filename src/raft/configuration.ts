@@ -7,10 +7,10 @@ import { invariant } from './invariant.js';
 import { quorumValue } from './quorum.js';
 import type { LogIndex, MemberId } from './types.js';
 
-/** A member: a name with the right to a vote. */
+/** A member: a named voting seat, held by at most one process at a time. */
 export interface Member {
   readonly name: string;
-  /** Where the other processes reach it, as `host:port`. */
+  /** The address at which other processes reach this member, as `host:port`. */
   readonly address: string;
   /** The process that votes under this name. 0 while no process has the vote. */
   readonly id: MemberId;
@@ -18,11 +18,11 @@ export interface Member {
   readonly hasLeft?: true;
   /** H4: the failure domain of the process. The copies of a shard are kept in different zones. */
   readonly zone?: string;
-  /** H5: set if the member is being removed, and its shards move to the others first. */
+  /** Set while the member is being removed. Its shards move to other members first (rule H5). */
   readonly isLeaving?: true;
 }
 
-/** Returns a process as it appears in a configuration, without its other fields. */
+/** Returns the `Member` record of a process, dropping any fields that do not belong in a configuration. */
 export function memberOf(
   process: Pick<Member, 'name' | 'address' | 'id'> & { readonly zone?: string | undefined },
 ): Member {
@@ -35,7 +35,7 @@ export function memberIdOf(incarnation: string): MemberId {
   return Number.parseInt(incarnation.slice(0, 12), 16) || 1;
 }
 
-/** Whether no process has voted for this member yet. */
+/** Whether no process has ever held this member's vote. */
 export function isNew({ id, hasLeft }: Member): boolean {
   return id === 0 && !hasLeft;
 }
@@ -54,20 +54,22 @@ export function withOnlyVoter(previous: readonly Member[], survivor: Member): Me
   return members.includes(survivor) ? members : [...members, survivor];
 }
 
-/** The cluster version of a group (rules V1 and V4). */
+/** The cluster version of a Raft group (rules V1 and V4). */
 export interface ClusterVersion {
-  /** The version of the following entries. */
+  /** The version that applies to the entries after this configuration. */
   readonly current: number;
   /** A higher version that all processes support, with the clocks at the start of its rollback window. */
   readonly next?: { readonly version: number; readonly groupMs: number; readonly wallMs: number };
 }
 
-/** A process that has begun to close. It receives no vote any more (rule C12). */
+/** A process that has begun shutting down, and so must not be made a voter (rule C12). */
 export interface Departure {
   readonly id: MemberId;
-  /** The run that closes. A later run with the same directory has the same `id`, and may vote again. */
+  /** The run that is shutting down. A restart from the same directory has the same `id`, and may vote again. */
   readonly runId: string;
-  /** Whether the process has a directory. Its vote then survives, so it passes the vote only to a successor. */
+  /**
+   * Whether the process has a data directory. If so, its vote survives a restart and is only ever given to a successor.
+   */
   readonly isDurable: boolean;
 }
 
@@ -75,68 +77,80 @@ export interface Departure {
 export interface Configuration {
   readonly members: readonly Member[];
   /**
-   * C1: during a change of the voters, the voters before it. Decisions then need a majority of both sets.
-   * Otherwise empty.
+   * The old voters during a joint-consensus membership change, otherwise empty. While this is not empty, every decision
+   * needs a majority of both the old and the new voters (rule C1).
    */
   readonly outgoing: readonly MemberId[];
-  /** An entry without it keeps the version of the previous configuration. */
+  /** If absent, the version of the previous configuration still applies. */
   readonly version?: ClusterVersion;
-  /** C7: counts the changes of `members` and `departures` that shard 0 has decided. Missing before the first one. A roll call raises it to its term. */
+  /**
+   * Counts the changes to `members` and `departures` that shard 0 has decided (rule C7). Absent before the first
+   * change. A roll call (the election that follows the loss of a majority) raises the revision to its term.
+   */
   readonly revision?: number;
-  /** The processes that close, and some that have closed recently. */
+  /** The processes that are shutting down, and some that shut down recently. */
   readonly departures?: readonly Departure[];
-  /** H4: with spread data, the number of members that should hold each shard. Only shard 0 has this field. */
+  /** The replication factor under partial replication (rule H4). Only set in shard 0. */
   readonly copies?: number;
-  /** H4: with spread data, the names of the members that should hold each shard. Only shard 0 has this field. */
+  /** Under partial replication, the names of the members that should host each shard (rule H4). Only set in shard 0. */
   readonly placement?: PlacementTable;
-  /** H11: the newest recovery of each shard that has had one. Only shard 0 has this field. */
+  /** The latest recovery of each shard that has been recovered from a lost majority (rule H11). Only set in shard 0. */
   readonly recoveries?: readonly ShardRecovery[];
 }
 
-/** H13: the decision that a process continues shard 0. It is part of the founding record, because no log could commit it. */
+/**
+ * Names the surviving process that takes over shard 0 after that shard has lost its majority (rule H13). The decision
+ * is stored in the cluster's bootstrap record, because no log is able to commit it.
+ */
 export interface FirstShardRecovery extends Pick<ShardRecovery, 'generation' | 'id'> {
   /** For each shard, the highest generation that the survivors had reached. A process with a higher one must not join. */
   readonly surveyed: readonly number[];
-  /** How many of the newest ancestors of the cluster may join with their data. A recovery by section 2.17 excludes all earlier ones. */
+  /**
+   * How many of this cluster's most recent predecessors may have their processes join without discarding their data. A
+   * recovery under full replication (section 2.17) excludes every predecessor before it.
+   */
   readonly joinable: number;
 }
 
-/** The decision of shard 0 that a process continues a shard as its only voter. */
+/** Shard 0's decision that a surviving process takes over a shard as its only voter (rule H11). */
 export interface ShardRecovery {
   readonly shard: number;
-  /** The generation that the survivor begins. No other process ever receives the same one. */
+  /** The generation that the survivor starts. No other process is ever assigned the same generation. */
   readonly generation: number;
   /** The survivor. */
   readonly id: MemberId;
   readonly name: string;
-  /** Whether the operator has given up the keys, so that the survivor needs no copy. */
+  /** Whether the operator has accepted the loss of the shard's keys, so that the survivor needs no copy of them. */
   readonly isEmpty: boolean;
 }
 
-/** A row of member names for each shard. That of shard 0 is empty, because all members hold it. */
+/** For each shard, the names of the members that should host it. Row 0 is empty: every member hosts shard 0. */
 export type PlacementTable = readonly (readonly string[])[];
 
 /** The parts of a configuration of shard 0 that determine the placement. */
 export type Placed = Pick<Configuration, 'members' | 'placement' | 'copies'>;
 
-/** Returns the names of the members that should hold a shard. Without spread data, and for shard 0, these are all. */
+/** Returns the names of the members that should host a shard: all of them for shard 0 or under full replication. */
 export function rowOf({ members, placement }: Placed, shard: number): readonly string[] {
   return (shard === 0 ? undefined : placement?.[shard]) ?? members.map(({ name }) => name);
 }
 
-/** Returns the members that should hold a shard. A row can also name a member that a spare has replaced. */
+/**
+ * Returns the members that should host a shard. Skips names in the row that are no longer members, as happens when a
+ * spare has replaced one.
+ */
 export function membersOfRow(placed: Placed, shard: number): Member[] {
   const row = rowOf(placed, shard);
   return placed.members.filter(({ name }) => row.includes(name));
 }
 
-/** Returns `voter` as the successor of `member`. A removal that has begun continues. */
+/** Returns `voter` as the successor of `member`. If `member` was being removed, the successor inherits that. */
 export const inPlaceOf = ({ isLeaving }: Member, voter: Member): Member => ({
   ...voter,
   ...(isLeaving && { isLeaving }),
 });
 
-/** Returns the configuration with which the log of a shard begins, from the founding record of its cluster. */
+/** Returns the initial configuration of a shard, derived from the cluster's bootstrap record `founding`. */
 export function firstConfiguration(
   founding: Placed & { readonly version: number },
   shard = 0,
@@ -148,7 +162,7 @@ export function firstConfiguration(
     : first;
 }
 
-/** Returns the number of the decision of shard 0 that a configuration contains. */
+/** Returns which of shard 0's membership decisions a configuration reflects, or 0 before the first (rule C7). */
 export function revisionOf({ revision = 0 }: Configuration): number {
   return revision;
 }
@@ -158,12 +172,12 @@ export function versionOf({ version }: Configuration): number {
   return version?.current ?? 1;
 }
 
-/** Returns the ids of the members that vote, without those that are leaving. */
+/** Returns the ids of the voters, not counting those that are only in `outgoing`. */
 export function votersOf({ members }: Pick<Configuration, 'members'>): MemberId[] {
   return members.map(({ id }) => id).filter((id) => id !== 0);
 }
 
-/** Returns the ids of all processes that vote, also of those that are leaving. */
+/** Returns the ids of all voters, including the `outgoing` ones of a joint configuration. */
 export function electorateOf(configuration: Configuration): MemberId[] {
   return [...new Set([...votersOf(configuration), ...configuration.outgoing])];
 }
@@ -174,8 +188,8 @@ export function hasVote({ members, outgoing }: Configuration, id: MemberId): boo
 }
 
 /**
- * Returns the largest value that a quorum has reached. During a change, a quorum contains a majority of the
- * voters before and after it.
+ * Returns the largest value that a quorum has reached. During a membership change, a quorum needs a majority of the old
+ * voters and a majority of the new ones.
  */
 export function quorumOf(
   configuration: Configuration,
@@ -225,7 +239,7 @@ interface Point {
 
 /** The configurations in a log, from the one at its start to the newest. */
 export class ConfigurationHistory {
-  /** Ascending. The first one applies to the start of the log. */
+  /** Sorted by index. The first point is the configuration at the start of the log. */
   #points: Point[];
 
   constructor(index: LogIndex, configuration: Configuration) {
@@ -254,7 +268,7 @@ export class ConfigurationHistory {
     this.#points.push({ index, configuration: { ...(version && { version }), ...configuration } });
   }
 
-  /** C1: the entries from `index` on are removed, so the previous configuration returns. */
+  /** Drops the configurations at or after `index` on a log truncation, so the previous one applies again (rule C1). */
   truncate(index: LogIndex): void {
     this.#points = this.#points.filter((point) => point.index < index);
   }

@@ -1,7 +1,7 @@
 import type { Core } from './core.js';
 import type { MemberId, Milliseconds } from './types.js';
 
-/** The oldest heartbeat or pre-vote after which a peer has sent nothing. */
+/** The oldest heartbeat or pre-vote sent to a peer since we last heard from it. */
 interface Unanswered {
   readonly sentAt: Milliseconds;
   /** When the peer becomes unreachable. Infinity if it already is. */
@@ -9,8 +9,8 @@ interface Unanswered {
 }
 
 /**
- * Tracks the peers that do not reply (E12, section 2.17). Silence counts from a request, so a pause of this
- * process is not taken for the silence of another one.
+ * Tracks unresponsive peers (rule E12, section 2.17). Silence is measured from the moment a request is sent, so a pause
+ * of this process is not mistaken for an unresponsive peer.
  */
 export class Contacts {
   readonly #core: Core;
@@ -31,17 +31,17 @@ export class Contacts {
     this.#unanswered.set(id, { sentAt: now, dueAt: now + delay.electionTimeoutMs + 2 * output.syncMs(now) });
   }
 
-  /** A message of `id` arrived, or its connection closed. */
+  /** Stops waiting for `id`, because a message from that peer arrived or its connection closed. */
   reset(id: MemberId): void {
     this.#unanswered.delete(id);
   }
 
-  /** An election is over, so its requests need no reply. */
+  /** Stops waiting for all peers. Called when an election ends, because its requests no longer need replies. */
   clear(): void {
     this.#unanswered.clear();
   }
 
-  /** Returns for how long a reply of `id` has been missing. */
+  /** Returns how long we have been waiting for a reply from `id`, or 0 if none is outstanding. */
   silentMs(id: MemberId): Milliseconds {
     const { now } = this.#core;
     return now - (this.#unanswered.get(id)?.sentAt ?? now);
@@ -55,9 +55,9 @@ export class Contacts {
   }
 
   /**
-   * Marks the peers with overdue replies as unreachable. After a pause of this thread, a reply can be overdue
-   * although it already waits in the socket. So `isolated` does not compare times itself: the host reads the
-   * sockets before it calls `tick` (rule G4).
+   * Marks peers with overdue replies as unreachable. This happens here and not in `isolated`, because after a pause of
+   * this thread an overdue reply may be sitting unread in the socket. The host drains the sockets before it calls
+   * `tick` (rule G4).
    */
   tick(): void {
     for (const request of this.#unanswered.values()) {
@@ -65,7 +65,7 @@ export class Contacts {
     }
   }
 
-  /** Whether this peer reaches neither a leader nor a quorum. */
+  /** Whether this peer can reach neither a leader nor a quorum. */
   get isolated(): boolean {
     const { id, leader, connected, rules, configuration } = this.#core;
     const reaches = (peer: MemberId) =>

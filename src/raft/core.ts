@@ -87,7 +87,7 @@ export class Core {
     return this.log.get(Field.reportedCommit);
   }
 
-  /** The snapshot that the host is loading. Meanwhile the log neither accepts nor applies entries. */
+  /** The snapshot that the host is loading. While this is set, the log neither accepts nor applies entries. */
   get installing(): SnapshotMark | undefined {
     return this.#installing;
   }
@@ -97,22 +97,23 @@ export class Core {
     this.log.set(Condition.installing, mark !== undefined);
   }
 
-  /** C1: the newest configuration in the log. */
+  /** The configuration in effect: the newest one in the log, committed or not (rule C1). */
   get configuration(): Configuration {
     return this.log.configurations.newest.configuration;
   }
 
-  /** Whether the vote of this process can count. Otherwise it is a replica (rule C9). */
+  /** Whether this process is a voter in the current configuration, rather than a replica or spare (rule C9). */
   get votes(): boolean {
     return hasVote(this.configuration, this.id);
   }
 
   /**
-   * Whether this process was a voter before the newest configuration, and does not know that it is committed.
+   * Whether this process was a voter in the previous configuration, and does not know yet that the newest configuration
+   * is committed.
    *
-   * Suppose that the leader fails when only a leaving voter has the last entry of a change. The others still
-   * need the vote of that process, but it refuses them because its log is longer. If it did not campaign
-   * either, no leader could be elected. So it campaigns, without counting its own vote (rule C5).
+   * Suppose the leader fails when only a departing voter has the last entry of a membership change. The remaining
+   * voters still need that voter's vote, but it rejects them because its log is longer. If it did not campaign either,
+   * no leader could be elected. So the departing voter campaigns, without counting its own vote (rule C5).
    */
   get mayBeNeeded(): boolean {
     const { configurations } = this.log;
@@ -120,17 +121,18 @@ export class Core {
     return index > this.commit && hasVote(configurations.at(index - 1), this.id);
   }
 
-  /** All processes that vote, except this one. */
+  /** All voters except this process, including the outgoing voters of a joint configuration. */
   get peers(): MemberId[] {
     return electorateOf(this.configuration).filter((id) => id !== this.id);
   }
 
   /**
-   * Adopts a higher term, without a vote in it.
+   * Adopts a higher term and clears the vote.
    *
-   * A new generation may lack commits that this peer has only heard of. If the peer still expected them, it would refuse
-   * every candidate until the log has grown to that index again (rule I4). This also applies to a replica that took no
-   * part in the roll call, because it can get a vote later.
+   * A term of a new generation follows the loss of a majority, so entries that this peer has only heard were committed
+   * may be gone. If the peer kept `reportedCommit`, it would reject every candidate until the log had grown to that
+   * index again (rule I4). The same goes for a replica that took no part in the roll call, because it can become a
+   * voter later.
    */
   enterTerm(term: Term): void {
     if (rollCallGenerationOf(term) > rollCallGenerationOf(this.term)) this.log.native.forgetReportedCommit();
@@ -140,12 +142,13 @@ export class Core {
   }
 
   /**
-   * Called with an index that the leader has reported after it has committed an entry of its own term. The entry at such an
-   * index has the current term. Throws `LOST_STATE` if this peer has committed another one there (rule P4).
+   * Throws `LOST_STATE` if this peer has committed an entry of another term at `index` (rule P4). The leader must have
+   * reported `index` after committing an entry of its own term, so that the leader's entry there has the current term.
    *
-   * Suppose that a replica has applied the entries up to 100, and that a majority loses those after 90. The next leader
-   * commits entry 91. Its heartbeats, grants and replies to read barriers use the control connection, so they can arrive
-   * before the `append` that shows the conflict. Because 100 is above 91, the replica would take its memory for current.
+   * Suppose a replica has applied entries up to 100, and a majority then loses everything after 90. The next leader
+   * commits entry 91. Its heartbeats, lease grants and ReadIndex replies use the control connection, so they can
+   * overtake the `append` that reveals the conflict. Since 100 is above 91, the replica would consider itself up to
+   * date.
    */
   checkLeaderIndex(index: LogIndex): void {
     if (index > 0 && index <= this.commit) this.log.native.checkCommitted(index, this.term);

@@ -3,20 +3,20 @@ import { DELAY } from './limits.js';
 import type { Milliseconds } from './types.js';
 
 /**
- * E13: how long a round of messages has recently taken, and the timeouts that follow from it.
+ * Measures the recent round-trip delay, and derives adaptive timeouts from it (rule E13).
  *
- * The configured timeouts suit a local network. A round trip takes longer if the network is slow or the processes
- * get little processor time. Each round would then be given up before its replies arrive. So the timeouts
- * of the Raft core come from this class, and are at least a multiple of the measured delay.
+ * The configured timeouts suit a local network. On a slow network, or when processes are starved of CPU, every round
+ * would time out before its replies arrive. So the Raft core takes its timeouts from this class, which keeps them at or
+ * above a multiple of the measured delay.
  *
- * Only a message that arrives late raises the delay. Silence does not, so the timeouts of a peer that was cut
- * off are still short when the network returns. No safety rule uses the delay.
+ * Only a message that arrives late raises the delay. Silence does not, so a partitioned peer still has short timeouts
+ * when the partition heals. No safety rule depends on the delay.
  */
 export class Delay {
   readonly #core: Core;
   #peakMs: Milliseconds = 0;
   #peakAt: Milliseconds = 0;
-  /** Until `#stepUntil`, the delay rises to `#stepMs` at most. */
+  /** Rate limit: the delay cannot rise above `#stepMs` before `#stepUntil`. */
   #stepMs: Milliseconds = 0;
   #stepUntil: Milliseconds = Number.NEGATIVE_INFINITY;
 
@@ -24,7 +24,7 @@ export class Delay {
     this.#core = core;
   }
 
-  /** The longest recent delay. It halves in each `DELAY.halfLifeMs` in which the rounds are faster. */
+  /** The recent peak delay. Decays with a half-life of `DELAY.halfLifeMs`. */
   get ms(): Milliseconds {
     return this.#peakMs * 2 ** ((this.#peakAt - this.#core.now) / DELAY.halfLifeMs);
   }
@@ -32,9 +32,9 @@ export class Delay {
   /**
    * Records that a round took `ms`.
    *
-   * After one long pause, all waiting messages are late, although the network is healthy again. They must not
-   * slow down the next failover. So the first step ends at half of `electionTimeoutMs`, where the timeouts just
-   * begin to grow. After that, the delay doubles at most once in each `electionTimeoutMs`.
+   * After a single long pause, every queued message is late although the network is healthy, and that must not slow
+   * down the next failover. So the first increase is capped at half of `electionTimeoutMs`, the point at which the
+   * timeouts start to grow. After that, the delay doubles at most once per `electionTimeoutMs`.
    */
   observe(ms: Milliseconds): void {
     const current = this.ms;
@@ -48,7 +48,7 @@ export class Delay {
     this.#peakAt = now;
   }
 
-  /** The election timeout that applies now. */
+  /** The current election timeout, adapted to the measured delay. */
   get electionTimeoutMs(): Milliseconds {
     return this.timeoutFor(0);
   }
@@ -59,7 +59,7 @@ export class Delay {
     return Math.max(this.#core.timers.electionTimeoutMs, grownMs);
   }
 
-  /** E10: the value of `stepDownMs` that applies now. */
+  /** The current `stepDownMs` (rule E10), adapted to the measured delay. */
   get stepDownMs(): Milliseconds {
     return Math.max(this.#core.timers.stepDownMs, 4 * this.ms);
   }

@@ -31,18 +31,18 @@ export class Election {
   #round = 0;
   /** When the current round of votes or pre-votes began. */
   #beganAt: Milliseconds = 0;
-  /** E13: when the last round began that ended without a result. Undefined once a later one has a result. */
+  /** Start of the last round that timed out, for measuring late replies (rule E13). Cleared once a round is decided. */
   #expiredAt: Milliseconds | undefined;
-  /** E1: the leader that has timed out before this election, until it is heard again. Otherwise 0. */
+  /** The leader whose silence triggered this election, or 0. Cleared when we hear from it again (rule E1). */
   #silentLeader: MemberId = 0;
   readonly #votes = new Map<number, boolean>();
   #barrierUntil: Milliseconds = Number.NEGATIVE_INFINITY;
   #transfer = false;
   /** When the last message of this term's leader arrived. */
   #heardAt: Milliseconds = Number.NEGATIVE_INFINITY;
-  /** The random election timeout that follows it. */
+  /** The randomized election timeout, counted from `#heardAt`. */
   #silenceMs: Milliseconds = 0;
-  /** Lost campaigns since the last message of a leader. Each one doubles the delay before the next. */
+  /** Campaigns lost since we last heard from a leader. Each loss doubles the backoff before the next campaign. */
   #attempts = 0;
   #deadline: Milliseconds;
   /** Whether {@link extendAfterPause} has already moved the deadline since the last message of a leader. */
@@ -67,9 +67,9 @@ export class Election {
   }
 
   /**
-   * The commit barrier of the leader that wins this election (rule E6). After a transfer there is none. The
-   * previous leader has waited for its own barrier and has ended its lease, so the promises protect no reads
-   * (rule E9).
+   * The time before which the winner of this election must not commit (rule E6). There is no such barrier after a
+   * leadership transfer: the previous leader has waited out its own barrier and given up its lease, so the voters'
+   * promises no longer protect any reads (rule E9).
    */
   get barrierUntil(): Milliseconds {
     return this.#transfer ? Number.NEGATIVE_INFINITY : this.#barrierUntil;
@@ -86,10 +86,10 @@ export class Election {
   /**
    * Whether a log that ends at `last` can contain all committed entries, as far as this peer knows.
    *
-   * Raft only compares it with the log of the voter (rule E2). That is not enough if the voter has lost
-   * entries, because it would then accept a candidate that lacks them, too. So the log must also reach each
-   * commit index that a leader has reported (rule I4). After a power failure, the voter first accepts no log
-   * at all (rule P2).
+   * Standard Raft only compares the candidate's log with the voter's (rule E2). That is not enough if the voter has
+   * lost entries, because it would accept a candidate that is missing them too. So the log must also reach every commit
+   * index that a leader has reported (rule I4). After a power failure, the voter initially accepts no log at all
+   * (rule P2).
    */
   #isComplete(last: SnapshotMark): boolean {
     const { rules, log, reportedCommit } = this.#core;
@@ -105,8 +105,8 @@ export class Election {
   }
 
   /**
-   * The log has accepted entries of this term's leader at the time `at`. The timeout is not drawn again, so the deadline
-   * never moves before the time for which the host has set its timer.
+   * Records that the current leader was heard from at time `at`, as when the native log has accepted an `append`. The
+   * timeout is not re-randomized, so the deadline never moves ahead of the timer that the host has already set.
    */
   leaderHeardAt(at: Milliseconds): void {
     this.#heardAt = Math.max(this.#heardAt, at);
@@ -118,20 +118,21 @@ export class Election {
   }
 
   /**
-   * E1: the election timeout has passed without a message of `leader`. After a cut, its connections stay open for
-   * seconds. Suppose that two followers refuse each other's vote. If the vote of `leader` counted as pending, their
-   * rounds would only end with another election timeout. So it counts as refusing until it is heard.
+   * Counts `leader` as rejecting our campaigns until we hear from it again (rule E1). Called on an election timeout.
+   *
+   * After a network partition, the connections to the leader stay open for seconds. Suppose two followers split the
+   * vote. If the leader's vote counted as pending, their rounds would only end after another full election timeout.
    */
   leaderTimedOut(leader: MemberId): void {
     this.#silentLeader = leader;
   }
 
-  /** Called for each message of any peer. A leader that had timed out can vote again if it is heard. */
+  /** Called for every incoming message. If it is from the leader that timed out, that peer may still vote. */
   heard(from: MemberId): void {
     if (from === this.#silentLeader) this.#silentLeader = 0;
   }
 
-  /** Forgets the round and the last contact, after a change of the term or the leader. */
+  /** Abandons the current round and forgets the last leader contact. Called when the term or the leader changes. */
   reset(): void {
     this.#phase = 'none';
     this.#heardAt = Number.NEGATIVE_INFINITY;
@@ -143,11 +144,11 @@ export class Election {
   }
 
   /**
-   * Moves the deadline if this thread has noticed it late (rule G4).
+   * Postpones the election if this thread noticed the deadline late (rule G4).
    *
-   * A late timer shows that the thread was paused. The same pause may have stopped the leader, or the thread
-   * that reads the sockets, so the silence proves nothing. The leader gets the time for one more heartbeat.
-   * This happens only once, or a follower that is always late would never replace a dead leader.
+   * A late timer means that the thread was paused. The same pause may have stopped the leader, or the thread that reads
+   * the sockets, so the silence proves nothing and the leader gets time for one more heartbeat. The extension is
+   * granted only once, or a follower that is always late would never replace a dead leader.
    */
   extendAfterPause(): void {
     const { now, timers, delay, connected, leader } = this.#core;
@@ -156,14 +157,14 @@ export class Election {
     this.#deadline = now + Math.max(timers.heartbeatMs, delay.ms);
   }
 
-  /** E1: all connections to the leader are closed, so the campaign does not wait for the election timeout. */
+  /** Campaigns without waiting for the election timeout, as when all connections to the leader close (rule E1). */
   campaignSoon(): void {
     this.#deadline = Math.min(this.#deadline, this.#core.now + this.#retryDelay());
   }
 
   /**
-   * Campaigns after the shortest delay, because a peer has connected while no leader is known. Earlier
-   * campaigns may have failed only for lack of that peer, so their doubled delay no longer applies.
+   * Resets the backoff and campaigns soon. Called when a peer connects while no leader is known, because the earlier
+   * campaigns may have failed only because that peer was missing.
    */
   retrySoon(): void {
     this.#attempts = 0;
@@ -184,11 +185,11 @@ export class Election {
   }
 
   /**
-   * Returns a random delay before the next campaign. It is short at first, so that a split vote costs little
-   * time. It doubles with each lost round, so that a peer that cannot win sends few messages.
+   * Returns a randomized backoff before the next campaign. It starts short, so that a split vote costs little time, and
+   * doubles with each lost round, so that a peer that cannot win sends few messages.
    *
-   * `roundMs` is the duration of the lost round. Two candidates split the vote again unless the request of
-   * one arrives before the other begins. So the range covers two such rounds.
+   * `roundMs` is how long the lost round took. Two candidates split the vote again unless one's request arrives before
+   * the other starts campaigning, so the range covers two such rounds.
    */
   #retryDelay(roundMs: Milliseconds = 0): Milliseconds {
     const { timers, delay } = this.#core;
@@ -198,9 +199,8 @@ export class Election {
   }
 
   /**
-   * Asks the voters whether this peer could win the next term, without starting that term (rule E1). A peer
-   * that is cut off would otherwise raise its term with each timeout, and depose a working leader when it
-   * returns.
+   * Starts a pre-vote: asks the voters whether this peer could win the next term, without starting that term (rule E1).
+   * Otherwise a partitioned peer would raise its term on every timeout, and depose a healthy leader when it rejoins.
    */
   preCampaign(): VoteResult {
     const core = this.#core;
@@ -223,8 +223,8 @@ export class Election {
   }
 
   /**
-   * Requests votes in the current term, which is new. This peer has already voted for itself. E2: the
-   * requests leave, and its own vote counts, when the vote and the log are durable.
+   * Requests votes for the term that this peer has just started by voting for itself. The requests are only sent, and
+   * its own vote only counts, once that vote and the log are durable (rule E2).
    */
   campaign(transfer: boolean): void {
     const core = this.#core;
@@ -283,9 +283,9 @@ export class Election {
   }
 
   /**
-   * Whether this peer is a candidate, or has cast a vote that is not durable yet. On slow disks, another peer
-   * can time out during such an election. If its pre-vote were granted, its higher term would end the first
-   * election, and this could repeat for ever (rule E1).
+   * Whether this peer is a candidate, or has cast a vote that is not durable yet. With slow disks, another peer can
+   * time out while that election is still running. Granting its pre-vote would let its higher term abort the first
+   * election, and this could repeat forever (rule E1).
    */
   get #electing(): boolean {
     const { vote, output } = this.#core;
@@ -301,18 +301,18 @@ export class Election {
 
   onPreVoteReply(message: PreVoteReply): VoteResult {
     if (message.round < this.#round) return this.#lateReply();
-    // A refusal with a higher term has made this peer a follower just before this call. Its round is over,
-    // but the reply was not late, so it must not raise the delay.
+    // A rejection with a higher term made this peer a follower just before this call, which ended the round. The reply
+    // was not late, so it must not raise the measured delay.
     if (this.#phase !== 'preVote' || message.round !== this.#round) return 'pending';
     const result = this.#recordVote(message.from, message.granted);
-    // Only the deciding reply counts, so that one slow peer does not lengthen the timeouts of the others.
+    // Measure only the deciding reply, so that one slow peer does not inflate this peer's timeouts.
     if (result !== 'pending') this.#core.delay.observe(this.#core.now - this.#beganAt);
     return result;
   }
 
   /**
-   * E13: a reply has arrived after the end of its round, so it does not count. If that round was given up, the
-   * next one would fail in the same way with the same timeout.
+   * Handles a reply that arrived after its round ended, and so does not count. If that round timed out, the measured
+   * delay is raised, because the next round would otherwise time out in the same way (rule E13).
    */
   #lateReply(): VoteResult {
     if (this.#expiredAt !== undefined) this.#core.delay.observe(this.#core.now - this.#expiredAt);
@@ -320,12 +320,12 @@ export class Election {
   }
 
   /**
-   * Grants at most one vote in each term, to a candidate with an up-to-date log (rule E2). A repeated request
-   * of the same candidate is granted again. The reply leaves when the vote is durable, or the voter could
-   * vote twice after a crash.
+   * Grants at most one vote per term, to a candidate with an up-to-date log (rule E2). A duplicate request from the
+   * same candidate is granted again. The reply is held until the vote is durable, or the voter could vote twice after a
+   * crash.
    *
-   * A promise to an earlier leader does not forbid the vote. The reply reports the rest of the promise
-   * instead, and the winner waits for it before it commits (rule E5).
+   * A lease promised to an earlier leader does not block the vote. Instead, the reply reports how long the promise
+   * still runs, and the winner waits that long before it commits (rule E5).
    */
   onVote(message: Vote): void {
     const core = this.#core;
@@ -362,7 +362,7 @@ export class Election {
     return this.#recordVote(from, true);
   }
 
-  /** A peer without a connection cannot vote any more, so the round may be lost. */
+  /** Recounts the votes after a disconnect. The disconnected peer can no longer vote, so the round may now be lost. */
   peerDown(): VoteResult {
     return this.#phase === 'none' ? 'pending' : this.#tally();
   }
@@ -377,10 +377,9 @@ export class Election {
     const stateOf = (voter: MemberId): number => {
       const vote = this.#votes.get(voter);
       if (vote !== undefined) return vote ? GRANTED : REFUSED;
-      // A voter that cannot reply counts as refusing. Suppose that the leader has crashed, and the other two
-      // peers have each voted for themselves. If the vote of the leader counted as pending, both would wait
-      // for a whole election timeout. Instead the round is lost at once, and they retry after a short delay
-      // (rule E1).
+      // A voter that cannot reply counts as rejecting. Suppose the leader has crashed, and the other two peers have
+      // each voted for themselves. If the leader's vote counted as pending, both would wait a full election timeout.
+      // Instead, the round is lost immediately and they retry after a short backoff (rule E1).
       const mayReply = connected.has(voter) && voter !== this.#silentLeader;
       return mayReply || voter === this.#core.id ? PENDING : REFUSED;
     };

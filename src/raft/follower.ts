@@ -12,15 +12,15 @@ import type {
   SnapshotVerdict,
 } from './types.js';
 
-/** Handles the heartbeats, grants and snapshots of the leader of the current term. The native log handles its entries. */
+/** Handles heartbeats, lease grants and snapshots from the current leader. The native log handles entries. */
 export class Follower {
   readonly #core: Core;
   readonly readLease: ReadLease;
   /** `sentAt` of the newest message from this term's leader. */
   #leaderSentAt: Milliseconds = 0;
   /**
-   * Section 2.6.4: the commit index that the leader had at time `at` of this peer's clock. Unset once it is
-   * applied.
+   * A commit index that covers every write acknowledged before time `at` on this peer's clock (section 2.6.4). Cleared
+   * once that index is applied and `freshAt` has advanced.
    */
   #confirmedCommit: { readonly commit: LogIndex; readonly at: Milliseconds } | undefined;
   /** The newest `echoAt` of this term's leader, and when it arrived. */
@@ -56,13 +56,13 @@ export class Follower {
   onHeartbeat(message: Heartbeat): void {
     this.#leaderSentAt = Math.max(this.#leaderSentAt, message.sentAt);
     const { output, id, term, now, holding, log } = this.#core;
-    // Without these two signs, the leader may not have committed its no-op entry yet.
+    // Only `leased` or a nonzero `echoAt` proves that the leader has committed its no-op entry, as the check requires.
     if (message.leased || message.echoAt > 0) this.#core.checkLeaderIndex(message.commit);
     log.native.heartbeat(now, message.commit, message.time);
     if (message.echoAt > 0 && message.echoAt <= now) {
       this.#measureDelay(message);
-      // An older pair is kept until its index is applied. If each heartbeat replaced it, a follower that
-      // always lags by one heartbeat would never reach the index, and `freshAt` would stand still.
+      // Keep an older `#confirmedCommit` until its index is applied. If every heartbeat replaced it, a follower that
+      // always lags by one heartbeat would never reach the index, and `freshAt` would never advance.
       this.#confirmedCommit ??= { commit: message.commit, at: message.echoAt };
       this.updateFreshAt();
     }
@@ -80,7 +80,7 @@ export class Follower {
     });
   }
 
-  /** G9: whether the committed entries that wait to be applied exceed `replayBytesMax`. */
+  /** Whether the backlog of committed but unapplied entries exceeds `replayBytesMax` (rule G9). */
   get #isReplaying(): boolean {
     const { log, applied, commit, limits } = this.#core;
     return applied < commit && log.native.lowestIndexWithin(commit, limits.replayBytesMax) > applied;
@@ -106,8 +106,9 @@ export class Follower {
   }
 
   /**
-   * E13: a connection has closed, so the time until the next `echoAt` is an outage and no delay. Otherwise the
-   * timeouts of a follower would grow with each cut, and it would refuse pre-votes for seconds when the leader fails.
+   * Restarts the delay measurement after a disconnect, because the gap until the next `echoAt` is an outage rather than
+   * latency (rule E13). Otherwise every partition would inflate the follower's timeouts, and it would reject pre-votes
+   * for seconds when the leader fails.
    */
   peerDown(): void {
     this.#echo = undefined;
@@ -125,7 +126,7 @@ export class Follower {
     return this.#confirmedCommit !== undefined;
   }
 
-  /** Entries or a part of a snapshot have arrived at the time `at`. */
+  /** Records that entries or a snapshot chunk arrived at time `at`. `sentAt` is on the leader's clock. */
   onData(sentAt: Milliseconds, at: Milliseconds): void {
     this.#core.holding.noteUse(at);
     this.#leaderSentAt = Math.max(this.#leaderSentAt, sentAt);
@@ -136,13 +137,13 @@ export class Follower {
     const core = this.#core;
     if (core.role === 'leader' || core.installing !== undefined) return 'refused';
     if (!core.holding.needs(mark)) {
-      // The reply would make the leader continue with entries, which needs the state before them.
+      // A reply would make the leader resume sending entries, which this peer has no data to apply to.
       if (!core.holding.hasState) return 'refused';
       core.log.native.checkCommitted(mark.index, mark.term);
-      // The snapshot is not newer than this peer's commit index, so loading it could take the state back. The
-      // refusal still reports how far the log matches, so that the leader continues with entries. Only
-      // durable entries are acknowledged (rule R7). The entries after `mark` count only if this peer has
-      // committed one of the current term. Otherwise a majority may have lost them (rule P4).
+      // The snapshot is not ahead of this peer's commit index, so loading it could roll the state back. The rejection
+      // still reports how far the log matches, so that the leader resumes sending entries. Only durable entries are
+      // acknowledged (rule R7). Entries after `mark` count only if this peer has committed an entry of the current
+      // term, because otherwise a majority may have lost them (rule P4).
       const isCompared = core.log.get(Field.commitTerm) === core.term;
       this.#replySnapshot(false, Math.min(isCompared ? core.commit : mark.index, core.log.durable));
       return 'refused';
@@ -151,7 +152,7 @@ export class Follower {
     return core.log.matchTerm(mark) ? 'keepLog' : 'dropLog';
   }
 
-  /** S3: the accepted snapshot is durable and loaded. `configuration`: the one at `mark`. */
+  /** Called once the accepted snapshot is durable and loaded (rule S3). `configuration` is the one at `mark`. */
   snapshotInstalled(mark: SnapshotMark, configuration: Configuration): void {
     const core = this.#core;
     core.installing = undefined;
@@ -174,7 +175,7 @@ export class Follower {
     });
   }
 
-  /** Section 2.4: the reply to a leader of an earlier term contains only the current term. */
+  /** Tells a leader of an earlier term about the current term. The reply acknowledges nothing (section 2.4). */
   sendTerm(to: MemberId): void {
     const { id, term, output } = this.#core;
     output.send({

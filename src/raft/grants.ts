@@ -6,23 +6,23 @@ import type { HeartbeatReply, LeaseReturn, LogIndex, MemberId, Milliseconds } fr
 
 /** The read leases that one follower may hold. */
 interface Grant {
-  /** The end of the longest one, by the leader's clock. */
+  /** When the longest of the leases expires, on the leader's clock. */
   readonly until: Milliseconds;
   /** The follower's clock in the newest request that was granted. */
   readonly repliedAt: Milliseconds;
 }
 
-/** A time in which a follower gets no read lease, because it has delayed a write. */
+/** A backoff period during which a follower gets no read lease, because it has delayed a write. */
 interface Pause {
   readonly until: Milliseconds;
   readonly ms: Milliseconds;
 }
 
 /**
- * The leader's side of read leases, for one term (rules F1, F2 and F5 to F7).
+ * The leader's side of follower read leases, for one term (rules F1, F2 and F5 to F7).
  *
- * A grant is kept apart from the `Progress` of its holder. That one is dropped when a replica disconnects or a member
- * is removed. The holder does not notice this at once, and reads until its lease ends.
+ * Grants are stored separately from `Progress`, which is dropped when a replica disconnects or a member is removed. The
+ * lease holder does not notice that immediately, and keeps serving reads until its lease expires.
  */
 export class Grants {
   readonly #core: Core;
@@ -30,12 +30,14 @@ export class Grants {
   readonly #replication: Replication;
   readonly #promises: Promises;
   readonly #grants = new Map<MemberId, Grant>();
-  /** The requests that wait until a quorum has replied to their heartbeat. */
+  /** Lease requests waiting for a quorum to acknowledge the heartbeat that they replied to. */
   readonly #requests = new Map<MemberId, HeartbeatReply>();
   readonly #pauses = new Map<MemberId, Pause>();
   /** The index that a quorum had at the last heartbeat, and the time of that heartbeat. */
   #sample: { readonly index: LogIndex; readonly at: Milliseconds };
-  /** The index that a quorum had one heartbeat earlier. A holder without it delays writes. */
+  /**
+   * The index that a quorum had one heartbeat before `#sample`. A lease holder behind this index is delaying writes.
+   */
   #dueIndex: LogIndex;
 
   constructor(core: Core, lease: Lease, replication: Replication, promises: Promises) {
@@ -47,19 +49,19 @@ export class Grants {
     this.#dueIndex = lease.noopIndex;
   }
 
-  /** The end of the next grant. No message arrives then, but a commit or a transfer may wait for it. */
+  /** When the next grant expires. No message signals the expiry, but a commit or a transfer may be waiting for it. */
   get wakeAt(): Milliseconds {
     let wakeAt = Number.POSITIVE_INFINITY;
     for (const { until } of this.#grants.values()) wakeAt = Math.min(wakeAt, until);
     return wakeAt;
   }
 
-  /** F6: whether all read leases have been returned or have ended. */
+  /** Whether all read leases have been returned or have expired, which a leadership transfer waits for (rule F6). */
   get isEmpty(): boolean {
     return this.#grants.size === 0;
   }
 
-  /** F2: the processes without which the log commits nothing. */
+  /** The lease holders. An entry cannot commit until all of them have acknowledged it (rule F2). */
   get holders(): MemberId[] {
     return [...this.#grants.keys()];
   }
@@ -75,7 +77,7 @@ export class Grants {
     return this.#replication.progress(id)?.match ?? 0;
   }
 
-  /** Removes the grants that have ended. */
+  /** Removes expired grants. */
   expire(): void {
     for (const [id, { until }] of this.#grants) if (until <= this.#core.now) this.#set(id, undefined);
   }
@@ -86,7 +88,10 @@ export class Grants {
     else this.#requests.delete(message.from);
   }
 
-  /** F6: a return cancels only the grants for earlier requests. It may have been overtaken by a later one. */
+  /**
+   * Handles a returned lease. Only grants and requests from before the return are cancelled, because a newer request
+   * may have overtaken the return (rule F6).
+   */
   onReturn({ from, returnedAt }: LeaseReturn): void {
     const isReturned = (repliedAt: Milliseconds | undefined) =>
       repliedAt !== undefined && repliedAt <= returnedAt;
@@ -100,8 +105,8 @@ export class Grants {
   }
 
   /**
-   * Handles each request as soon as its heartbeat has extended the leader's lease (rule F1). An earlier grant would end a whole
-   * heartbeat sooner, and the holder would be without a lease until the next one.
+   * Answers each lease request once its heartbeat has extended the leader's own lease (rule F1). A grant made any
+   * earlier would expire a whole heartbeat sooner, leaving the holder without a lease until the next grant.
    */
   grant(): void {
     if (this.#requests.size === 0) return;
@@ -128,8 +133,8 @@ export class Grants {
   #grantTo({ from: to, repliedAt, sentAt }: HeartbeatReply, until: Milliseconds): void {
     const { rules, now, timers, output, id, term, commit } = this.#core;
     const durationMs = rules.grantDuration(until - now, timers);
-    // The holder loses a round trip of the lease before the grant arrives. A distant one would slow down all writes
-    // for a lease that is mostly over.
+    // The lease runs from the request, so a round trip of it is gone when the grant arrives. A distant follower would
+    // slow down every write for a lease that has mostly expired.
     if (durationMs < 2 * (now - sentAt)) return;
     const previous = this.#grants.get(to);
     this.#set(to, { until, repliedAt: Math.max(repliedAt, previous?.repliedAt ?? repliedAt) });
@@ -141,13 +146,13 @@ export class Grants {
   }
 
   /**
-   * Called with each heartbeat. Takes the lease from each holder that lacks an entry which a quorum had a heartbeat ago
-   * (rule F7). If all disks are slow, no holder counts as late, because the writes would not be faster without it.
+   * Called on every heartbeat. Recalls the lease of any holder that is missing an entry which a quorum had a heartbeat
+   * ago (rule F7). If all disks are slow, no holder counts as lagging, because writes would be no faster without it.
    */
   onHeartbeat(): void {
     const { now, timers } = this.#core;
-    // Rounds of read barriers send further heartbeats, and a late one is soon followed by the next. The margin is for
-    // timers that are slightly late.
+    // Sample about once per heartbeat interval: ReadIndex rounds send extra heartbeats, and a late heartbeat is closely
+    // followed by the next. The 10% margin absorbs timer jitter.
     if (now - this.#sample.at < 0.9 * timers.heartbeatMs) return;
     this.#dueIndex = Math.max(this.#dueIndex, this.#sample.index);
     this.#sample = { index: this.#core.log.native.quorumIndex(), at: now };
@@ -165,7 +170,7 @@ export class Grants {
     this.#pauses.set(id, { until: now + ms, ms });
   }
 
-  /** F6: asks all holders to return their leases. If a message is lost, that lease ends by itself. */
+  /** Asks all holders to return their leases (rule F6). If a message is lost, that lease simply expires. */
   recall(): void {
     for (const id of this.#grants.keys()) this.#recallFrom(id);
   }

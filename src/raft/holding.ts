@@ -4,8 +4,9 @@ import type { Progress } from './progress.js';
 import type { FollowerStatus, HeartbeatReply, Milliseconds, SnapshotMark } from './types.js';
 
 /**
- * What each process has of a shard, and so what a leader sends to it. With this class, all processes always follow the log and
- * keep the data. With the option `copies`, `PartialHolding` takes its place.
+ * Decides which processes host a shard's data, and therefore what the leader sends to each. This base class implements
+ * full replication: every process follows the log and keeps the data. `PartialHolding` replaces it when the `copies`
+ * option is set.
  */
 export class Holding {
   protected readonly core: Core;
@@ -14,7 +15,7 @@ export class Holding {
     this.core = core;
   }
 
-  /** Whether the state continues the log, which it does not while a snapshot replaces it. */
+  /** Whether this process has a state to apply entries to. False while a snapshot is being installed. */
   get hasState(): boolean {
     return this.core.installing === undefined;
   }
@@ -24,39 +25,42 @@ export class Holding {
     return this.core.votes || this.core.mayBeNeeded;
   }
 
-  /** Returns what the reply to a heartbeat asks of the leader. */
+  /** Returns the fields of a heartbeat reply that tell the leader what to send. */
   request(): Pick<HeartbeatReply, 'wantsLog' | 'lacksData'> {
     return ALL_ENTRIES;
   }
 
-  /** Whether a snapshot would bring this process forward. */
+  /** Whether the snapshot at `mark` is ahead of this process, and so worth installing. */
   needs(mark: SnapshotMark): boolean {
     return mark.index > this.core.commit;
   }
 
-  /** Entries or a part of a snapshot have arrived. */
+  /** Hook: entries or a snapshot chunk have arrived. */
   noteUse(_at: Milliseconds): void {}
-  /** The host has loaded a snapshot. */
+  /** Hook: the host has loaded a snapshot. */
   restore(): void {}
 
-  /** On a new leader: returns when its first heartbeat leaves. `regularAt` suffices, because its first entry announces it. */
+  /**
+   * Returns when a new leader sends its first heartbeat. The regular schedule is enough here, because every follower
+   * learns of the leader from its no-op entry.
+   */
   firstHeartbeatAt(regularAt: () => Milliseconds): Milliseconds {
     return regularAt();
   }
 
-  /** On the leader: returns what a follower may receive. */
+  /** On the leader: returns what a follower may receive, as a `Supply` value. */
   supplyOf(_follower: Progress, _votes: boolean): number {
     return Supply.entries;
   }
 
-  /** On the leader: returns the status of a follower, or undefined if it does not count as one. */
+  /** On the leader: returns a follower's status, or undefined if that process does not replicate the shard. */
   statusOf(follower: Progress, votes: boolean): FollowerStatus | undefined {
     return follower.status(votes);
   }
 
-  /** On the leader: a follower has sent its newest {@link request}. */
+  /** Hook on the leader: a follower's latest {@link request} has arrived. */
   requested(_follower: Progress, _votes: boolean, _reply: HeartbeatReply): void {}
-  /** On the leader: a follower has replied to a snapshot. */
+  /** Hook on the leader: a follower has replied to a snapshot. */
   loaded(_follower: Progress): void {}
 }
 

@@ -1,11 +1,9 @@
-/**
- * A rule of the protocol is violated, by a defect or by storage that lost data. The host faults the store.
- */
+/** A protocol invariant was violated, by a bug or by storage that lost data. The host faults the store. */
 export class InvariantError extends Error {
   override readonly name = 'InvariantError';
 }
 
-/** Throws an `InvariantError` with the text of `rule` if `holds` is false. */
+/** Throws an `InvariantError` with `rule` as its message if `holds` is false. */
 export function invariant(holds: boolean, rule: string): asserts holds {
   if (!holds) throw new InvariantError(rule);
 }

@@ -17,7 +17,7 @@ import type {
   SnapshotReply,
 } from './types.js';
 
-/** A message of a follower to its leader. */
+/** A message from a follower to its leader. */
 export type FollowerReply = HeartbeatReply | AppendReply | SnapshotReply | LeaseReturn;
 
 /**
@@ -26,7 +26,10 @@ export type FollowerReply = HeartbeatReply | AppendReply | SnapshotReply | Lease
  */
 export type TickResult = 'lead' | 'stepDown' | 'reelect';
 
-/** One term of leadership: heartbeats, changes of the members and transfers (E7 to E10, C1). The native log commits. */
+/**
+ * The leader's state for one term: heartbeats, membership changes and leadership transfers (rules E7 to E10 and C1).
+ * The native log computes the commit index.
+ */
 export class Leadership {
   readonly #core: Core;
   readonly #reads: Reads;
@@ -35,7 +38,7 @@ export class Leadership {
   readonly #grants: Grants;
   /** Whether replies have arrived since the last {@link flush}. */
   #hasReplies = false;
-  /** When the commit index last changed, or when no commit could be expected. */
+  /** Start of the commit timeout: when the commit index last advanced, or when no commit could last be expected. */
   #commitMovedAt: Milliseconds;
   #heartbeatAt: Milliseconds = 0;
   #tickedAt: Milliseconds;
@@ -43,8 +46,8 @@ export class Leadership {
   #transfer: { readonly to: MemberId; since: Milliseconds; readonly stepMs: Milliseconds } | undefined;
 
   /**
-   * E7: appends the no-op entry of the term and replicates at once. Nothing commits before the commit
-   * barrier.
+   * Appends the term's no-op entry and starts replicating immediately. Nothing commits before `barrierUntil`, by which
+   * time the leases of earlier leaders have expired (rule E7).
    */
   constructor(core: Core, reads: Reads, promises: Promises, barrierUntil: Milliseconds) {
     this.#core = core;
@@ -70,8 +73,8 @@ export class Leadership {
   }
 
   /**
-   * C1: appends a configuration, which takes effect at once. `busy`: another change is in progress, or this
-   * leader has not committed an entry of its term yet.
+   * Appends a configuration, which takes effect immediately (rule C1). Returns `busy` during a leadership transfer or
+   * another membership change, or if this leader has not committed an entry of its term yet.
    */
   change(next: Configuration): LogIndex | ProposalRefusal {
     const { log, rules, commit } = this.#core;
@@ -89,15 +92,14 @@ export class Leadership {
   }
 
   /**
-   * Returns to the previous voters if a change has cost this leader the support of a quorum (rule C11).
+   * Reverts to the previous voters if a membership change has cost this leader its quorum (rule C11).
    *
-   * Suppose that one of three members is removed, and another one fails before the change commits. The two
-   * new voters have no majority, so the shard would stop although two of the old three are alive. Only the
-   * leader that appended the change may undo it. A later leader cannot know whether the second entry of the
-   * change exists on some peer.
+   * Suppose one of three members is being removed, and another fails before the change commits. The two new voters have
+   * no majority, so the shard would stall although two of the original three are alive. Only the leader that appended
+   * the change may revert it: a later leader cannot know whether the change's second entry exists on some peer.
    *
-   * The end of the lease is not the trigger, because a slow network never has a lease, and each change would
-   * be aborted. Half of `stepDownMs` leaves the other half for the previous voters to reply.
+   * Lease expiry alone is not the trigger, because on a slow network the leader never has a lease and would abort every
+   * change. Waiting half of `stepDownMs` leaves the other half for the previous voters to reply.
    */
   #abortChange(): void {
     const { log, commit, delay } = this.#core;
@@ -149,8 +151,8 @@ export class Leadership {
     this.#abortChange();
     log.native.tick(now, delay.electionTimeoutMs);
     this.#noteCommit();
-    // The timeout for commits runs only while entries wait and no voter copies a snapshot. It detects a leader that
-    // gets replies to its heartbeats, but cannot get its entries onto the disks of a quorum (rule E10).
+    // The commit timeout only runs while entries are uncommitted and no voter is receiving a snapshot. It catches a
+    // leader whose heartbeats are answered but whose entries never reach the disks of a quorum (rule E10).
     if (log.lastIndex === commit || this.replication.isVoterCopying)
       this.#commitMovedAt = Math.max(this.#commitMovedAt, now);
     const isOverdue = this.lease.overdueMs > delay.stepDownMs;
@@ -165,12 +167,11 @@ export class Leadership {
   }
 
   /**
-   * Keeps a pause of this thread from counting towards a resignation (rule G4).
+   * Keeps a pause of this thread from counting towards the step-down timeouts (rule G4).
    *
-   * An overdue heartbeat shows that the thread has not run. The followers may have been stopped as well, as
-   * in a container at its CPU limit, or their replies may wait on another thread. A resignation would then
-   * cause a needless election. If another leader was elected meanwhile, the replies to the next heartbeat
-   * contain its term.
+   * An overdue heartbeat means that the thread has not been running. The followers may have been stopped too, as in a
+   * CPU-throttled container, or their replies may be queued on another thread. Stepping down would then cause a
+   * needless election. If another leader was elected meanwhile, the replies to the next heartbeat carry its term.
    */
   #notePause(): void {
     const { now } = this.#core;
@@ -233,12 +234,15 @@ export class Leadership {
     return this.lease.barrierOver && this.#core.applied >= this.lease.noopIndex;
   }
 
-  /** Takes notice of the replies that the log has handled by itself. */
+  /** Picks up the `appendReply` messages that the native log has handled without the core. */
   noteReplies(): void {
     if (this.replication.noteReplies()) this.#hasReplies = true;
   }
 
-  /** Does what has waited for replies, starts a read round if reads wait, and tells the log what it may send. */
+  /**
+   * Acts on new replies (lease extension, read lease grants, transfer), starts a ReadIndex round if reads are waiting,
+   * and tells the native log what it may send to each follower.
+   */
   flush(): void {
     const { log } = this.#core;
     if (this.#hasReplies) {
@@ -253,8 +257,8 @@ export class Leadership {
     }
     this.replication.supply();
     log.set(Condition.transferring, this.#isTransferring);
-    // A lease that outlasts the next heartbeat can be extended then. Otherwise, and in a transfer, each acknowledgement
-    // may be the one that is missing.
+    // A lease that outlasts the next heartbeat can be extended then. Otherwise, and during a transfer, any
+    // acknowledgement may be the one we are waiting for, so the native log has to report each of them.
     log.set(
       Condition.reportsReplies,
       this.#isTransferring || this.lease.until <= Math.max(this.#heartbeatAt, this.#core.now),
@@ -262,8 +266,8 @@ export class Leadership {
   }
 
   /**
-   * E9: starts a transfer. Returns false if another one is in progress, the barrier is not over, or `to` is
-   * unreachable.
+   * Starts a leadership transfer (rule E9). Returns false if one is already in progress, the commit barrier has not
+   * passed, or `to` is not a connected voter.
    */
   transfer(to: MemberId): boolean {
     const { configuration, connected, now, rules, delay } = this.#core;
@@ -278,13 +282,13 @@ export class Leadership {
   }
 
   /**
-   * Advances a transfer (rule E9): waits until the target has the whole log, ends the lease, and sends
-   * `timeoutNow`. The target will commit without a barrier, so all read leases must have ended before (rule F6).
+   * Advances a leadership transfer (rule E9): waits until the target has the whole log, gives up the lease, and sends
+   * `timeoutNow`. The target will commit without a barrier, so all read leases must be returned or expired first
+   * (rule F6).
    *
-   * Before `timeoutNow` is sent, a transfer that takes too long is simply dropped. Afterwards the lease must
-   * not resume in this term. The message may only be delayed, and its receiver would then commit without a
-   * barrier while this peer serves reads. So if the target does not win in time, this peer campaigns for a
-   * new term, also without a barrier.
+   * Until `timeoutNow` is sent, a transfer that takes too long is simply abandoned. Afterwards, the lease must not
+   * resume in this term: the message may merely be delayed, and the target would then commit while this peer serves
+   * reads. So if the target does not win in time, this peer campaigns for a new term, also without a barrier.
    */
   #tickTransfer(): TickResult {
     const { log, now, output, id, term } = this.#core;
@@ -300,21 +304,21 @@ export class Leadership {
     return 'lead';
   }
 
-  /** An unreachable target cannot take over, so the next tick ends the transfer. */
+  /** Handles a disconnect. If `id` is the target of a transfer, the transfer times out on the next tick. */
   peerDown(id: MemberId): void {
     this.replication.peerDown(id);
     this.#grants.peerDown(id);
     if (this.#transfer?.to === id) this.#transfer.since = Number.NEGATIVE_INFINITY;
   }
 
-  /** Handles a message of a follower in this term. */
+  /** Handles a message from a follower in the current term. */
   onReply(message: FollowerReply): void {
     const { replication } = this;
     const progress = replication.progress(message.from);
     if (message.type === 'leaseReturn') this.#grants.onReturn(message);
     else if (progress === undefined) return;
     else if (message.type === 'appendReply') this.#core.log.native.receive(this.#core.now, message.body);
-    // This leader has sent no such message, and its time would extend the lease beyond any promise (rule E8).
+    // This leader cannot have sent a message in the future. That `sentAt` would extend the lease too far (rule E8).
     else if (message.sentAt > this.#core.now) return;
     else if (message.type === 'snapshotReply') replication.onSnapshotReply(progress, message);
     else {

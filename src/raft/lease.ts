@@ -4,16 +4,16 @@ import { ALONE_MS } from './limits.js';
 import type { LogIndex, MemberId, Milliseconds, RaftOptions } from './types.js';
 
 /**
- * The voter's side of the lease: the end of its longest promise to any leader. A new term does not reset it,
- * because an earlier leader may still serve reads (section 2.3).
+ * The voter's side of the leader lease. Accepting a message from a leader promises that leader `leaseMs` in which no
+ * successor commits. This class tracks when the last such promise expires. A new term does not reset it, because an
+ * earlier leader may still be serving reads (section 2.3).
  */
 export class Promises {
   readonly #core: Core;
   #until: Milliseconds = Number.NEGATIVE_INFINITY;
   /**
-   * The latest possible end of the promises that were made before a restart (rule E5). Promises are not
-   * stored. A voter that restarted quickly and reported none would let a new leader commit while the old one
-   * still serves reads.
+   * The latest time at which a promise made before a restart can expire (rule E5). Promises are not persisted, so a
+   * voter that restarted quickly and reported none would let a new leader commit while the old one still serves reads.
    */
   readonly #forgottenUntil: Milliseconds;
 
@@ -24,15 +24,16 @@ export class Promises {
       restarted && !isSettled ? startedAt + core.timers.leaseMs : Number.NEGATIVE_INFINITY;
   }
 
-  /** E4: promises support for `leaseMs` after a message of the leader that was accepted at the time `at`. */
+  /** Extends the promise to `leaseMs` after `at`, when a message from the leader was accepted (rule E4). */
   renew(at: Milliseconds): void {
     this.#until = Math.max(this.#until, at + this.#core.timers.leaseMs);
   }
 
   /**
-   * F5: this peer has granted a read lease as the leader. Its own lease ends when it adopts a new term, but that one
-   * does not. Suppose that its vote is the only one that the quorums of the old and the new leader share. If the vote
-   * reported no promise, the new leader would commit while the holder still reads.
+   * Extends the promise to cover a read lease that this peer has granted as leader (rule F5). The leader's own lease
+   * ends when it adopts a new term, but the follower's read lease does not. Suppose this peer is the only voter in both
+   * the old and the new leader's quorum. If its vote reported no promise, the new leader would commit while the
+   * follower still serves reads.
    */
   cover(until: Milliseconds): void {
     this.#until = Math.max(this.#until, until);
@@ -49,13 +50,13 @@ export class Lease {
   readonly #core: Core;
   readonly noopIndex: LogIndex;
   readonly barrierUntil: Milliseconds;
-  /** E9: the leader has ended the lease for the rest of the term. */
+  /** Set when the leader gives up its lease for a transfer. The lease never resumes in this term (rule E9). */
   relinquished = false;
   /** The start of the lease: a majority has acknowledged messages sent at this time or later. */
   #base: Milliseconds;
   /** Whether a majority has acknowledged any message. Before that, there is no lease. */
   #supported = false;
-  /** Like `#base`, but later by the pauses of this thread, during which it could not ask for support (G4). */
+  /** Like `#base`, but shifted by the pauses of this thread, during which it could not send heartbeats (rule G4). */
   #waitingSince: Milliseconds;
   #isAlone = false;
 
@@ -67,7 +68,10 @@ export class Lease {
     this.#waitingSince = core.now;
   }
 
-  /** E14: whether this leader is the only voter and no process is connected, so that it ticks rarely and has a long lease. */
+  /**
+   * Whether this leader is the only voter and no process is connected. It then ticks rarely and has a long lease
+   * (rule E14).
+   */
   get isAlone(): boolean {
     return this.#isAlone;
   }
@@ -109,8 +113,8 @@ export class Lease {
   }
 
   /**
-   * Records that this thread has not run for `ms`, which is not the fault of the followers (rule G4). This
-   * only delays `overdueMs`. The end of the lease does not move, because the promises have run out meanwhile.
+   * Records that this thread was paused for `ms`, which is not the followers' fault (rule G4). This only reduces
+   * `overdueMs`. The lease is not extended, because the voters' promises kept running out during the pause.
    */
   paused(ms: Milliseconds): void {
     this.#waitingSince = Math.min(this.#core.now, this.#waitingSince + ms);
@@ -121,22 +125,24 @@ export class Lease {
     return this.#base;
   }
 
-  /** When the support of a majority ends. Reads also need the other conditions of {@link until}. */
+  /**
+   * When the lease expires, judging by acknowledgements alone. Reads must also meet the conditions of {@link until}.
+   */
   get supportedUntil(): Milliseconds {
     const length = this.#core.rules.leaseLength(this.#core.timers) + (this.#isAlone ? ALONE_MS.lease : 0);
     return this.#supported ? this.#base + length : Number.NEGATIVE_INFINITY;
   }
 
   /**
-   * E1, E12: whether a quorum replies as fast as it usually does. If a round trip is longer than the lease, each
-   * lease has ended when its replies arrive. The leader still works and must not be replaced.
+   * Whether a quorum is replying about as fast as usual (rules E1 and E12). If a round trip takes longer than the
+   * lease, every lease has expired by the time its replies arrive, yet the leader is working and must not be replaced.
    */
   get isInContact(): boolean {
     const { now, delay } = this.#core;
     return now < Math.max(this.supportedUntil, this.#base) + 2 * delay.ms;
   }
 
-  /** E10, C11: for how long this leader has run without new support since the end of its lease. */
+  /** How long ago the lease expired without renewal, not counting pauses of this thread (rules E10 and C11). */
   get overdueMs(): Milliseconds {
     const { now, rules, timers } = this.#core;
     return this.#isAlone ? 0 : now - this.#waitingSince - rules.leaseLength(timers);
@@ -154,7 +160,9 @@ export class Lease {
     return this.#core.now >= this.barrierUntil;
   }
 
-  /** E8: the end of the lease, which each read compares with its clock. 0 if there is no lease. */
+  /**
+   * When the lease expires, or 0 if it cannot serve reads. Every leased read checks this against the clock (rule E8).
+   */
   get until(): Milliseconds {
     const { relinquished, barrierUntil, noopIndex } = this;
     const view = { relinquished, barrierUntil, noopIndex, applied: this.#core.applied };

@@ -13,8 +13,8 @@ export const LIMITS: Limits = {
 };
 
 /**
- * Default timers. A new leader waits for promises, so `leaseMs` bounds the outage after a crash. A process
- * may pause for `electionTimeoutMs - heartbeatMs` without causing an election.
+ * Default timers. A new leader waits for the previous leader's lease to expire, so `leaseMs` bounds the outage after a
+ * crash. A process may pause for `electionTimeoutMs - heartbeatMs` without causing an election.
  */
 export const TIMERS: Timers = {
   heartbeatMs: 50,
@@ -37,21 +37,26 @@ export const MIN_BYTES_PER_MS = 16 * 1024;
 export const CAMPAIGN_DELAY_MS = { min: 5, max: 60 } as const;
 
 /**
- * E13: the election timeout grows to at most `growthMax` times its configured value. The measured delay halves in
- * `halfLifeMs`, which is long because a starved process runs well between its stalls.
+ * Limits of the adaptive timeouts (rule E13). The election timeout grows to at most `growthMax` times its configured
+ * value. The measured delay decays with `halfLifeMs`, which is long because a CPU-starved process runs normally between
+ * stalls.
  */
 export const DELAY = { growthMax: 16, halfLifeMs: 10_000 } as const;
 
-/** G4: a timer that is later than this was delayed by a pause of the thread. */
+/** A timer that fires more than this many milliseconds late indicates that the thread was paused (rule G4). */
 export const LATE_MS = 10;
 
 /**
- * F7: how long a follower gets no read lease after it has delayed a write. The time doubles if this happens again within
- * `forgotten` after the pause. So a follower that stalls again and again delays writes for a small part of the time.
+ * How long a follower is denied a read lease after delaying a write (rule F7). The backoff doubles if the follower
+ * delays another write within `forgotten` of the backoff's end, so one that keeps stalling only delays writes for a
+ * small fraction of the time.
  */
 export const GRANT_PAUSE_MS = { first: 1_000, max: 32_000, forgotten: 5_000 } as const;
 
-/** P2, P3: election timeouts without a leader after which a peer with an incomplete log votes, and campaigns. */
+/**
+ * How many leaderless election timeouts a peer waits before it votes, and before it campaigns, if a power failure may
+ * have cost it acknowledged entries (rules P2 and P3).
+ */
 export const RECOVERY_TIMEOUTS = { vote: 10, campaign: 20 } as const;
 
 /** Throws if the timers contradict each other. */
@@ -65,5 +70,5 @@ export function checkTimers(timers: Timers): void {
   invariant(timers.stepDownMs > 0, 'timers: stepDownMs is positive');
 }
 
-/** E14: how much later a leader without followers ticks, and how much longer its lease lasts. */
+/** How much a leader without followers delays its ticks and extends its lease (rule E14). */
 export const ALONE_MS = { tick: 1_000, lease: 2_000 } as const;

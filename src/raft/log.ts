@@ -4,8 +4,9 @@ import { entryKindCode, entryKindOf, Field, type NativeEntry, type NativeLog } f
 import type { Entry, EntryKind, LogIndex, Milliseconds, SnapshotMark, Term } from './types.js';
 
 /**
- * The native log of a shard, with the configurations in it. Native code appends, commits and applies entries without
- * calling TypeScript. Each getter still returns the present state, because it reads an array that native code updates.
+ * Wraps a shard's native log and tracks the configurations in it. Native code appends, commits and applies entries
+ * without calling into TypeScript. The getters are still always current, because they read an array that native code
+ * updates.
  */
 export class Log<Native extends NativeLog = NativeLog> {
   readonly native: Native;
@@ -65,7 +66,10 @@ export class Log<Native extends NativeLog = NativeLog> {
     return this.get(Field.applied);
   }
 
-  /** C1: follows the appends and truncations of native code first, so that no decision uses outdated members. */
+  /**
+   * The configurations in the log. Catches up with native appends and truncations first, so that no decision uses a
+   * stale membership (rule C1).
+   */
   get configurations(): ConfigurationHistory {
     if (this.get(Field.configurationChanges) > 0) {
       for (const { index, data } of this.native.takeConfigurations()) {
@@ -115,7 +119,7 @@ export class Log<Native extends NativeLog = NativeLog> {
   }
 }
 
-/** Converts an entry of native code. */
+/** Converts a `NativeEntry` to an `Entry`. */
 export function entryOf({ index, term, kind: code, data }: NativeEntry): Entry {
   const kind = entryKindOf(code);
   invariant(kind !== undefined, 'the log has only known kinds of entries');

@@ -1,10 +1,11 @@
 /**
- * What the Raft core needs of the replicated log in `native/src/log/`. That module owns the entries, the progress of the
- * followers and the durable, commit and applied index. The core owns term, vote, role, members and leases, and commands it.
+ * The Raft core's interface to the replicated log in `native/src/log/`. The native module owns the entries, follower
+ * progress, and the durable, commit and applied indexes. The core owns term, vote, role, membership and leases, and
+ * drives the native module.
  */
 import type { EntryKind, LogIndex, MemberId, Milliseconds, Term } from './types.js';
 
-/** The positions of the numbers that native code keeps current in a typed array. `fields_of` there has the same order. */
+/** Offsets into the typed array in which native code publishes the log's state. Must match `fields_of` there. */
 export const Field = {
   baseIndex: 0,
   baseTerm: 1,
@@ -16,9 +17,9 @@ export const Field = {
   applied: 7,
   appliedTerm: 8,
   uncommittedBytes: 9,
-  /** The number of the newest request that the disk has finished. See {@link NativeLog.storeHardState}. */
+  /** Sequence number of the last completed disk request. See {@link NativeLog.storeHardState}. */
   finishedWrite: 10,
-  /** The length of the next {@link NativeLog.takeConfigurations}. */
+  /** How many changes {@link NativeLog.takeConfigurations} would return. */
   configurationChanges: 11,
   /** On a follower: the highest index that is known to match the leader's log. */
   matched: 12,
@@ -28,16 +29,18 @@ export const Field = {
   appendSentAt: 15,
   /** I4: the highest commit index that a leader has reported. This log may still be shorter. */
   reportedCommit: 16,
-  /** On a leader: when the commit index last rose, and the length of the next {@link NativeLog.takeSnapshots}. */
+  /**
+   * On a leader: when the commit index last advanced, and how many ids {@link NativeLog.takeSnapshots} would return.
+   */
   committedAt: 17,
   snapshots: 18,
-  /** The number of measured commits that the host has not taken. */
+  /** How many commit latency samples the host has yet to collect. */
   durations: 19,
-  /** While an entry is being executed, the session of its outcomes or 0. Otherwise -1. */
+  /** While an entry is executing, the session whose outcomes are collected, or 0 for none. Otherwise -1. */
   executing: 20,
   /** 1 if the host has to see the last applied entry before the next one starts. */
   isPaused: 21,
-  /** The requests of this process without an outcome, and when the first one is overdue. */
+  /** How many of this process's requests have no outcome yet, and when the first of them times out. */
   pending: 22,
   deadline: 23,
   /** The number of ranges of requests that the host has to reject. */
@@ -47,10 +50,10 @@ export const Field = {
 } as const;
 export type Field = (typeof Field)[keyof typeof Field];
 
-/** The same for each follower of a leader. */
+/** Like {@link Field}, for the state that a leader keeps for each follower. */
 export const FollowerField = { match: 0, state: 1, lostState: 2, ackedAt: 3, replies: 4 } as const;
 
-/** The bit of each fact or request of the host. `native/src/log/conditions.rs` describes them. */
+/** Flags by which the host reports its state or asks to be notified. Documented in `native/src/log/conditions.rs`. */
 export const Condition = {
   termUnsynced: 1 << 0,
   transferring: 1 << 1,
@@ -70,7 +73,7 @@ export const Condition = {
 /** What a follower may receive: nothing (rules E12 and H1), entries, or only a snapshot (rule H7). */
 export const Supply = { nothing: 0, entries: 1, snapshot: 2 } as const;
 
-/** A copy of an entry, with the number of its kind. */
+/** A copy of an entry, with its kind as a numeric code. */
 export interface NativeEntry {
   readonly index: LogIndex;
   readonly term: Term;
@@ -84,11 +87,11 @@ export interface NativeEntry {
  */
 export interface NativeLog {
   setConditions(bits: number): void;
-  /** Accepts the `append` messages of `leader` in `term`, or none if it is 0. Ends a leadership. */
+  /** Becomes a follower that accepts `append` messages from `leader` in `term`, or from nobody if `leader` is 0. */
   follow(term: Term, leader: MemberId): void;
   /** Leads the current term. Nothing commits before `barrierUntil` (rule E7), or before {@link setMembers}. */
   lead(barrierUntil: Milliseconds): void;
-  /** Adds an entry that was read from the disk at the start. */
+  /** Adds an entry that was read from disk at startup. */
   recover(term: Term, kind: number, data: Uint8Array): void;
   /** Adds an entry of the current term, and returns its index. It does not commit within this call. */
   append(now: Milliseconds, kind: number, data: Uint8Array): LogIndex;
@@ -99,14 +102,14 @@ export interface NativeLog {
   bytesAfter(index: LogIndex): number;
   /** Returns the lowest index after which the entries up to `index` hold at most `bytes`. */
   lowestIndexWithin(index: LogIndex, bytes: number): LogIndex;
-  /** C1: returns the appended configurations, and without `data` the truncations, since the last call. */
+  /** Returns the configurations appended since the last call. An item without `data` is a truncation (rule C1). */
   takeConfigurations(): { readonly index: LogIndex; readonly data?: Buffer }[];
   /**
    * Queues the term and the vote for the disk, after all present entries and before all later ones. They are durable when
    * `Field.finishedWrite` reaches the returned number, and the log then reports to the host.
    */
   storeHardState(term: Term, vote: MemberId): number;
-  /** Returns the latency of the slowest recent write, or the age of the oldest unfinished one if that is more. */
+  /** Returns the slowest recent write latency, or how long the oldest in-flight write has taken if that is longer. */
   writeLatencyMs(now: Milliseconds): Milliseconds;
   commitAll(): void;
   /** P4: throws if this entry of the leader contradicts the committed part of the log. */
@@ -138,14 +141,19 @@ export interface NativeLog {
   setHolders(holders: readonly MemberId[]): void;
   /** R5: returns the index that a quorum has on disk. */
   quorumIndex(): LogIndex;
-  /** Commits what has waited for a time. R3: asks the followers that have acknowledged nothing for `timeoutMs`. */
+  /**
+   * Retries a commit that was waiting for a deadline, and probes followers whose acknowledgements are more than
+   * `timeoutMs` overdue (rule R3).
+   */
   tick(now: Milliseconds, timeoutMs: Milliseconds): void;
-  /** Returns the followers that have begun to need a snapshot. */
+  /** Returns the followers that have come to need a snapshot since the last call. */
   takeSnapshots(): MemberId[];
   setSupply(id: MemberId, supply: number): void;
-  /** R10: a caller on the follower waits until `index` is committed. */
+  /**
+   * Notes that a caller on follower `id` is waiting for `index`, so its commit is announced without delay (rule R10).
+   */
   awaits(id: MemberId, index: LogIndex): void;
-  /** Returns to probing, at the end of the log. */
+  /** Puts a follower back into the probe state, starting from the end of the log. */
   probeEnd(now: Milliseconds, id: MemberId): void;
   setConnected(now: Milliseconds, id: MemberId, isConnected: boolean): void;
   /** The snapshot at `index` was sent. No other one is requested before `replyingUntil`, unless the follower replies. */
@@ -155,16 +163,16 @@ export interface NativeLog {
   snapshotReplied(now: Milliseconds, id: MemberId, index: LogIndex): void;
 }
 
-/** The numbers of entry kinds, in log files and in native code. */
+/** The numeric codes of the entry kinds, as used in log files and native code. */
 const codes: { readonly [K in EntryKind]: number } = { noop: 1, normal: 2, configuration: 3 };
 const kinds = new Map((Object.entries(codes) as [EntryKind, number][]).map(([kind, code]) => [code, kind]));
 
-/** Returns the number of a kind. */
+/** Returns the numeric code of an entry kind. */
 export function entryKindCode(kind: EntryKind): number {
   return codes[kind];
 }
 
-/** Returns the kind with this number, or `undefined` if there is none. */
+/** Returns the entry kind for a numeric code, or `undefined` if the code is unknown. */
 export function entryKindOf(code: number): EntryKind | undefined {
   return kinds.get(code);
 }

@@ -2,7 +2,7 @@ import type { Log } from './log.js';
 import { Condition, Field } from './native-log.js';
 import type { HardState, Message, Milliseconds, ReadState } from './types.js';
 
-/** A message that must not leave before the disk has finished the write with this number. */
+/** A message that must not be sent until the disk write with sequence number `write` has completed. */
 interface Held {
   readonly write: number;
   readonly message: Message;
@@ -17,9 +17,9 @@ export class Output {
   readonly reads: ReadState[] = [];
   readonly #log: Log;
   #messages: Message[] = [];
-  /** In the order of their writes. */
+  /** Ordered by `write`. */
   readonly #held: Held[] = [];
-  /** The write that contains the current term and vote. */
+  /** Sequence number of the disk write that contains the current term and vote. */
   #hardStateWrite = 0;
 
   constructor(log: Log) {
@@ -31,7 +31,7 @@ export class Output {
     return this.#hardStateWrite <= this.#log.get(Field.finishedWrite);
   }
 
-  /** Returns how long a write may take, judging by the recent ones. */
+  /** Estimates how long a disk write may take, from recent writes. */
   syncMs(now: Milliseconds): Milliseconds {
     return this.#log.native.writeLatencyMs(now);
   }
@@ -56,7 +56,7 @@ export class Output {
     this.#messages.push(message);
   }
 
-  /** Returns the messages that may leave now, and lets the log send its own once the term is durable. */
+  /** Returns the messages that may be sent now, and unblocks the native log's replies once the term is durable. */
   takeMessages(): Message[] {
     const finished = this.#log.get(Field.finishedWrite);
     const released = this.#held.findIndex(({ write }) => write > finished);

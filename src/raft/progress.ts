@@ -2,7 +2,10 @@ import { FollowerField, Supply } from './native-log.js';
 import type { FollowerStatus, LogIndex, MemberId, Milliseconds } from './types.js';
 
 const STATES = ['probe', 'replicate', 'snapshot'] as const;
-/** A closed connection or the end of an earlier term's transfer is a failure too, and says nothing about the next one. */
+/**
+ * Consecutive snapshot failures that `isCopying` tolerates. A closed connection or the end of an earlier term's
+ * transfer also counts as a failure, and says nothing about the next attempt.
+ */
 const FAILED_SNAPSHOTS_MAX = 2;
 
 /**
@@ -12,7 +15,7 @@ const FAILED_SNAPSHOTS_MAX = 2;
 export class Progress {
   readonly id: MemberId;
   fields: Float64Array = new Float64Array(0);
-  /** The last value that the log was given. */
+  /** The `Supply` value last passed to the native log. */
   supply: number = Supply.nothing;
   /** The number of replies to entries at the last {@link takeReplies}. */
   #replies = 0;
@@ -24,12 +27,12 @@ export class Progress {
   repliedAt: Milliseconds = 0;
   /** How long the newest heartbeat reply took. */
   roundTripMs: Milliseconds = 0;
-  /** The oldest heartbeat reply that {@link echo} could not return yet, and when it arrived by the leader's clock. */
+  /** The oldest heartbeat reply that {@link echo} could not return yet, and when it arrived on the leader's clock. */
   #unconfirmed: { readonly repliedAt: Milliseconds; readonly arrivedAt: Milliseconds } | undefined;
   #echoAt: Milliseconds = 0;
-  /** G9: what the follower has reported in its newest heartbeat reply. */
+  /** Whether the follower's latest heartbeat reply reported a large backlog of unapplied entries (rule G9). */
   isReplaying = false;
-  /** Replies to heartbeats up to this time are outdated for what the follower reports of itself. */
+  /** The follower's self-reported state is stale, and ignored, in replies to heartbeats sent at or before this time. */
   reportedAt: Milliseconds = Number.NEGATIVE_INFINITY;
   /** The number of snapshot transfers that have failed in a row. */
   failedSnapshots = 0;
@@ -47,7 +50,7 @@ export class Progress {
     return STATES[this.fields[FollowerField.state] ?? 0] ?? 'probe';
   }
 
-  /** Whether the follower receives or loads a snapshot, and is expected to acknowledge entries after that. */
+  /** Whether the follower is receiving or loading a snapshot, and is expected to acknowledge entries afterwards. */
   get isCopying(): boolean {
     return this.state === 'snapshot' && this.failedSnapshots <= FAILED_SNAPSHOTS_MAX;
   }
@@ -98,9 +101,8 @@ export class Progress {
   }
 
   /**
-   * Forgets all times of the follower's clock when its connection closes. Its host may reboot before it
-   * connects again, and the clock then starts anew. An echo of an old time could make the follower take stale
-   * data for fresh.
+   * Forgets the follower's timestamps when its connection closes. Its machine may reboot before it reconnects, which
+   * resets its clock. Echoing an old timestamp could then make the follower mistake stale data for fresh.
    */
   forgetClock(): void {
     this.repliedAt = 0;

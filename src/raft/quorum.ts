@@ -1,18 +1,19 @@
 import type { MemberId } from './types.js';
 
-/** The voters of a shard, as its status and the reports of its leader name them. */
+/** The voters of a shard, as listed in its status and in its leader's reports. */
 export interface Electorate {
-  /** The voters, also those that leave during a change. */
+  /** All voters, including those that a membership change in progress is removing. */
   readonly voters: readonly MemberId[];
-  /** C1: only during a change, the voters after it and those before it. */
+  /** The new and the old voters. Only set during a joint-consensus membership change (rule C1). */
   readonly joint?: readonly [after: readonly MemberId[], before: readonly MemberId[]] | undefined;
 }
 
 /**
- * Whether the voters for which `counts` holds can elect a leader and commit.
+ * Whether the voters for which `counts` returns true can elect a leader and commit.
  *
- * During a change, a majority of `voters` is the wrong measure (rule C1). While {a, b, c} becomes {a, b}, the pair a and c
- * is a majority of all three, but nothing commits without b. While it becomes {a, b, d}, a and b suffice among four.
+ * During a membership change, a majority of `voters` is the wrong test (rule C1). While {a, b, c} becomes {a, b}, a and
+ * c are a majority of all three, but nothing commits without b. While it becomes {a, b, d}, a and b are enough out of
+ * four.
  */
 export function hasQuorum({ voters, joint }: Electorate, counts: (id: MemberId) => boolean): boolean {
   return (joint ?? [voters]).every((set) => set.filter(counts).length >= majority(set.length));

@@ -84,7 +84,7 @@ export class Raft {
     return Math.min(this.#leadership?.wakeAt ?? this.#election.deadline, this.#core.contacts.wakeAt);
   }
 
-  /** Section 2.17: whether this peer reaches neither a leader nor a quorum that could elect one. */
+  /** Whether this peer can reach neither a leader nor a quorum that could elect one (section 2.17). */
   get isolated(): boolean {
     return this.#core.contacts.isolated;
   }
@@ -94,15 +94,14 @@ export class Raft {
     return this.#leadership?.lease.isInContact ?? false;
   }
 
-  /** E13: the election timeout that applies now. */
+  /** The current election timeout, adapted to the measured delay (rule E13). */
   get electionTimeoutMs(): Milliseconds {
     return this.#core.delay.electionTimeoutMs;
   }
 
   /**
-   * Handles the timers, and does nothing before `wakeAt`. The host first passes the messages that wait in its
-   * sockets to `step`. Otherwise a follower would campaign after a pause of its own, with the leader's
-   * heartbeats still unread (rule G4).
+   * Runs the timers, and does nothing before `wakeAt`. The host must first drain its sockets into `step`, or a follower
+   * that was paused would campaign with the leader's heartbeats still unread (rule G4).
    */
   tick(now: Milliseconds): void {
     this.#advance(now);
@@ -120,8 +119,8 @@ export class Raft {
   step(now: Milliseconds, message: Message): void {
     this.#advance(now);
     const { id } = this.#core;
-    // The sender is not checked against the configuration. A peer that lags may not know yet that the sender
-    // has become a voter. If it ignored that leader, it would never receive the entry with this news.
+    // The sender is not checked against the configuration. A lagging peer may not know yet that the sender has become a
+    // voter, and if it ignored that leader, it would never receive the entry that says so.
     if (message.to !== id || message.from === id) return;
     this.#core.contacts.reset(message.from);
     this.#election.heard(message.from);
@@ -130,31 +129,31 @@ export class Raft {
   }
 
   /**
-   * Appends an entry if this peer is the leader. Another leader may replace it: the caller must compare the
-   * entry that commits at the returned index. The requests of callers do not come this way: the log appends them itself.
+   * Appends an entry if this peer is the leader. Another leader may overwrite it, so the caller must check which entry
+   * commits at the returned index. Client requests bypass this method: the native log appends them itself.
    */
   propose(now: Milliseconds, data: Uint8Array): LogIndex | ProposalRefusal {
     this.#advance(now);
     return this.#leadership?.propose(data) ?? 'notLeader';
   }
 
-  /** C1: changes the members if this peer is the leader. See {@link Leadership.change}. */
+  /** Proposes a membership change if this peer is the leader (rule C1). See {@link Leadership.change}. */
   change(now: Milliseconds, next: Configuration): LogIndex | ProposalRefusal {
     this.#advance(now);
     return this.#leadership?.change(next) ?? 'notLeader';
   }
 
   /**
-   * Replaces the members without a majority, and campaigns (section 2.17). This is safe only if the host has
-   * ended all contact with the previous voters, and refuses them from now on. Entries that only they have are
-   * lost. Returns false while a snapshot is loaded, which would replace the new entry.
+   * Forces a new configuration without a majority, and campaigns (section 2.17). This is safe only if the host has
+   * disconnected from the previous voters and rejects them from now on. Entries that only they have are lost. Returns
+   * false if the data was dropped, or while a snapshot is loading, which would replace the new entry.
    */
   recover(now: Milliseconds, configuration: Configuration): boolean {
     this.#advance(now);
     const core = this.#core;
     if (!core.holding.hasState) return false;
     this.#becomeFollower(core.term + 1, 0);
-    // No voter reports its promise here, so the commits wait for the longest one that is possible (rule L5).
+    // No voter reports its promise here, so commits must wait out the longest possible lease (rule L5).
     this.#promises.renew(core.now);
     core.log.append(core.now, 'configuration', encodeConfiguration(configuration));
     // The previous leader may have reported commits that never reached this log. Rule I4 would keep this peer
@@ -164,13 +163,13 @@ export class Raft {
     return true;
   }
 
-  /** L1: the term and the end of the log. Undefined while this peer has a leader or loads a snapshot. */
+  /** The term and last entry to report in a roll call (rule L1). Undefined if a leader is known or a snapshot loads. */
   get position(): Position | undefined {
     const { leader, installing, term, log } = this.#core;
     return leader === 0 && installing === undefined ? { term, last: log.last } : undefined;
   }
 
-  /** L4: takes part in no generation before that of `term` any more, and expects none of its missing commits. */
+  /** Adopts `term` if it is higher, which fences off earlier generations and forgets their lost commits (rule L4). */
   endGenerations(now: Milliseconds, term: Term): void {
     this.#advance(now);
     if (term > this.#core.term) this.#becomeFollower(term, 0);
@@ -197,23 +196,19 @@ export class Raft {
     return this.#core.log.configurations.at(index);
   }
 
-  /**
-   * Requests the index that this peer must have applied before a read. `Ready.reads` contains the result.
-   */
+  /** Starts a ReadIndex request: which index must this peer apply before a read? The result is in `Ready.reads`. */
   readIndex(now: Milliseconds, id: number): void {
     this.#advance(now);
     this.#reads.request(id, this.#leased);
   }
 
-  /** F7: whether this peer requests read leases while it follows. `false` returns the present one. */
+  /** Sets whether this peer requests read leases as a follower (rule F7). `false` gives back the current lease. */
   wantReadLease(now: Milliseconds, isWanted: boolean): void {
     this.#advance(now);
     this.#follower.readLease.want(isWanted);
   }
 
-  /**
-   * E9: transfers leadership to `to`. Returns false if this peer cannot do so now, or if `to` is unreachable.
-   */
+  /** Transfers leadership to `to` (rule E9). Returns false if that is not possible now, or if `to` is unreachable. */
   transfer(now: Milliseconds, to: MemberId): boolean {
     this.#advance(now);
     return this.#leadership?.transfer(to) ?? false;
@@ -225,7 +220,7 @@ export class Raft {
     if (this.#leadership === undefined && this.#election.electable) this.#campaign(false);
   }
 
-  /** Whether the host has to call `ready()` when further entries are applied. It always does for a new term or configuration. */
+  /** Whether the host must call `ready()` after any applied entry, and not only after a new term or configuration. */
   get awaitsApplied(): boolean {
     return this.#follower.awaitsApplied;
   }
@@ -240,8 +235,8 @@ export class Raft {
     this.#follower.peerDown();
     this.#onVoteResult(this.#election.peerDown());
     if (core.leader !== id) return;
-    // A closed connection usually means that the leader's process has ended. Forwarded reads will get no
-    // reply, and waiting for the election timeout would only lengthen the outage (rule E1).
+    // A closed connection usually means that the leader's process has exited. Forwarded reads will get no reply, and
+    // waiting for the election timeout would only lengthen the outage (rule E1).
     this.#reads.fail();
     this.#election.campaignSoon();
   }
@@ -254,8 +249,7 @@ export class Raft {
     core.connected.add(id);
     this.#leadership?.replication.peerUp(id);
     if (core.role === 'leader') return;
-    // If the leader itself is back, only the connection had failed, so the early campaign of `peerDown` is
-    // called off.
+    // If the leader itself is back, only the connection had failed, so cancel the early campaign from `peerDown`.
     if (core.leader === id) this.#election.postpone();
     else if (core.leader === 0) this.#election.retrySoon();
   }
@@ -311,10 +305,7 @@ export class Raft {
     this.#core.log.compact(index);
   }
 
-  /**
-   * Returns the lowest index after which the entries up to `index` hold at most `bytes`. Used to limit the
-   * log size.
-   */
+  /** Returns the lowest index after which the entries up to `index` total at most `bytes`. Used to cap the log size. */
   lowestIndexWithin(index: LogIndex, bytes: number): LogIndex {
     return this.#core.log.native.lowestIndexWithin(index, bytes);
   }
@@ -329,7 +320,7 @@ export class Raft {
     return this.#core.log.base;
   }
 
-  /** What this process has of the shard. */
+  /** Tracks whether this process hosts the shard's data. */
   get holding(): Holding {
     return this.#core.holding;
   }
@@ -344,7 +335,7 @@ export class Raft {
     return this.#core.log.native.bytesAfter(index);
   }
 
-  /** E10: resigns at once, because the disk failed, the host was suspended or the store is faulted. */
+  /** Steps down immediately, because the disk failed, the machine was suspended or the store is faulted (rule E10). */
   stepDown(now: Milliseconds): void {
     this.#advance(now);
     if (this.#leadership !== undefined) this.#becomeFollower(this.#core.term, 0);
@@ -364,7 +355,10 @@ export class Raft {
     return this.#leadership !== undefined;
   }
 
-  /** E15: returns the term if this peer leads it and has no open promise. The host must have stopped for good. */
+  /**
+   * Returns the term if this peer leads it and has no unexpired promise, so that a restart can skip the commit barrier
+   * (rule E15). The host must have stopped for good.
+   */
   settledTerm(now: Milliseconds): Term | undefined {
     this.#advance(now);
     return this.leads && this.#promises.remaining === 0 ? this.#core.term : undefined;
@@ -376,9 +370,7 @@ export class Raft {
     return { id, role, term, leader, commit, applied, lastIndex: log.lastIndex, barrierUntil };
   }
 
-  /**
-   * Returns the term of the entry at `index`, or undefined if it is compacted or after the end of the log.
-   */
+  /** Returns the term of the entry at `index`, or undefined if it is compacted or past the end of the log. */
   termAt(index: LogIndex): Term | undefined {
     return this.#core.log.term(index);
   }
@@ -388,7 +380,10 @@ export class Raft {
     return this.#leadership?.replication.status() ?? [];
   }
 
-  /** Section 2.6.4: this peer has applied every write acknowledged before this time of its own clock. Under E14, that is the end of the lease. */
+  /**
+   * This peer has applied every write acknowledged before this time on its own clock (section 2.6.4). For a leader
+   * without followers, that is when its lease expires (rule E14).
+   */
   get freshAt(): Milliseconds {
     return Math.max(
       this.#follower.freshAt,
@@ -419,7 +414,7 @@ export class Raft {
     return { leaseUntil, readLease, messages, reads: [...reads], snapshots, status };
   }
 
-  /** Each input begins here, so that it sees the effects of the messages that the log has handled since the last one. */
+  /** Every input starts here, to advance the clock and catch up with the messages that the native log has handled. */
   #advance(now: Milliseconds): void {
     if (now > this.#core.now) this.#core.now = now;
     this.#noteAppends();
@@ -427,9 +422,9 @@ export class Raft {
   }
 
   /**
-   * The log has acknowledged entries, and the leader extends its lease by these replies. A vote that did not report the
-   * promise in them would let the next leader commit too early (rule E4). Term and leader are still those of the messages,
-   * because only an input changes them.
+   * Renews the promise for `append` messages that the native log has accepted on its own. The leader extends its lease
+   * from those acknowledgements, so a vote that omitted the promise would let the next leader commit too early
+   * (rule E4). Term and leader are still those of the messages, because only an input changes them.
    */
   #noteAppends(): void {
     const { log, contacts, leader } = this.#core;
@@ -468,8 +463,7 @@ export class Raft {
         else this.#fromLeader(message);
         return;
       default:
-        // A reply from an earlier term describes a log or a vote that may have changed since, so it is
-        // dropped.
+        // Drop replies from earlier terms: the log or vote that they describe may have changed since.
         if (message.term === this.#core.term) this.#inTerm(message);
     }
   }
@@ -500,7 +494,7 @@ export class Raft {
     else this.#leadership?.onReply(message);
   }
 
-  /** E9: the leader transfers leadership to this peer, for exactly the next term. */
+  /** Campaigns immediately, for exactly the next term, because the leader is handing over to this peer (rule E9). */
   #onTimeoutNow(from: MemberId): void {
     const { role, leader } = this.#core;
     if (role === 'follower' && leader === from && this.#election.electable) this.#campaign(true);
@@ -515,7 +509,7 @@ export class Raft {
     this.#onVoteResult(this.#election.preCampaign());
   }
 
-  /** After an election timeout without messages, the leader is unknown: no requests are sent to it. */
+  /** Forgets a leader that has been silent for an election timeout, so that no more requests are sent to it. */
   #forgetLeader(): void {
     if (this.#core.leader === 0) return;
     this.#election.leaderTimedOut(this.#core.leader);
@@ -552,8 +546,7 @@ export class Raft {
   #becomeFollower(term: Term, leader: MemberId): void {
     const core = this.#core;
     invariant(term >= core.term, 'the term never decreases');
-    // A leader does not maintain its election deadline. Without a new one, it would campaign in the next
-    // tick.
+    // A leader does not refresh its election deadline, so without a new one it would campaign on the next tick.
     if (this.#leadership !== undefined) this.#election.postpone();
     this.#leadership = undefined;
     if (term > core.term) {
@@ -577,10 +570,7 @@ export class Raft {
     this.#leadership.extendLease();
   }
 
-  /**
-   * Returns the end of the lease if it has changed since the last call. On a leader, it also advances
-   * `freshAt`.
-   */
+  /** Returns the lease expiry if it has changed since the last call. On a leader, also advances `freshAt`. */
   #leaseChange(): Milliseconds | undefined {
     const lease = this.#leadership?.lease;
     const until = lease?.until ?? 0;

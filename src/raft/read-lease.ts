@@ -15,9 +15,9 @@ export class ReadLease {
   #requests: Milliseconds[] = [];
   /** When the lease was last returned. */
   #returnedAt: Milliseconds = Number.NEGATIVE_INFINITY;
-  /** The end of the lease. While it is not 0, the host marks all new entries. */
+  /** When the lease expires, or 0. While nonzero, the host marks the keys that each new entry can change. */
   #until: Milliseconds = 0;
-  /** The host must apply the log up to this index before any read. It never falls within a term. */
+  /** The host must apply the log up to this index before any read. Never decreases within a term. */
   #boundIndex: LogIndex = 0;
   /** What the next {@link takeChange} has to report. */
   #hasChanged = false;
@@ -27,7 +27,7 @@ export class ReadLease {
     this.#core = core;
   }
 
-  /** Starts or stops the requests. A lease that is no longer wanted is returned, so that writes need not wait. */
+  /** Starts or stops requesting leases. A lease that is no longer wanted is returned, so that writes need not wait. */
   want(isWanted: boolean): void {
     if (this.#isWanted && !isWanted) this.giveBack();
     this.#isWanted = isWanted;
@@ -36,7 +36,7 @@ export class ReadLease {
   /** Called for each heartbeat. Returns whether its reply requests a lease. */
   request(): boolean {
     const { now, timers, installing } = this.#core;
-    // The leader has not renewed the lease, so marking further entries would be wasted.
+    // The leader has let the lease expire, so stop marking the keys of new entries.
     if (this.#until <= now) this.#setUntil(0);
     // A return cancels the grants for all requests up to its time. If a new request had the same time, a delayed
     // return could cancel a lease that this peer uses.
@@ -46,10 +46,10 @@ export class ReadLease {
   }
 
   /**
-   * Accepts a grant of the current leader. `matched` is the end of the log that is known to match the leader's.
+   * Accepts a grant from the current leader. `matched` is the highest index known to match the leader's log.
    *
-   * The lease counts from the request, because the grant may have been under way for any time (rule F1). Only a grant
-   * for a known request counts. Others were overtaken by a newer grant or by a return, or belong to an earlier run.
+   * The lease runs from the request, because the grant may have been in flight for any length of time (rule F1). A
+   * grant for an unknown request is ignored: it was superseded by a newer grant or a return, or predates a restart.
    */
   onGrant({ repliedAt, durationMs, index }: LeaseGrant, matched: LogIndex): void {
     const { rules, now, log } = this.#core;
@@ -68,8 +68,8 @@ export class ReadLease {
   }
 
   /**
-   * Returns the lease (rule F6). The host ends it before it sends the message, because `Ready.readLease` precedes
-   * `Ready.messages`. Grants that are still under way find no request, and are ignored.
+   * Gives the lease back to the leader (rule F6). The host stops serving reads before it sends the message, because
+   * `Ready.readLease` precedes `Ready.messages`. Grants still in flight match no request, and are ignored.
    */
   giveBack(): void {
     const { id, leader, term, now, output } = this.#core;
@@ -79,13 +79,16 @@ export class ReadLease {
       output.send({ type: 'leaseReturn', from: id, to: leader, term, returnedAt: now });
   }
 
-  /** Ends the lease without a message. */
+  /** Drops the lease without telling the leader. */
   end(): void {
     this.#requests = [];
     this.#setUntil(0);
   }
 
-  /** Ends the lease for a new term. Its leader may replace entries, so the log may never reach the old bound. */
+  /**
+   * Drops the lease and `#boundIndex` on a new term. The new leader may replace entries, so the log may never reach the
+   * old bound.
+   */
   reset(): void {
     this.end();
     this.#boundIndex = 0;

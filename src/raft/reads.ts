@@ -12,12 +12,11 @@ interface PendingRead {
 }
 
 /**
- * Read barriers (section 2.10). The leader notes its commit index, proves that it is still the leader, and
- * returns the index. A valid lease is a proof, and so is a round of heartbeats.
+ * Read barriers, known in Raft as ReadIndex (section 2.10). The leader records its commit index, proves that it is
+ * still the leader, and returns the index. The proof is either a valid lease or a round of heartbeats.
  *
- * A read always waits for the next round, never for the current one. The followers may have replied to the
- * current round before the read arrived. Another leader could have been elected and have acknowledged a write
- * in between.
+ * A read always waits for the next round, never the current one. The followers may have answered the current round
+ * before the read arrived, and another leader could have been elected and acknowledged a write in between.
  */
 export class Reads {
   readonly #core: Core;
@@ -41,7 +40,7 @@ export class Reads {
     return this.#pending.length + this.#forwarded.size >= this.#core.limits.readsMax;
   }
 
-  /** Starts a read of this process. `leased`: this peer is the leader and holds its lease. */
+  /** Starts a read barrier for this process. `leased` is true if this peer is the leader and has a valid lease. */
   request(id: number, leased: boolean): void {
     const { role, leader, connected, output, id: self, term, commit } = this.#core;
     if (leased) this.#reply(self, id, commit);
@@ -54,7 +53,7 @@ export class Reads {
     }
   }
 
-  /** Starts a read of another peer. */
+  /** Starts a read barrier on behalf of another peer. */
   onReadIndex(message: ReadIndex, leased: boolean): void {
     if (leased) this.#reply(message.from, message.id, this.#core.commit);
     else if (this.#core.role !== 'leader' || this.#full) this.#reply(message.from, message.id, -1);
@@ -62,7 +61,7 @@ export class Reads {
   }
 
   /**
-   * Ends a read that was sent to the leader. The term of the reply does not matter: its sender has proved
+   * Completes a read barrier that was forwarded to the leader. A reply from any term is valid: its sender has proved
    * that the index was the commit index at some time after the request.
    */
   onReadIndexReply(message: ReadIndexReply): void {
@@ -100,7 +99,7 @@ export class Reads {
     return this.#pending.length > 0 && this.#pending[this.#pending.length - 1]?.round === 0;
   }
 
-  /** A majority has acknowledged `round`. */
+  /** Completes the reads up to `round`, which a quorum has acknowledged. */
   confirm(round: number): void {
     if (round <= this.#confirmed) return;
     this.#confirmed = Math.min(round, this.#round);
@@ -111,7 +110,7 @@ export class Reads {
     for (const read of confirmed) this.#reply(read.from, read.id, read.index);
   }
 
-  /** The leader changed: all reads fail, and their callers request the index again. */
+  /** Fails all pending reads after the leader has changed or disconnected. Their callers retry. */
   fail(): void {
     const pending = this.#pending;
     this.#pending = [];

@@ -5,19 +5,19 @@ import { Field } from './native-log.js';
 import type { MemberId, Milliseconds, RaftOptions } from './types.js';
 
 /**
- * Keeps a peer that may have lost acknowledged entries out of elections, as long as others may have them.
+ * Keeps a peer that may have lost acknowledged entries out of elections while other peers may still have them.
  *
- * With `fsync: 'everysec'`, a follower can acknowledge an entry and lose it in a power failure. If it voted
- * at once, it could help to elect a peer without that entry, although a third peer still has it. But if a
- * majority has lost power, waiting for ever would stop the shard. So the peer takes part after a quorum has
- * been connected without a leader for some time.
+ * With `fsync: 'everysec'`, a follower can acknowledge an entry and then lose it in a power failure. If it voted
+ * immediately, it could help elect a peer without that entry, although a third peer still has it. But if a majority has
+ * lost power, waiting forever would stall the shard. So the peer takes part once a quorum has been connected without a
+ * leader for some time.
  */
 export class Recovery {
   readonly #core: Core;
   /** P1: whether a power failure can remove acknowledged entries. */
   readonly #unsynced: boolean;
   #incomplete: boolean;
-  /** Since when a quorum has been connected without a leader, or undefined. */
+  /** When a quorum was first seen connected without a leader. Undefined while there is a leader or no quorum. */
   #leaderlessSince: Milliseconds | undefined;
 
   constructor(core: Core, { unsynced = false, incomplete = false }: RaftOptions) {
@@ -36,8 +36,8 @@ export class Recovery {
   }
 
   /**
-   * Whether this peer may campaign. That begins later than voting (rule P3). A single peer with a complete
-   * log can thus win with the votes of the others, and keeps its entries.
+   * Whether this peer may campaign, which it waits longer for than for voting (rule P3). That lets a single peer with a
+   * complete log win with the votes of the incomplete ones, and keep its entries.
    */
   get mayCampaign(): boolean {
     return !this.#incomplete || this.#waited(RECOVERY_TIMEOUTS.campaign);
@@ -48,15 +48,15 @@ export class Recovery {
     const core = this.#core;
     if (!this.#unsynced) return;
     const { id, leader, log, commit, term, rules, configuration, connected } = core;
-    // A committed entry of the current term comes after all entries that earlier terms have kept. With it and
-    // with every reported commit, the log is complete again.
+    // A committed entry of the current term follows every entry that survived from earlier terms. Once this peer has
+    // such an entry and has reached the reported commit index, its log is complete again.
     if (leader !== 0 && log.get(Field.commitTerm) === term && commit >= core.reportedCommit)
       this.#incomplete = false;
     const isConnected = (voter: MemberId) => Number(voter === id || connected.has(voter));
     const isLeaderless = leader === 0 && rules.quorum(configuration, isConnected) > 0;
     this.#leaderlessSince = isLeaderless ? (this.#leaderlessSince ?? core.now) : undefined;
-    // This peer may have heard of a commit that the power failure has removed from all logs. Rule I4 would
-    // then refuse every candidate for ever, so the reported index is dropped (rule P3).
+    // This peer may have heard of a commit that the power failure erased from every log. It would then reject every
+    // candidate forever (rule I4), so it forgets the reported index (rule P3).
     if (this.#waited(RECOVERY_TIMEOUTS.vote)) log.native.forgetReportedCommit();
   }
 

@@ -14,7 +14,7 @@ import type {
 
 const FOLLOWER_FIELDS = Object.keys(FollowerField).length;
 
-/** A leader's followers, for one term. Decides who they are and what each may receive. The native log sends it. */
+/** Tracks a leader's followers for one term, and decides what each may receive. The native log does the sending. */
 export class Replication {
   readonly #core: Core;
   readonly #lease: Lease;
@@ -31,9 +31,9 @@ export class Replication {
   /**
    * Whether heartbeats and entries may be sent to `id` (rule E12).
    *
-   * Suppose that the leader can send, but receives nothing. It cannot commit, yet its heartbeats would keep
-   * the followers from electing another leader. So a leader without contact to a quorum stops sending to each
-   * follower that does not reply. Any message from that follower ends this.
+   * Suppose the leader can send but not receive. It cannot commit, yet its heartbeats would keep the followers from
+   * electing another leader. So a leader that has lost contact with a quorum stops sending to unresponsive followers.
+   * Sending resumes as soon as any message arrives from that follower.
    */
   maySendTo(id: MemberId): boolean {
     const { connected, contacts, timers } = this.#core;
@@ -41,8 +41,9 @@ export class Replication {
   }
 
   /**
-   * Passes the newest configuration to the log. That must follow its entry at once, before the next commit is computed
-   * (rule C1). The followers are all voters, connected or not, and the connected replicas (rule C9).
+   * Passes the newest configuration to the native log. Must be called right after a configuration is appended, before
+   * the next commit index is computed (rule C1). The followers are all other voters, connected or not, and the
+   * connected non-voters (rule C9).
    */
   update(): void {
     const { peers, connected, configuration, log, now } = this.#core;
@@ -69,7 +70,7 @@ export class Replication {
     return this.#progress.values();
   }
 
-  /** Returns a follower unless it has lost its state, after which it counts for no quorum (rule I4). */
+  /** Returns a follower's progress, unless it has lost acknowledged entries and so counts for no quorum (rule I4). */
   #counted(id: MemberId): Progress | undefined {
     const progress = this.#progress.get(id);
     return progress?.lostState ? undefined : progress;
@@ -89,11 +90,12 @@ export class Replication {
   }
 
   /**
-   * Whether a voter copies a snapshot, so that commits may have to wait for it (rule E10).
+   * Whether a voter is receiving a snapshot, so that commits may have to wait for it (rule E10).
    *
-   * Suppose that one of three peers is dead, and another one needs a snapshot. Nothing commits until that has arrived.
-   * No chunk leaves after the term, so a leader that resigned for the lack of commits would be elected again, and begin
-   * the same transfer forever. A voter whose transfers keep failing does not count, because another leader may succeed.
+   * Suppose one of three peers is dead and another needs a snapshot. Nothing commits until the snapshot arrives. A
+   * transfer does not outlive its term, so a leader that stepped down because nothing commits would be re-elected and
+   * restart the same transfer, forever. A voter whose transfers keep failing does not count, because another leader may
+   * succeed.
    */
   get isVoterCopying(): boolean {
     const { connected } = this.#core;
@@ -109,7 +111,7 @@ export class Replication {
     return log.get(Field.snapshots) > 0 ? log.native.takeSnapshots() : [];
   }
 
-  /** Ends the silence of each follower from which the log has received a reply. Returns whether there is one. */
+  /** Marks each follower as responsive whose reply the native log has handled. Returns whether there was any. */
   noteReplies(): boolean {
     let hasReplies = false;
     for (const progress of this.all) {
@@ -144,7 +146,9 @@ export class Replication {
     holding.requested(progress, this.#votes(progress), message);
   }
 
-  /** The follower loaded the snapshot, or refused it because its log is as long. In both cases it has `index`. */
+  /**
+   * The follower has loaded the snapshot, or rejected it as not needed. Either way, its log reaches `message.index`.
+   */
   onSnapshotReply(progress: Progress, message: SnapshotReply): void {
     const { log, now } = this.#core;
     progress.acknowledged(message.sentAt);
@@ -153,13 +157,13 @@ export class Replication {
     log.native.snapshotReplied(now, progress.id, message.index);
   }
 
-  /** The follower has loaded the snapshot. Its `snapshotReply` gets an election timeout to arrive. */
+  /** The follower has loaded the snapshot. Allows an election timeout for its `snapshotReply` to arrive. */
   snapshotSent(id: MemberId, mark: SnapshotMark): void {
     const { log, now, delay } = this.#core;
     log.native.snapshotSent(now, id, mark.index, now + delay.timeoutFor(this.progress(id)?.roundTripMs ?? 0));
   }
 
-  /** The snapshot is requested again after four heartbeats, if it is still needed. */
+  /** Schedules a retry after four heartbeats, if the follower still needs a snapshot then. */
   snapshotFailed(id: MemberId): void {
     const { log, now, timers } = this.#core;
     const progress = this.progress(id);

@@ -12,8 +12,9 @@ export interface LeaseState {
 }
 
 /**
- * The decisions about votes, leases and members that safety depends on, as pure functions. The simulator replaces each one by a
- * wrong version, and its checkers must find the violation. The commit rule (R5) is `Leader::commit` in the native log.
+ * The safety-critical decisions about votes, leases and membership, as pure functions. The simulator swaps each for a
+ * broken version, and its checkers must detect the violation. The commit rule (R5) is `Leader::commit` in the native
+ * log.
  */
 export class Rules {
   /** E2: a log is up to date if its last term is higher, or equal and the log is not shorter. */
@@ -23,8 +24,9 @@ export class Rules {
   }
 
   /**
-   * L4: whether a process must not campaign, because its log is of an earlier generation than its term. The voters in
-   * that log were given up. If a majority of them were alive after all, they could elect a second leader in the new terms.
+   * Whether a process must not campaign, because its log is from an earlier generation than its term (rule L4). The
+   * voters in that log were presumed dead. If a majority of them were alive after all, they could elect a second leader
+   * in the new generation.
    */
   isFenced(last: SnapshotMark, term: Term): boolean {
     return rollCallGenerationOf(last.term) < rollCallGenerationOf(term);
@@ -36,8 +38,9 @@ export class Rules {
   }
 
   /**
-   * E15: whether a restarted voter is certainly free of promises. It has ended a run as the leader of `settledTerm`, without any.
-   * A later run cannot lead that term or follow a leader in it, so it must store a higher term before it promises anything.
+   * Whether a restarted voter certainly has no outstanding promise (rule E15). An earlier run shut down as the leader
+   * of `settledTerm` without one. No later run can lead that term or follow a leader in it, so any run that promised
+   * something has stored a higher term.
    */
   isSettled(storedTerm: Term, settledTerm: Term): boolean {
     return storedTerm === settledTerm;
@@ -52,16 +55,15 @@ export class Rules {
     return receivedAt + (remaining * (1 + timers.drift)) / (1 - timers.drift);
   }
 
-  /** C1: the largest value that a quorum has reached: of votes or read rounds. */
+  /** Returns the largest value that a quorum has reached, for votes and read rounds (rule C1). */
   quorum(configuration: Configuration, reachedBy: (id: MemberId) => number): number {
     return quorumOf(configuration, reachedBy);
   }
 
   /**
-   * Whether a leader may change the members (rule C2). `changedAt` is the index of the newest configuration,
-   * which must be committed. The leader must also have committed an entry of its own term. Before that,
-   * another peer may have an uncommitted configuration that this leader lacks, and could still win an
-   * election with it.
+   * Whether a leader may start a membership change (rule C2). `changedAt` is the index of the newest configuration,
+   * which must be committed. The leader must also have committed an entry of its own term. Until then, another peer may
+   * have an uncommitted configuration that this leader does not, and could still win an election with it.
    */
   mayChange(commit: LogIndex, noopIndex: LogIndex, changedAt: LogIndex): boolean {
     return commit >= noopIndex && commit >= changedAt;
@@ -72,9 +74,7 @@ export class Rules {
     return quorumValue(sendTimes);
   }
 
-  /**
-   * E8: the length of a lease. It ends before the promises of the voters, at all clock rates within `drift`.
-   */
+  /** The lease duration, chosen to expire before the voters' promises at any clock rate within `drift` (rule E8). */
   leaseLength(timers: Timers): Milliseconds {
     return (timers.leaseMs * (1 - timers.drift)) / (1 + timers.drift) - 1;
   }
@@ -85,23 +85,22 @@ export class Rules {
   }
 
   /**
-   * Whether a leader may transfer its leadership (rule E9). The target will not wait for a commit barrier. If
-   * this leader had not waited for its own either, the target could commit while the leader before both still
-   * serves reads.
+   * Whether a leader may transfer leadership (rule E9). The target will not wait for a commit barrier. If this leader
+   * had not waited out its own, the target could commit while this leader's predecessor still serves reads.
    */
   mayTransfer(barrierUntil: Milliseconds, now: Milliseconds): boolean {
     return now >= barrierUntil;
   }
 
   /**
-   * F1: the duration of a read lease, if the leader's own lease lasts for `restMs`. The holder's clock may run slow while
-   * that of the leader runs fast, and the read lease must still end first.
+   * The duration of a read lease when the leader's own lease has `restMs` left (rule F1). The read lease must expire
+   * first, even if the holder's clock runs slow and the leader's runs fast.
    */
   grantDuration(restMs: Milliseconds, timers: Timers): Milliseconds {
     return (restMs * (1 - timers.drift)) / (1 + timers.drift);
   }
 
-  /** F1: the end of a read lease. It counts from the request, which was certainly before the grant. */
+  /** When a read lease expires. It runs from the request, which certainly preceded the grant (rule F1). */
   readLeaseEnd(repliedAt: Milliseconds, durationMs: Milliseconds, _arrivedAt: Milliseconds): Milliseconds {
     return repliedAt + durationMs;
   }
@@ -111,7 +110,7 @@ export class Rules {
     return Math.max(grantIndex, lastIndex);
   }
 
-  /** E1: a voter agrees to an election after this time without a message of the leader. */
+  /** How long the leader must have been silent before a voter grants a pre-vote (rule E1). */
   silence(electionTimeoutMs: Milliseconds): Milliseconds {
     return 0.9 * electionTimeoutMs;
   }

@@ -44,7 +44,7 @@ export interface SnapshotMark {
   readonly term: Term;
 }
 
-/** What a process states of one shard in a roll call: its term, and the last entry of its log. */
+/** What a process reports for one shard in a roll call (rule L1): its term and its last log entry. */
 export interface Position {
   readonly term: Term;
   readonly last: SnapshotMark;
@@ -95,7 +95,7 @@ export interface Heartbeat extends Envelope {
   readonly commit: LogIndex;
   /** The leader's clock when it sent the heartbeat. The reply repeats it. */
   readonly sentAt: Milliseconds;
-  /** The newest read round that waits for a quorum. The reply repeats it. */
+  /** The latest ReadIndex round. The reply echoes it. */
   readonly readRound: number;
   /** Section 2.6.4: whether the leader held its lease at `sentAt`, so that `commit` was current. */
   readonly leased: boolean;
@@ -135,7 +135,7 @@ export interface Append extends Envelope {
   /** The whole encoded message. `native/src/log/frames.rs` describes it. */
   readonly body: Uint8Array;
 }
-/** Acknowledges or refuses an {@link Append}, and takes the same way. */
+/** Acknowledges or rejects an {@link Append}. The native log usually handles this message by itself, too. */
 export interface AppendReply extends Envelope {
   readonly type: 'appendReply';
   readonly body: Uint8Array;
@@ -190,7 +190,7 @@ export interface LeaseRecall extends Envelope {
 /** F6: the sender has ended its read lease, and ignores the grants for all earlier requests. */
 export interface LeaseReturn extends Envelope {
   readonly type: 'leaseReturn';
-  /** The follower's clock. */
+  /** When the lease was returned, on the follower's clock. */
   readonly returnedAt: Milliseconds;
 }
 
@@ -234,7 +234,7 @@ export interface Timers {
   readonly leaseMs: Milliseconds;
   /** A follower campaigns after a random silence of one to two times this value. Default: 300. */
   readonly electionTimeoutMs: Milliseconds;
-  /** A leader steps down when its lease has been over for this time. Default: 600. */
+  /** A leader steps down this long after its lease has expired. Default: 600. */
   readonly stepDownMs: Milliseconds;
   /**
    * Largest deviation of a lease clock from real time, as a fraction from 0 to less than 0.5. Default: 0.1.
@@ -252,17 +252,17 @@ export interface Limits {
   readonly inflightMessagesMax: number;
   /** R8: bytes of uncommitted entries. Above this limit, the leader refuses proposals. */
   readonly uncommittedBytesMax: number;
-  /** G9: bytes of committed entries that wait to be applied. Above this limit, a follower *replays*. */
+  /** A follower with more bytes than this of committed but unapplied entries reports `isReplaying` (rule G9). */
   readonly replayBytesMax: number;
-  /** S6: a new process always replays entries up to this size, for all shards together, instead of loading a snapshot. */
+  /** A new process replays a log up to this size, summed over all shards, rather than load a snapshot (rule S6). */
   readonly joinReplayBytesMin: number;
-  /** Read barriers that wait on one peer, for itself and for others. */
+  /** Read barriers pending on one peer, including those forwarded by other peers. */
   readonly readsMax: number;
 }
 
-/** Options of a Raft core, and the state that its storage contained. */
+/** Options of a Raft core, and the state recovered from storage. */
 export interface RaftOptions {
-  /** Replaces single values of `LIMITS`. */
+  /** Overrides individual values of `LIMITS`. */
   readonly limits?: Partial<Limits>;
   readonly id: MemberId;
   /** The durable log. The content of the snapshot before it is already applied. */
@@ -279,13 +279,13 @@ export interface RaftOptions {
   readonly hardState: HardState;
   /** E5: whether this incarnation ran before. It may have made promises that are no longer known. */
   readonly restarted: boolean;
-  /** E5: a time at which the earlier runs had certainly ended. Default: `now`. */
+  /** A time by which all earlier runs had certainly exited (rule E5). Default: `now`. */
   readonly startedAt?: Milliseconds;
-  /** E15: the `Raft.settledTerm` with which any earlier run has ended. */
+  /** The `Raft.settledTerm` that an earlier run recorded at shutdown (rule E15). */
   readonly settledTerm?: Term | undefined;
   /** P1: whether the host reports normal entries as durable before they are synced. Default: false. */
   readonly unsynced?: boolean;
-  /** P2: whether `log` may lack acknowledged entries, after a power failure. Default: false. */
+  /** Whether a power failure may have removed acknowledged entries from `log` (rule P2). Default: false. */
   readonly incomplete?: boolean;
 }
 
@@ -301,7 +301,7 @@ export interface ReadState {
 
 /** A change of the read lease of this peer. */
 export interface ReadLeaseChange {
-  /** The end of the lease, or 0. Unless it is 0, the host has the keys of all new entries marked (rule F3). */
+  /** When the lease expires, or 0. While nonzero, the keys that new entries change must be marked (rule F3). */
   readonly until: Milliseconds;
   /** F4: if it is set, all keys count as marked up to this index, and the marks of later entries are dropped. */
   readonly boundIndex: LogIndex | undefined;
@@ -312,13 +312,13 @@ export interface ReadLeaseChange {
  * fields, and only then advances the native log.
  */
 export interface Ready {
-  /** The end of the lease, to publish before any other step. 0 if there is none, undefined if unchanged. */
+  /** The new lease expiry, to publish before any other step. 0 if there is no lease, undefined if unchanged. */
   readonly leaseUntil: Milliseconds | undefined;
   /** Set if the read lease changed. The host publishes it and the marks before it sends any message. */
   readonly readLease: ReadLeaseChange | undefined;
   /** Set if role, leader or term changed. */
   readonly status: RaftStatus | undefined;
-  /** Messages to send at once. */
+  /** Messages to send immediately. */
   readonly messages: readonly Message[];
   readonly reads: readonly ReadState[];
   /** Followers that need a snapshot. The host sends one and calls `snapshotSent` or `snapshotFailed`. */
@@ -340,8 +340,8 @@ export interface RaftStatus {
 }
 
 /**
- * Why a proposal was refused. `busy`: too many bytes are uncommitted, leadership is being transferred, or
- * another change of the members is in progress.
+ * Why a proposal was rejected. `busy`: too many bytes are uncommitted, or a leadership transfer or another membership
+ * change is in progress.
  */
 export type ProposalRefusal = 'notLeader' | 'busy';
 
@@ -354,7 +354,7 @@ export type SnapshotVerdict = 'refused' | 'keepLog' | 'dropLog';
 /** What a leader knows about one follower. */
 export interface FollowerStatus {
   readonly id: MemberId;
-  /** Whether it votes. Otherwise it is a replica. */
+  /** Whether the follower is a voter, rather than a replica or spare. */
   readonly votes: boolean;
   /** The highest index known to be durable on the follower. */
   readonly match: LogIndex;
@@ -363,6 +363,6 @@ export interface FollowerStatus {
   readonly lostState: boolean;
   /** H7: the follower has dropped its data, and needs a snapshot that is not older than its commit index. */
   readonly lacksData?: boolean;
-  /** G9: the follower still has to apply many committed entries, and would do that before it serves as the leader. */
+  /** The follower has a large backlog of unapplied entries, which it would have to apply before leading (rule G9). */
   readonly isReplaying: boolean;
 }

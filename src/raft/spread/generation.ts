@@ -1,23 +1,26 @@
 /**
- * With `copies`, generations let one shard continue after it has lost its majority, while the rest of the cluster keeps running.
+ * Under partial replication (`copies`), generations let one shard recover from losing its majority while the rest of
+ * the cluster keeps running.
  *
- * Other processes may have committed entries that the survivor lacks. If the survivor reused their indexes, each part of
- * such a process would have to go back: its log, its keys, its read barriers. So a recovery only goes forward. It
- * continues at a term and an index above all that the previous generation can have reached. Every other process is then
- * an ordinary follower that lags, and a snapshot replaces its state.
+ * Other processes may have committed entries that the survivor does not have. If the survivor reused those indexes,
+ * such a process would have to roll back its log, keys and read barriers. So a recovery only moves forward: it resumes
+ * at a term and index above any that the previous generation can have reached. Every other process is then an ordinary
+ * lagging follower, and a snapshot replaces its state.
  */
 import type { SnapshotMark, Term } from '../types.js';
 
 /**
- * The terms and indexes of one generation. At 10,000 entries a second, they last for 30 years. The safe integers have room
- * for 900 generations. It is a multiple of the span in `raft/generation.ts`, so a recovery also begins a generation of the roll calls.
+ * The number of terms and indexes in one generation: 30 years' worth at 10,000 entries per second. The safe integers
+ * have room for 900 generations. This is a multiple of the span in `raft/generation.ts`, so a recovery also starts a
+ * new roll call generation.
  */
 const SPAN = 10_000_000_000_000;
 
 /**
- * The generations that one cluster id can use in each shard. A recovery of shard 0 creates a new cluster id, and begins the
- * next block of this size. The lost members can continue the previous cluster meanwhile, and even recover shards there. If
- * both clusters could give out the same generation, two different logs would have the same terms and indexes.
+ * How many generations one cluster id can use in each shard. A recovery of shard 0 creates a new cluster id and starts
+ * the next block of this size. Meanwhile, the lost members may keep the previous cluster running, and even recover
+ * shards there. If both clusters could assign the same generation, two different logs would have the same terms and
+ * indexes.
  */
 export const GENERATIONS_PER_CLUSTER = 30;
 

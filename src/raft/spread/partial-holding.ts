@@ -5,19 +5,19 @@ import type { Progress } from '../progress.js';
 import type { FollowerStatus, HeartbeatReply, LogIndex, Milliseconds, SnapshotMark } from '../types.js';
 
 /**
- * A process drops its data only after it has neither requested nor received entries for this time. A leader that still
- * takes it for a follower may have given it a vote, in an entry that has not arrived yet.
+ * A process drops its data only after it has neither requested nor received entries for this long. A leader that still
+ * considers it a follower may have made it a voter, in an entry that has not arrived yet.
  */
 const QUIET_MS = 1_000;
 
 /**
- * Whether this process follows the log and has the data (rules H1 and H7).
+ * Tracks whether this process follows a shard's log and hosts its data under partial replication (rules H1 and H7).
  *
- * A drop removes only the data. The term, the vote, the promise and the end of the log stay, so the process replies
- * to each candidate as it would have before. It may still be a voter in the configuration of a candidate that lags.
+ * Dropping a shard removes only the data. The term, vote, lease promise and last log position are kept, so the process
+ * answers candidates just as before. It may still be a voter in the configuration of a lagging candidate.
  */
 export class PartialHolding extends Holding {
-  /** Whether a process without a vote receives the log only if it asks for it. */
+  /** Whether non-voters receive the log only if they request it. */
   readonly isOnRequest: boolean;
   #isWanted: boolean | undefined;
   #isDropped = false;
@@ -50,7 +50,10 @@ export class PartialHolding extends Holding {
     return !this.#isDropped && super.hasState;
   }
 
-  /** H1: a process that receives no entries learns of a leader only from a heartbeat. */
+  /**
+   * Sends the first heartbeat immediately if some processes get no entries: only a heartbeat tells them who leads
+   * (rule H1).
+   */
   override firstHeartbeatAt(regularAt: () => Milliseconds): Milliseconds {
     return this.isOnRequest ? this.core.now : regularAt();
   }
@@ -72,11 +75,14 @@ export class PartialHolding extends Holding {
   override requested(follower: Progress, votes: boolean, reply: HeartbeatReply): void {
     const { log, now } = this.core;
     this.#requests.set(follower, reply);
-    // A follower that asks again later must not count as current before it has replied to entries (rule C3).
+    // A follower that requests the log again later must not count as caught up until it acknowledges entries (rule C3).
     if (this.supplyOf(follower, votes) === Supply.nothing) log.native.probeEnd(now, follower.id);
   }
 
-  /** Heartbeats use the other connection, so a reply from before the load can still arrive. It would cause another snapshot. */
+  /**
+   * Clears `lacksData`, and ignores replies to earlier heartbeats. Heartbeats use a separate connection, so a reply
+   * sent before the snapshot was loaded can still arrive, and would trigger another snapshot.
+   */
   override loaded(follower: Progress): void {
     const request = this.#requests.get(follower);
     if (!request?.lacksData) return;
@@ -90,12 +96,15 @@ export class PartialHolding extends Holding {
     return { wantsLog: needsLog, lacksData: this.#isDropped && this.core.installing === undefined };
   }
 
-  /** H7: a process without data also needs the snapshot at its own commit index. */
+  /** A process that has dropped its data also needs a snapshot that is exactly at its commit index (rule H7). */
   override needs(mark: SnapshotMark): boolean {
     return this.#isDropped ? mark.index >= this.core.commit : super.needs(mark);
   }
 
-  /** H11: commits the log of the last copy. Its last entries may have been acknowledged without its knowledge. */
+  /**
+   * Commits the survivor's whole log in a recovery (rule H11). The lost leader may have acknowledged the last entries
+   * to clients without this process knowing.
+   */
   commitOwnLog(): void {
     if (this.hasState) this.core.log.native.commitAll();
   }
@@ -116,8 +125,9 @@ export class PartialHolding extends Holding {
   }
 
   /**
-   * Whether this process requests the log. A voter does so until it knows that its removal is committed. After a restart or
-   * {@link want}, a process also follows until its entries are applied, because a drop cannot remove entries that may be uncommitted.
+   * Whether this process requests the log. A voter does so until it knows that its removal is committed. After a
+   * restart or {@link want}, a process also keeps following until its entries are committed, because a drop cannot
+   * remove entries that may be uncommitted.
    */
   get needsLog(): boolean {
     const { commit, log } = this.core;
@@ -125,13 +135,16 @@ export class PartialHolding extends Holding {
     return !this.isDropped && commit < Math.min(this.#openIndex, log.lastIndex);
   }
 
-  /** Whether this process has the log or loads a snapshot, so that a leader can find it current and make it a voter (rule C3). */
+  /**
+   * Whether this process has the log or is loading a snapshot, so that a leader could consider it caught up and make it
+   * a voter (rule C3).
+   */
   get hasLog(): boolean {
     const { installing, log } = this.core;
     return installing !== undefined || (!this.isDropped && log.lastIndex > 0);
   }
 
-  /** Whether this process has data that it does not need, and is at rest. */
+  /** Whether this process has data that it no longer needs, and is idle enough to drop it. */
   get mayDrop(): boolean {
     const { role, installing, applied, log } = this.core;
     if (this.#isWanted !== false || this.isDropped || this.needsLog) return false;
@@ -144,23 +157,25 @@ export class PartialHolding extends Holding {
   }
 
   /**
-   * Records whether the host wants the log. In any case, the process requests it again if its last entries prevent the drop.
-   * A process that has ceased to follow learns of their commit from the heartbeats of the leader that has sent them. If that
-   * leader fails first, only an `append` of the next one can confirm or replace these entries. Without it, their values would
-   * stay in the files for ever.
+   * Records whether the host wants the log. Either way, the process requests the log again if uncommitted entries block
+   * the drop. A process that has stopped following learns that its last entries are committed from the heartbeats of
+   * the leader that sent them. If that leader fails first, only an `append` from the next leader can confirm or replace
+   * the entries. Without that `append`, their values would stay on disk forever.
    */
   want(isWanted: boolean): void {
     this.#isWanted = isWanted;
     if (this.#isQuiet) this.#openIndex = this.core.log.lastIndex;
   }
 
-  /** This process has asked for the log, or has received entries or a part of a snapshot. */
+  /**
+   * Restarts the `QUIET_MS` wait, because this process has requested the log or received entries or a snapshot chunk.
+   */
   override noteUse(at = this.core.now): void {
     this.#usedAt = Math.max(this.#usedAt, at);
   }
 }
 
-/** Returns the holding of a Raft core that was created with a {@link PartialHolding}. */
+/** Returns the {@link PartialHolding} of a Raft core. Throws if the shard was opened without `copies`. */
 export function holdingOf({ holding }: { readonly holding: Holding }): PartialHolding {
   if (holding instanceof PartialHolding) return holding;
   throw new TypeError('the shard was opened without the option copies');
