@@ -10,15 +10,15 @@ enum State {
     /// The next entry starts as soon as it is committed.
     #[default]
     Idle,
-    /// Another thread executes the next entry, with outcomes for this session. Meanwhile the host continues with
-    /// heartbeats and votes (rule G4).
+    /// Another thread is executing the next entry, and collects the outcomes for this session. Meanwhile, the host
+    /// keeps handling heartbeats and votes (rule G4).
     Executing(SessionId),
-    /// The host has to see the state after the last entry. These outcomes wait for it, so that whatever the host
-    /// sends for the entry is on its way before the replies.
+    /// The host must inspect the state after the last entry before the next one starts. The entry's outcomes are held
+    /// back until then, so that anything the host sends for the entry goes out before the replies.
     Paused(SessionId, Vec<u8>),
 }
 
-/// How far the state machine has come with the present entry.
+/// The state machine's progress on the current entry.
 #[derive(Debug, Default)]
 pub struct Applying {
     state: State,
@@ -27,7 +27,7 @@ pub struct Applying {
 }
 
 impl Applying {
-    /// While an entry is being executed, returns the session of its outcomes, or 0 if none are needed.
+    /// While an entry is executing, returns the session whose outcomes are collected, or 0 if none are needed.
     pub fn executing(&self) -> Option<SessionId> {
         match self.state {
             State::Executing(session) => Some(session),
@@ -42,7 +42,7 @@ impl Applying {
 }
 
 impl<M: Machine> ShardLog<M> {
-    /// Whether a committed entry can start now. None does while a snapshot replaces the keys.
+    /// Whether a committed entry can be applied now. None can while a snapshot is being installed.
     pub(super) fn can_apply(&self) -> bool {
         self.entries.applied() < self.entries.commit()
             && matches!(self.applying.state, State::Idle)
@@ -50,8 +50,9 @@ impl<M: Machine> ShardLog<M> {
             && !self.conditions.has(Condition::Installing)
     }
 
-    /// Applies entries until `is_late`. A peer that catches up can have seconds of committed entries. If it applied them
-    /// in one step, all shards would miss their heartbeats and votes (rule G4).
+    /// Applies entries until `is_late` reports that the time budget is spent. A peer that is catching up can have
+    /// seconds of committed entries, and applying them in one step would make all shards miss their heartbeats and
+    /// votes (rule G4).
     pub(super) fn apply(&mut self, now: Ms, is_late: &impl Fn() -> bool) -> Result<(), Fault> {
         while self.can_apply() {
             let (index, session) = (self.entries.applied() + 1, self.own.local_session().unwrap_or(0));
@@ -76,7 +77,7 @@ impl<M: Machine> ShardLog<M> {
         Ok(())
     }
 
-    /// The state machine has finished the entry. Only now may the leader announce its commit (rule R6).
+    /// Called when the state machine has finished an entry. Only now may the leader announce its commit (rule R6).
     pub fn finish_entry(&mut self, now: Ms, outcomes: Cow<'_, [u8]>) -> Result<(), Fault> {
         let State::Executing(session) = std::mem::take(&mut self.applying.state) else {
             return invariant(false, "only an entry that was started is finished");
@@ -97,7 +98,9 @@ impl<M: Machine> ShardLog<M> {
         self.own.applied(now, index, session, &outcomes)
     }
 
-    /// The first entry of a term begins a lease and ends a failover. A comparison needs the digest at its index (rule D6).
+    /// Whether to pause after `entry` so that the host can inspect the state. For example, the first entry of a term
+    /// starts the lease and completes a failover, and a digest comparison needs the digest at exactly its index
+    /// (rule D6).
     fn concerns_host(&self, entry: &Entry) -> bool {
         self.conditions.has(Condition::ReportsEntries)
             || entry.term > self.applying.reported_term
@@ -112,7 +115,7 @@ impl<M: Machine> ShardLog<M> {
             .is_some_and(is_comparison)
     }
 
-    /// The host has seen the state after the last entry, so its outcomes can leave, and the next one can start.
+    /// Delivers the held-back outcomes and lets the next entry start. Called once the host has inspected the state.
     pub fn resume(&mut self, now: Ms) -> Result<(), Fault> {
         let State::Paused(session, outcomes) = std::mem::take(&mut self.applying.state) else {
             return invariant(false, "only a paused log is resumed");

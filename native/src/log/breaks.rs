@@ -1,22 +1,23 @@
-//! Deliberate defects, which the simulator has to find. `test/sim/log-breaks.ts` makes most of them by wrong calls. These
-//! are the rules that no call can break. Only a build with the feature `breaks` contains their switch.
+//! Fault injection: deliberate bugs that the simulator must detect. `test/sim/log-breaks.ts` injects most of them by
+//! misusing the API. The ones here cannot be triggered that way, and can only be enabled in a build with the `breaks`
+//! feature.
 
-/// One wrong rule. `SWITCHES` in `test/sim/switches.ts` has the same order.
+/// An injected bug. Must be in the same order as `SWITCHES` in `test/sim/switches.ts`.
 #[derive(Clone, Copy)]
 pub(crate) enum Break {
-    /// Entries of an earlier term commit by count (rule R5).
+    /// The leader commits entries of an earlier term by counting replicas (violates rule R5).
     CommitOldTerm,
-    /// An `append` truncates the uncommitted entries that it overlaps, equal or not (rule R1).
+    /// An `append` truncates the uncommitted entries that it overlaps, even if they match (violates rule R1).
     TruncateWithoutCompare,
     /// `requests/own/spread.rs` accepts an outcome although an earlier one is missing.
     OutcomeAfterGap,
-    /// A log file keeps the entries after a snapshot that they contradict (rule S3).
+    /// A log file keeps the entries after a snapshot even though they conflict with it (violates rule S3).
     MarkKeepsConflict,
 }
 
 #[cfg(feature = "breaks")]
 thread_local! {
-    /// The number of the rule that all logs of this thread break.
+    /// The [`Break`] that is enabled for all logs on this thread, as its discriminant.
     pub static BROKEN: std::cell::Cell<Option<u32>> = const { std::cell::Cell::new(None) };
 }
 

@@ -1,19 +1,19 @@
-//! The facts of the host on which the log depends, and the events for which the host waits.
+//! Flags by which the host tells the log about its own state, and subscribes to events.
 
-/// One fact or request of the host. `CONDITIONS` in `src/raft/native-log.ts` has the same order.
+/// A flag set by the host. Must be in the same order as `Condition` in `src/raft/native-log.ts`.
 #[derive(Clone, Copy, Debug)]
 pub enum Condition {
-    /// The current term is not on the disk yet, so no reply may leave (section 2.11).
+    /// The current term is not durable yet, so no `appendReply` may be sent (section 2.11).
     TermUnsynced,
-    /// The leader transfers its leadership, so it appends no requests (rule E9).
+    /// A leadership transfer is in progress, so the leader appends no requests (rule E9).
     Transferring,
     /// A snapshot is being loaded, so entries are neither accepted nor applied (rule S3).
     Installing,
-    /// Never set by default: see `spread.rs`.
+    /// This process has dropped the shard's data. Only set under partial replication: see `spread.rs`.
     Dropped,
     /// This process has a read lease, so it marks the keys of each new entry (rule F3).
     Marking,
-    /// The queue of the disk is full, so a leader appends no requests. The log reports when this has to change.
+    /// The disk queue is full, so a leader appends no requests. The log notifies the host when this flag is outdated.
     DiskFull,
     /// The host needs the state at a single index, so no further entry is started (rule S1).
     ApplyHeld,
@@ -23,9 +23,10 @@ pub enum Condition {
     ReportsReplies,
     /// The host wants to be called when entries were applied.
     ReportsApplied,
-    /// The host wants to be called between any two entries, and to see all `propose` frames. Never set by default: see `spread.rs`.
+    /// The host wants to be called after every entry, and to see all `propose` frames. Only set under partial
+    /// replication: see `spread.rs`.
     ReportsEntries,
-    /// The host wants to be called before new requests of this process leave.
+    /// The host wants to be called before new requests from this process are sent.
     ReportsRequests,
     /// The log is larger than the data, so a leader sends a snapshot to a follower with an empty log (rule S6).
     LogExceedsData,

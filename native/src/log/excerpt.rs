@@ -13,15 +13,15 @@ const ENTRY_HEADER_BYTES: usize = 12;
 pub struct Excerpt {
     /// The encoded entries.
     pub bytes: Vec<u8>,
-    /// The index of the last one.
+    /// The index of the last entry.
     pub last: Index,
-    /// The latest wall clock in them, or 0 if none has a payload.
+    /// The latest wall-clock time in the entries, or 0 if none has a payload.
     pub wall_ms: i64,
 }
 
 impl Excerpt {
-    /// Copies the entries after `after` up to `until`, and ends early with the entry that reaches `bytes_max`. Returns
-    /// `None` unless the log has all of that range.
+    /// Copies the entries in `(after, until]`, stopping early after the entry that reaches `bytes_max`. Returns `None`
+    /// unless the log has the whole range.
     pub fn of(entries: &Entries, after: Index, until: Index, bytes_max: usize) -> Option<Excerpt> {
         if after < entries.base().index || after > until || until > entries.last_index() {
             return None;

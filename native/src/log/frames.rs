@@ -1,4 +1,4 @@
-//! The frames of the log. `src/net/codec/frame.ts` has the header of all frames, and the other kinds.
+//! The log's wire format. `src/net/codec/frame.ts` defines the common frame header and the other frame kinds.
 //!
 //! ```text
 //! frame:       length of the rest u32, version u8, kind u8, shard u16, crc u32, inverted length u32, body
@@ -16,23 +16,24 @@ use crate::replica::{Control, Cursor, MalformedPayload as Malformed, SessionId, 
 use crc_fast::{CrcAlgorithm, Digest};
 use smallvec::SmallVec;
 
-/// The kind of the frames with a Raft message.
+/// The frame kind for a Raft message.
 pub const MESSAGE: u8 = 7;
-/// The kind of the frames with session runs for the leader.
+/// The frame kind for session runs (batches of one session's requests) sent to the leader.
 pub const PROPOSE: u8 = 8;
-/// The kind of the empty frame by which a peer refuses session runs.
+/// The frame kind by which a peer rejects session runs. The frame has no body.
 pub const PROPOSE_REPLY: u8 = 9;
 /// The largest number of entries in one `append`.
 pub const ENTRIES_MAX: u64 = 65_536;
 
-/// Far above any run of a correct process (rule X6). An entry near the limit of frames could never be sent.
+/// Far larger than any run that a correct process sends (rule X6). An entry close to the frame size limit could never
+/// be replicated.
 const RUN_BYTES_MAX: usize = 16 * 1024 * 1024;
 const VERSION: u8 = 1;
 const HEADER_BYTES: usize = 16;
 const MEMBER_ID_BYTES: usize = 6;
 const APPEND: u8 = 7;
 const APPEND_REPLY: u8 = 8;
-/// JavaScript represents the integers below this one exactly.
+/// Integers below this are exactly representable in JavaScript.
 const COUNT_END: u64 = 1 << 53;
 
 /// A complete frame with a valid checksum.
@@ -47,8 +48,8 @@ pub struct Frame<'a> {
 }
 
 impl<'a> Frame<'a> {
-    /// Returns the frame at the start of `bytes`, and the bytes after it. Returns `None` if it is incomplete, damaged
-    /// or of another kind. The host then decodes it, and reports any error.
+    /// Returns the frame at the start of `bytes`, and the bytes after it. Returns `None` if the frame is incomplete,
+    /// corrupt or of another kind. The host then decodes it and reports any error.
     pub fn split(bytes: &'a [u8]) -> Option<(Frame<'a>, &'a [u8])> {
         let &[
             l0,
@@ -112,7 +113,7 @@ pub struct Append {
     pub commit: Index,
     /// The leader's clock. The reply repeats it (rule E8).
     pub sent_at: Ms,
-    /// Whether the follower replies only to refuse the message (rule R10).
+    /// If set, the follower replies only to reject the message (rule R10).
     pub is_quiet: bool,
 }
 
@@ -123,18 +124,18 @@ pub struct ReceivedEntry<'a> {
     pub mark: Mark,
     /// What `data` contains.
     pub kind: EntryKind,
-    /// A part of the frame.
+    /// The entry's data, borrowed from the frame.
     pub data: &'a [u8],
 }
 
-/// Acknowledges or refuses an `append`.
+/// Acknowledges or rejects an `append`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct AppendReply {
-    /// The durable index that matches the leader's log. In a refusal, the refused previous index.
+    /// The highest durable index that matches the leader's log. In a rejection, the previous index that did not match.
     pub index: Index,
-    /// Set in a refusal: the last entry that may still match (rule R2).
+    /// Set in a rejection: the last entry that may still match (rule R2).
     pub hint: Option<Mark>,
-    /// The time in the `append`.
+    /// The `sent_at` of the `append`, echoed back.
     pub sent_at: Ms,
 }
 
@@ -171,7 +172,7 @@ fn write_mark(mark: Mark, out: &mut Vec<u8>) {
     out.extend(mark.term.to_le_bytes());
 }
 
-/// Appends `bytes` after their length.
+/// Appends `bytes` with a length prefix.
 pub(super) fn write_sized(bytes: &[u8], out: &mut Vec<u8>) {
     out.extend((bytes.len() as u32).to_le_bytes());
     out.extend_from_slice(bytes);
@@ -278,7 +279,7 @@ impl<'a> Fields<'a> {
         for _ in 0..count {
             let mark = self.mark()?;
             self.require(mark.index == before.index + 1, "the next index")?;
-            // A log with an entry above the stored term would be refused at the next start.
+            // An entry with a term above the stored term would make the log fail validation at the next startup.
             self.require((before.term..=term).contains(&mark.term), "a term in order")?;
             let kind = EntryKind::from_code(self.byte()?).ok_or(self.0.error("a kind of entry"))?;
             let data = self.0.sized("the data of an entry")?;
@@ -325,8 +326,8 @@ pub struct Proposal<'a> {
     pub session: SessionId,
 }
 
-/// Parses a proposal with all of its requests. The leader copies the runs into an entry as they are, so a malformed
-/// one would be committed, and then fault every peer at every start.
+/// Parses and validates a proposal, including every request in it. The leader copies the runs into an entry verbatim,
+/// so a malformed run would be committed, and would then fault every peer on every startup.
 pub fn parse_proposal(body: &[u8]) -> Result<Proposal<'_>, Malformed> {
     let (mut fields, mut proposal) = (Fields(Cursor { bytes: body, at: 0 }), Proposal::default());
     while fields.0.at < body.len() {

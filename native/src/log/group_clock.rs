@@ -4,14 +4,13 @@
 use super::Ms;
 use crate::replica::Clocks;
 
-/// The group clock approaches the wall clock by at most this part of the elapsed time.
+/// The maximum slew towards the wall clock, as a fraction of the elapsed time.
 const SLEW: f64 = 0.005;
-/// Entries contain the difference between the two clocks in steps of this size. Expiry times are converted by this
-/// difference, so they read as they were set while it is constant. The clocks of two leaders often differ by some
-/// milliseconds.
+/// Entries record the offset between the wall clock and the group clock in steps of this size. Expiry times are
+/// converted with that offset, so they read back exactly as they were set as long as it stays constant. Without
+/// rounding it would not: the clocks of two leaders often differ by a few milliseconds.
 const STEP_MS: f64 = 1_000.0;
-/// The difference in entries changes when its error exceeds this value. It is more than half a step, so that the
-/// difference does not alternate.
+/// The recorded offset changes when it is off by more than this. More than half a step, so that it does not flap.
 const TOLERANCE_MS: f64 = 600.0;
 
 /// The clocks of this machine, as the host has read them.
@@ -21,11 +20,11 @@ pub struct Time {
     pub now: Ms,
     /// Unix time in milliseconds.
     pub wall_ms: f64,
-    /// Whether the wall clock is accepted (rule D3).
+    /// Whether the wall clock is trusted. It may be wrong shortly after a boot (rule D3).
     pub is_wall_accepted: bool,
 }
 
-/// [`Clocks`] with fractions, so that rounding errors do not add up.
+/// [`Clocks`] with fractional milliseconds, so that rounding errors do not accumulate.
 #[derive(Clone, Copy, Debug)]
 struct Exact {
     group_ms: f64,
@@ -54,19 +53,19 @@ pub struct GroupClock {
     known: Option<Exact>,
     /// When `known` was current, on the lease clock.
     known_at: Ms,
-    /// The difference between the wall clock and the group clock, as entries contain it.
+    /// The offset of the wall clock from the group clock, as recorded in entries.
     offset_ms: f64,
     /// The time in the newest log entry.
     logged: Option<Clocks>,
-    /// Whether `known` is from an earlier run, and this process has neither led nor heard a leader since.
+    /// Whether `known` is from before a restart, and this process has neither led nor heard from a leader since.
     is_recovered: bool,
     /// Whether the machine has not been rebooted since that run.
     is_same_boot: bool,
 }
 
 impl GroupClock {
-    /// Continues from the newest time in storage. The length of the outage is not known yet, so [`GroupClock::read`]
-    /// adds it later, unless a leader is heard first.
+    /// Resumes from the latest stored time. The length of the outage is not known yet, so [`GroupClock::read`] adds it
+    /// later, unless this process hears from a leader first.
     pub fn recovered(now: Ms, stored: Clocks, is_same_boot: bool) -> GroupClock {
         let known = Exact {
             outage_pending: stored.trusted_ms > 0,
@@ -82,23 +81,24 @@ impl GroupClock {
         }
     }
 
-    /// Follows a log entry or snapshot.
+    /// Updates the clock from a log entry or snapshot.
     pub fn observe_entry(&mut self, now: Ms, clocks: Clocks) {
         self.logged = Some(clocks);
         self.observe(now, clocks);
     }
 
-    /// Follows the clocks of a leader. Messages can arrive late, so an older time is ignored. The exception is the
-    /// first time after a restart: that leader knows whether there was an outage, and the stored time does not.
+    /// Updates the clock from a leader's clocks. Messages can arrive late, so an older time is ignored. The exception
+    /// is the first time heard after a restart: that leader knows whether there was an outage, and the stored time does
+    /// not.
     pub fn observe(&mut self, now: Ms, clocks: Clocks) {
         let heard = Exact::from(clocks);
         let lead_ms = self.known.map(|known| known.group_ms - heard.group_ms);
         if lead_ms.is_some_and(|ms| ms >= 0.0) && !self.is_recovered {
             return;
         }
-        // The stored time can be ahead of the leader's, for example from an entry that was never committed. The group
-        // clock must not fall, so it keeps this lead. The lead counts as added time, by which sessions do not age
-        // (rule X4).
+        // The stored time can be ahead of the leader's, for example if it came from an entry that never committed. The
+        // group clock must not run backwards, so it stays ahead by that much. The difference goes into `added_ms`,
+        // which does not count towards session expiry (rule X4).
         let lead_ms = lead_ms.unwrap_or(0.0).max(0.0);
         self.known = Some(Exact {
             group_ms: heard.group_ms + lead_ms,
@@ -110,7 +110,7 @@ impl GroupClock {
         self.is_recovered = false;
     }
 
-    /// Returns the present time, for a leader.
+    /// Returns the current time, for a leader to put into an entry or heartbeat.
     pub fn read(&mut self, time: Time) -> Clocks {
         let exact = match self.known {
             Some(before) => self.advanced(before, time),
@@ -128,14 +128,14 @@ impl GroupClock {
         self.rounded(exact)
     }
 
-    /// Whether the peers need an entry to learn of an added outage, or of a wall clock that was set.
+    /// Whether the followers need a new entry to learn that an outage was added or the wall clock was stepped.
     pub fn differs_from_log(&self, present: Clocks) -> bool {
         let facts = |clocks: Clocks| (clocks.added_ms, clocks.wall_ms.wrapping_sub(clocks.group_ms));
         self.logged.is_some_and(|logged| facts(logged) != facts(present))
     }
 
-    /// The group clock follows the lease clock, and only drifts slowly towards an accepted wall clock. If it followed
-    /// a wall clock that is set forward, keys would expire early.
+    /// Advances the group clock by the elapsed lease-clock time, and slews it towards the wall clock if that is
+    /// trusted. Following a wall clock that is stepped forward would expire keys early.
     fn advanced(&self, before: Exact, time: Time) -> Exact {
         let elapsed_ms = (time.now - self.known_at).max(0.0);
         let missing_ms = self.missing_ms(before, elapsed_ms, time);
@@ -161,11 +161,11 @@ impl GroupClock {
         }
     }
 
-    /// Returns the part of the last outage that the group clock does not count yet, as far as it is known.
+    /// Returns how much of the last outage the group clock has yet to add, as far as that is known.
     ///
-    /// After a boot, the wall clock can be wrong by years, and a jump would expire keys for ever. So the outage is
-    /// added when the wall clock is accepted, by comparison with the last accepted one. Without a reboot, the wall
-    /// clock is the same that wrote the last entry, so its progress counts at once.
+    /// After a boot, the wall clock can be off by years, and a jump would expire keys irreversibly. So the outage is
+    /// only added once the wall clock is trusted, measured from the last trusted reading. Without a reboot, the wall
+    /// clock is the one that stamped the last entry, so its progress counts immediately.
     fn missing_ms(&self, before: Exact, elapsed_ms: f64, time: Time) -> f64 {
         if before.outage_pending && time.is_wall_accepted {
             return (time.wall_ms - before.trusted_ms - elapsed_ms).max(0.0);
@@ -173,14 +173,14 @@ impl GroupClock {
         if !self.is_recovered || !self.is_same_boot {
             return 0.0;
         }
-        // Without a reboot, the outage cannot be longer than the uptime. That limits the jump if the wall clock was
-        // set meanwhile.
+        // Without a reboot, the outage cannot be longer than the uptime. That bounds the jump if the wall clock was
+        // stepped meanwhile.
         (time.wall_ms - before.wall_ms - elapsed_ms)
             .max(0.0)
             .min(time.now)
     }
 
-    /// Returns whole milliseconds, and the difference between the clocks in steps.
+    /// Rounds the clocks to whole milliseconds, and their offset to a multiple of `STEP_MS`.
     fn rounded(&mut self, exact: Exact) -> Clocks {
         let offset_ms = exact.wall_ms - exact.group_ms;
         if (offset_ms - self.offset_ms).abs() > TOLERANCE_MS {

@@ -5,10 +5,10 @@ use crate::sync::{AtomicU64, Ordering};
 use std::collections::VecDeque;
 use std::fmt;
 
-/// The requests for one log on disk, and how many of them are finished.
+/// The disk requests of one log, and how many of them have completed.
 ///
-/// Only the shard worker adds requests, and the disk finishes them in the same order. So the position of a request is
-/// its number, starting at 1, and a single counter reports all progress.
+/// Only the shard worker adds requests, and the disk thread completes them in order. So a request's position, starting
+/// at 1, serves as its sequence number, and a single counter reports all progress.
 pub struct LogQueue<T> {
     requests: Queue<T>,
     added: AtomicU64,
@@ -24,7 +24,7 @@ impl<T> fmt::Debug for LogQueue<T> {
 }
 
 impl<T> LogQueue<T> {
-    /// Creates a queue that [is full](LogQueue::is_full) at `bytes_max`. `wake` wakes the thread that takes the requests.
+    /// Creates a queue that [is full](LogQueue::is_full) at `bytes_max`. `wake` wakes the consumer thread.
     pub fn new(bytes_max: u64, wake: Option<Wake>) -> LogQueue<T> {
         let requests = Queue::default();
         requests.set_wake(wake);
@@ -37,10 +37,11 @@ impl<T> LogQueue<T> {
         }
     }
 
-    /// Adds a request that holds `bytes`, and returns its number. The disk may not see it before [`LogQueue::wake`].
+    /// Adds a request of size `bytes`, and returns its sequence number. The disk thread may not see the request until
+    /// [`LogQueue::wake`].
     ///
-    /// A full queue still accepts it, because Raft has already decided to store it. The leader stops appending instead, and
-    /// limits what it sends to each follower.
+    /// A full queue still accepts the request, because Raft has already decided to store it. Backpressure comes from
+    /// the leader instead, which stops appending and limits what it sends to each follower.
     pub fn add(&self, request: T, bytes: u64) -> u64 {
         self.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
         let number = self.added.fetch_add(1, Ordering::Relaxed) + 1;
@@ -53,12 +54,12 @@ impl<T> LogQueue<T> {
         self.requests.wake();
     }
 
-    /// The number of the newest request.
+    /// The sequence number of the newest request.
     pub fn added(&self) -> u64 {
         self.added.load(Ordering::Relaxed)
     }
 
-    /// The number of the newest finished request. Its records and all earlier ones count as durable.
+    /// The sequence number of the last completed request. Its records and all earlier ones count as durable.
     pub fn finished(&self) -> u64 {
         self.finished.load(Ordering::Acquire)
     }
@@ -78,9 +79,9 @@ impl<T> LogQueue<T> {
         self.requests.take(taken);
     }
 
-    /// For the disk thread: the requests up to `number` are finished, and no longer hold `bytes`.
+    /// For the disk thread: completes the requests up to `number`, and releases their `bytes`.
     pub fn finish(&self, number: u64, bytes: u64) {
-        // The size goes down first. A shard worker that sees the new number must also see that the queue has room again,
+        // Release the bytes first. A shard worker that sees the new number must also see that the queue has room again,
         // because no later event would make it check.
         self.queued_bytes.fetch_sub(bytes, Ordering::Relaxed);
         self.finished.fetch_max(number, Ordering::Release);

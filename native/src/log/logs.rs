@@ -1,5 +1,5 @@
-//! The logs of all shards of a process. They share the mailbox of the callers and one buffer for each peer, so the
-//! wake-ups and system calls of a turn do not grow with the number of shards.
+//! The logs of all shards of a process. They share one mailbox and one output buffer per peer, so the number of
+//! wake-ups and system calls per event loop turn does not grow with the number of shards.
 
 use super::frames::Frame;
 use super::outbox::Outbox;
@@ -10,30 +10,30 @@ use super::{
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-/// The result of [`Logs::advance`] if there is more work as soon as the host has taken the frames and reports.
+/// Returned by [`Logs::advance`] to be called again immediately, once the host has taken the frames and reports.
 pub const AT_ONCE: Ms = LONG_AGO;
 
 /// The logs of one process.
 pub struct Logs<M> {
-    /// By the number of the shard. The host opens them in any order.
+    /// Indexed by shard number. The host may open the shards in any order.
     shards: Vec<Option<ShardLog<M>>>,
     /// The logs between [`Logs::suspend`] and [`Logs::continue_suspended`].
     suspended: BTreeMap<u16, ShardLog<M>>,
     /// When each shard needs its next step.
     step_at: Vec<Ms>,
-    /// The shard with which the next call begins. It rotates, so that a busy shard cannot use all time and all room in
-    /// the outbox at the cost of the same others (rule G3).
+    /// The shard that the next [`Logs::advance`] starts with. Rotates, so that a busy shard cannot keep starving the
+    /// same shards of time and outbox space (rule G3).
     first: usize,
     mailbox: Arc<Mailbox>,
-    /// Keeps its memory between the calls.
+    /// Scratch buffer, kept to reuse its allocation.
     calls: VecDeque<Call>,
     /// The frames that the host has to send after each [`Logs::advance`].
     pub outbox: Outbox,
-    /// The shards at which the host has to look after each [`Logs::advance`].
+    /// The shards that need the host's attention after each [`Logs::advance`].
     pub reports: VecDeque<u16>,
-    /// The shards that have left an entry to another thread. The host waits for its end.
+    /// The shards that have handed an entry to another thread. The host waits for that entry to finish.
     pub executing: VecDeque<u16>,
-    /// The shards whose state may have changed, with one bit for each. The host clears it.
+    /// Bitmask of the shards whose state may have changed. The host clears it.
     pub changed: u64,
 }
 
@@ -78,8 +78,8 @@ impl<M: Machine> Logs<M> {
         Ok(())
     }
 
-    /// Gives the session and the applied index of the suspended log to the one that was opened after it. Returns the
-    /// entries of the suspended log, because freeing many takes time.
+    /// Moves the session and applied index of the suspended log to the newly opened one. Returns the suspended log's
+    /// entries for the caller to drop, because freeing many entries is slow.
     pub fn continue_suspended(&mut self, shard: u16, now: Ms) -> Result<Entries, Fault> {
         let previous = self.suspended.remove(&shard);
         let Some((previous, log)) = previous.zip(self.shard_mut(shard)) else {
@@ -98,7 +98,7 @@ impl<M: Machine> Logs<M> {
         self.shards.get(usize::from(shard))?.as_ref()
     }
 
-    /// Returns a shard for a command. The next [`Logs::advance`] does what follows from it.
+    /// Returns a shard for modification, and schedules a step so that the next [`Logs::advance`] acts on the change.
     pub fn shard_mut(&mut self, shard: u16) -> Option<&mut ShardLog<M>> {
         let log = self.shards.get_mut(usize::from(shard))?.as_mut()?;
         self.step_at[usize::from(shard)] = AT_ONCE;
@@ -130,9 +130,8 @@ impl<M: Machine> Logs<M> {
         }
     }
 
-    /// Makes one step in each shard that has work, and wakes the disk thread and the callers that have replies.
-    /// Stops early when `is_late`.
-    /// Returns when it has to be called again, unless another call comes first.
+    /// Runs one step in each shard that has work, stopping early if `is_late`. Then wakes the disk thread, and the
+    /// callers that have replies. Returns when to call this method again, unless another call comes first.
     pub fn advance(&mut self, time: Time, is_late: impl Fn() -> bool) -> Result<Ms, Fault> {
         self.find_finished_writes();
         let (count, mut has_stepped) = (self.shards.len(), false);
@@ -156,8 +155,8 @@ impl<M: Machine> Logs<M> {
         Ok(self.step_at.iter().copied().fold(NEVER, Ms::min))
     }
 
-    /// Schedules a step for each shard whose disk has made progress. The notices are taken first: a write that finishes
-    /// after its shard was checked then wakes the host again.
+    /// Schedules a step for each shard with newly completed disk writes. The notifications are drained first, so that a
+    /// write that completes after its shard was checked wakes the host again.
     fn find_finished_writes(&mut self) {
         self.mailbox.finished_writes.take(&mut VecDeque::new());
         for (log, step_at) in self.shards.iter().zip(&mut self.step_at) {

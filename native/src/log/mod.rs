@@ -5,16 +5,16 @@
 //!
 //! | This module | The host |
 //! |---|---|
-//! | entries and their way to the disk, `match`, `next`, flow control; the durable, commit and applied index | term, vote, role, elections |
+//! | entries, storage, `match`, `next`, flow control; durable, commit, applied index | term, vote, role, elections |
 //! | the session of this process, proposals, marks, outcomes, the group clock | promises, leases, grants, heartbeats |
 //! | the frames `propose`, `append` and `appendReply` | members, snapshots, connections |
 //!
-//! Nothing runs between two calls, so a vote sees a log that stands still. Only [`Logs::advance`] starts entries and
-//! produces frames. All other calls just record something, so the host can publish the end of a lease before
-//! anything leaves that follows from the same event.
+//! Nothing runs between calls, so the log cannot change while the host decides on a vote. Only [`Logs::advance`] starts
+//! applying entries and produces frames. All other calls merely record state, so the host can publish the end of a
+//! lease before anything caused by the same event is sent.
 //!
-//! Reading order: [`Logs`] has all shards of a process, and [`ShardLog`] one of them. `raft` replicates and commits
-//! entries, and `requests` brings the requests of callers into an entry, and their outcomes back.
+//! Reading order: [`Logs`] holds all shards of a process, and [`ShardLog`] is one of them. `raft` replicates and
+//! commits entries. `requests` carries callers' requests into entries, and their outcomes back.
 
 mod applying;
 pub mod breaks;
@@ -59,7 +59,7 @@ const NEVER: Ms = Ms::INFINITY;
 /// A time before all others.
 const LONG_AGO: Ms = Ms::NEG_INFINITY;
 
-/// The limits of the queues of a leader. `Limits` in `src/raft/types.ts` has their defaults.
+/// A leader's flow control limits. `LIMITS` in `src/raft/limits.ts` has the defaults.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// Bytes of entries in one `append`. A larger entry is sent alone.
@@ -82,7 +82,7 @@ pub struct Fault {
 }
 
 impl Fault {
-    /// This peer knows a committed entry that the leader lacks, because a majority has lost it (rule P4).
+    /// This peer has a committed entry that the leader does not, because a majority has lost it (rule P4).
     fn lost_commit(rule: &str) -> Fault {
         Fault {
             code: "LOST_STATE",
@@ -91,7 +91,7 @@ impl Fault {
     }
 }
 
-/// Returns a fault with the text of `rule` unless it holds.
+/// Returns a fault with `rule` as its message if `holds` is false.
 fn invariant(holds: bool, rule: &str) -> Result<(), Fault> {
     if holds {
         return Ok(());

@@ -3,8 +3,8 @@
 
 use super::MemberId;
 
-/// With this many bytes for a peer, entries and requests wait for the next call. The host can then report a full
-/// connection before a follower that catches up has been given the windows of all shards.
+/// Once this many bytes are buffered for a peer, entries and requests wait for the next call. That lets the host report
+/// a congested connection before a lagging follower has been sent a full window from every shard.
 const BYTES_MAX: usize = 1024 * 1024;
 /// Enough for the frames of a few short writes, so that most buffers are allocated once.
 const FIRST_CAPACITY: usize = 1024;
@@ -13,16 +13,16 @@ const FIRST_CAPACITY: usize = 1024;
 #[derive(Debug, Default)]
 pub struct Outbox {
     buffers: Vec<(MemberId, Vec<u8>)>,
-    /// The peers with a connection that takes no entries or requests now.
+    /// The peers whose connections are congested, and so take no entries or requests for now.
     pub congested: Vec<MemberId>,
-    /// Set when [`Outbox::has_room`] has refused something that fits after the host has taken the buffers.
+    /// Set when [`Outbox::has_room`] has returned false because a buffer was full, which lasts until the host takes it.
     pub was_full: bool,
-    /// Set when it has refused something because of `congested`.
+    /// Set when [`Outbox::has_room`] has returned false because of `congested`.
     pub was_congested: bool,
 }
 
 impl Outbox {
-    /// Whether entries or requests may be added for `peer`. Replies are short, and need not ask.
+    /// Whether entries or requests may be added for `peer`. Replies are small, and skip this check.
     pub fn has_room(&mut self, peer: MemberId) -> bool {
         if self.congested.contains(&peer) {
             self.was_congested = true;
@@ -44,7 +44,7 @@ impl Outbox {
         &mut self.buffers[position].1
     }
 
-    /// Lets the frames for `peer` leave before those for the others, because a caller there waits for them.
+    /// Moves the frames for `peer` to the front, because a caller on that peer is waiting for them.
     pub fn hurry(&mut self, peer: MemberId) {
         if let Some(position) = self.buffers.iter().position(|(to, _)| *to == peer) {
             self.buffers.swap(0, position);
@@ -56,7 +56,7 @@ impl Outbox {
         self.buffers.first().map(|(to, _)| *to)
     }
 
-    /// Removes the frames of one peer.
+    /// Removes and returns the frames for the next peer.
     pub fn take(&mut self) -> Option<Vec<u8>> {
         (!self.buffers.is_empty()).then(|| self.buffers.remove(0).1)
     }

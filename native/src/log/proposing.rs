@@ -1,4 +1,4 @@
-//! How a leader makes entries: from the waiting session runs, its clocks, a seed and its memory limit.
+//! How a leader builds entries from the queued session runs, its clocks, a random seed and its memory limit.
 
 use super::requests::Proposals;
 use super::{Condition, EntryKind, Fault, Index, LONG_AGO, Machine, Ms, ShardLog, Time};
@@ -7,14 +7,15 @@ use crate::replica::{Control, PayloadHeader, PayloadWriter};
 use crate::version;
 use std::collections::VecDeque;
 
-/// With this number of entries in progress, runs wait, and then share the next one.
+/// With this many entries proposed but not applied, further runs wait and are batched into the next entry.
 const ENTRIES_UNDER_WAY_MAX: u64 = 4;
-/// The size of an entry, unless a single run is larger.
+/// The maximum size of an entry, unless a single run is larger.
 const ENTRY_BYTES_MAX: u64 = 256 * 1024;
-/// The time between two checks whether the group clock needs an entry (rule D3). It depends on the next expiry.
+/// Bounds on the interval between checks for whether the group clock needs an entry (rule D3). The interval depends on
+/// when the next key expires.
 const CLOCK_CHECK_MS_MIN: Ms = 20.0;
 const CLOCK_CHECK_MS_MAX: Ms = 400.0;
-/// The number of measured commits that wait for the host. Further ones are not recorded.
+/// How many commit latency samples are buffered for the host. Further samples are dropped.
 const DURATIONS_MAX: usize = 65_536;
 
 /// What a leader needs for its next entry.
@@ -23,9 +24,9 @@ pub struct Proposing {
     pub(super) queue: Proposals,
     /// The cluster version of the newest configuration (rule V1). The host sets it.
     pub version: u16,
-    /// The bytes that the leader may append in a millisecond. The host lowers it while a follower lags.
+    /// The append rate limit, in bytes per millisecond. The host lowers it while a follower lags.
     pub rate: f64,
-    /// The time from the proposal of each entry to its commit, until the host takes them for the metrics.
+    /// Latencies from proposal to commit, buffered until the host collects them for the metrics.
     pub durations: Vec<Ms>,
     /// The entries of this term that are not committed, with the times of their proposals.
     uncommitted: VecDeque<(Index, Ms)>,
@@ -34,7 +35,7 @@ pub struct Proposing {
     write_at: Ms,
     /// When the leader checks the group clock.
     pub(super) clock_at: Ms,
-    /// The newest entry that was made here in this term, and the newest one of them that evicts keys.
+    /// The index of the last entry proposed in this term, and of the last such entry that evicts keys.
     proposed: Index,
     evicting: Index,
 }
@@ -55,7 +56,7 @@ impl Proposing {
         }
     }
 
-    /// The entries of an earlier term may have been replaced, so nothing waits for them.
+    /// Stops waiting for the entries proposed in earlier terms, which may have been overwritten.
     pub(super) fn begin_term(&mut self) {
         (self.proposed, self.evicting) = (0, 0);
         self.uncommitted.clear();
@@ -69,15 +70,15 @@ impl Proposing {
         }
     }
 
-    /// An applied entry may have set an earlier expiry than the one for which the leader waits.
+    /// Brings the next clock check forward, because the applied entry may have set an earlier expiry.
     pub(super) fn applied(&mut self, now: Ms) {
         self.clock_at = self.clock_at.min(now + CLOCK_CHECK_MS_MIN);
     }
 }
 
 impl<M: Machine> ShardLog<M> {
-    /// Appends an entry of the current term, and returns its index. It cannot commit within this call, so the host can
-    /// still set the voters of a configuration (rule C1).
+    /// Appends an entry of the current term, and returns its index. The entry cannot commit within this call, so after
+    /// appending a configuration, the host can still set the new voters in time (rule C1).
     pub fn append(&mut self, now: Ms, kind: EntryKind, data: &[u8]) -> Index {
         if let Some(header) = PayloadHeader::peek(data).filter(|_| kind.is_payload(data)) {
             self.clock.observe_entry(now, header.clocks);
@@ -85,17 +86,18 @@ impl<M: Machine> ShardLog<M> {
         self.entries.append(self.term, kind, data)
     }
 
-    /// Whether this process leads, and may append an entry of this size now.
+    /// Whether this process is the leader and may append an entry of this size now.
     ///
-    /// A transfer waits until its target has the whole log, which might never happen if the log kept growing (rule E9).
-    /// With nothing uncommitted, any size is accepted. An entry above the limit could otherwise never be written (R8).
+    /// Nothing is accepted during a leadership transfer, because the target might never catch up with a growing log
+    /// (rule E9). With nothing uncommitted, any size is accepted, or an entry above the limit could never be written
+    /// (rule R8).
     pub fn accepts(&self, bytes: usize) -> bool {
         let uncommitted = self.entries.uncommitted_bytes();
         let fits = uncommitted == 0 || uncommitted + bytes as u64 <= self.options.limits.uncommitted_bytes;
         fits && self.leader.is_some() && !self.conditions.has(Condition::Transferring)
     }
 
-    /// Returns the header of a payload with the present clocks.
+    /// Returns a payload header with the current clocks.
     pub fn header(&mut self, time: Time) -> PayloadHeader {
         PayloadHeader {
             version: self.proposing.version,
@@ -115,8 +117,8 @@ impl<M: Machine> ShardLog<M> {
         Ok(())
     }
 
-    /// Requests wait for an entry with evictions. Until that is applied, the memory still looks full, so the leader
-    /// would plan evictions for the same excess again.
+    /// Whether the queued runs may be appended now. Among other limits, they wait until an entry with evictions is
+    /// applied: until then, memory still looks full, and the leader would evict for the same excess twice.
     fn may_propose_runs(&self, now: Ms) -> bool {
         let (proposing, applied) = (&self.proposing, self.entries.applied());
         proposing
@@ -129,8 +131,9 @@ impl<M: Machine> ShardLog<M> {
             && !self.conditions.has(Condition::DiskFull)
     }
 
-    /// Before the requests, the entry names the keys to evict. That is not sufficient, because a short script or a few
-    /// `COPY` can add gigabytes. So the entry also contains the bytes that its requests may add (rule D4).
+    /// Appends an entry with queued runs. Under a memory limit, the entry first lists the keys to evict. Eviction alone
+    /// is not enough, because a short script or a few `COPY` commands can add gigabytes, so the entry also records how
+    /// many bytes its requests may add (rule D4).
     fn propose_runs(&mut self, time: Time) -> Result<(), Fault> {
         let (room, index) = (self.machine.room()?, self.entries.last_index() + 1);
         let mut payload = PayloadWriter::new(PayloadHeader {
@@ -184,8 +187,8 @@ impl<M: Machine> ShardLog<M> {
         proposing.write_at = now + payload.len() as f64 / proposing.rate;
     }
 
-    /// Appends an empty entry on an idle leader when a key is due or the clocks have changed. Keys expire by the time of
-    /// the newest applied entry, so without writes they would never expire (rule D3).
+    /// Appends an empty entry on an idle leader when a key is due to expire or the clocks have changed. Keys expire by
+    /// the time in the last applied entry, so without writes they would never expire (rule D3).
     fn check_clock(&mut self, time: Time) -> Result<(), Fault> {
         self.proposing.clock_at = time.now + CLOCK_CHECK_MS_MIN;
         // Pending entries update the clock as well.

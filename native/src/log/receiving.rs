@@ -1,28 +1,28 @@
-//! The frames that a shard receives. Most of them are handled without the host. It sees a message first if it has to
-//! decide something: a term, a leader, the members, or the cluster version. Then it passes the same bytes back.
+//! Handles a shard's incoming frames, mostly without involving the host. The host sees a message first if it has to
+//! decide on a term, a leader, the membership or the cluster version, and then passes the same bytes back.
 
 use super::frames::{self, Append, Envelope, Frame, Message, Proposal, ReceivedEntry};
 use super::{Condition, EntryKind, Fault, Index, Machine, MemberId, Ms, ShardLog, invariant, spread};
 use crate::heap;
 use crate::replica::{MalformedPayload, PayloadHeader};
 
-/// The traces of the accepted `append` messages. The host reads them before each of its decisions.
+/// A summary of the accepted `append` messages. The host reads it before every decision.
 #[derive(Debug, Default)]
 pub struct Heard {
     /// The number of messages, in all terms.
     pub count: u64,
-    /// When the newest one was accepted. This process has promised its support from that time on (rule E4).
+    /// When the last `append` was accepted. This process's lease promise to the leader runs from then (rule E4).
     pub at: Ms,
     /// The leader's clock in that message.
     pub sent_at: Ms,
-    /// The highest commit index that a leader has reported, also in heartbeats. A log that ends before it lacks committed
-    /// entries, so it must not win an election (rule I4).
+    /// The highest commit index that a leader has reported, in an `append` or a heartbeat. A log that ends before this
+    /// index is missing committed entries, so it must not win an election (rule I4).
     pub commit: Index,
 }
 
 impl<M: Machine> ShardLog<M> {
-    /// Handles a frame from the connection to `peer`. Returns false and changes nothing if the host has to see it,
-    /// which includes each malformed one.
+    /// Handles a frame from `peer`. Returns false and changes nothing if the host has to handle the frame, as it does
+    /// for every malformed one.
     pub(super) fn receive_frame(
         &mut self,
         now: Ms,
@@ -59,8 +59,8 @@ impl<M: Machine> ShardLog<M> {
         Ok((envelope, message))
     }
 
-    /// Returns the entries that the host has to check before they are stored: configurations, and those of a cluster
-    /// version that this release lacks (rule V3).
+    /// Returns the entries that the host must check before they are stored: configurations, and entries with a cluster
+    /// version that this release does not support (rule V3).
     pub fn entries_for_host<'a, 'b>(
         &self,
         message: &'a Message<'b>,
@@ -119,8 +119,8 @@ impl<M: Machine> ShardLog<M> {
         self.heard.count += 1;
         (self.heard.at, self.heard.sent_at) = (now, append.sent_at);
         // While the host installs a snapshot, it has already been told whether to keep the log. New entries could
-        // invalidate that verdict, or be dropped after they were acknowledged. So the message is ignored, and the
-        // leader probes again.
+        // invalidate that verdict, or be dropped after being acknowledged. So the message is ignored, and the leader
+        // probes again later.
         if self.conditions.has(Condition::Installing) || !spread::follows_leader(self) {
             return Ok(());
         }
@@ -133,7 +133,7 @@ impl<M: Machine> ShardLog<M> {
             return Ok(());
         };
         for entry in new.iter().filter(|entry| entry.kind.is_payload(entry.data)) {
-            // The acknowledgement leaves in the next step, and so after the marks (rule F3).
+            // The keys must be marked before the acknowledgement is sent, which happens in the next step (rule F3).
             if self.conditions.has(Condition::Marking) {
                 self.machine.mark(entry.mark.index, entry.data)?;
             }
@@ -161,8 +161,8 @@ impl<M: Machine> ShardLog<M> {
         self.follower.follow_commit(&mut self.entries, commit)
     }
 
-    /// Queues the session runs of another process, or refuses all of them. A proposal without runs says that a read
-    /// waits for the commit of the present entries (rule F8).
+    /// Queues the session runs from another process, or rejects all of them. An empty proposal signals that a read on
+    /// the sender is waiting for the current entries to commit (rule F8).
     pub fn receive_proposal(&mut self, sender: MemberId, proposal: &Proposal<'_>) {
         if proposal.runs.is_empty() {
             if let Some(progress) = self

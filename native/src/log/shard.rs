@@ -18,21 +18,21 @@ use crate::replica::Clocks;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-/// How soon work is tried again that waits for a connection, a pause or a limit. These can end without an event.
+/// The polling interval for work blocked on a connection, a backoff or a limit, which can clear without an event.
 const RETRY_MS: Ms = 10.0;
 
-/// What does not change while a shard is open.
+/// Settings that are fixed while a shard is open.
 #[derive(Clone, Debug)]
 pub struct Options {
     /// The number of the shard.
     pub shard: u16,
     /// The id of this process.
     pub id: MemberId,
-    /// The newest snapshot. Its content is applied.
+    /// The last entry in the newest snapshot, which is already applied.
     pub base: Mark,
-    /// The limits of the queues of a leader.
+    /// A leader's flow control limits.
     pub limits: Limits,
-    /// The time between two heartbeats, from which that between two probes follows.
+    /// The heartbeat interval. The probe interval is derived from it.
     pub heartbeat_ms: Ms,
     /// How long a request may wait for its outcome.
     pub timeout_ms: Ms,
@@ -40,11 +40,12 @@ pub struct Options {
     pub queue: Option<Arc<DiskQueue>>,
     /// Whether a power failure can remove acknowledged entries (rule P1).
     pub is_unsynced: bool,
-    /// Where the outcomes of this process's requests come from at the start.
+    /// Where the outcomes of this process's requests initially come from.
     pub outcome_source: OutcomeSource,
-    /// The cluster versions of this release. The host sees each entry of another one before it is stored (rule V3).
+    /// The cluster versions that this release supports. The host sees an entry of any other version before it is stored
+    /// (rule V3).
     pub versions: RangeInclusive<u16>,
-    /// The source of session ids and of the seeds in entries.
+    /// Seeds the generator for session ids and for the random seeds in entries.
     pub seed: u64,
 }
 
@@ -57,13 +58,13 @@ pub struct ShardLog<M> {
     pub machine: M,
     /// The clock in entries and heartbeats.
     pub clock: GroupClock,
-    /// The facts and requests of the host.
+    /// The flags set by the host.
     pub conditions: Conditions,
     /// Set while this process leads.
     pub leader: Option<Leader>,
     /// What this process has accepted from the leader of the current term.
     pub follower: Follower,
-    /// What the host has to know of the `append` messages that it has not seen.
+    /// A summary for the host of the `append` messages handled without it.
     pub heard: Heard,
     /// The writes of this process.
     pub own: OwnRequests,
@@ -73,14 +74,14 @@ pub struct ShardLog<M> {
     pub storing: Storing,
     /// Whether an entry is in progress.
     pub applying: Applying,
-    /// Whether new requests of this process wait until the host has seen them, and has cleared this field.
+    /// Set while new requests from this process are held back for the host to see. The host clears it.
     pub has_new_requests: bool,
     /// The term and its leader, as the host has set them. This module never changes them.
     pub(super) term: Term,
     pub(super) leader_id: MemberId,
-    /// The processes that have to learn that their runs were dropped.
+    /// The processes that must be told that their runs were dropped.
     pub(super) refused: Vec<MemberId>,
-    /// Whether an event has happened for which the host has asked by a [`Condition`].
+    /// Whether an event has occurred that the host subscribed to with a [`Condition`].
     pub(super) has_report: bool,
 }
 
@@ -135,8 +136,8 @@ impl<M: Machine> ShardLog<M> {
         self.proposing.begin_term();
     }
 
-    /// Called when the leader or the connection to it has changed. The queued runs are dropped, and their senders are
-    /// asked to send them again. This process repeats its own requests, too. The sessions skip those that were already
+    /// Called when the leader or the connection to it has changed. Drops the queued runs and asks their senders to
+    /// resend them. This process resends its own requests, too. The sessions deduplicate requests that were already
     /// executed (rule X3).
     pub fn leader_changed(&mut self, now: Ms) {
         for sender in self.proposing.queue.clear() {
@@ -145,7 +146,7 @@ impl<M: Machine> ShardLog<M> {
         self.own.leader_changed(now);
     }
 
-    /// Asks another process to send its requests again.
+    /// Asks another process to resend its requests.
     pub fn refuse(&mut self, sender: MemberId) {
         if sender != self.options.id && !self.refused.contains(&sender) {
             self.refused.push(sender);
@@ -161,7 +162,7 @@ impl<M: Machine> ShardLog<M> {
         Ok(())
     }
 
-    /// The state machine and the entries continue after a snapshot with these clocks.
+    /// Called once the state machine and the entries have been restored from a snapshot with these clocks.
     pub fn snapshot_loaded(&mut self, now: Ms, clocks: Clocks) -> Result<(), Fault> {
         self.require_rest()?;
         self.clock.observe_entry(now, clocks);
@@ -178,13 +179,13 @@ impl<M: Machine> ShardLog<M> {
         }
     }
 
-    /// Publishes the read lease for the reads that wait (rule F8).
+    /// Sets the read lease that waiting reads are checked against (rule F8).
     pub fn set_read_lease(&mut self, until: Ms, bound: Option<Index>) {
         self.own.reads.lease_until = until;
         self.own.reads.bound = bound.unwrap_or(self.own.reads.bound);
     }
 
-    /// Does the work that follows from the calls since the last step. Returns when the next step is due.
+    /// Does the work caused by the calls since the last step. Returns when the next step is due.
     pub(super) fn step(
         &mut self,
         time: Time,
@@ -193,7 +194,7 @@ impl<M: Machine> ShardLog<M> {
     ) -> Result<Ms, Fault> {
         let now = time.now;
         self.note_finished_writes(now);
-        // The leader waits for the acknowledgement, so the host sends it before this follower applies anything.
+        // The leader is waiting for the acknowledgement, so let the host send it before this follower applies anything.
         if !self.send_replies(outbox) {
             self.commit(now)?;
             self.apply(now, is_late)?;
@@ -209,13 +210,14 @@ impl<M: Machine> ShardLog<M> {
         Ok(self.next_step_at(now, outbox))
     }
 
-    /// Returns whether an `appendReply` was among the replies.
+    /// Writes the pending replies to `outbox`. Returns whether they included an `appendReply`.
     fn send_replies(&mut self, outbox: &mut Outbox) -> bool {
         let Options { shard, id: from, .. } = self.options;
         for to in self.refused.drain(..) {
             write_frame(outbox.to(to), PROPOSE_REPLY, shard, |_| {});
         }
-        // Otherwise this peer could reply in a term, crash, and then accept an older leader (section 2.11).
+        // Hold replies until the term is durable, or this peer could reply in a term, crash, and then accept an older
+        // leader (section 2.11).
         if self.conditions.has(Condition::TermUnsynced) {
             return false;
         }
@@ -255,7 +257,7 @@ impl<M: Machine> ShardLog<M> {
             .min(self.own.reads.deadline())
     }
 
-    /// Returns whether the host has to look at this shard.
+    /// Returns whether this shard needs the host's attention.
     pub(super) fn take_report(&mut self) -> bool {
         std::mem::take(&mut self.has_report)
             || self.has_new_requests

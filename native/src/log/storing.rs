@@ -1,7 +1,7 @@
-//! What a log asks of its disk, and how it follows the progress. [`crate::disk`] carries the requests out.
+//! The log's disk requests, and the tracking of their completion. [`crate::disk`] executes the requests.
 //!
-//! Entries, terms and votes enter one queue at the moment they change, so the disk stores them in the order of the
-//! events. An entry therefore never reaches the disk before its term.
+//! Entries, terms and votes enter a single queue as they change, so the disk stores them in that order. An entry
+//! therefore never reaches the disk before its term.
 
 use super::{Condition, EntryKind, Index, LogQueue, Machine, Mark, MemberId, Ms, ShardLog, Term};
 use std::collections::VecDeque;
@@ -14,7 +14,7 @@ const LATENCY_MS_MAX: Ms = 3_000.0;
 /// Approximate memory of a queued record besides its data.
 const RECORD_BYTES: u64 = 64;
 
-/// The term and the vote in it.
+/// Raft's persistent term and vote.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HardState {
     /// The current term.
@@ -44,7 +44,7 @@ pub enum Record {
 }
 
 impl Record {
-    /// The size that counts towards the limit of the queue.
+    /// The size that counts towards the queue's limit.
     pub fn bytes(&self) -> u64 {
         match self {
             Record::Entry(entry) => RECORD_BYTES + entry.data.len() as u64,
@@ -63,18 +63,18 @@ impl Record {
 /// A request to the disk. The log adds only records, and the host adds all other requests.
 #[derive(Debug)]
 pub enum DiskRequest {
-    /// The host has accepted the content of the log, so the files may be changed from now on.
+    /// The host has validated the log's contents, so the files may be modified from now on.
     Start {
         /// Whether the snapshot that the log refers to exists.
         has_snapshot: bool,
     },
     /// Stores a record.
     Append(Record),
-    /// Stores the mark of a durable snapshot.
+    /// Stores the index and term of a durable snapshot.
     SetMark(Mark),
     /// Removes the files that have only entries up to this index. `Index::MAX` includes the newest file.
     Compact(Index),
-    /// Tells the host when all earlier requests are finished.
+    /// Notifies the host once all earlier requests have completed.
     Report,
     /// Syncs and closes the files.
     Close,
@@ -84,7 +84,7 @@ pub enum DiskRequest {
 pub type DiskQueue = LogQueue<DiskRequest>;
 
 impl DiskQueue {
-    /// Adds a record, and returns the number of its request.
+    /// Adds a record, and returns the sequence number of its request.
     pub fn add_record(&self, record: Record) -> u64 {
         let bytes = record.bytes();
         self.add(DiskRequest::Append(record), bytes)
@@ -94,9 +94,9 @@ impl DiskQueue {
 /// The progress of the disk, as of the last step.
 #[derive(Debug, Default)]
 pub struct Storing {
-    /// The number of the newest finished request.
+    /// The sequence number of the last completed request.
     pub finished: u64,
-    /// The number of the request with the current term and vote.
+    /// The sequence number of the request that stores the current term and vote.
     hard_state: u64,
     /// For each step whose requests are still in flight, the number of its last request and the time of the step.
     in_flight: VecDeque<(u64, Ms)>,
@@ -104,7 +104,7 @@ pub struct Storing {
 }
 
 impl Storing {
-    /// Returns the latency of the slowest recent write, or the age of the oldest unfinished one if that is more.
+    /// Returns the slowest recent write latency, or how long the oldest in-flight write has taken if that is longer.
     pub fn latency_ms(&self, now: Ms) -> Ms {
         let oldest_ms = self.in_flight.front().map_or(0.0, |(_, at)| now - at);
         self.latency_ms.max(oldest_ms).min(LATENCY_MS_MAX)
@@ -138,8 +138,9 @@ impl<M: Machine> ShardLog<M> {
         if finished == storing.finished {
             return;
         }
-        // The host holds messages back until the term and the vote are durable. And a host that waits for replies also
-        // waits for its own disk, which counts towards the quorum like a follower (rule R4).
+        // Notify the host when the term and vote become durable, because it holds messages back until then. A host that
+        // is waiting for replies is also notified of every write, because the leader's own disk counts towards the
+        // quorum like a follower (rule R4).
         self.has_report |= (storing.finished + 1..=finished).contains(&storing.hard_state)
             || self.conditions.has(Condition::ReportsReplies);
         storing.finished = finished;

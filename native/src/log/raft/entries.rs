@@ -11,7 +11,7 @@ use std::sync::Arc;
 /// Approximate memory of an entry besides its data.
 const ENTRY_BYTES: u64 = 64;
 
-/// The index and term of an entry. Two logs with the same mark are equal up to it.
+/// The index and term of an entry. Two logs that contain the same mark are identical up to it (Log Matching).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Mark {
     /// The position in the log.
@@ -25,9 +25,9 @@ pub struct Mark {
 pub enum EntryKind {
     /// The first entry of a leader, with only its clocks.
     Noop = 1,
-    /// An entry payload.
+    /// Requests for the state machine.
     Normal = 2,
-    /// The members, which only the host reads.
+    /// The membership, which only the host decodes.
     Configuration = 3,
 }
 
@@ -87,7 +87,7 @@ pub struct Entries {
     list: VecDeque<Entry>,
     /// Receives each new entry. Without a queue, an entry counts as durable immediately.
     queue: Option<Arc<DiskQueue>>,
-    /// For each entry after the durable index, the number of the request that writes it.
+    /// For each entry after the durable index, the sequence number of the disk request that writes it.
     writes: VecDeque<u64>,
     commit: Index,
     applied: Index,
@@ -96,7 +96,7 @@ pub struct Entries {
 }
 
 impl Entries {
-    /// Creates an empty log after a snapshot, of which the content is applied.
+    /// Creates an empty log that follows the already applied snapshot `base`.
     pub fn new(base: Mark, queue: Option<Arc<DiskQueue>>) -> Entries {
         Entries {
             base,
@@ -130,8 +130,8 @@ impl Entries {
         self.commit
     }
 
-    /// The last entry that the state machine has finished. Only this index is announced to other peers (rule R6).
-    /// Otherwise a follower could resolve a write that the next leased read on the leader misses.
+    /// The last entry that the state machine has finished. This, and not the commit index, is announced to other peers
+    /// (rule R6). Otherwise a follower could acknowledge a write that the next leased read on the leader misses.
     pub fn applied(&self) -> Index {
         self.applied
     }
@@ -167,14 +167,14 @@ impl Entries {
         index
     }
 
-    /// Adds an entry that was read from the disk at the start. No other entry may have been appended yet.
+    /// Adds an entry that was read from disk at startup. Must precede any [`Entries::append`].
     pub fn append_recovered(&mut self, term: Term, kind: EntryKind, data: &[u8]) {
         assert!(self.writes.is_empty(), "recovered entries come first");
         self.push(term, kind, data);
     }
 
     fn push(&mut self, term: Term, kind: EntryKind, data: &[u8]) -> Arc<[u8]> {
-        // The standard library would abort the host's process. Unwinding only faults the store.
+        // On allocation failure, the standard library would abort the whole process. Unwinding only faults the store.
         heap::check();
         if self.list.try_reserve(1).is_err() {
             heap::unwind_out_of_memory();
@@ -195,8 +195,8 @@ impl Entries {
         data
     }
 
-    /// Counts the entries as applied that the state machine has from `previous`, an earlier log of this process. This
-    /// log must contain the last of them, unless it begins with a newer snapshot (rule W5).
+    /// Takes over the applied index from `previous`, an earlier log of this process whose entries the state machine
+    /// already has. This log must contain the last applied entry, unless it starts from a newer snapshot (rule W5).
     pub fn continue_after(&mut self, previous: &Entries) -> Result<(), Fault> {
         let index = previous.applied;
         if index < self.base.index {
@@ -208,8 +208,8 @@ impl Entries {
         self.commit_to(index)
     }
 
-    /// Adds an entry of the leader that follows a matching one (rule R1). Returns whether it is new. An equal entry is
-    /// kept, so a delayed or repeated message removes nothing. Only a conflict truncates the log.
+    /// Adds an entry from the leader that follows a matching entry (rule R1), and returns whether it is new. An
+    /// identical entry is kept, so a delayed or duplicated message removes nothing. Only a conflict truncates the log.
     pub fn merge(&mut self, ReceivedEntry { mark, kind, data }: ReceivedEntry<'_>) -> Result<bool, Fault> {
         self.check_committed(mark)?;
         let is_broken = Break::TruncateWithoutCompare.is_on() && mark.index > self.commit;
@@ -247,8 +247,9 @@ impl Entries {
         Err(Fault::lost_commit("R1: a committed entry is never replaced"))
     }
 
-    /// Suppose that entry 7 is being written when a new leader replaces it. The end of that write must not make index
-    /// 7 count as durable, because the disk has the old entry. So the write is forgotten with its entry (rule R7).
+    /// Removes the entries from `index` on, and forgets their pending writes (rule R7). Suppose entry 7 is being
+    /// written when a new leader replaces it. The completion of that write must not make index 7 count as durable,
+    /// because the disk has the old entry.
     fn truncate(&mut self, index: Index) {
         let last = index - 1;
         self.writes.truncate(last.saturating_sub(self.durable()) as usize);
@@ -257,20 +258,20 @@ impl Entries {
             .push(ConfigurationChange { index, data: None });
     }
 
-    /// Returns the last entry at or before `other` with a term that is not higher, or else the base (rule R2). Terms
-    /// never fall within a log. So the skipped entries cannot match a log that contains `other`, and need no probes.
+    /// Returns the last entry at or before `other` whose term is not higher, or else the base (rule R2). Terms never
+    /// decrease within a log, so the skipped entries cannot match a log that contains `other`, and need no probes.
     pub fn last_that_may_match(&self, other: Mark) -> Mark {
         let not_higher = self.list.partition_point(|entry| entry.term <= other.term) as u64;
         let index = other.index.min(self.base.index + not_higher);
         self.term(index).map_or(self.base, |term| Mark { index, term })
     }
 
-    /// The queue to the disk, if this log is stored.
+    /// The disk queue, or `None` if this log is only in memory.
     pub fn queue(&self) -> Option<&DiskQueue> {
         self.queue.as_deref()
     }
 
-    /// The disk has finished all requests up to the number `finished`.
+    /// Advances the durable index, now that the disk has completed all requests up to sequence number `finished`.
     pub fn count_finished(&mut self, finished: u64) {
         while self.writes.pop_front_if(|write| *write <= finished).is_some() {}
     }
@@ -282,7 +283,7 @@ impl Entries {
         Ok(())
     }
 
-    /// The state machine has finished the entry after [`Entries::applied`].
+    /// Advances [`Entries::applied`] by one, once the state machine has finished the next entry.
     pub fn count_applied(&mut self) {
         self.applied += 1;
     }
@@ -302,7 +303,7 @@ impl Entries {
         self.end_of(last) - self.end_of(index) - (last - index) * ENTRY_BYTES
     }
 
-    /// The size of the data that waits for a commit (rule R8).
+    /// The size of the data in uncommitted entries (rule R8).
     pub fn uncommitted_bytes(&self) -> u64 {
         self.data_bytes(self.commit, self.last_index())
     }
@@ -316,7 +317,8 @@ impl Entries {
         self.base.index + 1 + self.list.partition_point(|entry| entry.end < start) as u64
     }
 
-    /// Removes the entries up to `index`, which a snapshot covers. Returns them, because freeing many takes time.
+    /// Removes the entries up to `index`, which a snapshot covers. Returns them for the caller to drop, because freeing
+    /// many entries is slow.
     pub fn compact(&mut self, index: Index) -> Result<VecDeque<Entry>, Fault> {
         invariant(index <= self.applied, "compaction stops at the applied index")?;
         let Some(&Entry { term, end, .. }) = self.get(index) else {

@@ -5,7 +5,8 @@ use crate::log::frames::{Append, AppendReply, ReceivedEntry};
 use crate::log::{Fault, Index, MemberId};
 use std::collections::VecDeque;
 
-/// A leader keeps probing a follower whose disk hangs. Above this number of waiting replies, the newest is replaced.
+/// Caps each reply queue, because a leader keeps probing a follower whose disk hangs. In a full queue, a new reply
+/// replaces the newest one.
 const WAITING_MAX: usize = 1024;
 
 /// The state of a follower in one term. A new term drops the waiting replies, because its leader may replace the
@@ -14,15 +15,16 @@ const WAITING_MAX: usize = 1024;
 pub struct Follower {
     /// The highest index that is known to match the leader's log.
     pub matched: Index,
-    /// The receiver of the replies. It stays when the host forgets a silent leader.
+    /// Where replies are sent. Stays set even after the host has given up on an unresponsive leader.
     pub leader: MemberId,
     acknowledgements: VecDeque<AppendReply>,
     refusals: VecDeque<AppendReply>,
 }
 
 impl Follower {
-    /// Appends `received` if the log contains the entry before them, and otherwise refuses with a hint. Returns the
-    /// entries that are new, or `None` after a refusal. `is_unsynced`: a majority can lose committed entries.
+    /// Appends `received` if the log contains the preceding entry, and otherwise queues a rejection with a hint.
+    /// Returns the entries that are new, or `None` after a rejection. `is_unsynced` is true if a majority can lose
+    /// committed entries.
     pub fn accept<'a>(
         &mut self,
         entries: &mut Entries,
@@ -41,9 +43,9 @@ impl Follower {
         for entry in received {
             known += usize::from(!entries.merge(*entry)?);
         }
-        // A snapshot contains only committed entries, so the log normally matches the leader's up to its base. But
-        // without syncs or without directories, a majority can lose committed entries. The snapshot may then contain
-        // entries that the leader lacks, so only the entries of this message count (rule P4).
+        // A snapshot contains only committed entries, so the log normally matches the leader's up to its base. But with
+        // `everysec` or without data directories, a majority can lose committed entries. The snapshot may then contain
+        // entries that the leader does not have, so only what this message proves counts as matching (rule P4).
         let covered = if is_unsynced { 0 } else { entries.base().index };
         let (index, hint) = (covered.max(previous.index + received.len() as u64), None);
         self.matched = self.matched.max(index);
@@ -53,15 +55,14 @@ impl Follower {
         Ok(Some(&received[known..]))
     }
 
-    /// Raises the commit index, but only over entries that are known to match the leader's log. The end of this log
-    /// can still contain entries of a deposed leader. If the reported index were taken as it is, this peer would
-    /// apply those entries.
+    /// Advances the commit index, but only over entries known to match the leader's log. The tail of this log may still
+    /// hold entries from a deposed leader, and taking `reported` at face value would apply them.
     pub fn follow_commit(&self, entries: &mut Entries, reported: Index) -> Result<(), Fault> {
         entries.commit_to(reported.min(self.matched))
     }
 
-    /// Returns the next reply that may leave. An acknowledgement waits until its entries are durable (rule R7), and one
-    /// of them stands for all that are.
+    /// Returns the next reply that may be sent. An acknowledgement waits until its entries are durable (rule R7), and
+    /// all acknowledgements that are ready are merged into one.
     pub fn next_reply(&mut self, durable: Index) -> Option<AppendReply> {
         let mut merged: Option<AppendReply> = None;
         self.acknowledgements.retain(|reply| {

@@ -9,10 +9,11 @@ use crate::log::frames::{Append, ENTRIES_MAX, Envelope};
 use crate::log::outbox::Outbox;
 use crate::log::{Condition, Conditions, Fault, Index, LONG_AGO, MemberId, Ms, NEVER, Options, Term};
 
-/// How long a commit index waits for the next entry, if the previous commit was at most this long ago (rule R10).
+/// When commits are at most this far apart, the new commit index waits this long to piggyback on the next entry
+/// (rule R10).
 const COMMIT_DELAY_MS: Ms = 2.0;
 
-/// The newest commit index that the followers may know, when it was reached, and when it leaves without an entry.
+/// The latest commit index to announce, when it was reached, and when to send it alone if no entry has carried it.
 #[derive(Debug)]
 struct Announcement {
     index: Index,
@@ -33,7 +34,7 @@ pub struct Leader {
     pub holders: Vec<MemberId>,
     /// The followers that need a snapshot, until the host takes them.
     pub snapshots: Vec<MemberId>,
-    /// When the commit index last rose. The host resigns if that is too long ago (rule E10).
+    /// When the commit index last advanced. The leader steps down if commits stall for too long (rule E10).
     pub committed_at: Ms,
     announcement: Announcement,
     is_commit_delayed: bool,
@@ -60,7 +61,7 @@ impl Leader {
         }
     }
 
-    /// Sets the voters and the followers, in the order of `ids`. The first probe of a new one asks for the last entry.
+    /// Sets the voters, and the followers in the order of `ids`. A new follower is first probed at the end of the log.
     pub fn set_members(&mut self, now: Ms, entries: &Entries, voters: Voters, ids: &[MemberId]) {
         let mut before = std::mem::take(&mut self.followers);
         let keep_or_add = |&id: &MemberId| match before.iter().position(|progress| progress.id == id) {
@@ -71,7 +72,7 @@ impl Leader {
         self.voters = voters;
     }
 
-    /// All voters but this one, and the connected processes without a vote (rule C9).
+    /// All other voters, and the connected non-voters (rule C9).
     pub fn followers(&self) -> &[Progress] {
         &self.followers
     }
@@ -96,10 +97,11 @@ impl Leader {
         })
     }
 
-    /// Raises the commit index to the highest one that a quorum (rule R5) and all holders of read leases (F2) have.
+    /// Advances the commit index to the highest index that a quorum (rule R5) and all read lease holders (rule F2)
+    /// have.
     ///
-    /// An entry of an earlier term is not safe on a quorum. A peer with a later last term could still be elected and
-    /// replace it (thesis, 3.6.2). So it commits only together with an entry of the current term.
+    /// An entry of an earlier term is not safe just because a quorum has it: a peer with a later last term could still
+    /// be elected and overwrite it (thesis, 3.6.2). So it only commits together with an entry of the current term.
     pub fn commit(&mut self, now: Ms, entries: &mut Entries) -> Result<(), Fault> {
         if entries.commit() == entries.last_index() || now < self.barrier_until {
             return Ok(());
@@ -142,8 +144,8 @@ impl Leader {
         outbox: &mut Outbox,
     ) {
         if entries.applied() > self.announcement.index {
-            // If commits follow each other closely, the next entry will probably leave soon and can carry the commit
-            // index. That saves a message for each write. A lone commit is reported at once (rule R10).
+            // If commits come in quick succession, the next entry will probably be sent soon and can carry the commit
+            // index, which saves a message per write. An isolated commit is announced immediately (rule R10).
             let is_series = now - self.announcement.at <= COMMIT_DELAY_MS;
             self.announcement = Announcement {
                 index: entries.applied(),
@@ -167,10 +169,11 @@ impl Leader {
         {
             match (progress.supply, progress.state) {
                 (Supply::Nothing, _) | (_, State::Snapshot) => {}
-                // Never by default: see `leader/spread.rs`.
+                // Only under partial replication: see `leader/spread.rs`.
                 (Supply::Snapshot, _) => sender.supply_snapshot(progress),
                 (Supply::Entries, State::Probe) => {
-                    // Each refusal causes one attempt. If the snapshot fails, the follower receives the entries.
+                    // An empty follower gets a snapshot if the log is larger than the data (rule S6). Each rejection
+                    // triggers only one attempt, so if the snapshot fails, the follower gets the entries.
                     if std::mem::take(&mut progress.is_empty) && conditions.has(Condition::LogExceedsData) {
                         sender.request_snapshot(progress);
                     } else {
@@ -189,9 +192,9 @@ impl Leader {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Content {
     Entries,
-    /// No entries. The follower replies whether it has the previous one.
+    /// No entries. The follower replies whether it has the previous entry.
     Probe,
-    /// No entries, and no reply unless the follower refuses.
+    /// No entries, and no reply unless the follower rejects the message.
     Commit,
 }
 
@@ -206,8 +209,9 @@ struct Sender<'a> {
 }
 
 impl Sender<'_> {
-    /// The host can learn that the follower has loaded a snapshot before the `snapshotReply` arrives. The follower seems
-    /// to need one until then, so the leader waits for that reply instead of sending another snapshot.
+    /// Asks the host to send a snapshot. The host can learn that the follower has loaded one before the `snapshotReply`
+    /// arrives. Until then, the follower still appears to need a snapshot, so the leader waits for that reply instead
+    /// of sending another.
     fn request_snapshot(&mut self, progress: &mut Progress) {
         if self.now >= progress.replying_until && progress.state != State::Snapshot {
             progress.enter(State::Snapshot);
@@ -215,9 +219,9 @@ impl Sender<'_> {
         }
     }
 
-    /// Sends a probe, at most once in two heartbeats. The first one contains entries, because the logs usually match
-    /// and this saves a round trip. Repetitions are empty, so that a slow follower does not get the same entries again
-    /// and again.
+    /// Sends a probe, at most once every two heartbeats. The first probe carries entries, because the logs usually
+    /// match and that saves a round trip. Retries are empty, so that a slow follower does not get the same entries over
+    /// and over.
     fn probe(&mut self, progress: &mut Progress) {
         if self.now < progress.probe_at || !self.outbox.has_room(progress.id) {
             return;
@@ -246,8 +250,8 @@ impl Sender<'_> {
         }
     }
 
-    /// If no entry has carried the newest commit index, it leaves alone when a caller on the follower waits for it, or
-    /// at `send_at` (rule R10). Returns whether it still has to leave.
+    /// Sends the commit index on its own if no entry has carried it: immediately if a caller on the follower is waiting
+    /// for it, and otherwise at `send_at` (rule R10). Returns whether it is still being held back.
     fn delays_commit(&mut self, progress: &mut Progress, send_at: Ms) -> bool {
         if progress.sent_commit >= self.entries.applied() || !self.outbox.has_room(progress.id) {
             return false;
@@ -297,7 +301,7 @@ impl Sender<'_> {
         Some(last)
     }
 
-    /// Returns the last entry of a message that begins after `index`. The first entry fits with any size.
+    /// Returns the last entry that fits in a message starting after `index`. The first entry always fits.
     fn last_that_fits(&self, index: Index) -> Index {
         let end = self.entries.last_index().min(index + ENTRIES_MAX);
         let fits = |last: &Index| self.entries.data_bytes(index, *last) <= self.options.limits.append_bytes;

@@ -8,11 +8,12 @@ use std::collections::VecDeque;
 /// How the leader sends its log to a follower. `STATES` in `src/raft/progress.ts` has the same order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
-    /// The leader searches the last matching entry, and sends one message at a time.
+    /// The leader is searching for the last matching entry, and sends one message at a time.
     Probe,
-    /// The leader sends entries without waiting for acknowledgements, up to the limits.
+    /// The leader pipelines entries without waiting for acknowledgements, up to the flow control limits.
     Replicate,
-    /// The host sends a snapshot, because the log no longer contains the next entry, or by rule S6.
+    /// The host sends a snapshot, because the next entry is compacted, or because the follower is empty and the log is
+    /// larger than the data (rule S6).
     Snapshot,
 }
 
@@ -23,7 +24,7 @@ pub enum Supply {
     Nothing,
     /// Entries, or a snapshot if they are compacted.
     Entries,
-    /// Only a snapshot. Never set by default: see `log/spread.rs`.
+    /// Only a snapshot, because the follower has dropped its data under partial replication: see `log/spread.rs`.
     Snapshot,
 }
 
@@ -45,9 +46,10 @@ pub struct Progress {
     pub state: State,
     /// What the follower may receive.
     pub supply: Supply,
-    /// The newest send time of an `append` to which the follower has replied. The host extends the lease by it (rule E8).
+    /// The latest send time of an `append` that the follower has answered. The host extends the lease from it
+    /// (rule E8).
     pub acked_at: Ms,
-    /// The number of these replies, by which the host sees that the follower is not silent (rule E12).
+    /// Counts the replies to `append` messages, so that the host can tell that the follower is responsive (rule E12).
     pub replies: u64,
     /// Whether the follower has lost entries that it had acknowledged (rule I4). For the rest of this term it receives
     /// no entries, and its replies count for no quorum.
@@ -65,13 +67,13 @@ pub struct Progress {
     inflight_bytes: u64,
     /// When the oldest unacknowledged message was sent, or the last acknowledgement arrived if that was later.
     waiting_since: Ms,
-    /// Whether the acknowledgements are overdue, so that the leader asks for the last entry sent.
+    /// Whether acknowledgements are overdue, so that the leader has to probe for the last entry sent.
     pub(super) is_overdue: bool,
     /// The highest commit index that was sent.
     pub(super) sent_commit: Index,
     /// The highest index for which a caller on the follower waits (rule R10).
     pub(super) awaited: Index,
-    /// The reply to a snapshot may be under way until this time, so no other one is sent.
+    /// Until this time, the reply to a snapshot may still be in flight, so no other snapshot is sent.
     pub(super) replying_until: Ms,
 }
 
@@ -100,7 +102,7 @@ impl Progress {
         }
     }
 
-    /// Messages are in flight only in the state `Replicate`, so each change of the state frees the whole window.
+    /// Switches to `state` and resets the flow control window, which only tracks messages in `Replicate`.
     pub(super) fn enter(&mut self, state: State) {
         self.state = state;
         self.inflights.clear();
@@ -109,8 +111,8 @@ impl Progress {
         self.is_empty = false;
     }
 
-    /// Begins to search for the last matching entry, with a first probe for `next` at the time `at`. The search never
-    /// goes below `matched`, because the follower has acknowledged those entries.
+    /// Starts searching for the last matching entry, with a first probe for `next` at time `at`. The search never goes
+    /// below `matched`, because the follower has acknowledged those entries.
     pub fn probe(&mut self, next: Index, at: Ms) {
         self.enter(State::Probe);
         self.next = next.max(self.matched + 1);
@@ -133,8 +135,9 @@ impl Progress {
         self.inflight_bytes += bytes;
     }
 
-    /// After `timeout_ms` without an acknowledgement, the leader asks for the last entry sent. The follower replies when
-    /// that entry is durable. Entries are sent again only if it refuses, so a slow disk causes no repetitions (rule R3).
+    /// Schedules a probe for the last entry sent after `timeout_ms` without an acknowledgement. The follower replies
+    /// once that entry is durable. Entries are resent only if the follower rejects the probe, so a slow disk causes no
+    /// retransmissions (rule R3).
     pub(super) fn check_timeout(&mut self, now: Ms, timeout_ms: Ms) {
         if !self.inflights.is_empty() && now - self.waiting_since > timeout_ms {
             self.waiting_since = now;
@@ -142,14 +145,15 @@ impl Progress {
         }
     }
 
-    /// A caller on the follower waits until `index` is committed, so the commit index is not delayed (rule R10).
+    /// Notes that a caller on the follower is waiting for `index`, so its commit is announced without delay (rule R10).
     pub fn awaits(&mut self, index: Index) {
         self.awaited = self.awaited.max(index);
     }
 
     /// Handles a reply of the current term.
     pub fn on_reply(&mut self, now: Ms, entries: &Entries, reply: AppendReply) {
-        // This leader has sent no such message, and its time would extend the lease beyond any promise (rule E8).
+        // This leader cannot have sent a message in the future. That `sent_at` would extend the lease too far
+        // (rule E8).
         if reply.sent_at > now {
             return;
         }
@@ -161,8 +165,8 @@ impl Progress {
         }
     }
 
-    /// Records that the follower has all entries up to `index` on its disk. Replies can be repeated or reordered, so a
-    /// lower index changes neither `matched` nor `next`.
+    /// Records that the follower has all entries up to `index` on disk. Replies can be duplicated or reordered, so a
+    /// lower index never lowers `matched`.
     pub fn accepted(&mut self, now: Ms, entries: &Entries, index: Index) {
         let index = index.min(entries.last_index());
         while let Some(message) = self.inflights.pop_front_if(|message| message.last <= index) {
@@ -173,8 +177,8 @@ impl Progress {
             (self.matched, self.matched_at) = (index, now);
             self.next = self.next.max(index + 1);
         }
-        // A successful probe ends the search. In the state `Snapshot`, a delayed acknowledgement can show that the
-        // follower reaches the start of the log after all. Entries are then enough.
+        // A successful probe ends the search. In `Snapshot`, a delayed acknowledgement can show that the follower has
+        // reached the start of the leader's log after all, so it can catch up from entries.
         let reaches_log = self.state == State::Snapshot && self.matched >= entries.base().index;
         if self.state == State::Probe || reaches_log {
             self.enter(State::Replicate);
@@ -186,15 +190,15 @@ impl Progress {
 
     fn refused(&mut self, now: Ms, entries: &Entries, reply: AppendReply, hint: Mark) {
         if reply.index <= self.matched {
-            // The follower refuses an index that it has acknowledged. Usually the refusal is just older than the
-            // acknowledgement, and is ignored. But if the refused message was sent after the acknowledgement arrived,
-            // the follower has lost data, for example to a restored disk. Commits may rest on `matched`, so it is not
-            // lowered: the follower stops counting instead (rule I4).
+            // The follower rejects an index that it has acknowledged. Usually the rejection is simply older than the
+            // acknowledgement, and is ignored. But if the rejected message was sent after the acknowledgement arrived,
+            // the follower has lost data, for example because its disk was restored from a backup. Commits may depend
+            // on `matched`, so it is not lowered: the follower stops counting towards quorums instead (rule I4).
             self.has_lost_state |= reply.sent_at > self.matched_at && hint.index < self.matched;
             return;
         }
-        // When one message is lost, the follower refuses all later ones in flight. The first refusal has already
-        // started a probe or a snapshot, and the others must not restart it.
+        // When one message is lost, the follower rejects all later messages in flight. The first rejection has already
+        // started a probe or a snapshot, and the later rejections must not restart it.
         if self.state == State::Snapshot || (self.state == State::Probe && self.next - 1 != reply.index) {
             return;
         }
@@ -225,7 +229,7 @@ impl Progress {
         }
     }
 
-    /// Messages in flight are lost, and the follower may have restarted before it connects again.
+    /// Handles a disconnect. Messages in flight are lost, and the follower may restart before it reconnects.
     pub fn disconnected(&mut self, now: Ms) {
         self.replying_until = LONG_AGO;
         if self.state == State::Replicate {
@@ -233,7 +237,7 @@ impl Progress {
         }
     }
 
-    /// A new connection gets its first probe at once.
+    /// Lets the first probe on a new connection go out immediately.
     pub fn connected(&mut self, now: Ms) {
         if self.state == State::Probe {
             self.probe(self.next, now);

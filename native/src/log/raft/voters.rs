@@ -8,12 +8,12 @@ use smallvec::SmallVec;
 pub struct Voters {
     /// The voters of the newest configuration.
     pub current: Vec<MemberId>,
-    /// During a change, the voters before it. Otherwise empty.
+    /// The old voters during a joint-consensus membership change. Otherwise empty.
     pub outgoing: Vec<MemberId>,
 }
 
 impl Voters {
-    /// Returns the highest index that a majority has reached. During a change, that must hold in both sets.
+    /// Returns the highest index that a majority has reached: of both sets, during a membership change.
     pub fn quorum_index(&self, reached_by: impl Fn(MemberId) -> Index) -> Index {
         let of_majority = |voters: &[MemberId]| {
             let mut indexes: SmallVec<[Index; 8]> = voters.iter().map(|id| reached_by(*id)).collect();

@@ -1,5 +1,6 @@
-//! The queues between the threads of callers and the shard worker. One mailbox serves all shards of a store, so that
-//! the requests of a turn need one wake-up. The callers limit their pending requests, and so both directions.
+//! The queues between the callers' threads and the shard worker. One mailbox serves all shards of a store, so that the
+//! requests of one event loop turn need a single wake-up. The callers limit their pending requests, which bounds the
+//! queues in both directions.
 //!
 //! ```text
 //! block of replies: shard u16, length u32, outcomes      with the request ids of the caller as their numbers
@@ -9,43 +10,43 @@ use super::ReadWait;
 use crate::queue::Queue;
 use crate::replica::Outcome;
 
-/// The threads that send requests: that of the application, and the worker for Redis clients.
+/// The number of threads that send requests: the application's thread, and the worker that serves Redis clients.
 pub const CALLERS: usize = 2;
 
 const BLOCK_HEADER_BYTES: usize = 6;
-/// A block takes no further reply above this size, so that its length fits its field and a Buffer.
+/// A block is delivered once it exceeds this size, so that its length fits the length field and a Node.js Buffer.
 const BLOCK_BYTES_MAX: usize = 1024 * 1024;
 
-/// A request chunk of a caller.
+/// A batch of requests from one caller.
 #[derive(Debug)]
 pub struct Submission {
     /// The number of the shard.
     pub shard: u16,
     /// The number of the calling thread, below [`CALLERS`].
     pub caller: usize,
-    /// The id that the caller has given to the first request. The others follow it.
+    /// The caller's id for the first request. The following requests have consecutive ids.
     pub first_id: u64,
     /// The number of requests.
     pub count: u64,
-    /// Each request as its length and its RESP.
+    /// The requests, each as length-prefixed RESP.
     pub requests: Vec<u8>,
 }
 
-/// What a caller wants of the shard worker.
+/// A message from a caller to the shard worker.
 #[derive(Debug)]
 pub enum Call {
     /// Requests for the log.
     Write(Submission),
-    /// The permission to read.
+    /// Reads waiting for permission to run under the read lease.
     Read(ReadWait),
 }
 
 /// The queues of one store.
 #[derive(Default)]
 pub struct Mailbox {
-    /// For the shard worker.
+    /// Calls for the shard worker.
     pub requests: Queue<Call>,
-    /// Also for the shard worker: the disk thread has finished writes. Each `LogQueue` says which ones.
+    /// Notifies the shard worker that the disk thread has completed writes. Each `LogQueue` says which ones.
     pub finished_writes: Queue<()>,
     /// Blocks of replies for each caller.
     pub replies: [Queue<Vec<u8>>; CALLERS],

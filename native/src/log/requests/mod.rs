@@ -1,4 +1,4 @@
-//! The way of a request from its caller to the leader, and of its outcome back (section 2.14).
+//! The path of a request from its caller to the leader, and of its outcome back (section 2.14).
 //!
 //! ```text
 //! caller -> Mailbox -> ClientSession -> (frame) -> Proposals -> entry -> outcome -> ClientSession -> Mailbox -> caller

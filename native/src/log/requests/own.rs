@@ -1,4 +1,4 @@
-//! The writes of this process in one shard: when they are sent and repeated (rule X3), and where their replies go.
+//! This process's writes to one shard: when they are sent and retried (rule X3), and where their replies go.
 
 mod spread;
 
@@ -13,18 +13,18 @@ use crate::log::{Entries, Fault, Index, LONG_AGO, Machine, MemberId, Ms};
 use crate::replica::{Outcome, SessionId};
 use std::sync::Arc;
 
-/// After this time without an outcome, a process asks the leader whether requests were lost. The time doubles with each
-/// inquiry, because each one is a log entry.
+/// After this long without an outcome, a process asks the leader whether requests were lost. The interval doubles with
+/// each inquiry, because each one costs a log entry.
 const INQUIRY_MS: Ms = 1_000.0;
-/// The pause after the leader has refused requests. It doubles with each repetition, until a request has an outcome.
+/// The initial backoff after the leader rejects requests. It doubles with each retry, until a request completes.
 const FIRST_PAUSE_MS: Ms = 20.0;
 const PAUSE_MS_MAX: Ms = 2_000.0;
 
-/// The way to the leader.
+/// How requests reach the leader.
 pub enum Route<'a> {
-    /// This process leads, and has this id.
+    /// This process is the leader, and has the given id.
     Local(MemberId, &'a mut Proposals),
-    /// This other process leads, and is connected.
+    /// The given process is the leader, and is connected.
     Remote(MemberId, &'a mut Outbox),
 }
 
@@ -41,16 +41,16 @@ impl Route<'_> {
 pub struct OwnRequests {
     pub session: ClientSession,
     pub reads: WaitingReads,
-    /// Whether the leader has to learn that a read waits for the commit index.
+    /// Whether the leader has to be told that a read is waiting for the commit index.
     awaits_commit: bool,
-    /// The state machine of this process, unless `own/spread.rs` replaces it.
+    /// Where outcomes come from: the local state machine, or the leader if this process does not host the shard.
     source: OutcomeSource,
     shard: u16,
     mailbox: Arc<Mailbox>,
-    /// Since when no request has had an outcome, and after how much of that time the next inquiry is due.
+    /// When the wait for the next outcome began, and how long after that the next inquiry is due.
     waiting_since: Ms,
     inquiry_ms: Ms,
-    /// The length of the latest pause after a refusal, or 0, and its end.
+    /// The current backoff after a rejection, or 0, and when it ends.
     pause_ms: Ms,
     paused_until: Ms,
 }
@@ -71,7 +71,8 @@ impl OwnRequests {
         }
     }
 
-    /// Returns the session for which the state machine has to return outcomes. By default there is always one: see `own/spread.rs`.
+    /// Returns the session whose outcomes the local state machine must return, or `None` if this process does not host
+    /// the shard (see `own/spread.rs`).
     pub fn local_session(&self) -> Option<SessionId> {
         self.source.local_session(&self.session)
     }
@@ -95,7 +96,7 @@ impl OwnRequests {
         (self.waiting_since, self.inquiry_ms) = (now, INQUIRY_MS);
     }
 
-    /// The leader or the connection to it has changed, so all requests are sent again at once.
+    /// Resends all requests without backoff, because the leader or the connection to it has changed.
     pub fn leader_changed(&mut self, now: Ms) {
         self.source.leader_changed(now);
         self.resend();
@@ -103,11 +104,12 @@ impl OwnRequests {
         self.restart_inquiries(now);
     }
 
-    /// The leader has refused a run, so all requests are sent again after a pause.
+    /// Resends all requests after a backoff, because the leader has rejected a run.
     ///
-    /// A leader with a full queue refuses each run that is under way. Without the pause, each of these refusals would
-    /// send all requests once more. The copies would keep the queue full, and delay this peer's acknowledgements on the
-    /// same connection. Further refusals extend the pause, so that it ends only after all earlier copies have arrived.
+    /// A leader with a full queue rejects every run in flight. Without the backoff, each of those rejections would
+    /// resend all requests. The duplicates would keep the queue full, and delay this peer's acknowledgements on the
+    /// same connection. Further rejections extend the backoff, so that it only ends after all earlier attempts have
+    /// arrived.
     pub fn refused(&mut self, now: Ms) {
         if now >= self.paused_until {
             self.pause_ms = (2.0 * self.pause_ms).clamp(FIRST_PAUSE_MS, PAUSE_MS_MAX);
@@ -121,7 +123,7 @@ impl OwnRequests {
         self.session.resend();
     }
 
-    /// Sends the requests that the leader lacks, and the runs that are due to keep the session going.
+    /// Sends the requests that the current leader has not been sent, and any inquiry or session keep-alive that is due.
     pub fn send(&mut self, now: Ms, mut route: Route<'_>) {
         self.session.renew(now);
         self.source.before_sending(&mut self.session);
@@ -173,8 +175,8 @@ impl OwnRequests {
         self.settle(now, Outcome::all_in(outcomes).map_while(Result::ok))
     }
 
-    /// This process has not seen the entries up to `index`, for example because a snapshot has replaced them. So
-    /// the outcomes of their requests come from the replies that the state machine remembers (rule X2).
+    /// Called when this process has skipped the entries up to `index`, for example by loading a snapshot. The outcomes
+    /// of its requests in those entries then come from the state machine's reply cache (rule X2).
     pub fn skipped(&mut self, now: Ms, index: Index, machine: &impl Machine) -> Result<(), Fault> {
         let Some(id) = self.local_session() else {
             return Ok(());
@@ -200,7 +202,7 @@ impl OwnRequests {
         replies.deliver();
         if self.session.pending() < pending {
             self.restart_inquiries(now);
-            // The leader makes progress again, so a long pause would leave it idle.
+            // The leader is making progress again, so a long backoff would leave it idle.
             self.pause_ms = self.pause_ms.min(FIRST_PAUSE_MS);
             self.paused_until = self.paused_until.min(now + self.pause_ms);
         }

@@ -1,23 +1,23 @@
-//! The session runs that a leader has received and not appended yet.
+//! The session runs (batches of one session's requests) that a leader has received but not appended yet.
 
 use crate::log::MemberId;
 use std::collections::VecDeque;
 
-/// The size of the waiting runs above which further ones are refused.
+/// Above this many queued bytes, further runs are rejected.
 const BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// The session runs that wait for an entry.
 #[derive(Debug, Default)]
 pub struct Proposals {
-    /// The runs of each sender, in the order of their turns. In a single queue, a process that sends a long request
-    /// in many parts would delay all others until its end (rule X6). No sender has an empty queue.
+    /// One queue per sender, served round-robin. With a single queue, a process that sends a large request in many
+    /// parts would block all other senders until it is done (rule X6). No queue is empty.
     senders: VecDeque<(MemberId, VecDeque<Vec<u8>>)>,
     bytes: usize,
 }
 
 impl Proposals {
-    /// Whether runs of `sender` may be added. A sender without waiting runs is never refused, because it would then
-    /// pause while the senders that have filled the queue fill it again.
+    /// Whether runs from `sender` may be added. A sender with nothing queued is never rejected, or it could starve:
+    /// while it backs off, the senders that filled the queue would fill it again.
     pub fn accepts(&self, sender: MemberId) -> bool {
         self.bytes <= BYTES_MAX || self.senders.iter().all(|(id, _)| *id != sender)
     }
@@ -30,12 +30,12 @@ impl Proposals {
         }
     }
 
-    /// Returns the size of the run that has its turn, or `None` if no run waits.
+    /// Returns the size of the next run, or `None` if nothing is queued.
     pub fn next_bytes(&self) -> Option<usize> {
         self.senders.front()?.1.front().map(Vec::len)
     }
 
-    /// Removes the run that has its turn. Its sender gets the next turn after all others.
+    /// Removes the next run, and moves its sender to the back of the rotation.
     pub fn take(&mut self) -> Option<(MemberId, Vec<u8>)> {
         let (sender, mut runs) = self.senders.pop_front()?;
         let run = runs.pop_front()?;

@@ -1,8 +1,8 @@
-//! The requests of this process to one shard, until their outcomes are known. They are numbered and sent in order.
-//! Requests that may be lost with a connection are sent again, in the same order and with the same numbers (rules X1
-//! to X4). `replica::Sessions` is the other side.
+//! Tracks this process's requests to one shard until their outcomes are known. Requests are numbered and sent in order.
+//! Those that may have been lost with a connection are resent, in the same order and with the same numbers (rules X1 to
+//! X4). `replica::Sessions` is the receiving side.
 //!
-//! A process does not close its session, but lets it expire, as the peers must do for a process that crashes.
+//! A process never closes its session. The session expires, just as it would have to if the process crashed.
 
 use super::Submission;
 use super::mailbox::Replies;
@@ -14,23 +14,23 @@ use std::collections::{BTreeSet, VecDeque};
 
 /// The request that replaces a cancelled one, so that the numbers have no gap.
 const PLACEHOLDER: &[u8] = b"*1\r\n$4\r\nPING\r\n";
-/// The size of a session run. A single chunk may be larger.
+/// The maximum size of a session run, unless a single chunk is larger.
 const RUN_BYTES_MAX: usize = 256 * 1024;
-/// The size of the requests that a leader receives before their outcomes are known. A single chunk may be larger.
+/// The maximum size of the requests in flight to the leader, unless a single chunk is larger.
 const WINDOW_BYTES_MAX: usize = 8 * 1024 * 1024;
-/// The number of abandoned chunks above which a new session starts without them.
+/// Above this many abandoned chunks, a new session is started in order to drop them.
 const ABANDONED_MAX: usize = 1024;
-/// How often an idle session reports that it is in use, so that it does not expire.
+/// How often an idle session sends a keep-alive, so that it does not expire.
 const TOUCH_AFTER_MS: Ms = 120_000.0;
-/// After this time without a request, a session may expire soon.
+/// A session that has been idle this long may expire soon, so it is replaced before the next request.
 const RENEW_AFTER_MS: Ms = crate::replica::IDLE_MS as Ms / 2.0;
 
 /// Why a request gets no reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AbandonCode {
-    /// No leader is heard.
+    /// This process is not hearing from any leader.
     NoQuorum,
-    /// The request is overdue although there is a leader.
+    /// The request timed out although there is a leader.
     Timeout,
     /// The session has ended, and the request may have been executed before.
     SessionExpired,
@@ -49,7 +49,7 @@ pub struct Abandoned {
     pub count: u64,
     /// The reason.
     pub code: AbandonCode,
-    /// Whether the requests have left this process.
+    /// Whether the requests were sent, and so may have been executed or may still be.
     pub may_take_effect: bool,
 }
 
@@ -59,10 +59,10 @@ struct Chunk {
     /// The sequence number of the first request.
     first_seq: u64,
     deadline: Ms,
-    /// How often the chunk was sent. At most this number of log entries of the current session contain it.
+    /// How often the chunk was sent: an upper bound on how many log entries contain it in the current session.
     times_sent: u32,
-    /// The ids of the requests that the caller has withdrawn. The replies to their replacements must not reach it,
-    /// because they could overtake the news of the withdrawal.
+    /// The ids of the requests that the caller has withdrawn. The replies to their placeholders must not reach the
+    /// caller, because they could overtake the notification of the withdrawal.
     withdrawn: BTreeSet<u64>,
 }
 
@@ -80,7 +80,7 @@ impl Chunk {
         self.submission.first_id + (seq - self.first_seq)
     }
 
-    /// Replaces the requests with the ids that `is_cancelled` selects. The chunk must never have been sent.
+    /// Replaces the requests that `is_cancelled` selects with `PLACEHOLDER`. The chunk must never have been sent.
     fn cancel(&mut self, mut is_cancelled: impl FnMut(u64) -> bool) {
         let before = std::mem::take(&mut self.submission.requests);
         let (mut cursor, mut id) = (
@@ -101,31 +101,31 @@ impl Chunk {
 /// The sending side of a session.
 #[derive(Debug)]
 pub struct ClientSession {
-    /// The outcomes of all log entries up to this index were passed to [`Self::settle`]. If the session is still not
-    /// known to be open, these entries have executed none of its requests. The request that opens the session states
-    /// this index, so that the peers can refuse a late copy of it (rule X4).
+    /// The outcomes of all log entries up to this index have been passed to [`Self::settle`]. If the session is still
+    /// not known to be open, those entries executed none of its requests. The request that opens the session carries
+    /// this index, so that the peers can reject a delayed duplicate of that request (rule X4).
     pub seen_index: Index,
     /// The requests that get no reply, until the host takes them.
     pub abandoned: Vec<Abandoned>,
     random: Rng,
     id: SessionId,
-    /// Whether the session is known to be open. Before that, each run follows a request that opens it.
+    /// Whether the session is known to be open. Until then, every run is preceded by a request to open it.
     is_open: bool,
     /// The lowest sequence number without an outcome.
     pending_seq: u64,
     /// Ascending and without gaps. Requests of the first chunk may already have outcomes.
     chunks: VecDeque<Chunk>,
-    /// How many of the first chunks the current leader was sent, and their size.
+    /// How many chunks at the front have been sent to the current leader, and their total size.
     sent_chunks: usize,
     sent_bytes: usize,
-    /// How many of the first chunks are abandoned. They stay in the queue, so that the numbers have no gap.
+    /// How many chunks at the front are abandoned. They stay queued, so that the sequence numbers have no gap.
     abandoned_chunks: usize,
-    /// The sequence number of the last gap, for which all requests were sent again.
+    /// The sequence number of the last gap that triggered a resend.
     gap_seq: u64,
     used_at: Ms,
 }
 
-/// Returns 48 random bits, which a JavaScript number represents exactly. 0 is the session of the group.
+/// Returns 48 random bits, which a JavaScript number represents exactly. Never 0, which is reserved for the group.
 fn new_id(random: &mut Rng) -> SessionId {
     (random.next_u64() >> 16).max(1)
 }
@@ -167,19 +167,19 @@ impl ClientSession {
         self.chunks.back().map_or(self.pending_seq, Chunk::end_seq)
     }
 
-    /// When the next request is overdue.
+    /// When the next request times out.
     pub fn deadline(&self) -> Ms {
         let first = self.chunks.get(self.abandoned_chunks);
         first.map_or(NEVER, |chunk| chunk.deadline)
     }
 
-    /// Whether there are requests that the current leader was not sent and can receive now.
+    /// Whether there are unsent requests that fit in the send window.
     pub fn has_unsent(&self) -> bool {
         let fits = |next: &Chunk| self.sent_bytes == 0 || self.sent_bytes + next.bytes() <= WINDOW_BYTES_MAX;
         self.chunks.get(self.sent_chunks).is_some_and(fits)
     }
 
-    /// Whether the current leader was sent requests that have no outcome yet.
+    /// Whether requests sent to the current leader are still awaiting their outcomes.
     pub fn is_awaited(&self) -> bool {
         self.sent_chunks > 0
     }
@@ -206,12 +206,12 @@ impl ClientSession {
         });
     }
 
-    /// The leader or the connection to it has changed, or requests were lost. All requests will be sent again.
+    /// Marks all requests for resending, after a change of leader or connection, or after requests were lost.
     pub fn resend(&mut self) {
         (self.sent_chunks, self.sent_bytes, self.gap_seq) = (0, 0, 0);
     }
 
-    /// Returns the run that has to precede each other one until the session is known to be open.
+    /// Returns the run that opens the session. It must precede every other run until the session is known to be open.
     pub fn opening(&self) -> Option<Vec<u8>> {
         let (id, unused_index) = (self.id, self.seen_index);
         (!self.is_open).then(|| Control::Open { id, unused_index }.to_run())
@@ -249,15 +249,16 @@ impl ClientSession {
         }
     }
 
-    /// Returns a run without requests. The leader appends it after all requests that it was sent. Its outcome is a gap
-    /// if the leader lacks any of them. So a slow leader does not receive them twice (rule X3).
+    /// Returns an empty run that checks for lost requests. The leader appends it after all requests sent so far, and
+    /// its outcome is `Gap` if any of them is missing. This avoids resending requests to a leader that is merely slow
+    /// (rule X3).
     pub fn inquiry(&mut self) -> Vec<u8> {
-        // The requests that were sent after the last gap can be lost as well.
+        // The requests resent after the last gap may have been lost too, so the same gap must trigger another resend.
         self.gap_seq = 0;
         self.next_header().begin(0)
     }
 
-    /// Returns a run that keeps an idle session open, if one is due.
+    /// Returns a keep-alive run for an idle session, if one is due.
     pub fn touch(&mut self, now: Ms) -> Option<Vec<u8>> {
         if !self.is_open || !(TOUCH_AFTER_MS..RENEW_AFTER_MS).contains(&(now - self.used_at)) {
             return None;
@@ -266,16 +267,17 @@ impl ClientSession {
         Some(Control::Touch(self.id).to_run())
     }
 
-    /// Called before requests are sent. The session can have expired while this process was suspended, and the next
-    /// requests would then risk `SESSION_EXPIRED`. So they get a new session, unless a sent request waits for its reply.
+    /// Starts a new session if this one has been idle for long, unless a sent request still awaits its reply. Called
+    /// before sending: the session may have expired while this process was suspended, and the next requests would then
+    /// risk `SESSION_EXPIRED`.
     pub fn renew(&mut self, now: Ms) {
         if self.is_open && !self.has_left(0) && now - self.used_at >= RENEW_AFTER_MS {
             self.restart();
         }
     }
 
-    /// Called when this process may have missed outcomes of its requests, for example because a snapshot has replaced
-    /// their entries. Each sent request may then have been executed unseen.
+    /// Called when this process may have missed outcomes, for example because a snapshot replaced their entries. Any
+    /// sent request may then have been executed unnoticed, so it is counted as sent more than once (see `on_expired`).
     pub fn outcomes_missed(&mut self) {
         for chunk in self.chunks.iter_mut().filter(|chunk| chunk.times_sent > 0) {
             chunk.times_sent = chunk.times_sent.saturating_add(1);
@@ -308,7 +310,7 @@ impl ClientSession {
         self.forget_before(outcome.seq + 1);
     }
 
-    /// All requests after the missing one are gaps as well, so they are sent again only once.
+    /// Resends the pending requests, but only once per gap: every request after the missing one reports a gap too.
     fn on_gap(&mut self, seq: u64) -> Result<(), Fault> {
         if seq < self.pending_seq {
             return Err(Fault::lost_commit("P4: a snapshot contains all applied requests"));
@@ -321,9 +323,9 @@ impl ClientSession {
         Ok(())
     }
 
-    /// The session does not exist, so this copy of the requests from `seq` on had no effect. If the session was never
-    /// seen open, the request that opens it was lost or too old, and no copy had an effect. Otherwise the session has
-    /// expired, and the outcome of requests that were sent several times is unknown.
+    /// The session does not exist, so this attempt at the requests from `seq` on had no effect. If the session was
+    /// never seen open, the request to open it was lost or too old, and no attempt had any effect. Otherwise the
+    /// session has expired, and the outcome of requests that were sent more than once is unknown.
     fn on_expired(&mut self, seq: u64) {
         if self.is_open {
             self.restart_with(|chunk| chunk.times_sent <= 1 && chunk.first_seq >= seq);
@@ -352,7 +354,8 @@ impl ClientSession {
         }
     }
 
-    /// Requests that were never sent are replaced by requests without an effect. The others may still take effect.
+    /// Abandons chunks from the front while `is_due` holds. Requests that were never sent are replaced with no-ops.
+    /// Those that were sent may still take effect.
     fn abandon_while(&mut self, code: AbandonCode, is_due: impl Fn(&Chunk) -> bool) {
         while let Some(chunk) = self
             .chunks
@@ -374,7 +377,7 @@ impl ClientSession {
         }
     }
 
-    /// Cancels those of the caller's requests `ids` that were never sent. The others continue.
+    /// Cancels those of the caller's requests `ids` that were never sent. Requests already sent are unaffected.
     pub fn withdraw(&mut self, caller: usize, mut ids: Vec<u64>) {
         ids.sort_unstable();
         let waiting = self.chunks.range_mut(self.abandoned_chunks..);
@@ -395,12 +398,13 @@ impl ClientSession {
         }
     }
 
-    /// Continues in a new session. The requests that were sent get no reply.
+    /// Starts a new session, abandoning the requests that were already sent.
     pub fn restart(&mut self) {
         self.restart_with(|chunk| chunk.times_sent == 0);
     }
 
-    /// Continues in a new session with the last chunks, which had no effect. The chunks before them get no reply.
+    /// Starts a new session. Abandons the leading chunks, up to the first for which `had_no_effect` holds, and
+    /// renumbers the rest.
     fn restart_with(&mut self, had_no_effect: impl Fn(&Chunk) -> bool) {
         self.abandon_while(AbandonCode::SessionExpired, |chunk| !had_no_effect(chunk));
         self.chunks.drain(..std::mem::take(&mut self.abandoned_chunks));

@@ -1,7 +1,8 @@
-//! Reads under a read lease that have found a marked key (rule F8).
+//! Reads under a read lease that hit a key with a pending write (rule F8).
 //!
-//! The log of a holder contains every committed entry, so it need not ask the leader for the commit index. Its read waits
-//! until the entries are applied that the holder has now. The caller uses a read barrier if that is refused or takes long.
+//! A lease holder's log contains every committed entry, so it need not ask the leader for the commit index. The read
+//! just waits until the entries now in the log are applied. If the wait is rejected or times out, the caller falls back
+//! to a read barrier.
 
 use super::Mailbox;
 use super::mailbox::Replies;
@@ -9,8 +10,8 @@ use crate::log::{Entries, Index, Ms, NEVER};
 use crate::replica::{Outcome, OutcomeKind};
 use std::collections::VecDeque;
 
-/// The last entries may commit late or never, for example while another holder is paused. A read barrier does not wait
-/// for them.
+/// How long a read waits before falling back to a read barrier. The last entries may commit late or never, for example
+/// while another lease holder is paused, and a read barrier does not wait for them.
 const WAIT_MS_MAX: Ms = 10.0;
 
 /// The reads of one caller that wait together.
@@ -20,20 +21,22 @@ pub struct ReadWait {
     pub shard: u16,
     /// The number of the calling thread.
     pub caller: usize,
-    /// The number in the outcome: `Reply` if the reads may run, and `Gone` if they need a read barrier.
+    /// The `seq` of the resulting outcome, which is `Reply` if the reads may run and `Gone` if they need a read
+    /// barrier.
     pub id: u64,
-    /// The lease clock after the last of the reads has begun. The worker's own time would not do: it can pause after
-    /// reading the clock, and then find a read that has begun after the end of the lease.
+    /// The lease clock, read by the caller after the last of the reads began. The worker's own time would not do: the
+    /// worker can pause after reading the clock, and then pick up a read that began after the lease expired.
     pub at: Ms,
 }
 
 /// The waiting reads of one shard.
 #[derive(Debug, Default)]
 pub struct WaitingReads {
-    /// The end of the read lease, or 0, and its bound (rule F4). The host sets both.
+    /// When the read lease expires, or 0, and the index that must be applied before any read (rule F4). Set by the
+    /// host.
     pub lease_until: Ms,
     pub bound: Index,
-    /// Each with the index that has to be applied, and the time at which it is refused.
+    /// Each wait, with the index that must be applied and its deadline.
     waiting: VecDeque<(ReadWait, Index, Ms)>,
     /// The highest index for which the leader knows that a caller waits.
     reported: Index,
@@ -49,13 +52,13 @@ impl WaitingReads {
         }
     }
 
-    /// When the next read is refused.
+    /// When the next read times out.
     pub fn deadline(&self) -> Ms {
         self.waiting.front().map_or(NEVER, |(_, _, deadline)| *deadline)
     }
 
-    /// Ends the reads that may run or have waited too long. Returns whether the leader has to be told of the others,
-    /// because it would otherwise delay the commit index (rule R10).
+    /// Completes the reads that may run or have timed out. Returns whether the leader must be told that reads are still
+    /// waiting, because it might otherwise delay announcing the commit index (rule R10).
     pub fn end(&mut self, now: Ms, entries: &Entries, mailbox: &Mailbox) -> bool {
         let applied = entries.applied();
         let is_over =

@@ -1,5 +1,5 @@
-//! Where the outcomes of this process's requests come from with the option `copies` (rule H3). The leader's side of the
-//! exchange with a guest is `replica/spread/mod.rs`.
+//! Where the outcomes of this process's requests come from under partial replication (`copies`, rule H3). A *guest* is
+//! a process that does not host the shard. The leader's side of the exchange is `replica/spread/mod.rs`.
 
 use super::{ClientSession, OwnRequests};
 use crate::log::breaks::Break;
@@ -7,13 +7,14 @@ use crate::log::frames::PROPOSE;
 use crate::log::{Fault, Index, Machine, Ms};
 use crate::replica::{Outcome, OutcomeKind, SessionId};
 
-/// As [`PROPOSE`], with the same content, from a process that needs its outcomes in frames.
+/// Like [`PROPOSE`], but from a guest, which needs the leader to send the outcomes back.
 const GUEST_PROPOSE: u8 = 27;
-/// How long a guest waits for a reply from the previous leader, if the next one reports that it was too long to remember.
+/// How long a guest keeps waiting for the previous leader's reply when the new leader reports that the reply was too
+/// large to cache.
 const LONG_REPLY_MS: Ms = 900.0;
 
-/// Where the outcomes of this process's requests to a shard come from. By default the process applies the log, and takes
-/// them from its own state machine. A guest lacks the shard, so the leader sends them, and they can be lost.
+/// Where the outcomes of this process's requests to a shard come from. Normally the process applies the log and gets
+/// them from its own state machine. A guest does not host the shard, so the leader sends them, and they can be lost.
 #[derive(Clone, Debug, Default)]
 pub struct OutcomeSource {
     guest: Option<Guest>,
@@ -21,12 +22,12 @@ pub struct OutcomeSource {
     heard_commit: Index,
 }
 
-/// How far a guest has received its outcomes.
+/// A guest's progress in receiving outcomes.
 #[derive(Clone, Copy, Debug)]
 struct Guest {
-    /// The outcomes of entries up to this index are handled or missed.
+    /// The outcomes of all entries up to this index have been handled or missed.
     index: Index,
-    /// When the guest has last received outcomes, or has turned to another leader.
+    /// When the guest last received outcomes or switched leaders.
     progress_at: Ms,
 }
 
@@ -39,7 +40,7 @@ impl Guest {
 }
 
 impl OutcomeSource {
-    /// Returns the source with which a log begins.
+    /// Returns the initial source for a newly opened log.
     pub fn new(is_guest: bool) -> OutcomeSource {
         OutcomeSource {
             guest: is_guest.then(|| Guest::after(0)),
@@ -47,7 +48,7 @@ impl OutcomeSource {
         }
     }
 
-    /// The kind of the frames that carry the requests.
+    /// The frame kind in which to send requests.
     pub(super) fn frame_kind(&self) -> u8 {
         if self.guest.is_some() {
             GUEST_PROPOSE
@@ -65,33 +66,36 @@ impl OutcomeSource {
         self.heard_commit = self.heard_commit.max(commit);
     }
 
-    /// A guest sees no entries. But before its first request has left, no committed entry can contain one (rule X4).
+    /// Sets `seen_index` for a guest, which applies no entries. Until its first request is sent, no committed entry can
+    /// contain one of its requests, so the leader's commit index is a safe value (rule X4).
     pub(super) fn before_sending(&self, session: &mut ClientSession) {
         if self.guest.is_some() && session.is_unused() {
             session.seen_index = self.heard_commit;
         }
     }
 
-    /// A guest must assume that it has missed the outcomes of the first copies of its requests, because the leader that
-    /// should have sent them may be gone.
+    /// Before resending, a guest must assume that it missed the outcomes of the earlier attempts, because the leader
+    /// that should have sent them may be gone.
     pub(super) fn before_resending(&self, session: &mut ClientSession) {
         if self.guest.is_some() {
             session.outcomes_missed();
         }
     }
 
-    /// The requests go to another leader from now on.
+    /// Restarts the `LONG_REPLY_MS` wait, because requests now go to another leader.
     pub(super) fn leader_changed(&mut self, now: Ms) {
         if let Some(guest) = &mut self.guest {
             guest.progress_at = now;
         }
     }
 
-    /// Returns how many of the outcomes count that a leader has sent for the entry at `entry`.
+    /// Returns how many of the `outcomes` that a leader has sent for index `entry` are accepted, counting from the
+    /// first.
     ///
-    /// Frames of a previous leader can arrive late, and those of earlier entries can be missing. An old gap or expiry
-    /// would be taken for news, so outcomes count only in the order of the log. A reply counts only after all earlier
-    /// ones, because it would otherwise settle them without their replies. They are repeated with the requests.
+    /// Frames from a previous leader can arrive late, and frames for earlier entries can be lost. A stale `Gap` or
+    /// `Expired` would be mistaken for a new one, so outcomes are only accepted in log order. A reply is only accepted
+    /// after all earlier replies, because it would otherwise complete those requests without their replies. The missing
+    /// replies arrive again when the requests are resent.
     fn accept(
         &mut self,
         now: Ms,
@@ -124,10 +128,10 @@ impl OutcomeSource {
 }
 
 impl OwnRequests {
-    /// Changes the source when this process gains or loses the shard. No entry may be executing.
+    /// Switches the source of outcomes when this process starts or stops hosting the shard. No entry may be executing.
     ///
-    /// A guest remains one until it has applied all entries of which it has received outcomes, because it would otherwise
-    /// see them twice. The outcomes that it has missed then come from the replies that the state machine remembers.
+    /// A process remains a guest until it has applied every entry for which it has received outcomes, or it would see
+    /// them twice. Any outcomes that it missed then come from the state machine's reply cache.
     pub fn set_guest(
         &mut self,
         now: Ms,
