@@ -103,7 +103,7 @@ export interface Configuration {
  * is stored in the cluster's bootstrap record, because no log is able to commit it.
  */
 export interface FirstShardRecovery extends Pick<ShardRecovery, 'generation' | 'id'> {
-  /** For each shard, the highest generation that the survivors had reached. A process with a higher one must not join. */
+  /** For each shard, the highest generation that the survivors had reached. A process beyond it must not join. */
   readonly surveyed: readonly number[];
   /**
    * How many of this cluster's most recent predecessors may have their processes join without discarding their data. A

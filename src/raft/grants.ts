@@ -139,8 +139,9 @@ export class Grants {
     const previous = this.#grants.get(to);
     this.#set(to, { until, repliedAt: Math.max(repliedAt, previous?.repliedAt ?? repliedAt) });
     this.#promises.cover(until);
-    // Entries up to `match` can commit without a further acknowledgement. The holder normally has them, and needs no
-    // bound for them. But after a restart from an older disk it has lost them, and the leader may not know yet (rule I4).
+    // Entries up to `match` can commit without another acknowledgement from the holder. The holder normally has them
+    // already, but it may have restarted from an older copy of its disk without the leader knowing yet (rule I4). So
+    // the grant's index covers them too.
     const index = Math.max(commit, this.#matchOf(to));
     output.send({ type: 'leaseGrant', from: id, to, term, repliedAt, durationMs, index });
   }

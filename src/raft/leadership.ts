@@ -130,7 +130,9 @@ export class Leadership {
     return Math.min(this.#heartbeatDueAt, barrierAt, this.#grants.wakeAt, this.#transferEndsAt);
   }
 
-  /** A leader without followers postpones its heartbeats (rule E14). When a follower appears, one is due immediately. */
+  /**
+   * A leader without followers postpones its heartbeats (rule E14). Once a follower appears, one is due immediately.
+   */
   get #heartbeatDueAt(): Milliseconds {
     return this.#heartbeatAt + (this.lease.isAlone ? ALONE_MS.tick : 0);
   }

@@ -82,8 +82,9 @@ export interface NativeEntry {
 }
 
 /**
- * The log of one shard. No method sends or applies anything: that happens when the host next advances the logs. A violated
- * rule throws an error with the code `FAULTED`, or `LOST_STATE` for rule P4.
+ * The log of one shard. No method sends or applies anything: that happens when the host next advances the logs. An
+ * invariant violation throws an error with the code `FAULTED`, or `LOST_STATE` if a majority has lost a committed entry
+ * (rule P4).
  */
 export interface NativeLog {
   setConditions(bits: number): void;
@@ -105,8 +106,8 @@ export interface NativeLog {
   /** Returns the configurations appended since the last call. An item without `data` is a truncation (rule C1). */
   takeConfigurations(): { readonly index: LogIndex; readonly data?: Buffer }[];
   /**
-   * Queues the term and the vote for the disk, after all present entries and before all later ones. They are durable when
-   * `Field.finishedWrite` reaches the returned number, and the log then reports to the host.
+   * Queues the term and vote for the disk, after all existing entries and before all later ones. They are durable once
+   * `Field.finishedWrite` reaches the returned sequence number, and the log then notifies the host.
    */
   storeHardState(term: Term, vote: MemberId): number;
   /** Returns the slowest recent write latency, or how long the oldest in-flight write has taken if that is longer. */
@@ -156,7 +157,10 @@ export interface NativeLog {
   /** Puts a follower back into the probe state, starting from the end of the log. */
   probeEnd(now: Milliseconds, id: MemberId): void;
   setConnected(now: Milliseconds, id: MemberId, isConnected: boolean): void;
-  /** The snapshot at `index` was sent. No other one is requested before `replyingUntil`, unless the follower replies. */
+  /**
+   * Records that the snapshot at `index` was sent. No other snapshot is requested before `replyingUntil`, unless the
+   * follower replies.
+   */
   snapshotSent(now: Milliseconds, id: MemberId, index: LogIndex, replyingUntil: Milliseconds): void;
   snapshotFailed(id: MemberId, retryAt: Milliseconds): void;
   /** The follower has all entries up to `index` on its disk. */

@@ -9,8 +9,8 @@ interface Held {
 }
 
 /**
- * Collects the messages and reads of the next `Ready`. A message that reports the term or the vote waits until they are durable
- * (section 2.11).
+ * Collects the messages and reads for the next `Ready`. A message that reveals the term or the vote is held until they
+ * are durable (section 2.11).
  */
 export class Output {
   /** The results of this peer's own read barriers. */

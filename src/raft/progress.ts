@@ -9,8 +9,8 @@ const STATES = ['probe', 'replicate', 'snapshot'] as const;
 const FAILED_SNAPSHOTS_MAX = 2;
 
 /**
- * What a leader knows about one follower: from its heartbeat replies, and in `fields` from the native log, which handles the
- * replies to entries (`native/src/log/raft/progress.rs`).
+ * What a leader knows about one follower. Heartbeat replies are recorded here. Replies to `append` are handled by the
+ * native log (`native/src/log/raft/progress.rs`), which publishes its results in `fields`.
  */
 export class Progress {
   readonly id: MemberId;

@@ -58,8 +58,9 @@ export class ReadLease {
     this.#requests.splice(0, position + 1);
     const until = rules.readLeaseEnd(repliedAt, durationMs, now);
     if (until <= now) return;
-    // Two kinds of entries have no marks: those that arrived without a lease, and those that the leader has committed
-    // without this peer. Reads wait until both are applied (rule F4). A renewal usually has neither, so it delays no read.
+    // Two kinds of entries do not have their keys marked: those that arrived while this peer had no lease, and those
+    // that the leader committed without this peer. Reads wait until both are applied (rule F4). A renewal usually
+    // involves neither, so it delays no read.
     if (this.#until === 0 || index > matched) {
       this.#boundIndex = Math.max(this.#boundIndex, rules.readLeaseBound(index, log.lastIndex));
       this.#restartsMarks = true;

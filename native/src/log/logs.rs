@@ -66,8 +66,8 @@ impl<M: Machine> Logs<M> {
         self.changed |= 1 << shard;
     }
 
-    /// Closes a shard between two entries, but keeps the session of this process for the next log of the shard (rule W4).
-    /// No requests may be taken until that log has called [`Logs::continue_suspended`].
+    /// Closes a shard between two entries, but keeps this process's session for the shard's next log (rule W4). No
+    /// requests may be taken until [`Logs::continue_suspended`] has been called for that log.
     pub fn suspend(&mut self, shard: u16) -> Result<(), Fault> {
         let Some(log) = self.shards.get_mut(usize::from(shard)).and_then(Option::take) else {
             return invariant(false, "only an open log is suspended");

@@ -52,9 +52,9 @@ impl Record {
         }
     }
 
-    /// Whether the record is synced before it is acknowledged, even with `everysec` (rule P1). A power failure may remove
-    /// commands, but no vote, start of a term or membership change. For example, a peer that forgot its vote could help
-    /// to elect a second leader in the same term.
+    /// Whether the record is synced before it is acknowledged, even with `everysec` (rule P1). A power failure may lose
+    /// commands, but never a vote, the start of a term or a membership change. For example, a peer that forgot its vote
+    /// could help elect a second leader in the same term.
     pub fn needs_sync(&self) -> bool {
         !matches!(self, Record::Entry(entry) if entry.kind == EntryKind::Normal)
     }
