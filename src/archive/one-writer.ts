@@ -10,7 +10,10 @@ import type { StoredStatus } from './objects.js';
 
 /** The writer counts as dead after this many intervals without a status. */
 export const SILENT_INTERVALS = 6;
-/** The writer's own cluster waits one interval less, so that a restarted store beats a stray empty process. */
+/**
+ * The writer's own cluster waits one interval less, so that a restarted store gets the archive back before a stray
+ * process without data can restore from it and claim it.
+ */
 const SILENT_INTERVALS_OWN = SILENT_INTERVALS - 1;
 /** S3 timestamps have a resolution of one second, so an age can be overestimated by this much. */
 const CLOCK_STEP_MS = 1_000;
@@ -141,7 +144,7 @@ function afterWriter(look: Look, claimant: Claimant, intervals: number, verdict:
 function hasStopped(look: Look, { founding, directoryId, knowsRun, renewals }: Claimant): boolean {
   const [{ status }, writer] = [look, writerOf(look)];
   if (writer === undefined || (hasClosed(status) && renewals === 0)) return true;
-  // A writer that has long been leaderless is a minority. The rest of its cluster, or a recovery, need not wait for it.
+  // A long-leaderless writer is in a minority, so the rest of its cluster, or a recovery, need not wait for it.
   if (
     founding !== undefined &&
     status !== undefined &&
@@ -178,7 +181,8 @@ export function writerOf({ newest, status }: Pick<Look, 'newest' | 'status'>): W
  */
 function endsAt(status: StoredStatus | undefined, start: Timeline['start']): boolean {
   if (!hasClosed(status) || typeof start === 'string') return false;
-  // A skipped timeline's marks are not comparable with the points. It just must still be missing a first snapshot.
+  // A skipped timeline's marks are not comparable with `start.points`. Check instead that some shard still has no first
+  // snapshot, so that a restore would still skip that timeline.
   if (start.skippedTimeline !== undefined) return status.shards.some(({ archived }) => archived.index === 0);
   return status.shards.every(({ archived }, shard) => {
     const end = start.points[shard]?.end;

@@ -50,6 +50,6 @@ export function peerStatusOf({
 
 /** Returns the name of the process `id`, or undefined if it is neither a member nor connected. */
 export function nameAmong(peers: readonly PeerInfo[], id: MemberId): string | undefined {
-  // Id 0 means "no process". All members without a voter also have id 0, so a lookup would match one of them.
+  // Id 0 means "no process". A member for which no process votes also has id 0, and the lookup must not match it.
   return id === 0 ? undefined : peers.find((peer) => peer.id === id)?.name;
 }

@@ -111,7 +111,7 @@ export interface Network {
    * the membership change, so they must connect before it commits.
    */
   expectMembers?(members: Configuration): void;
-  /** Sends the report on the shards that this process leads immediately, because another process is waiting for it. */
+  /** Immediately sends the report on the shards that this process leads, because another process is waiting for it. */
   reportVoters?(): void;
   isUp(peer: MemberId): boolean;
   /** Returns whether fewer than `bytesMax` bytes are queued. Default: the limit of {@link send}. */

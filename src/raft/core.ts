@@ -129,7 +129,7 @@ export class Core {
   /**
    * Adopts a higher term and clears the vote.
    *
-   * A term of a new generation follows the loss of a majority, so entries that this peer has only heard were committed
+   * A new generation of terms starts after the loss of a majority, so committed entries that never reached this peer
    * may be gone. If the peer kept `reportedCommit`, it would reject every candidate until the log had grown to that
    * index again (rule I4). The same goes for a replica that took no part in the roll call, because it can become a
    * voter later.

@@ -106,7 +106,7 @@ export class Election {
 
   /**
    * Records that the current leader was heard from at time `at`, as when the native log has accepted an `append`. The
-   * timeout is not re-randomized, so the deadline never moves ahead of the timer that the host has already set.
+   * timeout is not re-randomized, so the deadline never becomes earlier than the timer that the host has already set.
    */
   leaderHeardAt(at: Milliseconds): void {
     this.#heardAt = Math.max(this.#heardAt, at);

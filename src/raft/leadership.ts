@@ -38,7 +38,7 @@ export class Leadership {
   readonly #grants: Grants;
   /** Whether replies have arrived since the last {@link flush}. */
   #hasReplies = false;
-  /** Start of the commit timeout: when the commit index last advanced, or when no commit could last be expected. */
+  /** Start of the commit timeout. Reset when the commit index advances, and while no commit is expected. */
   #commitMovedAt: Milliseconds;
   #heartbeatAt: Milliseconds = 0;
   #tickedAt: Milliseconds;
@@ -320,7 +320,7 @@ export class Leadership {
     if (message.type === 'leaseReturn') this.#grants.onReturn(message);
     else if (progress === undefined) return;
     else if (message.type === 'appendReply') this.#core.log.native.receive(this.#core.now, message.body);
-    // This leader cannot have sent a message in the future. That `sentAt` would extend the lease too far (rule E8).
+    // A `sentAt` in the future is bogus, and would extend the lease past the voters' promises (rule E8).
     else if (message.sentAt > this.#core.now) return;
     else if (message.type === 'snapshotReply') replication.onSnapshotReply(progress, message);
     else {

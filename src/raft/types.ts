@@ -254,7 +254,7 @@ export interface Limits {
   readonly uncommittedBytesMax: number;
   /** A follower with more bytes than this of committed but unapplied entries reports `isReplaying` (rule G9). */
   readonly replayBytesMax: number;
-  /** A new process replays a log up to this size, summed over all shards, rather than load a snapshot (rule S6). */
+  /** Up to this log size, summed over all shards, a new process always gets entries, not a snapshot (rule S6). */
   readonly joinReplayBytesMin: number;
   /** Read barriers pending on one peer, including those forwarded by other peers. */
   readonly readsMax: number;

@@ -5,7 +5,7 @@ import { untilAborted } from '../../base/wait.js';
 import { HoldfastError } from '../../errors.js';
 import { isObjectName } from './storage.js';
 
-/** A request's timeout is extended by one base timeout for each this many bytes that it transfers. */
+/** Transferring this many bytes adds one base timeout to a request's time limit. */
 const BYTES_PER_TIMEOUT = 4 * 1024 * 1024;
 
 /** One in-flight request to a storage. */

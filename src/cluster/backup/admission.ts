@@ -1,6 +1,7 @@
 /**
  * Rule B5: holds back a process's loaded shards until the archive's ownership has been checked. Until then the shards
- * neither campaign nor accept calls, so no entry point can acknowledge a write that the archive would never receive.
+ * neither campaign nor accept calls, so no entry point can acknowledge a write. If the archive is unreachable, a
+ * restarted store serves anyway, unless its newly bootstrapped cluster still has to claim the archive.
  */
 import type { ArchiveCalls } from '../../archive/archive.js';
 import { compareMarks } from '../../archive/layout.js';

@@ -191,7 +191,10 @@ export class FoundingCheck implements RollCallArchive {
     return !isEmpty && this.whyUnread(shard, last) !== undefined ? false : undefined;
   }
 
-  /** Returns why {@link isBehind} cannot read the archive. Undefined after a successful read, or if one is pending. */
+  /**
+   * Returns why {@link isBehind} cannot read the archive: a recent failure, or no reply within {@link FRESH_MS}.
+   * Otherwise undefined.
+   */
   whyUnread(shard: ShardId, last: SnapshotMark): string | undefined {
     const { clock, options } = this.#deps;
     const { task, mark, askedAtMs, atMs } = this.#floorOf(shard, last);
@@ -236,7 +239,7 @@ export class FoundingCheck implements RollCallArchive {
     if (damage !== undefined) throw archiveError(damage);
     const { due, archived } = status?.shards[shard] ?? {};
     if (!isEmpty) return newestMark(start, due);
-    // An empty log must match everything known. If objects were lost, only the status shows that the shard had writes.
+    // An empty log is behind if the archive shows any write. If objects were lost, only the status still shows one.
     const { tip } = await archive.chain(archiveId, { timeline, shard });
     // A timeline that starts with snapshots implies existing data, even before its first upload.
     const first = newest.start === 'snapshots' ? { index: 1, term: 0 } : undefined;

@@ -13,7 +13,10 @@ import type { Task } from './task.js';
 export interface OwnChain {
   readonly target: Target;
   readonly term: Term;
-  /** Serializes reading the chain, storing log objects and publishing snapshots, so that no link is skipped. */
+  /**
+   * Serializes reading the chain, storing log objects and publishing snapshots, so that no object is stored before its
+   * predecessor.
+   */
   readonly links: Task;
   /** Uploads the parts of a snapshot, concurrently with `links`. */
   readonly parts: Task;

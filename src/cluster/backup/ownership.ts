@@ -102,7 +102,7 @@ export class Ownership {
     return this.#lookedFor === this.#deps.network.founding?.clusterId ? this.#verdict : undefined;
   }
 
-  /** The timeline that this cluster writes to. Callers can compare it by identity: it changes with the timeline. */
+  /** The timeline that this cluster writes to. The object stays the same while the timeline does, so `===` works. */
   get target(): Target | undefined {
     return this.verdict?.kind === 'write' ? this.#target : undefined;
   }

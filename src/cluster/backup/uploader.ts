@@ -29,7 +29,7 @@ import { SnapshotUpload } from './snapshot-upload.js';
 import { Task } from './task.js';
 import type { Heavy, UploaderDeps } from './uploader-deps.js';
 
-/** After a failed or cancelled snapshot, the backoff starts at one interval and doubles up to this many intervals.  */
+/** After a failed or cancelled snapshot, the backoff starts at one interval and doubles up to this many intervals. */
 const BACKOFF_INTERVALS_MAX = 12;
 
 /** B6: the first audit runs early, or a store that restarts more often than hourly would never run one. */
@@ -367,7 +367,7 @@ export class Uploader {
     return isAwaited || bytes >= OBJECT_BYTES || clock.now() - this.#cutAtMs >= this.#deps.options.intervalMs;
   }
 
-  /** Retention can only delete what precedes a snapshot, so even a few writes get one after half the retention. */
+  /** Only objects before a snapshot can expire, so even a few writes trigger a snapshot after `retentionMs / 2`. */
   #isSnapshotDue(state: Chain): boolean {
     const { snapshotBytes, logBytes, logCount, sinceMs } = state;
     // This also applies while closing, because a short-lived store has no other chance to shorten its chain.

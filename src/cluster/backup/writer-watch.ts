@@ -47,7 +47,10 @@ export class WriterWatch {
     this.silentMs = Math.max(0, beganAtMs - this.#renewedAtMs);
   }
 
-  /** Called after a failed read. Restarts the count for a writer that was seen alive, since it may share the outage. */
+  /**
+   * Called after a failed read. If the writer was seen alive, its silence is measured again from now, because the same
+   * archive outage may be keeping it from storing statuses.
+   */
   interrupt(): void {
     if (this.renewals > 0) this.#renewedAtMs = this.#clock.now();
   }

@@ -126,9 +126,9 @@ class Lookup {
   }
 
   /**
-   * Tries `name` with each search domain, and returns the first records found. Like glibc's resolver, moves on if the
-   * name server refuses a domain, but rejects on a timeout. Also rejects if one query for a name returns records and
-   * another fails, because the result would be incomplete.
+   * Tries `name` as is and with each search domain, and returns the first records found. Like glibc's resolver, moves
+   * on if the name server refuses a domain, but rejects on a timeout. Also rejects if one query for a name returns
+   * records and another fails, because the result would be incomplete.
    */
   async #search<T>(name: string, queries: (full: string) => Promise<T[]>[]): Promise<T[]> {
     let refusal: unknown;

@@ -13,9 +13,9 @@ const NEVER: Served = { forMs: 0, sinceMs: Number.MAX_SAFE_INTEGER };
 /**
  * Whether `one` keeps running and `other` must stop.
  *
- * A process in a working majority of several voters wins regardless of served time (rule I9). Otherwise a forgotten
- * copy that has been idling for longer could stop a live cluster. So could the old process on a partitioned node whose
- * volume the platform has reattached to another node.
+ * If only one of the two is in a working majority of several voters, it wins regardless of served time (rule I9).
+ * Otherwise a forgotten copy that has been idling for longer could stop a live cluster. So could the old process on a
+ * partitioned node whose volume the platform has reattached to another node.
  */
 export function prevails(one: Hello, other: Hello): boolean {
   if (hasMajority(one) !== hasMajority(other)) return hasMajority(one);

@@ -105,9 +105,10 @@ export class KnownMembers {
   /**
    * Whether dialing a member would only reach this process.
    *
-   * A voter with our name but a different address is the process that we are replacing. We must connect to it, because
-   * it may be the leader (rule C14). A member with our id may be the process whose directory ours was copied from (rule
-   * I6). So a restarted named peer also dials its own address, unless it is bound to exactly that address.
+   * A voter with our name but a different address is another process, such as the one that we are replacing. We must
+   * connect to it, because it may be the leader (rule C14). A member with our id may be the process whose directory
+   * ours was copied from (rule I6). So a restarted named peer also dials its own address, unless it is bound to exactly
+   * that address.
    */
   #isSelf({ name, address, id }: Member): boolean {
     const self = this.#self;

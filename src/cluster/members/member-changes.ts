@@ -387,9 +387,9 @@ export class MemberChanges {
   }
 
   /**
-   * C8: whether any spare may take over the vote of a process that has exited. Named peers with `dir` or `recovery:
-   * 'manual'` reserve the vote for the same name instead. Discovered peers never wait, even with `dir`, because a
-   * directory may be deleted together with its pod.
+   * C8: whether any spare may take over the vote of a process that has exited. Named peers reserve the vote for the
+   * same name instead if they have `dir` or `recovery: 'manual'`. Discovered peers never reserve it, even with `dir`,
+   * because a directory may be deleted together with its pod.
    */
   get #givesUpTheDead(): boolean {
     const { isVolatile = false, voters, network } = this.#deps;

@@ -514,7 +514,7 @@ export class Membership {
     return this.isOwnCluster(clusterId) && !relations.includes('own');
   }
 
-  /** Switches to the new cluster id after a recovery and drops the old cluster. The caller persists the record. */
+  /** Switches to the recovered cluster and disconnects from the old one. The caller must persist the record first. */
   refound(founding: FoundingRecord): void {
     this.#founding = founding;
     // A process that was sent the old record may not have reported it yet. `#disconnectForeign` would assume that it

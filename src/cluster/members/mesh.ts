@@ -65,7 +65,8 @@ export class Mesh {
   /** C13: whether a missing connection of this process would leave no connected majority if one more voter stopped. */
   blocksNextStop(electorate: Electorate): boolean {
     const { self, connected } = this.#deps;
-    // A standby that has just taken over already has the data, but cannot tell until it reconnects and gets a report.
+    // A standby that has just taken over has the data, but cannot know which connections are missing until it has
+    // reconnected and received a report.
     const hasNoReport = [...connected.values()].every(({ role, links }) => role === 'replica' || !links);
     if (hasNoReport && electorate.voters.length > 1 && electorate.voters.includes(self)) return true;
     const unreached = electorate.voters.filter((id) => this.isOnlyReachedByOthers(id));

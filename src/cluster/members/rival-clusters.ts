@@ -52,7 +52,7 @@ export function reasonToYield(process: Hello, rival: Hello): HoldfastError | und
 }
 
 /**
- * Whether every member of `cluster` is also a voter of `other`, by name and address. That means that `cluster` was
+ * Whether every member of `cluster` is or was a voter of `other`, by name and address. That means that `cluster` was
  * bootstrapped by members of `other` that had lost their data. A single match proves nothing: two clusters deployed
  * from one template have the same names, and a platform can reassign an address from one cluster to the other.
  */

@@ -2,9 +2,10 @@
  * Decides which processes should be voters (rules C4, C8 and C12). The leader of shard 0 consults it before each
  * membership change. The result depends only on the configuration and on the currently connected processes.
  *
- * When a voter exits or disconnects, its vote goes to a process with the same name, or else to a spare (a non-member
- * that is eligible to vote). With named peers, the operator decides how many members there are. With discovery, the
- * `voters` option does, and the members are simply the processes that vote.
+ * When a voter exits or disconnects, its vote goes to a process with the same name. A spare (a non-member that is
+ * eligible to vote) gets the vote only if the voter is overdue, or is closing and `passesToSpares` is set. With named
+ * peers, the operator decides how many members there are. With discovery, the `voters` option does, and the members are
+ * simply the processes that vote.
  */
 import {
   type Configuration,
@@ -43,7 +44,7 @@ export interface Situation {
   readonly isVolatile: boolean;
   /** Whether a process has nearly caught up on the log. Only the leader knows this. */
   readonly hasData: (id: MemberId) => boolean;
-  /** Whether a member's name has been disconnected for so long that a spare may replace the member. */
+  /** Whether no process with the member's name has been connected for so long that a spare may replace the member. */
   readonly isOverdue: (member: Member) => boolean;
   /** Whether a member is not being removed. */
   readonly stays: (member: Member) => boolean;

@@ -38,7 +38,10 @@ export class RollCallRules {
     return best?.[0];
   }
 
-  /** L3: returns the election's term, which starts a new generation. That fences off older logs on each voter (L4). */
+  /**
+   * L3: returns the election's term, which starts a new generation (see `raft/generation.ts`). A process that has voted
+   * in that term can no longer campaign with a log from an earlier generation (rule L4).
+   */
   termAfter(terms: readonly Term[]): Term {
     return nextRollCallTerm(Math.max(...terms));
   }

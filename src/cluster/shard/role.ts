@@ -57,7 +57,7 @@ export class ShardRole {
     return index > this.#deps.machine.applied;
   }
 
-  /** Whether the log of term `_later` may not continue that of term `_earlier`. Never true for a normal failover. */
+  /** Whether the log of term `_later` might not continue that of term `_earlier`. Never true for a normal failover. */
   beginsAnew(_earlier: Term, _later: Term): boolean {
     return false;
   }

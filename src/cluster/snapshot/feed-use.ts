@@ -1,6 +1,6 @@
 /**
- * Tracks recent use of change feeds. While feeds are in use, new processes replay the log instead of receiving a
- * snapshot (rule S6).
+ * Tracks recent use of change feeds. While feeds are in use, a new process replays the retained log even if a fresh
+ * snapshot would be faster (rule S6).
  */
 
 /** Timestamps are rounded down to this step, because every change is reported to peers and persisted. */

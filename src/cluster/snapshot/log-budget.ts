@@ -16,7 +16,7 @@ export interface LogUsage {
   savedBytes: number;
 }
 
-/** With this many snapshots running, only log size can trigger another. Each has its own threads and buffers. */
+/** With this many snapshots running, a requested or post-upgrade snapshot waits. Each needs threads and buffers. */
 const SAVES_MAX = 2;
 /** The size of the logs relative to the data, when the default budget grows. */
 const LOG_TO_DATA = 0.25;

@@ -14,7 +14,7 @@ import type { Network } from '../transport.js';
 
 /** The time budget per event loop iteration, so that a log replay does not delay heartbeats or votes (rule G4). */
 const TURN_MS = 10;
-/** More bytes at once than a lone small write produces. Seeing that many turns on batching for `BUSY_MS`. */
+/** A burst of more than this many bytes indicates load rather than a lone write, and enables batching for `BUSY_MS`. */
 const BUSY_BYTES = 512;
 const BUSY_MS = 5;
 /** How long {@link LogDriver.afterRequests} waits if the logs stay busy, as during a replay. */

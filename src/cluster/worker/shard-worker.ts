@@ -275,7 +275,10 @@ export class ShardWorker {
     });
   }
 
-  /** Starts a leadership transfer if this peer leads the shard, and returns whether it did. `to` is optional. */
+  /**
+   * Starts a leadership transfer if this peer leads the shard, and returns whether it started. Without `to`, picks the
+   * voter that could serve soonest.
+   */
   transfer(shard: ShardId, to: MemberId | undefined): boolean {
     let hasBegun = false;
     this.#guard(() => {

@@ -503,8 +503,9 @@ export class Sockets implements Network {
     this.#owner.down(peer);
     this.#membership.down(id);
     this.#roster.announce();
-    // Report a lost member immediately, or peers may wrongly consider it safe to stop (rule C17). Other disconnects
-    // wait for the periodic report, or scaling down by 50 spares would make each process broadcast 50 reports.
+    // Report a lost connection to a member immediately. Otherwise another voter may stop in the belief that the
+    // remaining majority is still connected (rule C17). Other disconnects wait for the periodic report, or scaling down
+    // by 50 spares would make each process broadcast 50 reports.
     if (this.known.members?.some((member) => member.id === id)) this.#reports.send();
   }
 

@@ -152,8 +152,7 @@ impl Progress {
 
     /// Handles a reply of the current term.
     pub fn on_reply(&mut self, now: Ms, entries: &Entries, reply: AppendReply) {
-        // This leader cannot have sent a message in the future. That `sent_at` would extend the lease too far
-        // (rule E8).
+        // A `sent_at` in the future is bogus, and would extend the lease past the voters' promises (rule E8).
         if reply.sent_at > now {
             return;
         }

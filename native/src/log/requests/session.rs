@@ -125,7 +125,7 @@ pub struct ClientSession {
     used_at: Ms,
 }
 
-/// Returns 48 random bits, which a JavaScript number represents exactly. Never 0, which is reserved for the group.
+/// Returns 48 random bits, which a JavaScript number represents exactly. Never 0, the session of control requests.
 fn new_id(random: &mut Rng) -> SessionId {
     (random.next_u64() >> 16).max(1)
 }

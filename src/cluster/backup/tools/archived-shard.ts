@@ -182,7 +182,7 @@ export class ArchivedShard {
     return [...before.reverse(), ...after];
   }
 
-  /** Returns the first entry with requests after the given restore point. Undefined if none exists or is readable. */
+  /** Returns the first entry with requests after a restore point. Undefined if there is none, or it is unreadable. */
   async firstAfter({ timeline, end, index }: RestorePoint): Promise<ListedEntry | undefined> {
     const all = await this.logs();
     const own = all.filter(

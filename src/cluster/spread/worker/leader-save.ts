@@ -119,7 +119,7 @@ export class LeaderSave {
     this.#endPause();
     if (refusal !== undefined) return refusal;
     // This shard's other barrier ids count up from multiples of 2^16. An id just below such a multiple is the least
-    // likely to collide, which would let the reply to an earlier barrier confirm this one.
+    // likely to collide. A collision would let the reply to an earlier barrier confirm this one.
     const id = (clock.random32() + 1) * 2 ** 16 - 1;
     const { promise: isConfirmed, resolve } = deferred<boolean>();
     this.#barrier = { id, resolve };
@@ -189,8 +189,8 @@ export class LeaderSave {
 
   /**
    * Writes the snapshot to the local disk, so that a slow saving process costs this leader no memory. The file is
-   * unlinked as soon as it is complete and open, but takes up disk space until the save ends. Before that it is a
-   * draft, which the next start removes after a crash.
+   * unlinked as soon as it is complete and open, but competes with the log for disk space until the save ends. Until it
+   * is unlinked, it is a draft, which the next start removes after a crash.
    */
   async #write(snapshot: NativeSnapshot): Promise<SnapshotSource | SaveReply> {
     const { machine, store } = this.#deps;

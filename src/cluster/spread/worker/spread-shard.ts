@@ -192,8 +192,9 @@ export class SpreadShard extends ShardRole {
   /**
    * Whether a shard recovery, which starts a new generation, lies between two terms (H11). The new log may be missing
    * requests that were already answered. The leader would wait forever for their sequence numbers, so each process
-   * opens a new session. For the same reason, a snapshot of the new generation may replace applied entries. A
-   * generation also skips indexes, so it is impossible to tell later whether the survivor had the archive's last entry.
+   * opens a new session. Because the old sessions are abandoned, a snapshot of the new generation may also replace
+   * applied entries. A generation skips indexes, so it is impossible to tell later whether the surviving copy had the
+   * archive's last entry.
    */
   override beginsAnew(earlier: Term, later: Term): boolean {
     return generationOf(later) > generationOf(earlier);
