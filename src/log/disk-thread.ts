@@ -79,6 +79,11 @@ export class DiskThread {
     return { writer, content: await writer.start(location, onError) };
   }
 
+  /** Whether a write waits for the end of a shortage. */
+  get isWaiting(): boolean {
+    return this.#shortage !== undefined;
+  }
+
   /** Makes writes fail during a shortage, instead of waiting. On a full disk, closing the logs would otherwise never end. */
   stopWaiting(): void {
     this.#waitsForResources = false;

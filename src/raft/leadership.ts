@@ -143,8 +143,8 @@ export class Leadership {
       : this.#transfer.since + this.#transfer.stepMs;
   }
 
-  tick(): TickResult {
-    const { now, log, commit, delay } = this.#core;
+  tick(waitsForDisk: boolean): TickResult {
+    const { now, log, commit, delay, peers } = this.#core;
     this.#noteCommit();
     this.#notePause();
     this.#tickedAt = now;
@@ -155,7 +155,8 @@ export class Leadership {
     this.#noteCommit();
     // The commit timeout only runs while entries are uncommitted and no voter is receiving a snapshot. It catches a
     // leader whose heartbeats are answered but whose entries never reach the disks of a quorum (rule E10).
-    if (log.lastIndex === commit || this.replication.isVoterCopying)
+    // A sole voter with a full disk could not store its next vote, so stepping down would only stop its reads.
+    if (log.lastIndex === commit || this.replication.isVoterCopying || (waitsForDisk && peers.length === 0))
       this.#commitMovedAt = Math.max(this.#commitMovedAt, now);
     const isOverdue = this.lease.overdueMs > delay.stepDownMs;
     if (this.#left || isOverdue || now - this.#commitMovedAt > this.#commitMs) return 'stepDown';
@@ -187,6 +188,8 @@ export class Leadership {
   get #commitMs(): Milliseconds {
     const { delay, output, now, log } = this.#core;
     return (
+      // An idle lone leader resets the timeout only at its rare ticks, so a new write can look that much older.
+      (this.lease.isAlone ? ALONE_MS.tick : 0) +
       8 * delay.electionTimeoutMs +
       4 * output.syncMs(now) +
       log.get(Field.uncommittedBytes) / MIN_BYTES_PER_MS

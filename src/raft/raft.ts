@@ -102,14 +102,16 @@ export class Raft {
   /**
    * Runs the timers, and does nothing before `wakeAt`. The host must first drain its sockets into `step`, or a follower
    * that was paused would campaign with the leader's heartbeats still unread (rule G4).
+   *
+   * @param waitsForDisk - Whether a write waits for disk space or another resource.
    */
-  tick(now: Milliseconds): void {
+  tick(now: Milliseconds, waitsForDisk = false): void {
     this.#advance(now);
     if (this.#core.now < this.wakeAt) return;
     this.#core.contacts.tick();
     this.#election.extendAfterPause();
     this.#recovery.update();
-    const result = this.#leadership?.tick();
+    const result = this.#leadership?.tick(waitsForDisk);
     if (result === 'stepDown') this.#becomeFollower(this.#core.term, 0);
     else if (result === 'reelect') this.#campaign(true);
     else if (result === undefined && this.#core.now >= this.#election.deadline) this.#timedOut();

@@ -259,6 +259,17 @@ describe('a sole voter without followers (E14)', () => {
     expect(cluster.raft(1).leads).toBe(false);
   });
 
+  it('keeps serving reads while its disk is full (E10)', () => {
+    const cluster = asleep();
+    cluster.member(1).autoSync = false;
+    cluster.propose(1, 'x');
+    for (let seconds = 0; seconds < 60; seconds++) {
+      cluster.pass(1_000, []);
+      cluster.do(1, (raft) => raft.tick(cluster.now, true));
+    }
+    expect(cluster.leased(1)).toBe(true);
+  });
+
   it('has an ordinary lease while a process is connected', () => {
     const cluster = asleep();
     cluster.connect(2);

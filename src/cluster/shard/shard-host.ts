@@ -142,10 +142,10 @@ export class ShardHost {
   }
 
   /** Called at {@link wakeAt}, and in every maintenance pass. */
-  tick(): void {
+  tick(waitsForDisk = false): void {
     if (this.#stopped) return;
     const now = this.#observe();
-    this.raft.tick(now);
+    this.raft.tick(now, waitsForDisk);
     if (this.raft.isInContact) this.observer.heard(this.raft.term, now);
     this.#retryAtMs = Number.POSITIVE_INFINITY;
     this.#own.tick(now, this.observer.silentMs(now));

@@ -532,7 +532,7 @@ export class ShardWorker {
       if (maintains) host.role.maintain();
       if (maintains) for (const part of [snapshots, members, versions]) part.tick();
       const { wakeAt } = host;
-      if (maintains || now >= wakeAt) host.tick();
+      if (maintains || now >= wakeAt) host.tick(this.disk.isWaiting);
       else this.alarm.set(wakeAt);
     }
     if (maintains) this.host(0)?.role.maintained();
