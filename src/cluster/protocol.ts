@@ -37,6 +37,8 @@ export interface Abandoned extends Omit<NativeAbandoned, 'caller'> {
   readonly reason?: string | undefined;
   /** For `NO_QUORUM`: what the operator can do to restore the majority. */
   readonly remedy?: string | undefined;
+  /** Why the log of this process cannot be written at the moment. */
+  readonly stall?: string | undefined;
 }
 
 /** A per-shard message from a calling thread to the shard worker. Writes use `app/mailbox.ts` instead. */

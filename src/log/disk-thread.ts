@@ -79,9 +79,9 @@ export class DiskThread {
     return { writer, content: await writer.start(location, onError) };
   }
 
-  /** Whether a write waits for the end of a shortage. */
-  get isWaiting(): boolean {
-    return this.#shortage !== undefined;
+  /** The resource that a write is waiting for, if any. */
+  get shortage(): Shortage | undefined {
+    return this.#shortage;
   }
 
   /** Makes writes fail during a shortage, instead of waiting. On a full disk, closing the logs would otherwise never end. */

@@ -19,7 +19,10 @@ describe.skipIf(!canMount)('a full disk (needs unshare)', { timeout: 60_000 }, (
     await peer.ask('open', { dir, timeoutMs: 4_000 });
     await peer.ask('call', 'SET', 'k', 'v');
     disk.fill();
-    await expect(peer.ask('call', 'SET', 'late', value)).rejects.toMatchObject({ code: 'TIMEOUT' });
+    await expect(peer.ask('call', 'SET', 'late', value)).rejects.toMatchObject({
+      code: 'TIMEOUT',
+      message: expect.stringContaining(`The log in ${dir} cannot be written, because the disk is full`),
+    });
     expect(await peer.ask('leased', 'GET', 'k')).toBe('v');
     expect(await peer.ask('diskEvents')).toEqual([{ full: true, lacks: 'space' }]);
     await peer.ask('begin', 'last', 'set', 'last', value);

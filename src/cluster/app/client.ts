@@ -366,7 +366,7 @@ function replyGone(): HoldfastError {
   return new HoldfastError('TIMEOUT', text, { mayTakeEffect: true });
 }
 
-function abandonText({ code, mayTakeEffect, where, reason, remedy }: Abandoned): string {
+function abandonText({ code, mayTakeEffect, where, reason, remedy, stall }: Abandoned): string {
   const cause = {
     NO_QUORUM: reason ?? 'no majority of the peers can be reached',
     TIMEOUT: 'the call took longer than timeoutMs',
@@ -374,5 +374,6 @@ function abandonText({ code, mayTakeEffect, where, reason, remedy }: Abandoned):
     WITHDRAWN: 'the caller cancelled the request',
   }[code];
   const text = `${where === undefined ? '' : `${where}: `}${cause}; the request ${mayTakeEffect ? 'may still take effect' : 'takes no effect'}`;
-  return code === 'NO_QUORUM' && remedy !== undefined ? `${text}. ${remedy}` : text;
+  const advice = code === 'NO_QUORUM' ? (remedy ?? stall) : code === 'TIMEOUT' ? stall : undefined;
+  return advice === undefined ? text : `${text}. ${advice}`;
 }

@@ -1,3 +1,4 @@
+import type { Shortage } from '../../base/shortage.js';
 import { limits } from '../../limits.js';
 import type { DiskThreadOptions } from '../../log/disk-thread.js';
 import type { PostFromShard, WorkerSetup } from '../protocol.js';
@@ -18,4 +19,15 @@ export function diskOptionsOf(
     onShortage: (lacks) =>
       post({ type: 'event', event: { event: 'disk', full: lacks !== undefined, ...(lacks && { lacks }) } }),
   };
+}
+
+const REMEDIES: Readonly<Record<Shortage, string>> = {
+  space: 'the disk is full. Free some space, or enlarge the disk',
+  descriptors: 'the process has no free file descriptor. Close some files or sockets, or raise ulimit -n',
+  memory: 'the kernel is out of memory',
+};
+
+/** Returns why the log cannot be written at the moment, for the error of a call that has timed out. */
+export function shortageText(shortage: Shortage | undefined, dir: string | undefined): string | undefined {
+  return shortage && `The log in ${dir} cannot be written, because ${REMEDIES[shortage]}`;
 }

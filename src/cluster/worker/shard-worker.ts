@@ -42,7 +42,7 @@ import type { ShardHost } from '../shard/shard-host.js';
 import type { KeptShard } from '../sharing/take-over.js';
 import { LogBudget } from '../snapshot/log-budget.js';
 import type { Network } from '../transport.js';
-import { diskOptionsOf } from './disk-options.js';
+import { diskOptionsOf, shortageText } from './disk-options.js';
 import { LogDriver } from './log-driver.js';
 import { type OpenedShard, openShard } from './open-shard.js';
 import { shardStatusOf, storedOf, syncsFirst } from './shard-status.js';
@@ -513,11 +513,10 @@ export class ShardWorker {
     const { reason, remedy } = hasNoPeers
       ? silentHolderOf(joined.dir, this.takeOverFailure)
       : { reason: undefined, remedy: members?.remedy() };
+    const stall = shortageText(this.disk.shortage, this.#setup.settings.dir);
+    const context = { where: host?.role.describe(), reason, remedy, stall };
     if (message.type === 'abandoned')
-      return {
-        ...message,
-        abandoned: message.abandoned.map((one) => ({ ...one, where: host?.role.describe(), reason, remedy })),
-      };
+      return { ...message, abandoned: message.abandoned.map((one) => ({ ...one, ...context })) };
     const { failure } = message;
     return failure && remedy
       ? { ...message, failure: { ...failure, message: `${reason ?? failure.message}. ${remedy}` } }
@@ -532,7 +531,7 @@ export class ShardWorker {
       if (maintains) host.role.maintain();
       if (maintains) for (const part of [snapshots, members, versions]) part.tick();
       const { wakeAt } = host;
-      if (maintains || now >= wakeAt) host.tick(this.disk.isWaiting);
+      if (maintains || now >= wakeAt) host.tick(this.disk.shortage !== undefined);
       else this.alarm.set(wakeAt);
     }
     if (maintains) this.host(0)?.role.maintained();
