@@ -169,9 +169,10 @@ const defects = {
     text: '2.6.4: a leader without a lease tells its followers that their data is current',
     symptom: /fresh local read/,
     install: () =>
-      replace(Progress.prototype, 'echo', () => {
-        return function (this: Progress) {
-          return this.repliedAt;
+      replace(Progress.prototype, 'echo', (original) => {
+        return function (this: Progress, confirmedAt) {
+          // An echo before the no-op entry is committed would end most schedules with another violation first.
+          return confirmedAt === Number.NEGATIVE_INFINITY ? original.call(this, confirmedAt) : this.repliedAt;
         };
       }),
     scenario: SCENARIOS.loyalMinority,
