@@ -1,7 +1,7 @@
 /** Deliberate defects in rule G9, one for each place in which a leader chooses its successor. */
 import { MemberChanges } from '../../src/cluster/members/member-changes.js';
 import { Placement } from '../../src/cluster/reports/placement.js';
-import { ShardHost } from '../../src/cluster/shard/shard-host.js';
+import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { Raft } from '../../src/raft/raft.js';
 import { type Defect, replace } from './defect.js';
 
@@ -41,9 +41,10 @@ export const REPLAY_DEFECTS = {
     text: 'G9: a process that closes chooses its successor only by the length of the log',
     symptom: /no wait for a replay/,
     install: () =>
-      replace(ShardHost.prototype, 'transfer', (original) => {
-        return function (this: ShardHost, to) {
-          return withoutBacklogs(() => original.call(this, to));
+      replace(ShardWorker.prototype, 'drain', (original) => {
+        // The first transfers begin before `drain` returns its promise.
+        return function (this: ShardWorker) {
+          return withoutBacklogs(() => original.call(this));
         };
       }),
     flavour: 'replays',
