@@ -98,10 +98,14 @@ async function foundAndDie(script: Script, delayMs: (to: Peer) => number): Promi
 }
 
 export const LIST_SCENARIOS = {
-  /** One voter is cut off for longer than a roll call takes, while the others work. */
+  /**
+   * A voter and a spare are partitioned from the working majority for longer than a roll call takes. Two processes are enough
+   * for a roll call (I9), so only the unanswered addresses (L1) keep them from holding one.
+   */
   longCut: scenario({
+    processes: 4,
     play: async (script) => {
-      script.deployment.isolate(script.byRole[2] as Peer);
+      script.deployment.isolate(...script.byRole.slice(2));
       await script.wait(ROLL_CALL_MS);
     },
   }),
