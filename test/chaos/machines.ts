@@ -44,6 +44,7 @@ export class Machines implements AsyncDisposable {
   readonly #router: ChildProcess;
   /** Pairs of addresses. */
   readonly #cuts: string[] = [];
+  #dropped: Promise<unknown> = Promise.resolve();
   readonly #library = join(this.#directory.path, 'faulty-system.so');
 
   private constructor(names: readonly string[]) {
@@ -137,10 +138,14 @@ export class Machines implements AsyncDisposable {
     await this.#drop();
   }
 
-  async #drop(): Promise<void> {
-    const elements = [...new Set(this.#cuts)].join(', ');
-    const add = elements === '' ? '' : `add element ip chaos cut { ${elements} }`;
-    await this.#run('nft', `flush set ip chaos cut; ${add}`);
+  /** The updates run one at a time. If an older one finished last, it would bring back a partition that has healed. */
+  #drop(): Promise<unknown> {
+    this.#dropped = this.#dropped.then(() => {
+      const elements = [...new Set(this.#cuts)].join(', ');
+      const add = elements === '' ? '' : `add element ip chaos cut { ${elements} }`;
+      return this.#run('nft', `flush set ip chaos cut; ${add}`);
+    });
+    return this.#dropped;
   }
 
   /** Limits what each machine receives, in Mbit/s. */
