@@ -140,12 +140,13 @@ export class Machines implements AsyncDisposable {
 
   /** The updates run one at a time. If an older one finished last, it would bring back a partition that has healed. */
   #drop(): Promise<unknown> {
-    this.#dropped = this.#dropped.then(() => {
+    const update = this.#dropped.then(() => {
       const elements = [...new Set(this.#cuts)].join(', ');
       const add = elements === '' ? '' : `add element ip chaos cut { ${elements} }`;
       return this.#run('nft', `flush set ip chaos cut; ${add}`);
     });
-    return this.#dropped;
+    this.#dropped = update.catch(() => {});
+    return update;
   }
 
   /** Limits what each machine receives, in Mbit/s. */
