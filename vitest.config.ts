@@ -35,10 +35,10 @@ export default defineConfig({
   resolve: {
     // The tests use the built package, as worker threads have to.
     alias: {
-      'holdfast/rdb': fileURLToPath(new URL('./dist/rdb-tools.js', import.meta.url)),
-      'holdfast/ioredis': fileURLToPath(new URL('./dist/ioredis.js', import.meta.url)),
-      'holdfast/node-redis': fileURLToPath(new URL('./dist/node-redis.js', import.meta.url)),
-      'holdfast/console': fileURLToPath(new URL('./dist/console.js', import.meta.url)),
+      'holdfast/rdb': fileURLToPath(new URL('./dist/entries/rdb.js', import.meta.url)),
+      'holdfast/ioredis': fileURLToPath(new URL('./dist/entries/ioredis.js', import.meta.url)),
+      'holdfast/node-redis': fileURLToPath(new URL('./dist/entries/node-redis.js', import.meta.url)),
+      'holdfast/console': fileURLToPath(new URL('./dist/entries/console.js', import.meta.url)),
       'holdfast/testing': fileURLToPath(new URL('./dist/testing/index.js', import.meta.url)),
       holdfast: fileURLToPath(new URL('./dist/index.js', import.meta.url)),
     },

@@ -5,8 +5,9 @@
  * command are on its page of the reference. To name them, write `Parameters<Store['zrange']>[3]`.
  */
 
-export type { BackupOptions } from './archive/options.js';
+export { type ErrorCode, HoldfastError, hasErrorCode, type KnownErrorCode } from './base/errors.js';
 export type { Histogram } from './base/histogram.js';
+export type { Duration, Size } from './base/option-checks.js';
 export type { AsyncCommands } from './commands/api/async.js';
 export type { Lock, LockOptions } from './commands/api/lock.js';
 export type { CommandTrace } from './commands/api/meter.js';
@@ -31,6 +32,8 @@ export type {
 } from './commands/families/stream-groups.js';
 export type { StreamEntries, StreamEntry, StreamInfo } from './commands/families/streams.js';
 export type { Incremented, LcsMatch, LcsMatches } from './commands/families/strings.js';
+export type { Change, ChangeFeed, Feed, Message } from './commands/feeds/feed.js';
+export type { ChangesOptions, FeedOptions } from './commands/feeds/feeds.js';
 export type { StandardSchema } from './commands/json/schema.js';
 export type { ComputeOptions, JsonValues } from './commands/json/values.js';
 export type { StoreReads } from './engine/engine.js';
@@ -39,20 +42,9 @@ export type { Members, RecoveredShard, RecoverOptions, Recovery } from './engine
 export type { StoreSaveOptions, StoreSaveResult } from './engine/saves.js';
 export type { SyncedCopies, WaitaofOptions } from './engine/server-commands.js';
 export type { UpstreamStatus } from './engine/upstream-status.js';
-export { type ErrorCode, HoldfastError, hasErrorCode, type KnownErrorCode } from './errors.js';
-export type { Logger, StoreEvents } from './events.js';
-export type { Change, ChangeFeed, Feed, Message } from './feeds/feed.js';
-export type { ChangesOptions, FeedOptions } from './feeds/feeds.js';
-export { Health, type HealthOptions, type HealthState, type ProbeHandler } from './health.js';
-export { Keyspace, type KeyspaceMemory, type KeyspaceOptions } from './keyspace.js';
-export type { EventMessage } from './monitoring/emitter.js';
-export type { ClientMetrics, CommandMetrics, StoreMetrics } from './monitoring/metrics.js';
-export { formatPrometheus } from './monitoring/prometheus.js';
 export type { Argument, Bytes, MaxMemoryPolicy, ReplyValue } from './native/addon.js';
 export type { CollectionLimits } from './native/collection-limits.js';
-export { open } from './open/open.js';
-export { openShared } from './open/shared-store.js';
-export type { Duration, Size } from './option-checks.js';
+export type { BackupOptions } from './options/backup.js';
 export type { ListPeers } from './options/discovery.js';
 export { optionsFromEnv } from './options/environment.js';
 export type { OpenOptions, StoreListeners } from './options/open.js';
@@ -63,7 +55,9 @@ export type { ClientTlsOptions, PeerTlsOptions, RespTlsOptions } from './options
 export type { Role } from './raft/types.js';
 export type { SaveOptions, SaveResult } from './rdb/index.js';
 export type { UnsupportedKey, UnsupportedKeys } from './rdb/unsupported.js';
-export type { RespAddress } from './resp/server/endpoint.js';
+export type { RespAddress } from './resp-server/endpoint/endpoint.js';
+export type { Logger, StoreEvents } from './status/events.js';
+export { Health, type HealthOptions, type HealthState, type ProbeHandler } from './status/health.js';
 export type { ClusterMetrics, KeyspaceMetrics, ShardData, ShardMetrics } from './status/metrics.js';
 export type { Problem } from './status/problems.js';
 export type { MoveProgress, MoveStatus, SpreadStatus } from './status/spread.js';
@@ -77,5 +71,11 @@ export type {
   StoreStatus,
   VersionStatus,
 } from './status/status.js';
-export { Store, type UpgradeOptions } from './store.js';
-export type { FollowOptions, TakeOverOptions, Upstream } from './upstream/index.js';
+export { Keyspace, type KeyspaceMemory, type KeyspaceOptions } from './store/keyspace.js';
+export type { EventMessage } from './store/monitoring/emitter.js';
+export type { ClientMetrics, CommandMetrics, StoreMetrics } from './store/monitoring/metrics.js';
+export { formatPrometheus } from './store/monitoring/prometheus.js';
+export { open } from './store/open/open.js';
+export { openShared } from './store/open/shared-store.js';
+export { Store, type UpgradeOptions } from './store/store.js';
+export type { FollowOptions, TakeOverOptions, Upstream } from './store/upstream/index.js';

@@ -57,12 +57,12 @@ const RULES: readonly Rule[] = [
       file('src/raft/log.ts', "import { HoldfastError } from '../errors.js';"),
       file('src/raft/log.ts', "import { readFileSync } from 'node:fs';"),
       file('src/commands/families/table.ts', "import type { Store } from '../../store.js';"),
-      file('src/store.ts', "const { main } = await import('./cli/main.js');"),
+      file('src/store/store.ts', "const { main } = await import('./cli/main.js');"),
       file('src/novelty/new.ts', ''),
     ],
     kept: [
       file('src/raft/log.ts', "import type { Entry } from './types.js';"),
-      file('src/store.ts', "export { x } from './engine/router.js';"),
+      file('src/store/store.ts', "export { x } from './engine/router.js';"),
     ],
   },
   {
@@ -83,7 +83,7 @@ const RULES: readonly Rule[] = [
     check: privateImports,
     broken: [
       file('examples/demo/main.ts', "export { native } from '../../dist/native/addon.js';"),
-      file('examples/demo/live/peer.ts', "import type { Store } from '../../../src/store.js';"),
+      file('examples/demo/live/peer.ts', "import type { Store } from '../../../src/store/store.js';"),
       file('examples/apps/shop.js', "const { open } = await import('../../dist/index.js');"),
       file('examples/service/config.cjs', 'require("../../dist/index.cjs");'),
       file('examples/demo/page/main.tsx', "import { codeOf } from '../../../src/base/kinds.js';"),
@@ -100,11 +100,11 @@ const RULES: readonly Rule[] = [
     broken: [
       file('src/cluster/app/peer.ts', "import { SaveJob } from '../spread-protocol.js';"),
       file('src/cluster/protocol.ts', "import { OWN_ROWS } from './spread/vote-rules.js';"),
-      file('src/store.ts', "import type { Borrower } from './cluster/spread/app/borrow.js';"),
+      file('src/store/store.ts', "import type { Borrower } from './cluster/spread/app/borrow.js';"),
       file('src/cli/status.ts', "const { Moves } = await import('../cluster/spread/moves.js');"),
     ],
     kept: [
-      file('src/open/open.ts', "await import('../cluster/spread/app/spread-engine.js');"),
+      file('src/store/open/open.ts', "await import('../cluster/spread/app/spread-engine.js');"),
       file('src/cli/status.ts', "import { moveText } from '../status/spread.js';"),
       file('src/cluster/protocol.ts', "import type { SpreadNotice } from './spread-protocol.js';"),
     ],
@@ -174,48 +174,54 @@ const RULES: readonly Rule[] = [
     check: clockReads,
     broken: [
       file('src/raft/core.ts', 'const now = Date.now();'),
-      file('src/store.ts', 'Math.random()'),
-      file('src/store.ts', 'new Date()'),
+      file('src/store/store.ts', 'Math.random()'),
+      file('src/store/store.ts', 'new Date()'),
     ],
-    kept: [file('test/api/keys.test.ts', 'Date.now()'), file('src/store.ts', 'new Date(0)')],
+    kept: [file('test/api/keys.test.ts', 'Date.now()'), file('src/store/store.ts', 'new Date(0)')],
   },
   {
     name: 'library code uses no timer that a test runner replaces',
     check: replaceableTimers,
     broken: [
       file('src/commands/api/lock.ts', 'const now = Date.now();'),
-      file('src/store.ts', 'process.nextTick(flush);'),
-      file('src/store.ts', 'AbortSignal.timeout(5)'),
-      file('src/store.ts', 'globalThis.setTimeout(flush, 5)'),
-      file('src/store.ts', "import { setTimeout as sleep } from 'node:timers/promises';"),
+      file('src/store/store.ts', 'process.nextTick(flush);'),
+      file('src/store/store.ts', 'AbortSignal.timeout(5)'),
+      file('src/store/store.ts', 'globalThis.setTimeout(flush, 5)'),
+      file('src/store/store.ts', "import { setTimeout as sleep } from 'node:timers/promises';"),
     ],
-    kept: [file('src/cli/main.ts', 'Date.now()'), file('src/store.ts', 'new Date(0); nextTick(flush);')],
+    kept: [
+      file('src/cli/main.ts', 'Date.now()'),
+      file('src/store/store.ts', 'new Date(0); nextTick(flush);'),
+    ],
   },
   {
     name: 'one module knows how to wait',
     check: handMadeWaits,
     broken: [
-      file('src/store.ts', 'await Promise.race([reply, late]);'),
+      file('src/store/store.ts', 'await Promise.race([reply, late]);'),
       file('src/cli/new.ts', 'new Promise((resolve) => setTimeout(resolve, 5));'),
-      file('src/store.ts', 'new Promise((resolve) => clock.after(POLL_MS, resolve));'),
-      file('src/store.ts', 'new Promise((resolve) => {\n  this.#wake = resolve;\n});'),
-      file('src/store.ts', 'this.#pending = { resolve, reject };'),
+      file('src/store/store.ts', 'new Promise((resolve) => clock.after(POLL_MS, resolve));'),
+      file('src/store/store.ts', 'new Promise((resolve) => {\n  this.#wake = resolve;\n});'),
+      file('src/store/store.ts', 'this.#pending = { resolve, reject };'),
     ],
     kept: [
-      file('src/store.ts', 'new Promise((resolve) => server.close(resolve));\nconst path = resolve(dir);'),
-      file('src/store.ts', 'const { resolve, reject } = deferred();'),
-      file('src/light-client/call.ts', 'this.#resolve = resolve;'),
+      file(
+        'src/store/store.ts',
+        'new Promise((resolve) => server.close(resolve));\nconst path = resolve(dir);',
+      ),
+      file('src/store/store.ts', 'const { resolve, reject } = deferred();'),
+      file('src/engine/light-client/call.ts', 'this.#resolve = resolve;'),
     ],
   },
   {
     name: 'kinds are checked for all realms',
     check: realmChecks,
     broken: [
-      file('src/store.ts', 'if (value instanceof Map) return;'),
-      file('src/upstream/link.ts', '  using source = await connect();'),
+      file('src/store/store.ts', 'if (value instanceof Map) return;'),
+      file('src/store/upstream/link.ts', '  using source = await connect();'),
     ],
     kept: [
-      file('src/store.ts', 'if (value instanceof HoldfastError || value instanceof Mapping) return;'),
+      file('src/store/store.ts', 'if (value instanceof HoldfastError || value instanceof Mapping) return;'),
       file('src/cli/main.ts', 'if (value instanceof Error) return;'),
     ],
   },
@@ -223,7 +229,7 @@ const RULES: readonly Rule[] = [
     name: 'no thread runs the preloaded modules of the application',
     check: preloadedThreads,
     broken: [
-      file('src/log/new.ts', 'new Worker(url, { execArgv: [] });'),
+      file('src/disk/new.ts', 'new Worker(url, { execArgv: [] });'),
       file('src/rdb/new.ts', 'new Piscina<Job, void>({});'),
       file('src/cli/new.ts', 'fork(path);'),
     ],
@@ -233,26 +239,26 @@ const RULES: readonly Rule[] = [
     name: 'one file creates files and directories',
     check: publicFiles,
     broken: [
-      file('src/log/new.ts', 'mkdirSync(dir);'),
-      file('src/log/new.ts', "await writeFile(path, '');"),
-      file('src/log/new.ts', "openSync(join(dir, 'log'), 'a+');"),
+      file('src/disk/new.ts', 'mkdirSync(dir);'),
+      file('src/disk/new.ts', "await writeFile(path, '');"),
+      file('src/disk/new.ts', "openSync(join(dir, 'log'), 'a+');"),
     ],
-    kept: [file('src/log/new.ts', "openSync(path, 'r+');\nopenPrivate(path, 'w'); handle.writeFile(text);")],
+    kept: [file('src/disk/new.ts', "openSync(path, 'r+');\nopenPrivate(path, 'w'); handle.writeFile(text);")],
   },
   {
     name: 'one folder knows the platforms',
     check: platformUses,
     broken: [
-      file('src/log/new.ts', "if (process.platform === 'win32') return;"),
-      file('src/log/new.ts', 'const { platform, arch } = process;'),
-      file('src/log/new.ts', "import { platform } from 'node:os';"),
-      file('src/log/new.ts', "readFileSync('/proc/self/stat');"),
-      file('src/log/new.ts', 'errno === -constants.errno.EWOULDBLOCK'),
-      file('src/log/new.ts', "import {\n  renameSync,\n  rmSync,\n} from 'node:fs';"),
+      file('src/disk/new.ts', "if (process.platform === 'win32') return;"),
+      file('src/disk/new.ts', 'const { platform, arch } = process;'),
+      file('src/disk/new.ts', "import { platform } from 'node:os';"),
+      file('src/disk/new.ts', "readFileSync('/proc/self/stat');"),
+      file('src/disk/new.ts', 'errno === -constants.errno.EWOULDBLOCK'),
+      file('src/disk/new.ts', "import {\n  renameSync,\n  rmSync,\n} from 'node:fs';"),
     ],
     kept: [
       file('src/platform/system.ts', "process.platform === 'win32'"),
-      file('src/log/new.ts', "import { renameSync } from '../platform/files.js';\nthis.#platform.clock;"),
+      file('src/disk/new.ts', "import { renameSync } from '../platform/files.js';\nthis.#platform.clock;"),
     ],
   },
   {
@@ -269,23 +275,27 @@ const RULES: readonly Rule[] = [
     name: 'an error of ours has a specific code',
     check: vagueCodes,
     broken: [
-      file('src/store.ts', "throw new HoldfastError(\n  'ERR',\n  'no member',\n);"),
-      file('src/store.ts', "new HoldfastError(codeOf(cause) ?? 'ERR', text)"),
-      file('src/store.ts', "new HoldfastError('UNHEARD_OF', text)"),
+      file('src/store/store.ts', "throw new HoldfastError(\n  'ERR',\n  'no member',\n);"),
+      file('src/store/store.ts', "new HoldfastError(codeOf(cause) ?? 'ERR', text)"),
+      file('src/store/store.ts', "new HoldfastError('UNHEARD_OF', text)"),
     ],
-    kept: [file('src/store.ts', "new HoldfastError('NOT_FOUND', text); errorOfLine('ERR syntax error');")],
+    kept: [
+      file('src/store/store.ts', "new HoldfastError('NOT_FOUND', text); errorOfLine('ERR syntax error');"),
+    ],
   },
   {
     name: 'no error reaches an application without a code',
     check: uncodedErrors,
-    broken: [file('src/store.ts', "throw new Error('no member');")],
-    kept: [file('src/store.ts', "throw new TypeError('no name');\n * if (late) throw new Error('late');")],
+    broken: [file('src/store/store.ts', "throw new Error('no member');")],
+    kept: [
+      file('src/store/store.ts', "throw new TypeError('no name');\n * if (late) throw new Error('late');"),
+    ],
   },
   {
     name: 'nothing is left over',
     check: leftovers,
     broken: [
-      file('src/store.ts', `// ${'TO'}${'DO'}: more`),
+      file('src/store/store.ts', `// ${'TO'}${'DO'}: more`),
       file('native/src/lib.rs', `${'to'}${'do'}!()`),
       file('test/a.test.ts', `test.${'only'}('x', () => {});`),
     ],
@@ -295,13 +305,13 @@ const RULES: readonly Rule[] = [
     name: 'a type carries its own description',
     check: headerPointers,
     broken: [
-      file('src/store.ts', '/** See the comment at the top of the file. */'),
-      file('src/store.ts', '/**\n * A queue, as described at the top of this file.\n */'),
+      file('src/store/store.ts', '/** See the comment at the top of the file. */'),
+      file('src/store/store.ts', '/**\n * A queue, as described at the top of this file.\n */'),
       file('native/src/lib.rs', '    /// The hash function. See the module.'),
     ],
     kept: [
       file('native/src/lib.rs', '/// The version of the module. See [`crate::keyspace`].'),
-      file('src/store.ts', "throw new Error('see the header of the file');"),
+      file('src/store/store.ts', "throw new Error('see the header of the file');"),
     ],
   },
   {
@@ -318,32 +328,35 @@ const RULES: readonly Rule[] = [
     name: 'properties are written out',
     check: spreadLiterals,
     broken: [
-      file('src/store.ts', 'const options = { id, ...{ host, port } };'),
+      file('src/store/store.ts', 'const options = { id, ...{ host, port } };'),
       file('test/a.test.ts', 'const options = {\n  ...{\n    host,\n  },\n};'),
     ],
-    kept: [file('src/store.ts', 'const options = { ...defaults, ...(tls && { tls }) };')],
+    kept: [file('src/store/store.ts', 'const options = { ...defaults, ...(tls && { tls }) };')],
   },
   {
     name: 'files can be read',
     check: longFiles,
     broken: [
-      file('src/store.ts', lines(601)),
+      file('src/store/store.ts', lines(601)),
       file('src/a.css', lines(601)),
       file('test/a.test.ts', lines(801)),
     ],
-    kept: [file('src/store.ts', lines(600)), file('test/a.test.ts', lines(800))],
+    kept: [file('src/store/store.ts', lines(600)), file('test/a.test.ts', lines(800))],
   },
   {
     name: 'functions can be held in the head',
     check: longFunctions,
     broken: [
-      file('src/store.ts', `export function long() {\n${lines(60)}}\n`),
+      file('src/store/store.ts', `export function long() {\n${lines(60)}}\n`),
       file('src/a.tsx', `export function Long() {\n${lines(60)}}\n`),
-      file('src/store.ts', `  #long(a: number): void {\n${lines(60)}  }\n`),
+      file('src/store/store.ts', `  #long(a: number): void {\n${lines(60)}  }\n`),
       file('native/src/lib.rs', `    pub fn long() {\n${lines(60)}    }\n`),
     ],
     kept: [
-      file('src/store.ts', `export function short() {\n${lines(58)}}\nfunction next() {\n${lines(58)}}\n`),
+      file(
+        'src/store/store.ts',
+        `export function short() {\n${lines(58)}}\nfunction next() {\n${lines(58)}}\n`,
+      ),
       file('native/src/lib.rs', `fn declared();\n${lines(3)}`),
     ],
   },
@@ -359,8 +372,8 @@ const RULES: readonly Rule[] = [
   {
     name: 'nothing names a machine',
     check: machinePaths,
-    broken: [file('src/store.ts', "const dir = '/home/ann/data';"), file('README.md', 'see /root/x')],
-    kept: [file('src/store.ts', "import x from './work/home.js'; // https://example.org/home/page")],
+    broken: [file('src/store/store.ts', "const dir = '/home/ann/data';"), file('README.md', 'see /root/x')],
+    kept: [file('src/store/store.ts', "import x from './work/home.js'; // https://example.org/home/page")],
   },
 ];
 
@@ -398,18 +411,19 @@ describe('no folders import each other', () => {
 
   test('is noticed when it is broken, also by a type or by way of a third folder', () => {
     const open = [
-      file('src/resp/client.ts', "import type { User } from './acl/rules.js';"),
-      file('src/resp/acl/rules.ts', "import { GEO } from '../reference/groups/geo.js';"),
-      file('src/resp/reference/groups/geo.ts', "import { entry } from '../entry.js';"),
+      file('src/resp-server/client.ts', "import type { User } from './acl/rules.js';"),
+      file('src/resp-server/acl/rules.ts', "import { GEO } from '../reference/groups/geo.js';"),
+      file('src/resp-server/reference/groups/geo.ts', "import { entry } from '../entry.js';"),
     ];
     expect(folderCycles(open)).toEqual([]);
-    const closedBy = (text: string) => folderCycles([...open, file('src/resp/reference/catalog.ts', text)]);
+    const closedBy = (text: string) =>
+      folderCycles([...open, file('src/resp-server/reference/catalog.ts', text)]);
     expect(closedBy("import type { Run } from '../command.js';")).toHaveLength(3);
     expect(closedBy("export { GEO } from './groups/geo.js';")).toHaveLength(2);
   });
 
   test('is noticed between an entry point and the folder of the same name', () => {
-    const entry = file('src/console.ts', "export { serve } from './console/api/serve.js';");
+    const entry = file('src/entries/console.ts', "export { serve } from './console/api/serve.js';");
     const inner = file('src/console/api/serve.ts', "import type { Server } from '../../console.js';");
     expect(folderCycles([entry, inner])).toHaveLength(2);
   });

@@ -27,8 +27,8 @@ const STARTS = {
   api: 'index.ts',
   peer: 'cluster/app/peer-engine.ts',
   shard: 'cluster/worker/worker.ts',
-  port: 'resp/server/worker.ts',
-  endpoint: 'resp/server/endpoint.ts',
+  port: 'resp-server/endpoint/worker.ts',
+  endpoint: 'resp-server/endpoint/endpoint.ts',
   cli: 'cli/run.ts',
 };
 
@@ -84,7 +84,7 @@ const ownUrls = {
  */
 function writeCommonJs(entry) {
   const path = join(dir, relative('dist', entry.require));
-  const loader = `./${withSlashes(relative(dirname(path), join(dir, 'commonjs.cjs')))}`;
+  const loader = `./${withSlashes(relative(dirname(path), join(dir, 'entries/commonjs.cjs')))}`;
   const module = `./${basename(entry.default)}`;
   const lines = [
     "'use strict';",

@@ -38,7 +38,9 @@ export function writeTracedFiles({ dir, src, sources, page, manifest }) {
   const packages = [...Object.keys({ ...dependencies, ...peerDependencies }), ...addons];
   // The search for the help pages of the console passes through this file, so it must exist already.
   writeFileSync(path, '');
-  const helpPages = [...pagesNamedIn(reachableFrom([join(dir, 'console.js')]))].map((name) => `../${name}`);
+  const helpPages = [...pagesNamedIn(reachableFrom([join(dir, 'entries/console.js')]))].map(
+    (name) => `../${name}`,
+  );
   const pageFiles = readdirSync(join(dir, page)).filter((name) => /\.(html|css|svg|js)$/.test(name));
   const assets = [...pageFiles.map((name) => `./${page}/${name}`), ...helpPages];
   const lines = [

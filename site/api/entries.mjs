@@ -8,12 +8,12 @@ import { isOfFamily } from './types.mjs';
 /** The name under which a program imports each file of `src`. */
 const ENTRIES = {
   index: 'holdfast',
-  'rdb-tools': 'holdfast/rdb',
-  ioredis: 'holdfast/ioredis',
-  'node-redis': 'holdfast/node-redis',
+  'entries/rdb': 'holdfast/rdb',
+  'entries/ioredis': 'holdfast/ioredis',
+  'entries/node-redis': 'holdfast/node-redis',
   'testing/index': 'holdfast/testing',
   'testing/ioredis-mock/index': 'holdfast/testing/ioredis-mock',
-  console: 'holdfast/console',
+  'entries/console': 'holdfast/console',
 };
 
 const OPTIONS = {

@@ -1,4 +1,4 @@
-/** `src/commonjs.cjs` stores the global object of each test file of Jest under this key. */
+/** `src/entries/commonjs.cjs` stores the global object of each test file of Jest under this key. */
 const SANDBOX = Symbol.for('holdfast.testGlobal');
 
 /**

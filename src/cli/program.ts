@@ -1,8 +1,8 @@
 import { createRequire } from 'node:module';
 import { Command, Option } from 'commander';
+import { withoutCredentials } from '../base/errors.js';
+import { limits } from '../base/limits.js';
 import type { MemberRequest } from '../engine/member-requests.js';
-import { withoutCredentials } from '../errors.js';
-import { limits } from '../limits.js';
 import { limitList, peerList } from '../options/syntax.js';
 import { backups, SURVIVOR_ARCHIVE_FLAGS } from './backups/program.js';
 import { address, addresses, entryList, parserOf, port, seconds, wholeNumber } from './common/arguments.js';

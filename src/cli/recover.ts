@@ -1,6 +1,7 @@
 /** `holdfast recover`: makes a new cluster of one surviving peer, or of an RDB file. */
 import { existsSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { HoldfastError } from '../base/errors.js';
 import { lastEntries } from '../cluster/members/log-listing.js';
 import {
   type RecoveredShard,
@@ -8,10 +9,8 @@ import {
   recoverCluster,
   refuseMajority,
 } from '../cluster/offline/recover.js';
-import { HoldfastError } from '../errors.js';
-import { mkdirPrivateSync } from '../files/private-files.js';
-import { DirectoryLock } from '../log/directory-lock.js';
-import { syncDirectory } from '../log/durable-file.js';
+import { DirectoryLock } from '../disk/directory-lock.js';
+import { syncDirectory } from '../disk/durable-file.js';
 import {
   IDENTITY_FILE,
   RECOVERY_STAGING,
@@ -19,10 +18,11 @@ import {
   readIdentity,
   readName,
   storeFiles,
-} from '../log/identity.js';
+} from '../disk/identity.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
-import { open } from '../open/open.js';
 import { renameSync } from '../platform/files.js';
+import { mkdirPrivateSync } from '../platform/private-files.js';
+import { open } from '../store/open/open.js';
 import { type SurvivorArchiveFlags, survivorCheck } from './backups/survivor.js';
 import { type CredentialFlags, readCredentials } from './common/credentials.js';
 import { printLine } from './common/output.js';

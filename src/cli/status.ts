@@ -1,9 +1,9 @@
 import { resolve } from 'node:path';
+import { HoldfastError } from '../base/errors.js';
 import { askPeer } from '../cluster/reports/member-shapes.js';
 import { connectToDirectory } from '../cluster/sharing/visit.js';
 import type { MemberReply } from '../engine/member-requests.js';
 import { untilDone } from '../engine/members.js';
-import { HoldfastError } from '../errors.js';
 import { noListenerText } from '../net/address.js';
 import { connectClient, connectExactly, connectTyped } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';

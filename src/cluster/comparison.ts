@@ -5,8 +5,9 @@
  * part of its keyspace. A peer that disagrees with the majority must not serve reads or snapshots, so its store is
  * faulted. `native/src/keyspace/comparison.rs` selects the part, and `shard/digests.ts` sends the reports.
  */
+
+import { HoldfastError } from '../base/errors.js';
 import { boolean, count, objectOf, optional, string } from '../base/json-shape.js';
-import { HoldfastError } from '../errors.js';
 import { decodeJson } from '../net/codec/json-body.js';
 import { majority } from '../raft/quorum.js';
 import type { LogIndex, MemberId } from '../raft/types.js';

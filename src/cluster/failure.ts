@@ -1,5 +1,5 @@
+import { HoldfastError } from '../base/errors.js';
 import { isError } from '../base/kinds.js';
-import { HoldfastError } from '../errors.js';
 import { LOST_COMMIT } from './comparison.js';
 import type { Failure } from './protocol.js';
 

@@ -1,20 +1,20 @@
 /** The messages between the threads of one peer. */
 
 import type { MessagePort } from 'node:worker_threads';
-import type { Target } from '../archive/archive.js';
-import type { ShardMarks } from '../archive/layout.js';
 import type { Durations } from '../base/histogram.js';
+import type { FoundingRecord, SettledTerms, StoredIdentity } from '../disk/identity.js';
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
 import type { ShardId } from '../engine/router.js';
-import type { StoreEvents } from '../events.js';
-import type { FoundingRecord, SettledTerms, StoredIdentity } from '../log/identity.js';
 import type { NativeAbandoned } from '../native/addon-log.js';
 import type { TlsMaterial } from '../net/tls.js';
 import type { WorkerSettings } from '../options/open.js';
 import type { Electorate } from '../raft/quorum.js';
 import type { MemberId, RaftStatus, SnapshotMark } from '../raft/types.js';
+import type { StoreEvents } from '../status/events.js';
 import type { PeerInfo } from '../status/opening.js';
 import type { RespPort, ShardStatus, StoreStatus, VersionStatus } from '../status/status.js';
+import type { Target } from './archive/archive.js';
+import type { ShardMarks } from './archive/layout.js';
 import type {
   SpreadEvent,
   SpreadNotice,

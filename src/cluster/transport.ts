@@ -1,7 +1,7 @@
 /** Sends the messages of a shard to other peers. */
 
+import type { FoundingRecord } from '../disk/identity.js';
 import type { ShardId } from '../engine/router.js';
-import type { FoundingRecord } from '../log/identity.js';
 import { encodeFrame, FrameKind } from '../net/codec/frame.js';
 import { encodeMessage } from '../net/codec/message-codec.js';
 import type { Hello, PeerRole } from '../net/handshake.js';

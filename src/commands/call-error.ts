@@ -1,5 +1,5 @@
 /** Relates the error of an executor to the call that has failed. */
-import { HoldfastError } from '../errors.js';
+import { HoldfastError } from '../base/errors.js';
 import { native } from '../native/addon.js';
 import type { Request } from './executor.js';
 

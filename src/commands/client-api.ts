@@ -1,8 +1,8 @@
 /** Installs the typed methods on the classes of the client API, and builds requests. */
 
-import { HoldfastError, REDACTED, takesPassword } from '../errors.js';
+import { HoldfastError, REDACTED, takesPassword } from '../base/errors.js';
 import type { Argument, Bytes, CommandFact } from '../native/addon.js';
-import { errorOfLine } from '../resp-codec/reply.js';
+import { errorOfLine } from '../resp/codec/reply.js';
 import { argument, bytes } from './arguments.js';
 import type { AnyDefinition, Definition } from './definition.js';
 import type { Request } from './executor.js';

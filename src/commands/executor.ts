@@ -7,7 +7,7 @@
  * - If a command fails, the promise rejects with its {@link HoldfastError}. In a transaction, the error is an
  *   item of the array of replies.
  */
-import type { HoldfastError } from '../errors.js';
+import type { HoldfastError } from '../base/errors.js';
 import type {
   Argument,
   CommandFact,

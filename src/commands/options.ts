@@ -1,7 +1,6 @@
 /** Encodes the options of commands: properties of an object become arguments. Unknown names throw. */
 
 import { isUrl } from '../base/kinds.js';
-import type { Argument } from '../native/addon.js';
 import {
   abortSignal,
   directory,
@@ -9,7 +8,8 @@ import {
   trueOrFalse,
   unknownName,
   unknownNames,
-} from '../option-checks.js';
+} from '../base/option-checks.js';
+import type { Argument } from '../native/addon.js';
 import { argument, bytes, count, finite, instant, integer } from './arguments.js';
 import { optionsAreNoObject } from './redis-style.js';
 

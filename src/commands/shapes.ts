@@ -4,7 +4,7 @@
  */
 
 import { isMap, isSet } from 'node:util/types';
-import { HoldfastError } from '../errors.js';
+import { HoldfastError } from '../base/errors.js';
 import type { ReplyValue } from '../native/addon.js';
 import type { Bulk, Fields } from './variants.js';
 

@@ -1,11 +1,11 @@
 /** The way of the console to the data of its store, as its ACL user. */
 import { randomUUID } from 'node:crypto';
-import { HoldfastError, storeClosed } from '../errors.js';
-import type { Health } from '../health.js';
-import type { StoreInside } from '../monitoring/health-source.js';
-import { type Grant, Permissions } from '../resp/users/permissions.js';
-import { TRUSTED } from '../resp/users/users.js';
-import type { Store } from '../store.js';
+import { HoldfastError, storeClosed } from '../base/errors.js';
+import { type Grant, Permissions } from '../resp-server/users/permissions.js';
+import { TRUSTED } from '../resp-server/users/users.js';
+import type { Health } from '../status/health.js';
+import type { StoreInside } from '../store/monitoring/health-source.js';
+import type { Store } from '../store/store.js';
 import { Connection, fieldOf, isDenial, itemsOf } from './connection.js';
 import type { ConsoleOptions } from './options.js';
 import { scopeOf } from './read-only.js';

@@ -1,8 +1,8 @@
 /** A connection of the console as a Redis client, so that its commands pass the same checks as those of any client. */
 import type { Duplex } from 'node:stream';
-import { HoldfastError, isProtocolError } from '../errors.js';
+import { HoldfastError, isProtocolError } from '../base/errors.js';
 import type { ReplyValue } from '../native/addon.js';
-import { RespClient } from '../redis-client/resp-client.js';
+import { RespClient } from '../resp/client/resp-client.js';
 
 /** A reply is decoded in one step on the application's thread, so its size must be limited. */
 export const REPLY_BYTES_MAX = 2 * 1024 * 1024;

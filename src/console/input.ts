@@ -1,8 +1,8 @@
 /** Checks the body of a request. Its types in `protocol.ts` are only what the page promises. */
 
+import { HoldfastError } from '../base/errors.js';
 import { messageOf } from '../base/kinds.js';
-import { HoldfastError } from '../errors.js';
-import { object, oneOf, whole } from '../option-checks.js';
+import { object, oneOf, whole } from '../base/option-checks.js';
 import { REQUEST_BYTES_MAX } from './protocol.js';
 
 /** Redis can have more databases than a store. */

@@ -1,6 +1,6 @@
 /** The options of the console. */
 import type { IncomingMessage } from 'node:http';
-import { object, text, trueOrFalse, unknownNames } from '../option-checks.js';
+import { object, text, trueOrFalse, unknownNames } from '../base/option-checks.js';
 
 /** A host name or an IP address, and an optional port. */
 export const HOST = /^(?:\[([\da-f:.]+)\]|([\w.-]+))(?::\d{1,5})?$/i;

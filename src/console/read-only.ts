@@ -1,8 +1,8 @@
 /** Which commands the command line runs. The decision comes from the command table, so it covers new commands. */
 import { factOf } from '../commands/facts.js';
-import { excerpt, nameOf } from '../resp/command.js';
-import { CATALOG, type Description } from '../resp/reference/catalog.js';
-import { descriptionOf } from '../resp/reference/requests.js';
+import { excerpt, nameOf } from '../resp-server/command.js';
+import { CATALOG, type Description } from '../resp-server/reference/catalog.js';
+import { descriptionOf } from '../resp-server/reference/requests.js';
 import type { CommandHelp } from './protocol.js';
 
 /** What a request shows without regard to the patterns of its user. */

@@ -6,10 +6,10 @@
 import { closeSync } from 'node:fs';
 import { join } from 'node:path';
 import { digestOf } from '../base/digest.js';
-import { openPrivateSync } from '../files/private-files.js';
 import { lockUnlessTaken } from '../native/file-lock.js';
 import type { Address } from '../net/address.js';
 import { OPEN_OR_CREATE } from '../platform/files.js';
+import { openPrivateSync } from '../platform/private-files.js';
 
 /** The right to listen on an address. It is the lock of a file, so the kernel releases it if the process is killed. */
 export class SharedPort {

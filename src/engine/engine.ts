@@ -2,14 +2,14 @@
 
 import type { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
+import type { HoldfastError } from '../base/errors.js';
 import { METER, Meter } from '../commands/api/meter.js';
 import { installMetered } from '../commands/api/metered-reads.js';
 import { type Backend, ReadOnlyCommands } from '../commands/api/sync.js';
 import type { EncodedExecutor, Executor } from '../commands/executor.js';
+import type { Reader } from '../commands/feeds/local-sources.js';
+import type { Sources } from '../commands/feeds/sources.js';
 import type { Bulk } from '../commands/variants.js';
-import type { HoldfastError } from '../errors.js';
-import type { Reader } from '../feeds/local-sources.js';
-import type { Sources } from '../feeds/sources.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
 import type { ReadHandle } from '../native/read-handle.js';
 import type { PeerRole } from '../net/handshake.js';

@@ -2,13 +2,13 @@
 
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { HoldfastError } from '../base/errors.js';
+import { limits } from '../base/limits.js';
+import { trueOrFalse } from '../base/option-checks.js';
 import { nextTurn, performance } from '../base/timers.js';
 import { Waiters } from '../base/wait.js';
 import { checkNames, checkPath } from '../commands/options.js';
-import { HoldfastError } from '../errors.js';
-import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
-import { trueOrFalse } from '../option-checks.js';
 import { type Consistency, consistencyOf, consistencyOfFile } from '../rdb/consistency.js';
 import { checkRdb, LIBRARY_SLOT, type RequestStats, records, requests } from '../rdb/index.js';
 import { resultOf, translated, whenFree } from '../rdb/native-jobs.js';

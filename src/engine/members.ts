@@ -1,11 +1,11 @@
 /** `store.members`: lists and changes the members of a cluster. */
 
+import { HoldfastError } from '../base/errors.js';
 import { stopwatchMs } from '../base/histogram.js';
+import { text, trueOrFalse } from '../base/option-checks.js';
 import { clearTimeout, setTimeout, sleep } from '../base/timers.js';
 import { checkNames } from '../commands/options.js';
-import { HoldfastError } from '../errors.js';
 import { parseAddress } from '../net/address.js';
-import { text, trueOrFalse } from '../option-checks.js';
 import { memberRows } from '../status/peers.js';
 import type { PeerStatus } from '../status/status.js';
 import type { Done, MemberChange, MemberReply, MemberRequest } from './member-requests.js';

@@ -1,9 +1,9 @@
 /** A store without a log. */
 
+import { HoldfastError, storeClosed } from '../base/errors.js';
 import { BlockedClients } from '../commands/blocking/blocked-clients.js';
 import { addressedArgv, type EncodedExecutor, type Executor, type Request } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
-import { HoldfastError, storeClosed } from '../errors.js';
 import { type NativeHandle, native, type ReplyValue } from '../native/addon.js';
 import { attachPlain, KeyspaceClock } from '../native/keyspace-clock.js';
 import type { CheckedOptions } from '../options/open.js';

@@ -1,7 +1,7 @@
 /** How `Store` uses the parts of an `Engine` that only some kinds of store have. */
-import { HoldfastError } from '../errors.js';
-import { localSources } from '../feeds/local-sources.js';
-import type { Sources } from '../feeds/sources.js';
+import { HoldfastError } from '../base/errors.js';
+import { localSources } from '../commands/feeds/local-sources.js';
+import type { Sources } from '../commands/feeds/sources.js';
 import { native } from '../native/addon.js';
 import { NO_READS } from '../native/read-handle.js';
 import type { StoreStatus } from '../status/status.js';

@@ -1,5 +1,5 @@
 /** The errors for calls that need a part of `Engine` which this kind of store does not have. */
-import { HoldfastError } from '../errors.js';
+import { HoldfastError } from '../base/errors.js';
 import type { Engine } from './engine.js';
 
 /** What a call needs, with the reason why a store on Redis lacks it and what to use instead. */

@@ -3,10 +3,10 @@
  * same one.
  */
 
+import { HoldfastError } from '../base/errors.js';
 import type { Request } from '../commands/executor.js';
-import { HoldfastError } from '../errors.js';
 import { type Argument, type CommandFact, native } from '../native/addon.js';
-import { errorOfLine } from '../resp-codec/reply.js';
+import { errorOfLine } from '../resp/codec/reply.js';
 
 /** The number of a shard, starting at 0. */
 export type ShardId = number;

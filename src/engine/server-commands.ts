@@ -1,15 +1,15 @@
 /** The methods for commands that have no row in the command table, because they talk to other processes. */
 import type { Duplex } from 'node:stream';
+import { HoldfastError } from '../base/errors.js';
+import { trueOrFalse } from '../base/option-checks.js';
 import { AsyncCommands } from '../commands/api/async.js';
 import { Meter } from '../commands/api/meter.js';
 import { count, positive } from '../commands/arguments.js';
 import { install } from '../commands/client-api.js';
 import { checkNames } from '../commands/options.js';
-import { HoldfastError } from '../errors.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
-import { trueOrFalse } from '../option-checks.js';
-import { RespClient } from '../redis-client/resp-client.js';
-import { thrownBy } from '../resp-codec/encode.js';
+import { RespClient } from '../resp/client/resp-client.js';
+import { thrownBy } from '../resp/codec/encode.js';
 import type { Engine } from './engine.js';
 import { refusalOf } from './refusals.js';
 

@@ -1,5 +1,5 @@
 /** The state of a store that follows a Redis server. `upstream/` changes it, and `resp/` shows it. */
-import { HoldfastError } from '../errors.js';
+import { HoldfastError } from '../base/errors.js';
 import { native } from '../native/addon.js';
 
 /** A place in the replication stream of a server. */

@@ -5,7 +5,7 @@
 
 import { createRequire } from 'node:module';
 import { isMainThread } from 'node:worker_threads';
-import { HoldfastError } from '../errors.js';
+import { HoldfastError } from '../base/errors.js';
 import type { NativeActivity } from './addon-activity.js';
 import type { NativeBacklog } from './addon-backlog.js';
 import type { NativeBrowse } from './addon-browse.js';

@@ -4,9 +4,9 @@
  */
 
 import type { MessagePort, Transferable, Worker } from 'node:worker_threads';
+import { copyError, HoldfastError } from '../base/errors.js';
 import { codeOf, isError, messageOf } from '../base/kinds.js';
 import { type Deferred, deferred } from '../base/wait.js';
-import { copyError, HoldfastError } from '../errors.js';
 
 /** By default, with this number of pending calls, further ones are rejected with `BUSY`. */
 const PENDING_CALLS_MAX = 10_000;

@@ -5,9 +5,9 @@
  */
 
 import { Socket, type SocketConstructorOpts } from 'node:net';
+import { HoldfastError } from '../base/errors.js';
 import { messageOf } from '../base/kinds.js';
 import { setImmediate } from '../base/timers.js';
-import { HoldfastError } from '../errors.js';
 import { type Argument, type NativeHandle, native, type WaiterKind } from './addon.js';
 import type { NativeSubscriber } from './addon-subscriber.js';
 

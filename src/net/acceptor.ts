@@ -5,8 +5,8 @@
 import { constants, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls';
+import { HoldfastError } from '../base/errors.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
-import { HoldfastError } from '../errors.js';
 import { withSharedReadBuffer } from './socket-io.js';
 import {
   hasProvedSecret,

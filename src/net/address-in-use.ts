@@ -1,8 +1,8 @@
 /** Listens on the address of a member, which its previous process may not have closed yet. */
 import { createServer, type Server } from 'node:net';
+import { HoldfastError } from '../base/errors.js';
 import { codeOf, isError } from '../base/kinds.js';
 import { sleep } from '../base/timers.js';
-import { HoldfastError } from '../errors.js';
 import { type Address, formatAddress, parseAddress } from './address.js';
 
 const RETRY_MS = 10;

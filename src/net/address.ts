@@ -1,6 +1,6 @@
 import { BlockList, isIP, isIPv6 } from 'node:net';
+import { withoutCredentials } from '../base/errors.js';
 import { messageOf } from '../base/kinds.js';
-import { withoutCredentials } from '../errors.js';
 import { isSocketPath } from '../platform/local-sockets.js';
 
 /** The address on which a peer listens. */

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
+import { type HoldfastError, isProtocolError, protocolError } from '../base/errors.js';
 import { clearTimeout, nextTick, performance, setTimeout } from '../base/timers.js';
 import { firstEvent } from '../base/wait.js';
-import { type HoldfastError, isProtocolError, protocolError } from '../errors.js';
 import { encodeFrame, type Frame, FrameDecoder, FrameKind, type FrameTaker, noShard } from './codec/frame.js';
 import { firstReaders, writeAtOnce, writeStart } from './socket-io.js';
 import { socketError } from './tls.js';

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { backoffMs } from '../base/backoff.js';
+import { HoldfastError } from '../base/errors.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
-import { HoldfastError } from '../errors.js';
 import { isSocketPath } from '../platform/local-sockets.js';
 import { type Address, formatAddress } from './address.js';
 import type { Connection } from './connection.js';

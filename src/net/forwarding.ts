@@ -2,7 +2,7 @@
  * Rule I10: decides whether the process that answers a connection is really the one at the dialed address. Encryption does
  * not stop a stranger from relaying every byte to a peer of his choice, which then seems to run at the stranger's address.
  */
-import { HoldfastError } from '../errors.js';
+import { HoldfastError } from '../base/errors.js';
 import { isLoopback, splitAddress } from './address.js';
 
 /** Both ends of an outgoing connection. */

@@ -14,6 +14,7 @@
  */
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
+import { HoldfastError, protocolError } from '../base/errors.js';
 import {
   boolean,
   count,
@@ -26,8 +27,7 @@ import {
   shapeOf,
   string,
 } from '../base/json-shape.js';
-import { HoldfastError, protocolError } from '../errors.js';
-import type { VersionRange } from '../log/entry-version.js';
+import type { VersionRange } from '../disk/entry-version.js';
 import type { FirstShardRecovery } from '../raft/configuration.js';
 import { encodeFrame, type Frame, FrameKind, noShard } from './codec/frame.js';
 import { decodeBye, decodeJson, encodeJson } from './codec/json-body.js';

@@ -21,9 +21,9 @@
  */
 
 import { createServer, type Server, type Socket } from 'node:net';
+import { HoldfastError } from '../base/errors.js';
+import { limits } from '../base/limits.js';
 import { clearInterval, performance, setInterval } from '../base/timers.js';
-import { HoldfastError } from '../errors.js';
-import { limits } from '../limits.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
 import { Acceptor, type Admission } from './acceptor.js';
 import { type Address, formatAddress, parseAddress, parseAddressOrPath } from './address.js';

@@ -1,5 +1,5 @@
+import { HoldfastError, protocolError } from '../base/errors.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
-import { HoldfastError, protocolError } from '../errors.js';
 import { memberIdOf } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
 import type { Address } from './address.js';

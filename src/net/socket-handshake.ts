@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
+import { HoldfastError } from '../base/errors.js';
+import { limits } from '../base/limits.js';
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from '../base/timers.js';
-import { HoldfastError } from '../errors.js';
-import { limits } from '../limits.js';
 import { formatEndpoint } from './address.js';
 import { type Frame, FrameKind } from './codec/frame.js';
 import { Connection } from './connection.js';

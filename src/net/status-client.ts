@@ -1,9 +1,9 @@
 import type { LookupFunction } from 'node:net';
+import { HoldfastError } from '../base/errors.js';
 import { anything, either, objectOf, oneOf, type Shape, string } from '../base/json-shape.js';
+import { limits } from '../base/limits.js';
 import { clearInterval, clearTimeout, setInterval, setTimeout } from '../base/timers.js';
 import { type Deferred, deferred } from '../base/wait.js';
-import { HoldfastError } from '../errors.js';
-import { limits } from '../limits.js';
 import type { FolderSocket } from '../platform/local-sockets.js';
 import { formatAddress, parseAddress } from './address.js';
 import { type Frame, FrameKind } from './codec/frame.js';

@@ -1,6 +1,6 @@
+import { HoldfastError, protocolError } from '../base/errors.js';
 import { anything } from '../base/json-shape.js';
 import { messageOf } from '../base/kinds.js';
-import { HoldfastError, protocolError } from '../errors.js';
 import { type Frame, FrameKind } from './codec/frame.js';
 import { decodeJson, encodeJson } from './codec/json-body.js';
 import type { Connection } from './connection.js';

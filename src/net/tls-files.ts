@@ -4,11 +4,11 @@ import type { EventEmitter } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import type { ConnectionOptions } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
+import { HoldfastError } from '../base/errors.js';
 import { messageOf } from '../base/kinds.js';
 import { clearTimeout, queueMicrotask, setTimeout } from '../base/timers.js';
-import { HoldfastError } from '../errors.js';
-import type { StoreEvents } from '../events.js';
 import { native } from '../native/addon.js';
+import type { StoreEvents } from '../status/events.js';
 import type { CertificateStatus } from '../status/status.js';
 import { contextOf, peerNameProblem, type TlsMaterial, type TlsRules } from './tls.js';
 

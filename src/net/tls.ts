@@ -20,8 +20,8 @@ import {
   type SecureContextOptions,
   TLSSocket,
 } from 'node:tls';
+import { HoldfastError } from '../base/errors.js';
 import { messageOf } from '../base/kinds.js';
-import { HoldfastError } from '../errors.js';
 import type { Address } from './address.js';
 
 /** What a process requires of the other side of a connection. */

@@ -1,7 +1,7 @@
 /** The rows of the option `backup`. */
 
-import type { BackupOptions } from '../archive/options.js';
-import { limits } from '../limits.js';
+import { limits } from '../base/limits.js';
+import type { BackupOptions } from './backup.js';
 import type { RowsOf } from './rows.js';
 import * as kind from './value-kinds.js';
 

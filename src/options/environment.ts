@@ -1,10 +1,10 @@
 /** Reads options from the environment variables that the table of options defines. `holdfast serve` uses the same code. */
 
 import { readFileSync } from 'node:fs';
+import { HoldfastError, withoutCredentials } from '../base/errors.js';
 import { messageOf } from '../base/kinds.js';
+import { object } from '../base/option-checks.js';
 import { testGlobal } from '../base/test-global.js';
-import { HoldfastError, withoutCredentials } from '../errors.js';
-import { object } from '../option-checks.js';
 import { FLAGS, type Flag, optionsOf, variableOf } from './flags.js';
 import type { OpenOptions } from './open.js';
 import { yesOrNo } from './syntax.js';

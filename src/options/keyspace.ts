@@ -1,7 +1,8 @@
 /** The options that a `Keyspace` and a store have in common. */
+
+import type { Size } from '../base/option-checks.js';
 import type { MaxMemoryPolicy, NativeMemoryLimit } from '../native/addon.js';
 import type { Clock } from '../native/keyspace-clock.js';
-import type { Size } from '../option-checks.js';
 import { type Checked, isSet } from './rows.js';
 import type { OPTIONS } from './table.js';
 

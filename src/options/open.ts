@@ -2,11 +2,9 @@
 
 import { randomBytes } from 'node:crypto';
 import { join, sep } from 'node:path';
-import type { BackupOptions } from '../archive/options.js';
-import type { Logger, StoreEvents } from '../events.js';
-import type { Health } from '../health.js';
-import type { FsyncMode } from '../log/log-content.js';
-import { makeUpName } from '../log/made-up-name.js';
+import { type Duration, object, type Size, unknownNames } from '../base/option-checks.js';
+import type { FsyncMode } from '../disk/log-content.js';
+import { makeUpName } from '../disk/made-up-name.js';
 import type { NativeMemoryLimit } from '../native/addon.js';
 import { native } from '../native/addon.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
@@ -15,9 +13,11 @@ import type { PeerRole } from '../net/handshake.js';
 import type { LinkPeer } from '../net/link.js';
 import { checkPskSupport } from '../net/tls.js';
 import type { TlsSource } from '../net/tls-files.js';
-import { type Duration, object, type Size, unknownNames } from '../option-checks.js';
 import { TIMERS } from '../raft/limits.js';
 import type { Timers } from '../raft/types.js';
+import type { Logger, StoreEvents } from '../status/events.js';
+import type { Health } from '../status/health.js';
+import type { BackupOptions } from './backup.js';
 import {
   checkDiscovery,
   hasNames,
@@ -379,7 +379,7 @@ function valuesOf({ replica, timers, ...values }: Checked<typeof OPTIONS, 'data'
 export async function withKeptName(options: CheckedOptions): Promise<CheckedOptions> {
   const { isDiscovered, isUnnamed, dir } = options;
   if (!isDiscovered || !isUnnamed || dir === undefined) return options;
-  const { keptName } = await import('../log/kept-name.js');
+  const { keptName } = await import('../disk/kept-name.js');
   const self = { ...options.self, name: keptName(dir, options.self.name) };
   return { ...options, self, peers: [self] };
 }

@@ -1,9 +1,9 @@
 /** The option `resp` of `open`: its interface, and the rules between its parts. `table.ts` has their rows. */
 import { hostname } from 'node:os';
+import type { Size } from '../base/option-checks.js';
 import { formatAddress, isAddress, isAnyAddress, isLoopback, parseAddress } from '../net/address.js';
 import type { LinkPeer } from '../net/link.js';
 import { TlsSource } from '../net/tls-files.js';
-import type { Size } from '../option-checks.js';
 import { type Checked, isSet } from './rows.js';
 import type { RESP_OPTIONS } from './table.js';
 import type { RespTlsOptions } from './tls.js';

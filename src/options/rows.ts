@@ -1,5 +1,5 @@
 /** What a row of the table of options consists of, and how options are checked against rows. */
-import { object, unknownNames } from '../option-checks.js';
+import { object, unknownNames } from '../base/option-checks.js';
 import type { Syntax } from './syntax.js';
 
 /**

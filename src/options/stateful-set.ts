@@ -1,7 +1,7 @@
 /** The option `statefulSet` of `open`: its interface, and the options that follow from it. `table.ts` has its rows. */
 import { hostname } from 'node:os';
+import { object } from '../base/option-checks.js';
 import { formatAddress, isAnyAddress, parseAddress } from '../net/address.js';
-import { object } from '../option-checks.js';
 import { STATEFUL_SET_WORDING } from './member-rows.js';
 import type { OpenOptions } from './open.js';
 import { OPTIONS } from './table.js';

@@ -1,5 +1,6 @@
 /** How the values of options are written as text, in flags and in environment variables. */
 import { messageOf } from '../base/kinds.js';
+import { isWhole, parseDuration, parseSize } from '../base/option-checks.js';
 import {
   type CollectionLimits,
   checkLimits,
@@ -7,7 +8,6 @@ import {
   redisNameOf,
 } from '../native/collection-limits.js';
 import { parseAddress } from '../net/address.js';
-import { isWhole, parseDuration, parseSize } from '../option-checks.js';
 
 /** The text form of a value of the type `T`. */
 export interface Syntax<T> {

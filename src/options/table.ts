@@ -5,7 +5,7 @@
  * A row describes one option by itself. Rules between options, such as "`fsync` needs `dir`", are in the file that has
  * their interface. This file must not load the addon, because `holdfast --help` reads it.
  */
-import { limits } from '../limits.js';
+import { limits } from '../base/limits.js';
 import { checkLimits } from '../native/collection-limits.js';
 import { BACKUP_OPTIONS } from './backup-rows.js';
 import { DISCOVERY_OPTIONS, STATEFUL_SET_OPTIONS, STATEFUL_SET_WORDING } from './member-rows.js';

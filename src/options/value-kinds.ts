@@ -1,17 +1,17 @@
 /** The kinds of values that options have. Each kind has a check, a description, and if possible a text form. */
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
-import { parseLocation } from '../archive/storage/location.js';
+import { withoutCredentials } from '../base/errors.js';
 import { isUrl, messageOf } from '../base/kinds.js';
-import { withoutCredentials } from '../errors.js';
-import { EVENTS, type Logger } from '../events.js';
-import { Health } from '../health.js';
-import { limits } from '../limits.js';
+import { limits } from '../base/limits.js';
+import * as checks from '../base/option-checks.js';
 import { type CollectionLimits, checkLimits } from '../native/collection-limits.js';
 import type { Clock } from '../native/keyspace-clock.js';
 import { formatAddress, isAnyAddress, isDialable, parseAddress } from '../net/address.js';
-import * as checks from '../option-checks.js';
-import { isSocketPath } from '../platform/local-sockets.js';
+import { checkedSocketPath, isSocketPath } from '../platform/local-sockets.js';
+import { EVENTS, type Logger } from '../status/events.js';
+import { Health } from '../status/health.js';
+import { parseLocation } from './archive-location.js';
 import type { ListPeers, PeersOption } from './discovery.js';
 import type { StoreListeners } from './open.js';
 import { type Checked, checkGroup, type GroupWording, type Kind, type Rows, type StoreKind } from './rows.js';
@@ -136,10 +136,14 @@ export const httpUrl: Kind<string> = {
   syntax: syntax.verbatim('url'),
 };
 
+function absoluteSocketPath(value: unknown, name: string): string {
+  return checkedSocketPath(value, checks.directory(value, name), name);
+}
+
 /** The path of a Unix domain socket, which the system limits in length. */
 export const socketPath: Kind<string> = {
   description: 'path or `URL`',
-  check: checks.socketPath,
+  check: absoluteSocketPath,
   syntax: syntax.verbatim('path'),
 };
 
@@ -277,7 +281,7 @@ export const respAddresses = oneOrMore('`host:port`, `redis://` address, path', 
     throw new TypeError(
       `${name} must be host:port, a redis:// address or a path; for credentials, set username and password`,
     );
-  if (isSocketPath(given)) return checks.socketPath(given, name);
+  if (isSocketPath(given)) return absoluteSocketPath(given, name);
   if (parseAddress(given).port === 0) throw new TypeError(`${name}: cannot connect to port 0: ${given}`);
   return given;
 });

@@ -3,7 +3,7 @@ import { closeSync, existsSync, fstatSync, openSync, readFileSync, realpathSync,
 import { dirname, join } from 'node:path';
 import { digestOf } from '../base/digest.js';
 import { codeOf } from '../base/kinds.js';
-import { limits } from '../limits.js';
+import { limits } from '../base/limits.js';
 import { isSameFile } from './files.js';
 import { isLinux, isWindows } from './system.js';
 

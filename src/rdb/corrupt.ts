@@ -1,5 +1,5 @@
+import { HoldfastError } from '../base/errors.js';
 import { isError } from '../base/kinds.js';
-import { HoldfastError } from '../errors.js';
 
 /** A defect of an RDB file. Its `code` is `CORRUPT`. */
 export class CorruptRdbError extends HoldfastError {

@@ -1,6 +1,6 @@
 /** Helpers of the tools: checks of options, and progress of tools that run on the calling thread. */
 
-import { record, trueOrFalse, unknownNames } from '../option-checks.js';
+import { record, trueOrFalse, unknownNames } from '../base/option-checks.js';
 import type { Listener } from './source.js';
 import type { Watched } from './watched.js';
 

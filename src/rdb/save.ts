@@ -2,8 +2,8 @@
 
 import { resolve } from 'node:path';
 import { codeOf, messageOf } from '../base/kinds.js';
-import { checkSavePath } from '../files/ownership.js';
 import { type NativeSnapshot, type NativeSnapshotOptions, native } from '../native/addon.js';
+import { checkSavePath } from '../platform/ownership.js';
 import { pause, resultOf, translated, whenFree } from './native-jobs.js';
 import { threadsMax } from './pool.js';
 import type { Watched } from './watched.js';

@@ -6,10 +6,10 @@ import { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { isSharedArrayBuffer, isUint8Array } from 'node:util/types';
+import { HoldfastError } from '../base/errors.js';
 import { isUrl } from '../base/kinds.js';
 import { nextTurn } from '../base/timers.js';
 import { untilAborted } from '../base/wait.js';
-import { HoldfastError } from '../errors.js';
 import { READ_WITHOUT_WAITING } from '../platform/files.js';
 import { asFailure } from './corrupt.js';
 

@@ -1,7 +1,7 @@
 /** The RDB files of a cluster with spread data. */
 import { stat } from 'node:fs/promises';
+import { HoldfastError } from '../base/errors.js';
 import { codeOf } from '../base/kinds.js';
-import { HoldfastError } from '../errors.js';
 import type { Consistency } from './consistency.js';
 import type { SaveOptions } from './save.js';
 

@@ -1,6 +1,6 @@
 /** A check for files that are read twice: first to verify them, then to use them. */
 import { stat } from 'node:fs/promises';
-import { HoldfastError } from '../errors.js';
+import { HoldfastError } from '../base/errors.js';
 
 /**
  * Throws if the path is a pipe, a device or a directory. Missing files are reported later by the code that

@@ -1,14 +1,14 @@
 /** The worker thread that reads RDB files. Piscina loads this module and calls its default export for each job. */
 
 import { truncate } from 'node:fs/promises';
+import { HoldfastError } from '../base/errors.js';
 import { codeOf, messageOf } from '../base/kinds.js';
-import { HoldfastError } from '../errors.js';
-import { openPrivate } from '../files/private-files.js';
 import { native } from '../native/addon.js';
+import { writeAll } from '../platform/new-file.js';
+import { openPrivate } from '../platform/private-files.js';
 import { checkFrom } from './check.js';
 import { type Client, readAll, serve } from './job-thread.js';
 import type { Job, RdbOrder } from './jobs.js';
-import { writeAll } from './new-file.js';
 import { openFile } from './source.js';
 
 async function requests(

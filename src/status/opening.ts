@@ -2,7 +2,7 @@
  * Explains what `open()` waits for: the real reason first, then the state of each member, then the next step. The text is that
  * of the event `waiting`, of the error of `open()`, and of the problem `NotOpen` in `problems.ts`.
  */
-import type { HoldfastError } from '../errors.js';
+import type { HoldfastError } from '../base/errors.js';
 import { majority } from '../raft/quorum.js';
 import type { MemberId } from '../raft/types.js';
 import { withDeadNodeAdvice, withNewPodAdvice } from './kubernetes.js';

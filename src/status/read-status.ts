@@ -1,6 +1,7 @@
 /** Checks a status that has arrived over the network. */
+
+import { HoldfastError } from '../base/errors.js';
 import { listOf, number, objectOf, optional, string } from '../base/json-shape.js';
-import { HoldfastError } from '../errors.js';
 import type { StoreStatus } from './status.js';
 
 /** An object with at least these fields. Unlike `objectOf`, it is not tied to a type. */

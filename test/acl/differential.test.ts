@@ -2,9 +2,9 @@
 import fc from 'fast-check';
 import type { Redis } from 'ioredis';
 import { expect, test } from 'vitest';
-import { CATALOG, type Description } from '../../dist/resp/reference/catalog.js';
-import type { Parameter } from '../../dist/resp/reference/syntax.js';
-import { describeUser, newUser, RuleError, withRules, wordsOf } from '../../dist/resp/users/rules.js';
+import { CATALOG, type Description } from '../../dist/resp-server/reference/catalog.js';
+import type { Parameter } from '../../dist/resp-server/reference/syntax.js';
+import { describeUser, newUser, RuleError, withRules, wordsOf } from '../../dist/resp-server/users/rules.js';
 import { ask } from '../resp/ask.js';
 import { repliesOf } from '../resp/raw-client.js';
 import { redisVersion, startRedis } from '../support/redis.js';

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { inspect } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
-import { serveConsole } from '../../dist/console.js';
+import { serveConsole } from '../../dist/entries/console.js';
 import { type OpenOptions, open } from '../../dist/index.js';
 import { testRedis } from '../../dist/testing/index.js';
 import { run, start } from '../cli/run-cli.js';

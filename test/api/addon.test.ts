@@ -81,9 +81,9 @@ test('a keyspace loads no code of clusters, clients and thread pools', () => {
   // There is no `node_modules` either.
   for (const source of [
     'cluster/app/peer',
-    'resp/server/server',
-    'resp/reference/catalog',
-    'rdb-tools/tasks',
+    'resp-server/endpoint/server',
+    'resp-server/reference/catalog',
+    'rdb/tools/tasks',
   ]) {
     rmSync(fileWith(`src/${source}.ts`), { force: true });
   }

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { Keyspace, open } from 'holdfast';
 import { expect, test, vi } from 'vitest';
-import { localSources } from '../../dist/feeds/local-sources.js';
+import { localSources } from '../../dist/commands/feeds/local-sources.js';
 import { native } from '../../dist/native/addon.js';
 import { asFailure } from '../../dist/rdb/corrupt.js';
 import { RawClient } from '../resp/raw-client.js';

@@ -4,7 +4,7 @@ import { runInNewContext } from 'node:vm';
 import { Keyspace } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { codeOf, isAbortSignal, isMisuse, isUrl, messageOf } from '../../dist/base/kinds.js';
-import { readRdb, writeRdb } from '../../dist/rdb-tools/index.js';
+import { readRdb, writeRdb } from '../../dist/rdb/tools/index.js';
 
 /** A signal of which `instanceof AbortSignal` is false. */
 function foreignSignal(controller: AbortController): AbortSignal {

@@ -9,7 +9,7 @@ import { ReadOnlyCommands, SyncCommands } from '../../dist/commands/api/sync.js'
 import { RUNS_SCRIPT } from '../../dist/commands/script-caller.js';
 import { native } from '../../dist/native/addon.js';
 import { CATEGORIES, COMMAND_FLAGS, COMMAND_TIPS, KEY_FLAGS } from '../../dist/native/addon-commands.js';
-import { CATALOG } from '../../dist/resp/reference/catalog.js';
+import { CATALOG } from '../../dist/resp-server/reference/catalog.js';
 import { ROOT } from '../support/markdown.js';
 
 const facts = new Map(native.commandTable().map((fact) => [fact.name, fact]));

@@ -1,7 +1,7 @@
 /** A short run of `npm run torture -- --disasters`, and the proof that its checks can fail. */
 
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { names } from '../../src/archive/layout.js';
+import { names } from '../../src/cluster/archive/layout.js';
 import type { SeriesArchive } from '../chaos/disasters/archive.js';
 import { Ledger } from '../chaos/disasters/ledger.js';
 import { KINDS } from '../chaos/disasters/run.js';

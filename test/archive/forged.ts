@@ -1,9 +1,9 @@
 /** Builds archives object by object, without a store, so that a test chooses every name, time and field. */
 import { onTestFinished } from 'vitest';
-import { Archive } from '../../dist/archive/archive.js';
-import { NO_ENTRY, names, type OwnerStatus, type Timeline } from '../../dist/archive/layout.js';
-import type { Objects } from '../../dist/archive/objects.js';
-import { openStorage } from '../../dist/archive/storage/index.js';
+import { Archive } from '../../dist/cluster/archive/archive.js';
+import { NO_ENTRY, names, type OwnerStatus, type Timeline } from '../../dist/cluster/archive/layout.js';
+import type { Objects } from '../../dist/cluster/archive/objects.js';
+import { openStorage } from '../../dist/cluster/archive/storage/index.js';
 import type { SnapshotMark } from '../../dist/raft/types.js';
 import { temporaryDirectory } from '../support/cluster.js';
 

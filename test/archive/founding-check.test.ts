@@ -2,14 +2,14 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { Archive } from '../../src/archive/archive.js';
-import { folders, NO_ENTRY, names } from '../../src/archive/layout.js';
-import { openStorage } from '../../src/archive/storage/index.js';
+import { HoldfastError } from '../../src/base/errors.js';
+import { Archive } from '../../src/cluster/archive/archive.js';
+import { folders, NO_ENTRY, names } from '../../src/cluster/archive/layout.js';
+import { openStorage } from '../../src/cluster/archive/storage/index.js';
 import { FoundingCheck } from '../../src/cluster/backup/founding-check.js';
 import { BackupPeers } from '../../src/cluster/backup/peers.js';
 import { WriterWatch } from '../../src/cluster/backup/writer-watch.js';
 import { foundingOf, recoveredFounding } from '../../src/cluster/members/founding.js';
-import { HoldfastError } from '../../src/errors.js';
 import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import { temporaryDirectory } from '../support/cluster.js';

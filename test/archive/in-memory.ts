@@ -1,15 +1,15 @@
 /** An archive in memory with a manual clock, for rules that are about days or about hundreds of restarts. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { Archive, type Target } from '../../src/archive/archive.js';
-import { NO_ENTRY, OBJECT_BYTES, startOf, type Timeline } from '../../src/archive/layout.js';
-import type { Objects } from '../../src/archive/objects.js';
-import { newestState } from '../../src/archive/restore-plan.js';
-import type { ObjectStorage, StoredObject } from '../../src/archive/storage/storage.js';
+import { HoldfastError } from '../../src/base/errors.js';
+import { Archive, type Target } from '../../src/cluster/archive/archive.js';
+import { NO_ENTRY, OBJECT_BYTES, startOf, type Timeline } from '../../src/cluster/archive/layout.js';
+import type { Objects } from '../../src/cluster/archive/objects.js';
+import { newestState } from '../../src/cluster/archive/restore-plan.js';
+import type { ObjectStorage, StoredObject } from '../../src/cluster/archive/storage/storage.js';
 import type { UploadedShard } from '../../src/cluster/backup/uploader.js';
 import { Uploads } from '../../src/cluster/backup/uploads.js';
 import { type Clock, processClock } from '../../src/cluster/clock.js';
 import { foundingOf } from '../../src/cluster/members/founding.js';
-import { HoldfastError } from '../../src/errors.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import type { SnapshotMark } from '../../src/raft/types.js';
 

@@ -2,15 +2,15 @@
 import { appendFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { Archive, type NewStatus } from '../../src/archive/archive.js';
-import { folders, NO_ENTRY, names, type Timeline } from '../../src/archive/layout.js';
-import { type Claimant, descends, grantIdOf, judge } from '../../src/archive/one-writer.js';
-import { openStorage } from '../../src/archive/storage/index.js';
-import { Timelines } from '../../src/archive/timelines.js';
+import { HoldfastError } from '../../src/base/errors.js';
+import { Archive, type NewStatus } from '../../src/cluster/archive/archive.js';
+import { folders, NO_ENTRY, names, type Timeline } from '../../src/cluster/archive/layout.js';
+import { type Claimant, descends, grantIdOf, judge } from '../../src/cluster/archive/one-writer.js';
+import { openStorage } from '../../src/cluster/archive/storage/index.js';
+import { Timelines } from '../../src/cluster/archive/timelines.js';
 import { Ownership } from '../../src/cluster/backup/ownership.js';
 import { BackupPeers } from '../../src/cluster/backup/peers.js';
 import { foundingOf, recoveredFounding } from '../../src/cluster/members/founding.js';
-import { HoldfastError } from '../../src/errors.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import { temporaryDirectory } from '../support/cluster.js';
 

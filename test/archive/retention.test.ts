@@ -1,10 +1,10 @@
 /** What the retention deletes and keeps (rule B9), and what a long history costs. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { ABANDONED_MS } from '../../src/archive/abandoned-parts.js';
-import { ShardHistory } from '../../src/archive/history.js';
-import { names, OBJECT_BYTES } from '../../src/archive/layout.js';
-import { Timelines } from '../../src/archive/timelines.js';
+import { ABANDONED_MS } from '../../src/cluster/archive/abandoned-parts.js';
+import { ShardHistory } from '../../src/cluster/archive/history.js';
+import { names, OBJECT_BYTES } from '../../src/cluster/archive/layout.js';
+import { Timelines } from '../../src/cluster/archive/timelines.js';
 import { Backups, type BackupsDeps } from '../../src/cluster/backup/backups.js';
 import type { BackupReport } from '../../src/cluster/protocol.js';
 import { repetitions } from '../support/effort.js';

@@ -11,9 +11,10 @@ import { pathToFileURL } from 'node:url';
 import { inspect, promisify } from 'node:util';
 import { open } from 'holdfast';
 import { afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { openStorage } from '../../dist/archive/storage/index.js';
-import { parseLocation } from '../../dist/archive/storage/location.js';
-import type { ObjectStorage, StorageOptions } from '../../dist/archive/storage/storage.js';
+import { openStorage } from '../../dist/cluster/archive/storage/index.js';
+import type { ObjectStorage } from '../../dist/cluster/archive/storage/storage.js';
+import { parseLocation } from '../../dist/options/archive-location.js';
+import type { StorageOptions } from '../../dist/options/backup.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { IS_LONG, repetitions } from '../support/effort.js';
 import { freePort } from '../support/ports.js';
@@ -67,7 +68,7 @@ async function expectAllToFail(storage: ObjectStorage, code: string, message: Re
 
 /** Runs `code` in a new process, where `openStorage` is that of the package in `root`. */
 function runProgram(code: string, root = ROOT, prefix: readonly string[] = []) {
-  const module = pathToFileURL(join(root, 'dist/archive/storage/index.js'));
+  const module = pathToFileURL(join(root, 'dist/cluster/archive/storage/index.js'));
   const program = `const { openStorage } = await import('${module}'); ${code}`;
   const [command = '', ...args] = [...prefix, process.execPath, '--input-type=module', '-e', program];
   return promisify(execFile)(command, args);

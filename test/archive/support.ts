@@ -3,8 +3,8 @@ import { cpSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type BackupOptions, type OpenOptions, open, type Store, type StoreEvents } from 'holdfast';
 import { expect } from 'vitest';
-import { logSizeOf } from '../../dist/archive/layout.js';
-import { CHECKSUM_BYTES } from '../../dist/archive/objects.js';
+import { logSizeOf } from '../../dist/cluster/archive/layout.js';
+import { CHECKSUM_BYTES } from '../../dist/cluster/archive/objects.js';
 import { native } from '../../dist/native/addon.js';
 import { temporaryDirectory } from '../support/cluster.js';
 

@@ -2,10 +2,6 @@
 import { appendFileSync, rmSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
-import { Archive } from '../../dist/archive/archive.js';
-import { names } from '../../dist/archive/layout.js';
-import { grantIdOf } from '../../dist/archive/one-writer.js';
-import { Timelines } from '../../dist/archive/timelines.js';
 import {
   exportCommand,
   rewindCommand,
@@ -13,6 +9,10 @@ import {
   verifyCommand,
 } from '../../dist/cli/backups/commands.js';
 import { listCommand } from '../../dist/cli/backups/list.js';
+import { Archive } from '../../dist/cluster/archive/archive.js';
+import { names } from '../../dist/cluster/archive/layout.js';
+import { grantIdOf } from '../../dist/cluster/archive/one-writer.js';
+import { Timelines } from '../../dist/cluster/archive/timelines.js';
 import { ArchivedShard } from '../../dist/cluster/backup/tools/archived-shard.js';
 import { positionsAt } from '../../dist/cluster/backup/tools/moments.js';
 import { type Forged, forge, START_MS, statusAt, TIMELINE, type Write } from './forged.js';

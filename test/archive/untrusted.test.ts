@@ -14,10 +14,10 @@ import {
   OBJECT_BYTES,
   partsOf,
   snapshotsIn,
-} from '../../dist/archive/layout.js';
-import { Objects } from '../../dist/archive/objects.js';
-import { withPinnedPaths } from '../../dist/archive/storage/directory-files.js';
-import { openStorage } from '../../dist/archive/storage/index.js';
+} from '../../dist/cluster/archive/layout.js';
+import { Objects } from '../../dist/cluster/archive/objects.js';
+import { withPinnedPaths } from '../../dist/cluster/archive/storage/directory-files.js';
+import { openStorage } from '../../dist/cluster/archive/storage/index.js';
 import { bytesOf, entriesOf } from '../../dist/cluster/backup/replay.js';
 import { batchesOf } from '../../dist/cluster/backup/tools/archived-shard.js';
 import { native } from '../../dist/native/addon.js';

@@ -1,7 +1,7 @@
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import { expect, onTestFinished, test } from 'vitest';
+import { HoldfastError } from '../../src/base/errors.js';
 import { deferred } from '../../src/base/wait.js';
-import { HoldfastError } from '../../src/errors.js';
 import { type LinkMessage, ThreadLink } from '../../src/native/thread-link.js';
 
 function linked() {

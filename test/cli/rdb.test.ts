@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DEMO_EXPIRING_KEYS, DEMO_FIRST_EXPIRY_MS, DEMO_KEYS, demoData } from '../../examples/demo/data.js';
-import type { Report } from '../../src/rdb-tools/index.js';
+import type { Report } from '../../src/rdb/tools/index.js';
 import { run } from './run-cli.js';
 
 const FIXTURE = fileURLToPath(new URL('./demo.rdb', import.meta.url));

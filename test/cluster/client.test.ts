@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
+import { HoldfastError } from '../../src/base/errors.js';
+import { limits } from '../../src/base/limits.js';
 import { decodeText, ShardClient } from '../../src/cluster/app/client.js';
 import { RequestWriter } from '../../src/cluster/entry-payload.js';
 import { CallerId, type ToShard } from '../../src/cluster/protocol.js';
 import { Attempt } from '../../src/commands/executor.js';
-import { HoldfastError } from '../../src/errors.js';
-import { limits } from '../../src/limits.js';
 import { encodeOutcome } from '../support/payloads.js';
 
 /** `posted` has the messages and the request chunks of the client, in their order. */

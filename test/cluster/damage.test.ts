@@ -6,10 +6,10 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { systemIo } from '../../dist/cluster/shard/platform.js';
 import { SnapshotStore } from '../../dist/cluster/snapshot/snapshot-store.js';
 import { storedConfiguration } from '../../dist/cluster/spread/offline.js';
-import { Identity, shardDirectory } from '../../dist/log/identity.js';
-import { LogFile } from '../../dist/log/log-file.js';
-import type { LogRecord } from '../../src/log/log-content.js';
-import { testRoot } from '../log/directories.js';
+import { Identity, shardDirectory } from '../../dist/disk/identity.js';
+import { LogFile } from '../../dist/disk/log-file.js';
+import type { LogRecord } from '../../src/disk/log-content.js';
+import { testRoot } from '../disk/directories.js';
 import { repetitions } from '../support/effort.js';
 
 const clusterId = 'c1'.repeat(16);

@@ -3,7 +3,7 @@ import { foundingOf, recoveredFounding } from '../../src/cluster/members/foundin
 import { Membership, type MembershipDeps } from '../../src/cluster/members/membership.js';
 import { continuedFounding } from '../../src/cluster/spread/founding.js';
 import { SpreadMembership } from '../../src/cluster/spread/spread-membership.js';
-import type { FoundingRecord } from '../../src/log/identity.js';
+import type { FoundingRecord } from '../../src/disk/identity.js';
 import type { Hello, PeerRole } from '../../src/net/handshake.js';
 import { memberIdOf } from '../../src/raft/configuration.js';
 import { TIMERS } from '../../src/raft/limits.js';

@@ -1,6 +1,6 @@
 /** What a process that does not upload a shard makes of the reports of its leader. */
 import { expect, it } from 'vitest';
-import { NO_ENTRY } from '../../src/archive/layout.js';
+import { NO_ENTRY } from '../../src/cluster/archive/layout.js';
 import { type UploadedShard, Uploader } from '../../src/cluster/backup/uploader.js';
 import type { UploaderDeps } from '../../src/cluster/backup/uploader-deps.js';
 import type { ShardBackup } from '../../src/cluster/protocol.js';

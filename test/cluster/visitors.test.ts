@@ -1,8 +1,8 @@
 /** What other processes can do to a peer by connecting to it. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { HoldfastError } from '../../dist/base/errors.js';
 import { Peer } from '../../dist/cluster/app/peer.js';
 import { RespPorts } from '../../dist/cluster/reports/resp-ports.js';
-import { HoldfastError } from '../../dist/errors.js';
 import { encodeFrame, FrameKind } from '../../dist/net/codec/frame.js';
 import { encodeJson } from '../../dist/net/codec/json-body.js';
 import { type Hello, zeroId } from '../../dist/net/handshake.js';

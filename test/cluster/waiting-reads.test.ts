@@ -1,6 +1,6 @@
 /** A holder of a read lease waits for its own entries instead of asking the leader (rule F8). The test plays the leader. */
 import { expect, test, vi } from 'vitest';
-import { HoldfastError } from '../../src/errors.js';
+import { HoldfastError } from '../../src/base/errors.js';
 import { encodePayload } from '../support/payloads.js';
 import { ENVELOPE, TestPeer, timeAt } from './test-peer.js';
 

@@ -4,6 +4,7 @@ import { createServer, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MessageChannel, receiveMessageOnPort } from 'node:worker_threads';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import type { HoldfastError } from '../../src/base/errors.js';
 import { processClock } from '../../src/cluster/clock.js';
 import {
   DiscoveredList,
@@ -12,7 +13,6 @@ import {
 } from '../../src/cluster/discovery/discovered-list.js';
 import { functionReader, serveListPeers } from '../../src/cluster/discovery/function-reader.js';
 import { peerListOf } from '../../src/cluster/discovery/index.js';
-import type { HoldfastError } from '../../src/errors.js';
 import type { LinkOptions } from '../../src/net/link.js';
 import type { ListPeers } from '../../src/options/discovery.js';
 import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.js';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { RespPorts } from '../../src/cluster/reports/resp-ports.js';
-import { Identity } from '../../src/log/identity.js';
+import { Identity } from '../../src/disk/identity.js';
 import { optionsFromEnv } from '../../src/options/environment.js';
 import {
   checkOpenOptions,
@@ -119,7 +119,7 @@ describe('a made-up name', () => {
   test('is the same for processes that open empty directories at once', async () => {
     using parent = temporaryDirectory();
     const script = `
-      const { keptName } = await import('${ROOT}dist/log/kept-name.js');
+      const { keptName } = await import('${ROOT}dist/disk/kept-name.js');
       while (Date.now() < ${Date.now() + 1_000});
       for (let i = 0; i < 100; i++) console.log(keptName('${parent.path}/' + i, 'p' + process.pid));`;
     const run = () => promisify(execFile)(process.execPath, ['--input-type=module', '-e', script]);

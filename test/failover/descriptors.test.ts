@@ -4,7 +4,7 @@ import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { limits } from '../../src/limits.js';
+import { limits } from '../../src/base/limits.js';
 import { freePeers, temporaryDirectory } from '../support/cluster.js';
 import { variants } from '../support/effort.js';
 import { PeerProcess } from '../support/processes.js';

@@ -2,7 +2,7 @@ import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { StoreStatus } from 'holdfast';
 import { describe, expect, test } from 'vitest';
-import { limits } from '../../src/limits.js';
+import { limits } from '../../src/base/limits.js';
 import { freePeers, temporaryDirectory } from '../support/cluster.js';
 import { variants } from '../support/effort.js';
 import { PeerProcess } from '../support/processes.js';

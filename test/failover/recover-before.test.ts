@@ -4,7 +4,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { open } from 'holdfast';
 import { expect, test } from 'vitest';
-import { shardDirectory } from '../../dist/log/identity.js';
+import { shardDirectory } from '../../dist/disk/identity.js';
 import { run } from '../cli/run-cli.js';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
 

@@ -4,7 +4,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { Keyspace, type OpenOptions, open, type Store } from 'holdfast';
 import { describe, expect, test } from 'vitest';
-import { writeRdb } from '../../dist/rdb-tools/index.js';
+import { writeRdb } from '../../dist/rdb/tools/index.js';
 import { freeAddress, freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { recordTimers } from '../support/timers.js';
 

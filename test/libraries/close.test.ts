@@ -12,7 +12,7 @@ import { Redis as Redis5 } from 'ioredis-5';
 import { createClient } from 'redis';
 import { createClient as createClient4 } from 'redis-4';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { limits } from '../../dist/limits.js';
+import { limits } from '../../dist/base/limits.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { redisVersion, startRedis } from '../support/redis.js';
 import { closing } from './library.js';
@@ -27,7 +27,7 @@ const SOCKET_IO_SHUTDOWN = `
   import { createAdapter } from '@socket.io/redis-adapter';
   import { Server } from 'socket.io';
   import { open } from '../../dist/index.js';
-  import { createRedis } from '../../dist/ioredis.js';
+  import { createRedis } from '../../dist/entries/ioredis.js';
   const store = await open(JSON.parse(process.argv[1]));
   const redis = createRedis(store);
   const subscriber = redis.duplicate();

@@ -152,7 +152,7 @@ test('a process ends by itself with clients that have no listener, and that retr
   const program = `
     import { createClient } from 'redis';
     import { open } from '../../dist/index.js';
-    import { socketOptions } from '../../dist/node-redis.js';
+    import { socketOptions } from '../../dist/entries/node-redis.js';
     const store = await open();
     const client = await createClient({ socket: socketOptions(store) }).connect();
     await (await client.duplicate().connect()).subscribe('news', () => {});

@@ -1,7 +1,7 @@
 /** A peer that adds and processes jobs of BullMQ, for `failover.test.ts`. It reports each step to its parent. */
 import { Queue, Worker } from 'bullmq';
+import { redisOptions } from '../../dist/entries/ioredis.js';
 import { open } from '../../dist/index.js';
-import { redisOptions } from '../../dist/ioredis.js';
 
 const options = JSON.parse(process.argv[2]);
 const report = (step, value) => new Promise((resolve) => process.send({ step, value }, resolve));

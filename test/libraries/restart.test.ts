@@ -8,7 +8,7 @@ import { socketOptions } from 'holdfast/node-redis';
 import { createClient } from 'redis';
 import { createClient as createClient4 } from 'redis-4';
 import { expect, onTestFinished, test } from 'vitest';
-import { GOODBYE_PUSH } from '../../dist/resp/connection/waits.js';
+import { GOODBYE_PUSH } from '../../dist/resp/codec/goodbye.js';
 import { freeAddress, temporaryDirectory } from '../support/cluster.js';
 import { closing, serve } from './library.js';
 

@@ -1,6 +1,6 @@
 /** The splitter finds the same replies in whatever pieces they arrive. */
 import { expect, test } from 'vitest';
-import { ReplySplitter } from '../../src/resp-codec/reply-splitter.js';
+import { ReplySplitter } from '../../src/resp/codec/reply-splitter.js';
 import { SeededRandom } from '../support/random.js';
 
 const REPLIES = [

@@ -1,8 +1,8 @@
 /** How `holdfast status` combines the replies of the peers, and which problems it finds in them. */
 import { open } from 'holdfast';
 import { describe, expect, it } from 'vitest';
+import { HoldfastError } from '../../dist/base/errors.js';
 import { type Reply, reportOf } from '../../dist/cli/status.js';
-import { HoldfastError } from '../../dist/errors.js';
 import { readStatus } from '../../dist/status/read-status.js';
 import type { PeerStatus, ShardStatus, StoreStatus } from '../../dist/status/status.js';
 

@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { Health, open } from 'holdfast';
 import { expect, onTestFinished, test } from 'vitest';
-import { kill, lockElsewhere } from '../log/lock-holder.js';
+import { kill, lockElsewhere } from '../disk/lock-holder.js';
 import { freePeers, temporaryDirectory } from '../support/cluster.js';
 
 const LONG = { timeout: 60_000 };

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { limits } from '../../src/limits.js';
+import { limits } from '../../src/base/limits.js';
 import {
   encodeFrame,
   type Frame,

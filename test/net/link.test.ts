@@ -1,7 +1,7 @@
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { protocolError } from '../../src/errors.js';
+import { protocolError } from '../../src/base/errors.js';
 import { encodeFrame, FrameKind, noShard } from '../../src/net/codec/frame.js';
 import { decodeHeartbeatReplies, decodeHeartbeats } from '../../src/net/codec/message-codec.js';
 import { Connection } from '../../src/net/connection.js';

@@ -1,7 +1,7 @@
 /** Links on loopback for tests: real sockets, made and closed per test. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach } from 'vitest';
-import type { HoldfastError } from '../../src/errors.js';
+import type { HoldfastError } from '../../src/base/errors.js';
 import type { Frame } from '../../src/net/codec/frame.js';
 import type { Hello } from '../../src/net/handshake.js';
 import { Link, type LinkOptions, type LinkPeer } from '../../src/net/link.js';

@@ -1,6 +1,6 @@
 /** Peers that come, go and are replaced. */
 import { describe, expect, it } from 'vitest';
-import { HoldfastError } from '../../src/errors.js';
+import { HoldfastError } from '../../src/base/errors.js';
 import { encodeFrame, FrameKind } from '../../src/net/codec/frame.js';
 import type { LinkOptions, LinkPeer } from '../../src/net/link.js';
 import { memberIdOf } from '../../src/raft/configuration.js';

@@ -14,9 +14,9 @@ import {
 } from 'node:fs';
 import { basename } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
+import { NewFile } from '../../dist/platform/new-file.js';
 import { closePool, saveFile } from '../../dist/rdb/index.js';
-import { NewFile } from '../../dist/rdb/new-file.js';
-import { convertRdb, type RdbWrittenKey, writeRdb } from '../../dist/rdb-tools/index.js';
+import { convertRdb, type RdbWrittenKey, writeRdb } from '../../dist/rdb/tools/index.js';
 import { smallFile } from './build.js';
 import { Local } from './local.js';
 import { Temporary } from './temporary.js';
@@ -58,7 +58,7 @@ describe.each<[string, (path: string) => Promise<unknown>]>([
     const living = await NewFile.create(path);
     const program = `
       import { writeFileSync } from 'node:fs';
-      import { NewFile } from ${JSON.stringify(new URL('../../dist/rdb/new-file.js', import.meta.url))};
+      import { NewFile } from ${JSON.stringify(new URL('../../dist/platform/new-file.js', import.meta.url))};
       const file = await NewFile.create(process.argv[1]);
       writeFileSync(file.temporary + '.0', 'a part');
       process.kill(process.pid, 'SIGKILL');`;

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { Keyspace } from 'holdfast';
 import { expect, it } from 'vitest';
-import { checkRdb, rdbJson } from '../../dist/rdb-tools.js';
+import { checkRdb, rdbJson } from '../../dist/entries/rdb.js';
 import { Temporary } from './temporary.js';
 
 const asModule = (source: string): string => `data:text/javascript,${encodeURIComponent(source)}`;

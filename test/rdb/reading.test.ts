@@ -3,10 +3,10 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
+import { inspectRdb, rdbJson } from '../../dist/entries/rdb.js';
 import { native } from '../../dist/native/addon.js';
 import { closePool, loadFile } from '../../dist/rdb/index.js';
 import { openSource } from '../../dist/rdb/source.js';
-import { inspectRdb, rdbJson } from '../../dist/rdb-tools.js';
 import { SeededRandom } from '../support/random.js';
 import { file, sealed, smallFile, stringKey, text } from './build.js';
 import {

@@ -30,7 +30,7 @@ import {
   rdbJson,
   readRdb,
   writeRdb,
-} from '../../dist/rdb-tools/index.js';
+} from '../../dist/rdb/tools/index.js';
 import { file, smallFile, stringKey, text } from './build.js';
 import { brokenFiles, mayBeValid, validFiles } from './fixtures.js';
 import { Temporary } from './temporary.js';

@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import type { OpenOptions, RespOptions, Store, StoreEvents } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { RequestParser } from '../../dist/resp-codec/request-parser.js';
+import { RequestParser } from '../../dist/resp/codec/request-parser.js';
 import { storeWith } from '../acl/support.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { IS_LONG, repetitions } from '../support/effort.js';

@@ -1,12 +1,12 @@
 /** Input and output of a connection while a request takes long. */
 import { Duplex } from 'node:stream';
 import { expect, test } from 'vitest';
-import { limits } from '../../src/limits.js';
+import { limits } from '../../src/base/limits.js';
 import type { Encoded } from '../../src/native/addon.js';
-import type { Dispatched } from '../../src/resp/command.js';
-import { Connection } from '../../src/resp/connection/connection.js';
-import type { Dispatcher } from '../../src/resp/connection/dispatcher.js';
-import { Waits } from '../../src/resp/connection/waits.js';
+import type { Dispatched } from '../../src/resp-server/command.js';
+import { Connection } from '../../src/resp-server/connection/connection.js';
+import type { Dispatcher } from '../../src/resp-server/connection/dispatcher.js';
+import { Waits } from '../../src/resp-server/connection/waits.js';
 
 const KB = 1_000;
 

@@ -1,21 +1,21 @@
 /** Which way the requests of one connection go while others of it are under way, and what failures look like to a client. */
 
 import { describe, expect, test } from 'vitest';
+import { HoldfastError } from '../../src/base/errors.js';
 import { BlockedClients } from '../../src/commands/blocking/blocked-clients.js';
 import type { EncodedExecutor, ReadStrategy, Request } from '../../src/commands/executor.js';
-import { HoldfastError } from '../../src/errors.js';
 import { type Encoded, native } from '../../src/native/addon.js';
-import { Client, type StoreServices } from '../../src/resp/client.js';
-import { ClientLimits } from '../../src/resp/client-limits.js';
-import { sharedClientSettings } from '../../src/resp/client-settings.js';
-import type { Dispatched } from '../../src/resp/command.js';
-import { Dispatcher } from '../../src/resp/connection/dispatcher.js';
-import { ReplicaOfSettings } from '../../src/resp/replicaof-settings.js';
-import { FULL_COPIES } from '../../src/resp/server/full-copies.js';
-import { SharedCounters } from '../../src/resp/shared/shared-counters.js';
-import { Users } from '../../src/resp/users/users.js';
-import { failure, thrownBy } from '../../src/resp-codec/encode.js';
-import { decodeReply } from '../../src/resp-codec/reply.js';
+import { failure, thrownBy } from '../../src/resp/codec/encode.js';
+import { decodeReply } from '../../src/resp/codec/reply.js';
+import { Client, type StoreServices } from '../../src/resp-server/client.js';
+import { ClientLimits } from '../../src/resp-server/client-limits.js';
+import { sharedClientSettings } from '../../src/resp-server/client-settings.js';
+import type { Dispatched } from '../../src/resp-server/command.js';
+import { Dispatcher } from '../../src/resp-server/connection/dispatcher.js';
+import { FULL_COPIES } from '../../src/resp-server/endpoint/full-copies.js';
+import { ReplicaOfSettings } from '../../src/resp-server/replicaof-settings.js';
+import { SharedCounters } from '../../src/resp-server/shared/shared-counters.js';
+import { Users } from '../../src/resp-server/users/users.js';
 import { ERROR_CODES } from '../support/error-codes.js';
 
 /** Records requests with their strategies, and replies when the test requests it. */

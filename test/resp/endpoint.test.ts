@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { open, type Store } from 'holdfast';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { limits } from '../../dist/limits.js';
+import { limits } from '../../dist/base/limits.js';
 import { RawClient, request } from './raw-client.js';
 
 const resp = { port: 0 };

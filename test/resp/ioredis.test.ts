@@ -6,7 +6,7 @@ import { socketOptions } from 'holdfast/node-redis';
 import { Redis } from 'ioredis';
 import { Redis as Redis5 } from 'ioredis-5';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { limits } from '../../dist/limits.js';
+import { limits } from '../../dist/base/limits.js';
 import { TestCluster } from '../support/cluster.js';
 import { RawClient } from './raw-client.js';
 

@@ -1,6 +1,6 @@
 /** The parser of requests: the same requests whatever the pieces are that they come in, and Redis's errors for what is none. */
 import { expect, test } from 'vitest';
-import { RequestParser } from '../../src/resp-codec/request-parser.js';
+import { RequestParser } from '../../src/resp/codec/request-parser.js';
 import { SeededRandom } from '../support/random.js';
 
 const BULKS = [

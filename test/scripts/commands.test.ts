@@ -4,7 +4,7 @@ import { createRedis } from 'holdfast/ioredis';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ShardClient } from '../../dist/cluster/app/client.js';
 import { native } from '../../dist/native/addon.js';
-import { COMMAND_LIST } from '../../dist/resp/reference/catalog.js';
+import { COMMAND_LIST } from '../../dist/resp-server/reference/catalog.js';
 import { ask, infoOf } from '../resp/ask.js';
 import { temporaryDirectory } from '../support/cluster.js';
 

@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open } from 'holdfast';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { DirectoryLock } from '../../dist/log/directory-lock.js';
-import { readFounding } from '../../dist/log/identity.js';
-import { LogFile } from '../../dist/log/log-file.js';
+import { DirectoryLock } from '../../dist/disk/directory-lock.js';
+import { readFounding } from '../../dist/disk/identity.js';
+import { LogFile } from '../../dist/disk/log-file.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { variants } from '../support/effort.js';
 import { expectEachWriteOnce, SOON, startWriting, untilAllWrite, Workers } from './workers.js';
@@ -122,7 +122,7 @@ test('a new store opens in an emptied directory only after the old one has stopp
 test('a socket for Redis clients in the data directory does not wait for the lock of its own store', async () => {
   using dir = temporaryDirectory();
   const path = join(dir.path, 'redis.sock');
-  const { listenOnPath } = await import('../../dist/resp/server/listen.js');
+  const { listenOnPath } = await import('../../dist/resp-server/endpoint/listen.js');
   const lock = DirectoryLock.acquire(dir.path);
   const listening = listenOnPath(path, dir.path);
   // The first pause between two attempts to lock would last longer.

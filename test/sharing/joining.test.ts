@@ -1,7 +1,7 @@
 /** What it costs a new process to get the data (rule S6). */
 import { open, type Store } from 'holdfast';
 import { expect, test, vi } from 'vitest';
-import { Identity } from '../../dist/log/identity.js';
+import { Identity } from '../../dist/disk/identity.js';
 import { TestCluster } from '../support/cluster.js';
 import type { PeerProcess } from '../support/processes.js';
 import { firstShard, SOON, Workers } from './workers.js';

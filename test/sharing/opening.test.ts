@@ -16,8 +16,8 @@ import { promisify } from 'node:util';
 import { open } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import { storedToken } from '../../dist/console/token.js';
-import { DirectoryLock } from '../../dist/log/directory-lock.js';
-import { readFounding } from '../../dist/log/identity.js';
+import { DirectoryLock } from '../../dist/disk/directory-lock.js';
+import { readFounding } from '../../dist/disk/identity.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { SOON, threeMembers, Workers } from './workers.js';
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { open, type StoreStatus } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
-import { limits } from '../../dist/limits.js';
+import { limits } from '../../dist/base/limits.js';
 import { archived } from '../archive/support.js';
 import { freePeers, temporaryDirectory } from '../support/cluster.js';
 import { variants } from '../support/effort.js';

@@ -3,7 +3,7 @@ import { VersionChanges } from '../../src/cluster/members/version-changes.js';
 import { Alarm } from '../../src/cluster/shard/alarm.js';
 import { StateMachine } from '../../src/cluster/shard/state-machine.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
-import { LogWriter } from '../../src/log/disk-thread.js';
+import { LogWriter } from '../../src/disk/disk-thread.js';
 import { native } from '../../src/native/addon.js';
 import { ConfigurationHistory } from '../../src/raft/configuration.js';
 import { Delay } from '../../src/raft/delay.js';

@@ -1,6 +1,6 @@
+import { HoldfastError } from '../../src/base/errors.js';
 import { decodeText } from '../../src/cluster/app/client.js';
 import { spreadClientOf } from '../../src/cluster/spread/app/read-path.js';
-import { HoldfastError } from '../../src/errors.js';
 import { check } from './checkers/violation.js';
 import type { Peer } from './peer.js';
 import type { Process } from './process.js';

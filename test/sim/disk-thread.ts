@@ -1,11 +1,11 @@
 import { dirname } from 'node:path';
-import { limits } from '../../src/limits.js';
+import { limits } from '../../src/base/limits.js';
 import {
   DiskThread,
   type DiskThreadOptions,
   type LogWriter,
   type Running,
-} from '../../src/log/disk-thread.js';
+} from '../../src/disk/disk-thread.js';
 import { native } from '../../src/native/addon.js';
 import type { NativeDisk, TestDevice } from '../../src/native/addon-disk.js';
 import type { Disk } from './disk.js';

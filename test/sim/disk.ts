@@ -10,7 +10,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { shardDirectory } from '../../src/log/identity.js';
+import { shardDirectory } from '../../src/disk/identity.js';
 import { DurableLog } from './durable-log.js';
 import type { Random } from './random.js';
 import type { World } from './world.js';

@@ -1,5 +1,5 @@
+import { HoldfastError } from '../../src/base/errors.js';
 import type { MemberRequest } from '../../src/engine/member-requests.js';
-import { HoldfastError } from '../../src/errors.js';
 import type { MemberId } from '../../src/raft/types.js';
 import type { Death } from './disk.js';
 import type { Peer } from './peer.js';

@@ -5,13 +5,13 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import { HoldfastError } from '../../src/base/errors.js';
 import { FixedList } from '../../src/cluster/discovery/peer-list.js';
 import { KnownMembers } from '../../src/cluster/members/known-members.js';
 import { joined, type LifeCycleDeps, leave } from '../../src/cluster/members/life-cycle.js';
 import { Mesh, type MeshDeps } from '../../src/cluster/members/mesh.js';
 import { OWN_ROWS } from '../../src/cluster/spread/vote-rules.js';
 import type { MemberChange, MemberReply, MemberRequest } from '../../src/engine/member-requests.js';
-import { HoldfastError } from '../../src/errors.js';
 import type { MemberId } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
 import type { Peer } from './peer.js';

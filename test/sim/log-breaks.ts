@@ -1,6 +1,6 @@
 /** Deliberate defects in the rules of the native log, and in what the Raft core and that log tell each other. */
 import { ShardHost } from '../../src/cluster/shard/shard-host.js';
-import { ByteReader, ByteWriter } from '../../src/log/byte-cursor.js';
+import { ByteReader, ByteWriter } from '../../src/disk/byte-cursor.js';
 import { FrameKind } from '../../src/net/codec/frame.js';
 import { Core } from '../../src/raft/core.js';
 import { Promises } from '../../src/raft/lease.js';

@@ -1,4 +1,4 @@
-import { limits } from '../../src/limits.js';
+import { limits } from '../../src/base/limits.js';
 import type { PeerConnection } from '../../src/net/peer-link.js';
 import type { MemberId } from '../../src/raft/types.js';
 import type { Random } from './random.js';

@@ -1,9 +1,9 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { HoldfastError } from '../../src/base/errors.js';
 import type { Founded } from '../../src/cluster/protocol.js';
 import type { ShardHost } from '../../src/cluster/shard/shard-host.js';
-import { HoldfastError } from '../../src/errors.js';
-import { Identity, type SettledTerms, shardDirectory } from '../../src/log/identity.js';
+import { Identity, type SettledTerms, shardDirectory } from '../../src/disk/identity.js';
 import type { PeerRole } from '../../src/net/handshake.js';
 import { electorateOf } from '../../src/raft/configuration.js';
 import type { Raft } from '../../src/raft/raft.js';

@@ -1,5 +1,5 @@
+import { HoldfastError } from '../../src/base/errors.js';
 import { decodeText } from '../../src/cluster/app/client.js';
-import { HoldfastError } from '../../src/errors.js';
 import type { Argument } from '../../src/native/addon.js';
 import type { Process } from './process.js';
 import type { Random } from './random.js';

@@ -1,8 +1,8 @@
 /** Schedules in which a shard loses its majority, and operators recover it (rule H11). */
 
+import { HoldfastError } from '../../src/base/errors.js';
 import { gapOf, planRecoveries } from '../../src/cluster/spread/recovery-plan.js';
 import type { PlannedRecovery, Survey } from '../../src/engine/spread-requests.js';
-import { HoldfastError } from '../../src/errors.js';
 import type { Configuration, ShardRecovery } from '../../src/raft/configuration.js';
 import { rowOf } from '../../src/raft/configuration.js';
 import { majority } from '../../src/raft/quorum.js';

@@ -1,4 +1,4 @@
-import { entryVersion } from '../../src/log/entry-version.js';
+import { entryVersion } from '../../src/disk/entry-version.js';
 import { versionOf } from '../../src/raft/configuration.js';
 import type { Entry } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';

@@ -1,4 +1,4 @@
-import type { FsyncMode } from '../../src/log/log-content.js';
+import type { FsyncMode } from '../../src/disk/log-content.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import type { Limits, Timers } from '../../src/raft/types.js';
 import { type ArchiveSwarm, archive } from './archive/swarm.js';

@@ -1,6 +1,6 @@
 /** The deliberate defects that need another build of the addon, because they change a rule in Rust. */
 import { isMainThread } from 'node:worker_threads';
-import { HoldfastError } from '../../src/errors.js';
+import { HoldfastError } from '../../src/base/errors.js';
 import { native } from '../../src/native/addon.js';
 import { makers } from '../../src/native/reply-makers.js';
 import { buildWithCargo } from '../support/cargo.js';

@@ -6,7 +6,7 @@ import { crc32 } from 'node:zlib';
 import { newestTime } from '../../src/cluster/entry-payload.js';
 import type { Failure, HostEvent } from '../../src/cluster/protocol.js';
 import { firstPlacement } from '../../src/cluster/spread/placement-table.js';
-import type { FoundingRecord } from '../../src/log/identity.js';
+import type { FoundingRecord } from '../../src/disk/identity.js';
 import { native } from '../../src/native/addon.js';
 import { FrameKind, frameHeaderBytes, shardOfFrame } from '../../src/net/codec/frame.js';
 import { decodeMessage } from '../../src/net/codec/message-codec.js';

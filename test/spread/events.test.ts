@@ -5,7 +5,7 @@ import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { LeaderPages } from '../../dist/cluster/spread/app/leader-pages.js';
 import { decodeStreamFrame } from '../../dist/cluster/spread/events/event-stream.js';
-import { decodeReply } from '../../dist/resp-codec/reply.js';
+import { decodeReply } from '../../dist/resp/codec/reply.js';
 import { lightClient, PATIENT, take } from '../pubsub/support.js';
 import { RawClient, request } from '../resp/raw-client.js';
 import type { TestCluster } from '../support/cluster.js';

@@ -1,7 +1,7 @@
 /** A guest without its `Store`, for tests that need its executors. */
 import { SpreadEngine } from '../../dist/cluster/spread/app/spread-engine.js';
-import { StoreEmitter } from '../../dist/monitoring/emitter.js';
 import { checkOpenOptions } from '../../dist/options/open.js';
+import { StoreEmitter } from '../../dist/store/monitoring/emitter.js';
 import type { TestCluster } from '../support/cluster.js';
 
 /** Starts a process that lacks all shards but shard 0, as `open` does. */

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import type { Borrower } from '../../src/cluster/spread/app/borrow.js';
 import { SpreadSaves } from '../../src/cluster/spread/app/spread-saves.js';
 import type { LocalData } from '../../src/engine/engine.js';
-import { Keyspace } from '../../src/keyspace.js';
+import { Keyspace } from '../../src/store/keyspace.js';
 import { temporaryDirectory } from '../support/cluster.js';
 
 const positionOf = (isComplete: boolean) => JSON.stringify({ replicationId: 'id', offset: 1, isComplete });

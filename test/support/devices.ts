@@ -1,6 +1,6 @@
 /** Devices for native log files, and an independent reader of what they are asked to write. */
 import { fdatasyncSync, writeSync } from 'node:fs';
-import { ByteReader } from '../../src/log/byte-cursor.js';
+import { ByteReader } from '../../src/disk/byte-cursor.js';
 import type { TestDevice } from '../../src/native/addon-disk.js';
 import type { HardState, SnapshotMark } from '../../src/raft/types.js';
 

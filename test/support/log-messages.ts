@@ -1,5 +1,5 @@
 /** Encodes and decodes all fields of `append` and `appendReply` for tests, independently of `native/src/log/frames.rs`. */
-import { ByteReader, ByteWriter } from '../../src/log/byte-cursor.js';
+import { ByteReader, ByteWriter } from '../../src/disk/byte-cursor.js';
 import { memberIdBytes, writeMemberId } from '../../src/net/codec/member-id.js';
 import { decodeMessage, encodeMessage } from '../../src/net/codec/message-codec.js';
 import { entryOf } from '../../src/raft/log.js';

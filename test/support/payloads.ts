@@ -2,10 +2,10 @@
 
 import type { GroupTime } from '../../src/cluster/entry-payload.js';
 import { RequestWriter, type SessionId } from '../../src/cluster/entry-payload.js';
-import { ByteReader, ByteWriter, viewOf } from '../../src/log/byte-cursor.js';
+import { ByteReader, ByteWriter, viewOf } from '../../src/disk/byte-cursor.js';
 import type { Argument } from '../../src/native/addon.js';
 import { beginFrame, endFrame, FrameKind } from '../../src/net/codec/frame.js';
-import { decodeReply } from '../../src/resp-codec/reply.js';
+import { decodeReply } from '../../src/resp/codec/reply.js';
 
 const REQUESTS = 1;
 const FULL = 1;

@@ -4,8 +4,8 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type OpenOptions, open, type Store, type StoreStatus } from 'holdfast';
 import { expect, vi } from 'vitest';
+import { SnapshotFiles } from '../../dist/disk/snapshot-files.js';
 import { shardOfSlot } from '../../dist/engine/router.js';
-import { SnapshotFiles } from '../../dist/log/snapshot-files.js';
 import { native } from '../../dist/native/addon.js';
 import { type ClusterOptions, freeAddress, TestCluster } from './cluster.js';
 

@@ -8,8 +8,8 @@ import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { Redis } from 'ioredis';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { createRedis } from '../../dist/entries/ioredis.js';
 import { Keyspace, type OpenOptions, open } from '../../dist/index.js';
-import { createRedis } from '../../dist/ioredis.js';
 import { TestClock } from '../../dist/testing/clock/index.js';
 import { temporaryDirectory } from '../support/cluster.js';
 

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { MemorySocket } from '../../dist/resp/server/memory-socket.js';
+import { MemorySocket } from '../../dist/resp-server/endpoint/memory-socket.js';
 
 const PIECE_BYTES = 1_024;
 const PIECES = Array.from({ length: 2_000 }, (_, n) => Buffer.alloc(PIECE_BYTES, n));

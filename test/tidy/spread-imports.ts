@@ -6,24 +6,24 @@ const SPREAD = /\bspread\b/;
 
 /** The only files that import that code. Each one chooses an implementation, and the value says of what. */
 export const CHOOSERS: Readonly<Record<string, string>> = {
-  'src/open/open.ts': "the engine on the application's thread",
+  'src/store/open/open.ts': "the engine on the application's thread",
   'src/cluster/worker/worker.ts': 'the `Layout` of the shard worker',
   'src/cluster/worker/open-shard.ts': 'the holding, the role, the members and the snapshots of a shard',
   'src/cluster/worker/sockets.ts': 'the reports between processes',
   'src/cluster/offline/recover.ts': 'the placement table of a recovered directory',
   'src/engine/members.ts':
     'how long a change may take, and how a recovery continues, which only the replies tell',
-  'src/rdb-tools/remote/index.ts':
+  'src/rdb/tools/remote/index.ts':
     'whether a file may replace another one, which only the received file tells',
-  'src/resp/server/server.ts': 'the dispatcher and the steps of Redis commands',
-  'src/resp/server/worker.ts': 'the path of reads and the watcher of the topology',
-  'src/upstream/index.ts': 'the order in which the changes of a followed server reach the shards',
+  'src/resp-server/endpoint/server.ts': 'the dispatcher and the steps of Redis commands',
+  'src/resp-server/endpoint/worker.ts': 'the path of reads and the watcher of the topology',
+  'src/store/upstream/index.ts': 'the order in which the changes of a followed server reach the shards',
   'src/console/api/key-access.ts': 'the source of keys in the console',
 };
 
 /** The status and its displays also describe partial replication, so they may import `DESCRIPTIONS`. */
 const DISPLAYS =
-  /^src\/(status|monitoring|cli|console)\/|^src\/cluster\/(store-status|worker\/shard-status|app\/(metrics|opening))\.ts$/;
+  /^src\/(status|store\/monitoring|cli|console)\/|^src\/cluster\/(store-status|worker\/shard-status|app\/(metrics|opening))\.ts$/;
 const DESCRIPTIONS = /\/spread\.js$|\/spread\/shard-memory\.js$/;
 
 const IMPORT = /(?:\b((?:im|ex)port type\b[^;']*)from|\bfrom|\bimport)\s*\(?\s*'(\.[^']+)'/g;

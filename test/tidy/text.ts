@@ -18,12 +18,12 @@ const CLOCK_READERS: Readonly<Record<string, string>> = {
   'src/commands/blocking/long-timer.ts': 'never ends a wait early',
   'src/base/backoff.ts': 'spreads the attempts of competing callers',
   'src/commands/api/lock.ts': 'limits the wait',
-  'src/redis-engine/servers.ts': 'limits the repetitions of a request',
-  'src/redis-engine/waits.ts': 'passes the remaining time to the server',
-  'src/rdb-tools/remote/first-contact.ts': 'limits the wait for a server that is starting',
-  'src/rdb-tools/remote/index.ts': 'tells how long a save took',
-  'src/rdb-tools/remote/restore-run.ts': 'gives up when too long nothing moves',
-  'src/rdb-tools/remote/tally.ts': 'reports the duration of a restore',
+  'src/engine/redis/servers.ts': 'limits the repetitions of a request',
+  'src/engine/redis/waits.ts': 'passes the remaining time to the server',
+  'src/rdb/tools/remote/first-contact.ts': 'limits the wait for a server that is starting',
+  'src/rdb/tools/remote/index.ts': 'tells how long a save took',
+  'src/rdb/tools/remote/restore-run.ts': 'gives up when too long nothing moves',
+  'src/rdb/tools/remote/tally.ts': 'reports the duration of a restore',
 };
 /** The command line and the page of the console do not run in the application's process, so they may use its globals. */
 const isOwnProgram = (path: string): boolean => /^src\/(cli|console\/page)\//.test(path);
@@ -60,13 +60,13 @@ export function vagueCodes(file: SourceFile): string[] {
 const UNCODED: Readonly<Record<string, string>> = {
   'src/base/': 'imitates errors of the system, which have a code',
   'src/testing/network/socket.ts': 'imitates errors of the system, which have a code',
-  'src/log/': 'a broken invariant faults the store',
+  'src/disk/': 'a broken invariant faults the store',
   'src/cluster/snapshot/': 'a broken invariant faults the store',
   'src/cluster/discovery/': 'the message becomes the reason of a wait',
   'src/net/tls': 'becomes `TLS`',
-  'src/redis-client/': 'becomes `IO`',
-  'src/limits.ts': 'fails at the import, so in every test',
-  'src/resp/reference/': 'fails at the import, so in every test',
+  'src/resp/client/': 'becomes `IO`',
+  'src/base/limits.ts': 'fails at the import, so in every test',
+  'src/resp-server/reference/': 'fails at the import, so in every test',
 };
 
 /** An application compares the `code` of an error, so only misuse is thrown without one. */
@@ -109,7 +109,7 @@ const HOT_PROMISES = [
   'src/cluster/app/client.ts',
   'src/cluster/app/pending-batch.ts',
   'src/commands/blocking/blocked-clients.ts',
-  'src/light-client/call.ts',
+  'src/engine/light-client/call.ts',
 ];
 
 /** Races, deferred promises and pauses that are written by hand. They easily leave a timer or a listener behind. */
@@ -142,11 +142,11 @@ export function realmChecks(file: SourceFile): string[] {
 
 /** Calls that create a file or a directory with the mode of the umask. `mkdtemp` creates private directories. */
 export function publicFiles(file: SourceFile): string[] {
-  if (!/^src\/.*\.ts$/.test(file.path) || file.path === 'src/files/private-files.ts') return [];
+  if (!/^src\/.*\.ts$/.test(file.path) || file.path === 'src/platform/private-files.ts') return [];
   const creators = /(?<![.\w])(?:(?:mkdir|writeFile|appendFile|copyFile)(?:Sync)?|createWriteStream)\(/g;
   const opens = /(?<![.\w])open(?:Sync)?\(.*, (?:'[wa][x+]*'|flags\))/g;
   const found = [...(file.text.match(creators) ?? []), ...(file.text.match(opens) ?? [])];
-  return found.map((call) => `${file.path}: ${call}; use src/files/private-files.ts`);
+  return found.map((call) => `${file.path}: ${call}; use src/platform/private-files.ts`);
 }
 
 /**

@@ -2,9 +2,14 @@
 import fc from 'fast-check';
 import { HoldfastError, Keyspace } from 'holdfast';
 import { expect, onTestFinished, test } from 'vitest';
-import { array, bulk } from '../../dist/resp-codec/encode.js';
-import { type RoutedRequest, release, type ShardAccess, ShardWriter } from '../../dist/upstream/shards.js';
-import { StreamDecoder } from '../../dist/upstream/stream.js';
+import { array, bulk } from '../../dist/resp/codec/encode.js';
+import {
+  type RoutedRequest,
+  release,
+  type ShardAccess,
+  ShardWriter,
+} from '../../dist/store/upstream/shards.js';
+import { StreamDecoder } from '../../dist/store/upstream/stream.js';
 
 const WORDS =
   'MULTI EXEC SELECT PING DEL MSET MSETEX XADD MAXLEN LIMIT = RENAME HGETDEL HSETEX FIELDS SET IFNE XDELEX XACKDEL IDS KEEPREF 1 2 a b'.split(

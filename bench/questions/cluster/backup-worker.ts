@@ -3,9 +3,9 @@ import { randomBytes } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { open as openFile } from 'node:fs/promises';
 import { open, type Store } from 'holdfast';
-import { OBJECT_BYTES } from '../../../dist/archive/layout.js';
-import { openStorage } from '../../../dist/archive/storage/index.js';
-import type { StorageOptions } from '../../../dist/archive/storage/storage.js';
+import { OBJECT_BYTES } from '../../../dist/cluster/archive/layout.js';
+import { openStorage } from '../../../dist/cluster/archive/storage/index.js';
+import type { StorageOptions } from '../../../dist/cluster/archive/storage/storage.js';
 import { serve } from '../../../test/support/script.js';
 import { fill } from '../../applications/data.js';
 

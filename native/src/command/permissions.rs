@@ -1,6 +1,6 @@
 //! Checks a request against the permissions of a user, for Redis clients and for the commands of their scripts.
 //!
-//! `src/resp/users/permissions.ts` encodes the permissions. They have a line for each selector, and one selector
+//! `src/resp-server/users/permissions.ts` encodes the permissions. They have a line for each selector, and one selector
 //! must allow the whole request. A line consists of these words:
 //!
 //! - `+name` and `-name`, where the name is `*`, a command, or `command|argument`. The last match decides.

@@ -1,4 +1,4 @@
-//! Why a log cannot be read or written. `src/log/disk-errors.ts` turns these facts into the messages for users.
+//! Why a log cannot be read or written. `src/disk/disk-errors.ts` turns these facts into the messages for users.
 
 use crate::platform;
 use std::io::{self, ErrorKind};

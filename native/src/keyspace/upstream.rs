@@ -21,7 +21,7 @@ impl Upstream {
         self.is_followed.load(Ordering::Relaxed)
     }
 
-    /// The position in the replication stream, which `src/upstream` encodes. Empty if no server is followed.
+    /// The position in the replication stream, which `src/store/upstream` encodes. Empty if no server is followed.
     pub fn position(&self) -> Vec<u8> {
         self.position.lock().clone()
     }

@@ -1,9 +1,9 @@
 /** `holdfast backups export`, `verify`, `rewind` and `take-over`. */
-import { archiveError, PUT_BACK_OR_REWIND, unlessDamaged } from '../../archive/objects.js';
-import { grantIdOf, isGrantId } from '../../archive/one-writer.js';
-import { archiveArguments } from '../../archive/options.js';
-import type { Timelines } from '../../archive/timelines.js';
+
 import { messageOf } from '../../base/kinds.js';
+import { archiveError, PUT_BACK_OR_REWIND, unlessDamaged } from '../../cluster/archive/objects.js';
+import { grantIdOf, isGrantId } from '../../cluster/archive/one-writer.js';
+import type { Timelines } from '../../cluster/archive/timelines.js';
 import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.js';
 import { agedText, coverageText, lossText } from '../../cluster/backup/tools/coverage.js';
 import { exportFile } from '../../cluster/backup/tools/export.js';
@@ -16,6 +16,7 @@ import {
 } from '../../cluster/backup/tools/moments.js';
 import { Verification, type Verified } from '../../cluster/backup/tools/verify.js';
 import { systemIo } from '../../cluster/shard/platform.js';
+import { archiveArguments } from '../../options/backup.js';
 import { EXIT, UsageError } from '../common/failure.js';
 import { printLine } from '../common/output.js';
 import { printable } from '../common/printable.js';

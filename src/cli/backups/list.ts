@@ -1,7 +1,7 @@
-import { folders } from '../../archive/layout.js';
-import { unlessDamaged } from '../../archive/objects.js';
-import type { StoredTimeline, Timelines } from '../../archive/timelines.js';
 import { messageOf } from '../../base/kinds.js';
+import { folders } from '../../cluster/archive/layout.js';
+import { unlessDamaged } from '../../cluster/archive/objects.js';
+import type { StoredTimeline, Timelines } from '../../cluster/archive/timelines.js';
 import { ArchivedShard, type EntrySearch } from '../../cluster/backup/tools/archived-shard.js';
 import { agedText, coverageText } from '../../cluster/backup/tools/coverage.js';
 import { timeText } from '../../cluster/backup/tools/moments.js';

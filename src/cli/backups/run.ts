@@ -1,10 +1,10 @@
 /** Common code of the commands for an archive. */
-import { Archive } from '../../archive/archive.js';
-import { silenceLeftMs } from '../../archive/one-writer.js';
-import { openStorage } from '../../archive/storage/index.js';
-import type { StorageOptions } from '../../archive/storage/storage.js';
-import { type StoredTimeline, Timelines } from '../../archive/timelines.js';
+import { Archive } from '../../cluster/archive/archive.js';
+import { silenceLeftMs } from '../../cluster/archive/one-writer.js';
+import { openStorage } from '../../cluster/archive/storage/index.js';
+import { type StoredTimeline, Timelines } from '../../cluster/archive/timelines.js';
 import { native } from '../../native/addon.js';
+import type { StorageOptions } from '../../options/backup.js';
 import { BACKUP_OPTIONS } from '../../options/backup-rows.js';
 import { variableOf } from '../../options/flags.js';
 import { asUsage, UsageError } from '../common/failure.js';

@@ -1,13 +1,14 @@
 /** Keeps `holdfast recover` from silently going back behind the archive (rule B6). */
-import { compareMarks } from '../../archive/layout.js';
-import { judge, requiredMark } from '../../archive/one-writer.js';
-import type { Timelines } from '../../archive/timelines.js';
+
+import { HoldfastError } from '../../base/errors.js';
+import { compareMarks } from '../../cluster/archive/layout.js';
+import { judge, requiredMark } from '../../cluster/archive/one-writer.js';
+import type { Timelines } from '../../cluster/archive/timelines.js';
 import { whoHasContinued } from '../../cluster/backup/ownership-messages.js';
 import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.js';
 import { timeText } from '../../cluster/backup/tools/moments.js';
 import type { RecoveredShard, RecoverOptions } from '../../cluster/offline/recover.js';
-import { HoldfastError } from '../../errors.js';
-import type { FoundingRecord } from '../../log/identity.js';
+import type { FoundingRecord } from '../../disk/identity.js';
 import { withArchive } from './run.js';
 
 /** The flags of `holdfast recover` that name the archive. */

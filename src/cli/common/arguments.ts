@@ -4,7 +4,7 @@ import { isMisuse } from '../../base/kinds.js';
 import { isServiceLink } from '../../options/environment.js';
 import * as syntax from '../../options/syntax.js';
 import { SECRET_VARIABLES as STORE_SECRET_VARIABLES } from '../../options/table.js';
-import { isRedisAddress } from '../../redis-client/redis-address.js';
+import { isRedisAddress } from '../../resp/client/redis-address.js';
 
 /** Returns a parser for commander, which prints the flag or the variable before the message of the syntax. */
 export function parserOf<T>({ parse }: syntax.Syntax<T>): (text: string) => T {

@@ -1,5 +1,5 @@
+import { HoldfastError } from '../../base/errors.js';
 import { isMisuse, messageOf } from '../../base/kinds.js';
-import { HoldfastError } from '../../errors.js';
 import { noListenerText } from '../../net/address.js';
 import { Interrupted } from './interrupt.js';
 import { printable } from './printable.js';

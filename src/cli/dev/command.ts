@@ -1,14 +1,14 @@
 /** `holdfast dev`: a single store with a port for Redis clients and a writable console. */
 import { resolve } from 'node:path';
-import type { ConsoleServer } from '../../console.js';
-import { HoldfastError } from '../../errors.js';
-import { Health } from '../../health.js';
+import { HoldfastError } from '../../base/errors.js';
+import type { ConsoleServer } from '../../entries/console.js';
 import { formatAddress, isAnyAddress } from '../../net/address.js';
-import { open } from '../../open/open.js';
 import { optionsWithSecrets } from '../../options/environment.js';
 import type { Flag } from '../../options/flags.js';
 import type { OpenOptions } from '../../options/open.js';
-import type { RespAddress } from '../../resp/server/endpoint.js';
+import type { RespAddress } from '../../resp-server/endpoint/endpoint.js';
+import { Health } from '../../status/health.js';
+import { open } from '../../store/open/open.js';
 import { hasDesktop, openInBrowser } from '../common/browser.js';
 import { asFileUse, UsageError } from '../common/failure.js';
 import { printLine } from '../common/output.js';

@@ -2,10 +2,10 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { HoldfastError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
-import { HoldfastError } from '../../errors.js';
-import { DirectoryLock } from '../../log/directory-lock.js';
-import { replaceFile } from '../../log/durable-file.js';
+import { DirectoryLock } from '../../disk/directory-lock.js';
+import { replaceFile } from '../../disk/durable-file.js';
 
 const DATA_DIR = '.holdfast';
 /** A directory with one of these entries is the root of a project. */

@@ -1,6 +1,6 @@
 import type { RdbType } from '../../rdb/filter.js';
+import { convertRdb } from '../../rdb/tools/convert.js';
 import type { SkipUnsupported } from '../../rdb/unsupported.js';
-import { convertRdb } from '../../rdb-tools/convert.js';
 import { UsageError } from '../common/failure.js';
 import { isClosedPipe, printLine } from '../common/output.js';
 import { counted, runTool, sourceOf } from './run.js';

@@ -1,5 +1,5 @@
-import { HoldfastError } from '../../errors.js';
-import { type Difference, diffRdb } from '../../rdb-tools/diff.js';
+import { HoldfastError } from '../../base/errors.js';
+import { type Difference, diffRdb } from '../../rdb/tools/diff.js';
 import { EXIT, FileError } from '../common/failure.js';
 import { printAll } from '../common/output.js';
 import { runTool, shownKey, sourceOf } from './run.js';

@@ -1,4 +1,4 @@
-import { inspectRdb, type Report, type SlotCounts, type TimesToLive } from '../../rdb-tools/inspect.js';
+import { inspectRdb, type Report, type SlotCounts, type TimesToLive } from '../../rdb/tools/inspect.js';
 import { printLine } from '../common/output.js';
 import { tableOf } from '../common/table.js';
 import { runTool, shownText, sourceOf } from './run.js';

@@ -1,4 +1,4 @@
-import { rdbJson } from '../../rdb-tools/json.js';
+import { rdbJson } from '../../rdb/tools/json.js';
 import { printAll } from '../common/output.js';
 import { runTool, sourceOf } from './run.js';
 

@@ -2,10 +2,9 @@
 import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { basename } from 'node:path';
+import { HoldfastError, ioError } from '../../base/errors.js';
 import { shortageOf } from '../../base/shortage.js';
-import { HoldfastError, ioError } from '../../errors.js';
 import { checkClientTls } from '../../options/tls.js';
-import { readableTwice } from '../../rdb/twice.js';
 import {
   type Conflict,
   RestoreError,
@@ -13,7 +12,8 @@ import {
   restoreRdb,
   type SaveReport,
   saveRdb,
-} from '../../rdb-tools/remote/index.js';
+} from '../../rdb/tools/remote/index.js';
+import { readableTwice } from '../../rdb/twice.js';
 import { SECRET_VARIABLES } from '../common/arguments.js';
 import { readTls } from '../common/credentials.js';
 import { asUsage, FileError, UsageError } from '../common/failure.js';

@@ -1,7 +1,7 @@
 /** Common code of the commands for RDB files: progress, signals, and file errors. */
 
 import { basename } from 'node:path';
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../../base/errors.js';
 import { closePool, type Watched } from '../../rdb/index.js';
 import type { RdbSource } from '../../rdb/source.js';
 import { FileError, UsageError } from '../common/failure.js';

@@ -2,12 +2,12 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { HoldfastError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
-import type { ConsoleServer, ServeConsoleOptions } from '../../console.js';
-import { HoldfastError } from '../../errors.js';
-import type { Health } from '../../health.js';
+import type { ConsoleServer, ServeConsoleOptions } from '../../entries/console.js';
 import { isLoopback } from '../../net/address.js';
 import { readSecret } from '../../options/environment.js';
+import type { Health } from '../../status/health.js';
 import { SECRET_VARIABLES } from '../common/arguments.js';
 import { asFileUse, asUsage, UsageError } from '../common/failure.js';
 import { warn } from '../common/output.js';
@@ -49,7 +49,7 @@ export async function startConsole(
   flags: ConsoleAddressFlags,
   options: ServeConsoleOptions,
 ): Promise<ConsoleServer> {
-  const { serveConsole } = await import('../../console.js');
+  const { serveConsole } = await import('../../entries/console.js');
   // Node would listen on all addresses for an empty host.
   const host = flags.consoleHost || undefined;
   const address = {

@@ -1,5 +1,5 @@
 /** The log of `holdfast serve`. */
-import type { Logger } from '../../events.js';
+import type { Logger } from '../../status/events.js';
 import type { PeerStatus } from '../../status/status.js';
 import { printLine } from '../common/output.js';
 import { printableJson } from '../common/printable.js';

@@ -1,8 +1,8 @@
 /** The start and the end of a process that only runs a store, for `holdfast serve` and `holdfast dev`. */
 import { once } from 'node:events';
-import type { HoldfastError } from '../../errors.js';
+import type { HoldfastError } from '../../base/errors.js';
 import type { OpenOptions } from '../../options/open.js';
-import type { Store } from '../../store.js';
+import type { Store } from '../../store/store.js';
 import { asUsage } from '../common/failure.js';
 import { abortOnInterrupt, Interrupted } from '../common/interrupt.js';
 

@@ -1,13 +1,13 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { HoldfastError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
-import { HoldfastError } from '../../errors.js';
-import { Health } from '../../health.js';
 import { formatAddress } from '../../net/address.js';
-import { open } from '../../open/open.js';
 import type { OpenOptions } from '../../options/open.js';
-import type { Store } from '../../store.js';
+import { Health } from '../../status/health.js';
+import { open } from '../../store/open/open.js';
+import type { Store } from '../../store/store.js';
 import { UsageError } from '../common/failure.js';
 import { type ConsoleFlags, checkConsoleFlags, LoggedConsole } from './console.js';
 import { type Log, loggerOf, printingLog } from './event-log.js';

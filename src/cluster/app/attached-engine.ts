@@ -1,11 +1,11 @@
 /** The RESP worker's view of a store. Its calls bypass the application thread. */
 
 import type { MessagePort } from 'node:worker_threads';
+import { HoldfastError } from '../../base/errors.js';
 import { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import type { EncodedExecutor } from '../../commands/executor.js';
 import type { Attachment } from '../../engine/engine.js';
 import { memoryEncodedExecutor } from '../../engine/memory-engine.js';
-import { HoldfastError } from '../../errors.js';
 import { native } from '../../native/addon.js';
 import { KeyspaceClock } from '../../native/keyspace-clock.js';
 import type { StoreStatus } from '../../status/status.js';

@@ -3,13 +3,13 @@
  * worker, and settles their promises.
  */
 
+import { copyError, HoldfastError } from '../../base/errors.js';
+import { limits } from '../../base/limits.js';
 import type { Attempt, RequestBatch } from '../../commands/executor.js';
 import type { ShardId } from '../../engine/router.js';
-import { copyError, HoldfastError } from '../../errors.js';
-import { limits } from '../../limits.js';
 import type { Argument, Encoded, ReplyValue } from '../../native/addon.js';
 import type { Milliseconds } from '../../raft/types.js';
-import { decodeReply, errorOfLine } from '../../resp-codec/reply.js';
+import { decodeReply, errorOfLine } from '../../resp/codec/reply.js';
 import { decodeOutcome, RequestWriter } from '../entry-payload.js';
 import type { Abandoned, CallerId, FromWorker, ToShard } from '../protocol.js';
 import { PendingBatch } from './pending-batch.js';

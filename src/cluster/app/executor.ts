@@ -4,6 +4,7 @@
  * lease, and otherwise after a read barrier.
  */
 
+import { copyError, HoldfastError } from '../../base/errors.js';
 import type { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import {
   addressedArgv,
@@ -14,10 +15,10 @@ import {
   type Request,
   type RequestBatch,
 } from '../../commands/executor.js';
+import { checkArgumentBytes } from '../../commands/request-size.js';
 import { runsScript, withCaller } from '../../commands/script-caller.js';
 import type { Bulk } from '../../commands/variants.js';
 import { type Route, routeOf, routeOfAll } from '../../engine/router.js';
-import { copyError, HoldfastError } from '../../errors.js';
 import {
   type Argument,
   type Encoded,
@@ -27,14 +28,9 @@ import {
   type ReplyValue,
 } from '../../native/addon.js';
 import { withSameTouch } from '../../native/no-touch.js';
-import { errorOfLine } from '../../resp-codec/reply.js';
 import { type Decode, decodeBytes, decodeText, type ShardClient } from './client.js';
 import { loadOnOtherShards } from './script-loads.js';
 
-/** Maximum total size of a request's arguments. Redis applies this limit per argument (`proto-max-bulk-len`). */
-const ARGUMENTS_BYTES_MAX = 512 * 1024 * 1024;
-/** Strings shorter than this are far below the limit even as UTF-8, so their exact byte length is not computed. */
-const ALWAYS_SHORT_LENGTH = ARGUMENTS_BYTES_MAX / 3 / 1024;
 /** Longer encoded replies are returned as Buffers, shorter ones as strings. */
 const TEXT_BYTES_MAX = 4096;
 /** Replies up to this size are converted without a native call. Most writes return `OK` or a small integer. */
@@ -241,18 +237,6 @@ export class ReplicatedExecutor implements Executor {
     if (this.#refusal !== undefined) throw copyError(this.#refusal);
     checkArgumentBytes(argv);
   }
-}
-
-/** Throws if the arguments of a request or a transaction are too large. */
-export function checkArgumentBytes(argv: readonly Argument[]): void {
-  let bytes = 0;
-  for (const argument of argv) {
-    if (typeof argument === 'object') bytes += argument.byteLength;
-    else if (typeof argument === 'string')
-      bytes += argument.length < ALWAYS_SHORT_LENGTH ? argument.length : Buffer.byteLength(argument);
-  }
-  if (bytes <= ARGUMENTS_BYTES_MAX) return;
-  throw errorOfLine('ERR string exceeds maximum allowed size (proto-max-bulk-len)');
 }
 
 /** Runs the commands of Redis clients. Replies stay encoded. */

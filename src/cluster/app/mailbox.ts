@@ -4,10 +4,10 @@
  * `MessagePort`.
  */
 
+import type { HoldfastError } from '../../base/errors.js';
 import { setImmediate } from '../../base/timers.js';
+import { wordAt } from '../../disk/byte-cursor.js';
 import type { ShardId } from '../../engine/router.js';
-import type { HoldfastError } from '../../errors.js';
-import { wordAt } from '../../log/byte-cursor.js';
 import { native } from '../../native/addon.js';
 import type { NativeLogCaller } from '../../native/addon-log.js';
 import { listenForWakeUps } from '../../native/wake-up-socket.js';

@@ -1,14 +1,14 @@
-import { checkSdk } from '../../archive/storage/sdk.js';
+import { HoldfastError } from '../../base/errors.js';
 import { clearInterval, setInterval } from '../../base/timers.js';
 import { deferred, untilAborted } from '../../base/wait.js';
-import { HoldfastError } from '../../errors.js';
-import type { StoreEvents } from '../../events.js';
 import { native } from '../../native/addon.js';
 import type { CheckedOptions } from '../../options/open.js';
+import type { StoreEvents } from '../../status/events.js';
 import { reasonOfWaiting } from '../../status/opening.js';
 import { missingMembers } from '../../status/peers.js';
 import type { AwaitedShard } from '../../status/spread.js';
 import type { PeerStatus } from '../../status/status.js';
+import { checkSdk } from '../archive/storage/sdk.js';
 import { type Attempt, OrphanedError } from '../members/repair.js';
 import type { ArchiveWait, HostEvent, ListWait, PeerInfo } from '../protocol.js';
 import { peerStatusOf } from '../store-status.js';

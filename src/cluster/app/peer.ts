@@ -3,13 +3,13 @@
  * directory lock from another process, and runs the steps of `close()`.
  */
 
+import { HoldfastError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
+import { limits } from '../../base/limits.js';
 import { deferred, within } from '../../base/wait.js';
+import type { StoredIdentity } from '../../disk/identity.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import { type ShardId, shardOfSlot } from '../../engine/router.js';
-import { HoldfastError } from '../../errors.js';
-import { limits } from '../../limits.js';
-import type { StoredIdentity } from '../../log/identity.js';
 import { type Argument, native } from '../../native/addon.js';
 import { type CheckedOptions, workerSettingsOf } from '../../options/open.js';
 import type { MemberId } from '../../raft/types.js';

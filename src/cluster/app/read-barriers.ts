@@ -1,7 +1,7 @@
 /** The read barriers of one calling thread in one shard (section 2.10). */
 
+import type { HoldfastError } from '../../base/errors.js';
 import { type Deferred, deferred } from '../../base/wait.js';
-import type { HoldfastError } from '../../errors.js';
 import type { Milliseconds } from '../../raft/types.js';
 
 /** After a wait under the read lease is refused, barriers go straight to the leader for this long. */

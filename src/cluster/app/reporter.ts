@@ -1,6 +1,6 @@
 import type { EventEmitter } from 'node:events';
 import { queueMicrotask } from '../../base/timers.js';
-import type { StoreEvents } from '../../events.js';
+import type { StoreEvents } from '../../status/events.js';
 
 /** The events that become a process warning if nobody listens. */
 type Warning = 'unsafeClose' | 'unlisted' | 'listFailed' | 'backupFailed' | 'emptyArchive' | 'optionsDiffer';

@@ -1,8 +1,8 @@
 /** Starts and stops the shard worker of a peer, which starts all further threads. */
 import { MessageChannel, type MessagePort, type Transferable, type Worker } from 'node:worker_threads';
 import { newDurations } from '../../base/histogram.js';
+import { limits } from '../../base/limits.js';
 import { deferred, firstEvent, within } from '../../base/wait.js';
-import { limits } from '../../limits.js';
 import { startThread } from '../../native/threads.js';
 import type { CheckedOptions } from '../../options/open.js';
 import type { FromWorker, WorkerSetup } from '../protocol.js';

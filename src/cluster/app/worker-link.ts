@@ -1,7 +1,7 @@
 /** Connects a calling thread to the shard worker: the mailbox carries writes, and a message port carries the rest. */
 import type { MessagePort, Transferable, Worker } from 'node:worker_threads';
-import { HoldfastError } from '../../errors.js';
-import { limits } from '../../limits.js';
+import { HoldfastError } from '../../base/errors.js';
+import { limits } from '../../base/limits.js';
 import { type LinkMessage, ThreadLink } from '../../native/thread-link.js';
 import type { ApplicationCalls, CallerId, FromWorker, PeerInfo, ToShard, WorkerCalls } from '../protocol.js';
 import type { ShardClient } from './client.js';

@@ -3,14 +3,15 @@
  * neither campaign nor accept calls, so no entry point can acknowledge a write. If the archive is unreachable, a
  * restarted store serves anyway, unless its newly bootstrapped cluster still has to claim the archive.
  */
-import type { ArchiveCalls } from '../../archive/archive.js';
-import { compareMarks } from '../../archive/layout.js';
-import { type Look, requiredMark } from '../../archive/one-writer.js';
-import type { CheckedBackupOptions } from '../../archive/options.js';
-import { restoredMark } from '../../log/archive-origin.js';
-import type { FoundingRecord } from '../../log/identity.js';
+
+import { restoredMark } from '../../disk/archive-origin.js';
+import type { FoundingRecord } from '../../disk/identity.js';
+import type { CheckedBackupOptions } from '../../options/backup.js';
 import { electorateOf } from '../../raft/configuration.js';
 import type { Milliseconds } from '../../raft/types.js';
+import type { ArchiveCalls } from '../archive/archive.js';
+import { compareMarks } from '../archive/layout.js';
+import { type Look, requiredMark } from '../archive/one-writer.js';
 import type { Clock } from '../clock.js';
 import { timeOf } from '../entry-payload.js';
 import type { ArchiveWait, Founded } from '../protocol.js';

@@ -10,16 +10,16 @@
 
 import { setMaxListeners } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
-import { archiveError } from '../../archive/objects.js';
-import type { CheckedBackupOptions } from '../../archive/options.js';
-import type { OpenArchive } from '../../archive/thread.js';
+import { storeClosed } from '../../base/errors.js';
 import { delay } from '../../base/wait.js';
+import type { VersionRange } from '../../disk/entry-version.js';
+import type { FoundingRecord } from '../../disk/identity.js';
 import type { ShardId } from '../../engine/router.js';
-import { storeClosed } from '../../errors.js';
-import type { VersionRange } from '../../log/entry-version.js';
-import type { FoundingRecord } from '../../log/identity.js';
+import type { CheckedBackupOptions } from '../../options/backup.js';
 import type { WorkerSettings } from '../../options/open.js';
 import type { MemberId, Milliseconds, SnapshotMark } from '../../raft/types.js';
+import { archiveError } from '../archive/objects.js';
+import type { OpenArchive } from '../archive/thread.js';
 import { type Clock, repeat } from '../clock.js';
 import type { ArchiveWait, BackupReport, Failure, Founded, HostEvent } from '../protocol.js';
 import type { RollCallArchive } from '../roll-call/roll-call.js';

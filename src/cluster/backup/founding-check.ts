@@ -1,16 +1,17 @@
 /** Checks the archive before a roll call bootstraps a cluster or lets a shard continue (rules B5 and B6). */
-import type { ArchiveCalls, Plan } from '../../archive/archive.js';
-import { compareMarks, newestMark, type Timeline } from '../../archive/layout.js';
-import { archiveError } from '../../archive/objects.js';
-import { hasClosed, type Look, writerOf } from '../../archive/one-writer.js';
-import type { CheckedBackupOptions } from '../../archive/options.js';
+
+import type { HoldfastError } from '../../base/errors.js';
+import type { VersionRange } from '../../disk/entry-version.js';
+import { differingLimit } from '../../disk/founding-limits.js';
+import type { FoundingRecord } from '../../disk/identity.js';
 import type { ShardId } from '../../engine/router.js';
-import type { HoldfastError } from '../../errors.js';
-import type { VersionRange } from '../../log/entry-version.js';
-import { differingLimit } from '../../log/founding-limits.js';
-import type { FoundingRecord } from '../../log/identity.js';
+import type { CheckedBackupOptions } from '../../options/backup.js';
 import type { WorkerSettings } from '../../options/open.js';
 import type { MemberId, Milliseconds, SnapshotMark } from '../../raft/types.js';
+import type { ArchiveCalls, Plan } from '../archive/archive.js';
+import { compareMarks, newestMark, type Timeline } from '../archive/layout.js';
+import { archiveError } from '../archive/objects.js';
+import { hasClosed, type Look, writerOf } from '../archive/one-writer.js';
 import type { Clock } from '../clock.js';
 import type { ArchiveWait, Failure } from '../protocol.js';
 import type { RollCallArchive } from '../roll-call/roll-call.js';

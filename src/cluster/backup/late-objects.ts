@@ -5,9 +5,10 @@
  * writer's uploads can still arrive until it notices. They usually have a lower term than the copy's uploads, so they
  * never become the tip of the chain, and the hourly audit misses them.
  */
-import type { ArchiveCalls } from '../../archive/archive.js';
-import { compareMarks, type LogObject, type Place, STATUS_INTERVALS } from '../../archive/layout.js';
+
 import type { Milliseconds, SnapshotMark } from '../../raft/types.js';
+import type { ArchiveCalls } from '../archive/archive.js';
+import { compareMarks, type LogObject, type Place, STATUS_INTERVALS } from '../archive/layout.js';
 import type { Clock } from '../clock.js';
 
 /**

@@ -1,6 +1,6 @@
-import type { Chain, Target } from '../../archive/archive.js';
-import type { SnapshotFacts } from '../../archive/layout.js';
 import type { Milliseconds, Term } from '../../raft/types.js';
+import type { Chain, Target } from '../archive/archive.js';
+import type { SnapshotFacts } from '../archive/layout.js';
 import type { Failure } from '../protocol.js';
 import type { LateObjects } from './late-objects.js';
 import type { SnapshotUpload } from './snapshot-upload.js';

@@ -1,6 +1,7 @@
 /** Tells an operator why a store does not write to its archive, and what to do (rules B1, B4 and B5). */
-import { type Foreign, grantIdOf, type Look, writerOf } from '../../archive/one-writer.js';
-import { archiveArguments, type CheckedBackupOptions } from '../../archive/options.js';
+
+import { archiveArguments, type CheckedBackupOptions } from '../../options/backup.js';
+import { type Foreign, grantIdOf, type Look, writerOf } from '../archive/one-writer.js';
 import { type BackupPeers, SAME_ARCHIVE } from './peers.js';
 
 /**

@@ -1,7 +1,13 @@
 /** Polls who owns the archive, and claims it when `judge` allows that (rule B4: one writer per archive). */
-import type { ArchiveCalls, Target } from '../../archive/archive.js';
-import { names, STATUS_INTERVALS, type Timeline, type Writer } from '../../archive/layout.js';
-import { unlessDamaged } from '../../archive/objects.js';
+
+import { codeOf } from '../../base/kinds.js';
+import type { FoundingRecord } from '../../disk/identity.js';
+import type { CheckedBackupOptions } from '../../options/backup.js';
+import { versionOf } from '../../raft/configuration.js';
+import type { Milliseconds, Term } from '../../raft/types.js';
+import type { ArchiveCalls, Target } from '../archive/archive.js';
+import { names, STATUS_INTERVALS, type Timeline, type Writer } from '../archive/layout.js';
+import { unlessDamaged } from '../archive/objects.js';
 import {
   type Claimant,
   grantIdOf,
@@ -10,12 +16,7 @@ import {
   SILENT_INTERVALS,
   type Verdict,
   writerOf,
-} from '../../archive/one-writer.js';
-import type { CheckedBackupOptions } from '../../archive/options.js';
-import { codeOf } from '../../base/kinds.js';
-import type { FoundingRecord } from '../../log/identity.js';
-import { versionOf } from '../../raft/configuration.js';
-import type { Milliseconds, Term } from '../../raft/types.js';
+} from '../archive/one-writer.js';
 import type { Clock } from '../clock.js';
 import type { Failure } from '../protocol.js';
 import type { Network } from '../transport.js';

@@ -1,7 +1,8 @@
 /** Tracks the backup state that the other processes report. */
-import type { Target } from '../../archive/archive.js';
+
 import { votersOf } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
+import type { Target } from '../archive/archive.js';
 import type { BackupReport } from '../protocol.js';
 import type { Network } from '../transport.js';
 

@@ -1,11 +1,12 @@
 /** Rebuilds the state of one shard from the objects of an archive: a snapshot, and the entries after it. */
-import type { Step } from '../../archive/history.js';
-import { type LogObject, NO_ENTRY, OBJECT_BYTES, partsOf } from '../../archive/layout.js';
-import { archiveError } from '../../archive/objects.js';
+
 import { codeOf, messageOf } from '../../base/kinds.js';
-import { limits } from '../../limits.js';
-import { viewOf } from '../../log/byte-cursor.js';
+import { limits } from '../../base/limits.js';
+import { viewOf } from '../../disk/byte-cursor.js';
 import type { LogIndex, SnapshotMark, Term } from '../../raft/types.js';
+import type { Step } from '../archive/history.js';
+import { type LogObject, NO_ENTRY, OBJECT_BYTES, partsOf } from '../archive/layout.js';
+import { archiveError } from '../archive/objects.js';
 import type { Clock } from '../clock.js';
 import { timeOf } from '../entry-payload.js';
 import type { SnapshotIo } from '../shard/platform.js';

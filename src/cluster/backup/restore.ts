@@ -1,17 +1,17 @@
 /** Restores a new cluster's shards from the archive on its initial voters, before the shards open (rule B7). */
 
-import type { ArchiveCalls } from '../../archive/archive.js';
-import type { Step } from '../../archive/history.js';
-import { archiveError } from '../../archive/objects.js';
+import { HoldfastError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
+import { limits } from '../../base/limits.js';
 import { deferred, within } from '../../base/wait.js';
+import { type RestoredStart, type RestorePoint, restoredMark } from '../../disk/archive-origin.js';
+import type { FoundingRecord } from '../../disk/identity.js';
 import type { ShardId } from '../../engine/router.js';
-import { HoldfastError } from '../../errors.js';
-import { limits } from '../../limits.js';
-import { type RestoredStart, type RestorePoint, restoredMark } from '../../log/archive-origin.js';
-import type { FoundingRecord } from '../../log/identity.js';
 import { firstConfiguration, hasVote } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
+import type { ArchiveCalls } from '../archive/archive.js';
+import type { Step } from '../archive/history.js';
+import { archiveError } from '../archive/objects.js';
 import type { Clock } from '../clock.js';
 import type { ArchiveWait, HostEvent } from '../protocol.js';
 import type { StoredLog } from '../shard/log-storage.js';

@@ -1,6 +1,6 @@
 /** Thresholds at which a shard's chain of log objects is long enough to need a new snapshot (rule B2). */
-import type { Chain } from '../../archive/archive.js';
-import { OBJECT_BYTES } from '../../archive/layout.js';
+import type { Chain } from '../archive/archive.js';
+import { OBJECT_BYTES } from '../archive/layout.js';
 
 /**
  * A snapshot is due when the log after the previous one is larger than both that snapshot and this size, or has this number

@@ -1,12 +1,12 @@
 /** Streams a snapshot of a shard to the archive, without a file and without a second copy in memory (rule B2). */
 
-import { ABANDONED_MS } from '../../archive/abandoned-parts.js';
-import { OBJECT_BYTES, type SnapshotFacts } from '../../archive/layout.js';
+import { HoldfastError } from '../../base/errors.js';
 import { codeOf } from '../../base/kinds.js';
 import { delay } from '../../base/wait.js';
-import { HoldfastError } from '../../errors.js';
 import type { LogIndex, Milliseconds, SnapshotMark } from '../../raft/types.js';
 import type { SaveStream } from '../../rdb/streams.js';
+import { ABANDONED_MS } from '../archive/abandoned-parts.js';
+import { OBJECT_BYTES, type SnapshotFacts } from '../archive/layout.js';
 import { ApplyPause } from '../snapshot/apply-pause.js';
 import type { TakenSnapshot } from '../snapshot/shared-stream.js';
 import { describeApplied, type SnapshotsDeps } from '../snapshot/snapshot-deps.js';

@@ -1,6 +1,6 @@
-import type { ArchiveCalls, Sample } from '../../archive/archive.js';
-import type { CheckedBackupOptions } from '../../archive/options.js';
+import type { CheckedBackupOptions } from '../../options/backup.js';
 import type { Milliseconds } from '../../raft/types.js';
+import type { ArchiveCalls, Sample } from '../archive/archive.js';
 
 /** The kinds of upload that are expensive in memory or time, so that a process limits their concurrency. */
 export type Heavy = 'snapshot' | 'largeLog';

@@ -1,7 +1,9 @@
 /** Sends the committed entries and the snapshots of one shard to the archive (rules B2 and B3). */
 import { isDeepStrictEqual } from 'node:util';
 import { crc32 } from 'node:zlib';
-import type { Chain, Target } from '../../archive/archive.js';
+import { backoffMs } from '../../base/backoff.js';
+import type { LogIndex, MemberId, Milliseconds, SnapshotMark } from '../../raft/types.js';
+import type { Chain, Target } from '../archive/archive.js';
 import {
   compareMarks,
   type LogObject,
@@ -10,11 +12,9 @@ import {
   OBJECT_BYTES,
   type ShardMarks,
   STATUS_INTERVALS,
-} from '../../archive/layout.js';
-import { unlessDamaged } from '../../archive/objects.js';
-import { descends, type TermStart } from '../../archive/one-writer.js';
-import { backoffMs } from '../../base/backoff.js';
-import type { LogIndex, MemberId, Milliseconds, SnapshotMark } from '../../raft/types.js';
+} from '../archive/layout.js';
+import { unlessDamaged } from '../archive/objects.js';
+import { descends, type TermStart } from '../archive/one-writer.js';
 import type { LeaderReports } from '../leader-reports.js';
 import type { Failure, ShardBackup, ShardReport } from '../protocol.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';

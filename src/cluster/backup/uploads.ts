@@ -1,12 +1,12 @@
 /** The uploads of all shards of a process, the statuses of its cluster, and the retention. */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { NewStatus, StatusResult, Target } from '../../archive/archive.js';
-import { NO_ENTRY, type ShardMarks, STATUS_INTERVALS, type Writer } from '../../archive/layout.js';
-import { SILENT_INTERVALS } from '../../archive/one-writer.js';
 import type { ShardId } from '../../engine/router.js';
 import type { LogIndex, Milliseconds, Term } from '../../raft/types.js';
 import type { BackupStatus } from '../../status/status.js';
+import type { NewStatus, StatusResult, Target } from '../archive/archive.js';
+import { NO_ENTRY, type ShardMarks, STATUS_INTERVALS, type Writer } from '../archive/layout.js';
+import { SILENT_INTERVALS } from '../archive/one-writer.js';
 import type { Clock } from '../clock.js';
 import type { ShardBackup } from '../protocol.js';
 import type { Ownership, OwnShards } from './ownership.js';

@@ -1,6 +1,6 @@
-import { STATUS_INTERVALS } from '../../archive/layout.js';
-import { hasClosed, type Look, writerOf } from '../../archive/one-writer.js';
 import type { Milliseconds } from '../../raft/types.js';
+import { STATUS_INTERVALS } from '../archive/layout.js';
+import { hasClosed, type Look, writerOf } from '../archive/one-writer.js';
 import type { Clock } from '../clock.js';
 
 /**

@@ -4,9 +4,9 @@
  * does to named peers.
  */
 import { isIPv6 } from 'node:net';
+import type { HoldfastError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
-import type { HoldfastError } from '../../errors.js';
-import { limits } from '../../limits.js';
+import { limits } from '../../base/limits.js';
 import { parseAddress } from '../../net/address.js';
 import { refuseForwarding } from '../../net/forwarding.js';
 import type { Hello } from '../../net/handshake.js';

@@ -4,9 +4,9 @@
  */
 
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
+import { withoutCredentials } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { untilAborted } from '../../base/wait.js';
-import { withoutCredentials } from '../../errors.js';
 import { ThreadLink } from '../../native/thread-link.js';
 import type { ListPeers } from '../../options/discovery.js';
 import { type AddressReader, checkAddresses, EmptyListError } from './addresses.js';

@@ -2,7 +2,7 @@
  * Decides which of two processes keeps running if both were started from copies of one data directory (rule I6). The
  * copies have the same incarnation, and so the same Raft id. If both ran, each would serve its own version of the data.
  */
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../../base/errors.js';
 import type { Hello, Served } from '../../net/handshake.js';
 import type { Refusal } from '../../net/link.js';
 

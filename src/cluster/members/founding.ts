@@ -1,5 +1,6 @@
 /** Creates and validates the `FoundingRecord`: the cluster id, initial members and settings fixed at bootstrap. */
 import { randomBytes } from 'node:crypto';
+import { HoldfastError } from '../../base/errors.js';
 import {
   boolean,
   count,
@@ -10,10 +11,9 @@ import {
   recordOf,
   string,
 } from '../../base/json-shape.js';
+import { type ArchiveOrigin, RESTORED_START } from '../../disk/archive-origin.js';
+import type { FoundingRecord } from '../../disk/identity.js';
 import type { ShardId } from '../../engine/router.js';
-import { HoldfastError } from '../../errors.js';
-import { type ArchiveOrigin, RESTORED_START } from '../../log/archive-origin.js';
-import type { FoundingRecord } from '../../log/identity.js';
 import { decodeJson } from '../../net/codec/json-body.js';
 import { FIRST_SHARD_RECOVERY, MEMBER } from '../../net/configuration-shapes.js';
 import { firstConfiguration, type Member, votersOf } from '../../raft/configuration.js';

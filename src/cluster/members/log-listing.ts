@@ -3,11 +3,11 @@
  * operator finds the index to pass to `holdfast recover --before`.
  */
 
-import { HoldfastError } from '../../errors.js';
-import { readFounding, shardDirectory } from '../../log/identity.js';
-import { LogFile } from '../../log/log-file.js';
+import { HoldfastError } from '../../base/errors.js';
+import { readFounding, shardDirectory } from '../../disk/identity.js';
+import { LogFile } from '../../disk/log-file.js';
 import type { Entry } from '../../raft/types.js';
-import { decodeArguments, decodeCommands } from '../../resp-codec/request-parser.js';
+import { decodeArguments, decodeCommands } from '../../resp/codec/request-parser.js';
 import { requestsOf, timeOf } from '../entry-payload.js';
 
 /** Limits on the example commands shown per entry: how many, and how many characters of each. */

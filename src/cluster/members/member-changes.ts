@@ -6,9 +6,9 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import { HoldfastError } from '../../base/errors.js';
 import type { LeaveRequest, MemberChange, MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
-import { HoldfastError } from '../../errors.js';
 import type { LinkPeer } from '../../net/link.js';
 import {
   type Configuration,

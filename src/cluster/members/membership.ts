@@ -9,11 +9,11 @@
  * A process that may have lost data never bootstraps, and keeps its files until it receives the record (rule C10).
  */
 
+import { HoldfastError } from '../../base/errors.js';
 import { shortageOf } from '../../base/shortage.js';
-import { HoldfastError } from '../../errors.js';
-import { versionError } from '../../log/entry-version.js';
-import { differingLimit, type FoundingLimits } from '../../log/founding-limits.js';
-import { copiesText, type FoundingRecord } from '../../log/identity.js';
+import { versionError } from '../../disk/entry-version.js';
+import { differingLimit, type FoundingLimits } from '../../disk/founding-limits.js';
+import { copiesText, type FoundingRecord } from '../../disk/identity.js';
 import { type ClusterFacts, type Hello, type Served, zeroId } from '../../net/handshake.js';
 import type { LinkPeer, Refusal } from '../../net/link.js';
 import { isNew, type Member, memberIdOf } from '../../raft/configuration.js';

@@ -1,5 +1,5 @@
 /** Builds the advice in `NO_QUORUM` errors: how to bring the cluster back. */
-import { lockHolder } from '../../log/directory-lock.js';
+import { lockHolder } from '../../disk/directory-lock.js';
 import { type Configuration, quorumOf } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
 import { withDeadNodeAdvice } from '../../status/kubernetes.js';

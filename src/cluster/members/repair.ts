@@ -4,8 +4,8 @@
  * also how a process without a directory discards the record of a cluster that no longer exists (rule C15).
  */
 
+import type { HoldfastError } from '../../base/errors.js';
 import { codeOf } from '../../base/kinds.js';
-import type { HoldfastError } from '../../errors.js';
 import type { CheckedOptions } from '../../options/open.js';
 
 /** Error codes which mean that a peer may have lost acknowledged data. */

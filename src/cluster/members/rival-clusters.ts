@@ -5,7 +5,7 @@
  */
 
 import { digestOf } from '../../base/digest.js';
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../../base/errors.js';
 import type { ClusterFacts, Hello } from '../../net/handshake.js';
 import type { LinkPeer } from '../../net/link.js';
 

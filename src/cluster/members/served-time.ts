@@ -6,9 +6,9 @@ import { closeSync, readFileSync, write } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { clearTimeout, setTimeout } from '../../base/timers.js';
-import { openPrivateSync } from '../../files/private-files.js';
 import type { Served } from '../../net/handshake.js';
 import { OPEN_OR_CREATE } from '../../platform/files.js';
+import { openPrivateSync } from '../../platform/private-files.js';
 import { processClock } from '../clock.js';
 
 const SERVED_FILE = 'served';

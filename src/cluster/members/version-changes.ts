@@ -1,7 +1,7 @@
+import { HoldfastError } from '../../base/errors.js';
+import { type VersionRange, versionError } from '../../disk/entry-version.js';
 import type { MemberReply } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
-import { HoldfastError } from '../../errors.js';
-import { type VersionRange, versionError } from '../../log/entry-version.js';
 import { type ClusterVersion, versionOf } from '../../raft/configuration.js';
 import type { LogIndex, MemberId, Milliseconds } from '../../raft/types.js';
 import type { VersionStatus } from '../../status/status.js';

@@ -4,15 +4,15 @@
  */
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { HoldfastError } from '../../base/errors.js';
 import { codeOf } from '../../base/kinds.js';
-import { HoldfastError } from '../../errors.js';
-import { DirectoryLock } from '../../log/directory-lock.js';
-import { beyondRepair, unlessCorrupt } from '../../log/durable-file.js';
-import { checkLogEnd, type FoundingRecord, Identity, shardDirectory } from '../../log/identity.js';
-import { LogFile } from '../../log/log-file.js';
-import { readSalvage, type Salvaged, writeSalvage } from '../../log/log-salvage.js';
-import { lostDirectory } from '../../log/lost-files.js';
-import { snapshotPath } from '../../log/snapshot-files.js';
+import { DirectoryLock } from '../../disk/directory-lock.js';
+import { beyondRepair, unlessCorrupt } from '../../disk/durable-file.js';
+import { checkLogEnd, type FoundingRecord, Identity, shardDirectory } from '../../disk/identity.js';
+import { LogFile } from '../../disk/log-file.js';
+import { readSalvage, type Salvaged, writeSalvage } from '../../disk/log-salvage.js';
+import { lostDirectory } from '../../disk/lost-files.js';
+import { snapshotPath } from '../../disk/snapshot-files.js';
 import { native } from '../../native/addon.js';
 import type { LogPosition } from '../../native/addon-disk.js';
 import { probePeer } from '../../net/status-client.js';

@@ -3,11 +3,11 @@
  * that the leader of each shard reports, so that any process can tell whether a peer is safe to stop.
  */
 
+import { HoldfastError } from '../../base/errors.js';
 import { count, either, objectOf, string } from '../../base/json-shape.js';
 import { deferred, within } from '../../base/wait.js';
 import type { LeaderlessRequest, MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
-import { HoldfastError } from '../../errors.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
 import { type Configuration, revisionOf, votersOf } from '../../raft/configuration.js';

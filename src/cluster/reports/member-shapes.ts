@@ -12,9 +12,9 @@ import {
   string,
   unionOf,
 } from '../../base/json-shape.js';
+import { MARK } from '../../disk/mark-shape.js';
 import type { Done, MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { Connections, PlannedRecovery, ShardCopy, Survey } from '../../engine/spread-requests.js';
-import { MARK } from '../../log/mark-shape.js';
 import { checkJson } from '../../net/codec/json-body.js';
 import { ADDRESS, DEPARTURE_FIELDS, SHARD_RECOVERY_FIELDS } from '../../net/configuration-shapes.js';
 import type { StatusClient } from '../../net/status-client.js';

@@ -1,6 +1,5 @@
 /** The validator for the JSON of a `Report`. */
 import { isIP } from 'node:net';
-import { APPLIED } from '../../archive/shapes.js';
 import {
   boolean,
   count,
@@ -14,9 +13,10 @@ import {
   shapeOf,
   string,
 } from '../../base/json-shape.js';
-import { MARK } from '../../log/mark-shape.js';
+import { MARK } from '../../disk/mark-shape.js';
 import type { MaxMemoryPolicy } from '../../native/addon.js';
 import { ADDRESS, CONFIGURATION } from '../../net/configuration-shapes.js';
+import { APPLIED } from '../archive/shapes.js';
 import type { BackupReport, ShardBackup, ShardReport } from '../protocol.js';
 import type { Copying } from '../spread-protocol.js';
 import type { Listing } from '../transport.js';

@@ -10,7 +10,7 @@ import {
   string,
   unionOf,
 } from '../../base/json-shape.js';
-import { MARK } from '../../log/mark-shape.js';
+import { MARK } from '../../disk/mark-shape.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
 import type { MemberId, Position, Term } from '../../raft/types.js';

@@ -1,6 +1,6 @@
 /** The log of a shard: in a directory, or only in memory. */
-import type { LogWriter } from '../../log/disk-thread.js';
-import type { LogContent, LogRecord } from '../../log/log-content.js';
+import type { LogWriter } from '../../disk/disk-thread.js';
+import type { LogContent, LogRecord } from '../../disk/log-content.js';
 import type { NativeLogQueue } from '../../native/addon-disk.js';
 import type { LogIndex, SnapshotMark } from '../../raft/types.js';
 

@@ -1,8 +1,8 @@
 /** The native log of a shard, as its host uses it. */
 
+import { protocolError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
-import { protocolError } from '../../errors.js';
-import { checkEntryVersions, type VersionRange } from '../../log/entry-version.js';
+import { checkEntryVersions, type VersionRange } from '../../disk/entry-version.js';
 import type { NativeShardLog } from '../../native/addon-log.js';
 import { decodeJson } from '../../net/codec/json-body.js';
 import { CONFIGURATION } from '../../net/configuration-shapes.js';

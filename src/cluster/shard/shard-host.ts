@@ -1,6 +1,6 @@
 import { addDuration, type Durations } from '../../base/histogram.js';
+import type { VersionRange } from '../../disk/entry-version.js';
 import type { ShardId } from '../../engine/router.js';
-import type { VersionRange } from '../../log/entry-version.js';
 import type { Configuration } from '../../raft/configuration.js';
 import { Condition, Field } from '../../raft/native-log.js';
 import type { Raft } from '../../raft/raft.js';

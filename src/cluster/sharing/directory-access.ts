@@ -5,21 +5,21 @@
 import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { backoffMs } from '../../base/backoff.js';
+import { HoldfastError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { clearTimeout, setTimeout, sleep } from '../../base/timers.js';
-import { HoldfastError } from '../../errors.js';
-import { warnIfRootCreatesStore } from '../../files/ownership.js';
-import { removeLeftRdbFiles } from '../../files/temporary-files.js';
-import { DirectoryLock } from '../../log/directory-lock.js';
+import { DirectoryLock } from '../../disk/directory-lock.js';
 import {
   hasIdentity,
   readFounding,
   readIdentity,
   type StoredIdentity,
   shardDirectory,
-} from '../../log/identity.js';
+} from '../../disk/identity.js';
 import { native } from '../../native/addon.js';
 import type { CheckedOptions } from '../../options/open.js';
+import { warnIfRootCreatesStore } from '../../platform/ownership.js';
+import { removeLeftRdbFiles } from '../../platform/temporary-files.js';
 import type { ArchiveWait, Failure, PeerInfo } from '../protocol.js';
 import { checkSocketPath } from './directory-socket.js';
 import { HolderWait, messageOfWait } from './holder-wait.js';

@@ -5,10 +5,10 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync, rmSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
-import { HoldfastError } from '../../errors.js';
-import { limits } from '../../limits.js';
-import { readIdentity, type StoredIdentity } from '../../log/identity.js';
-import { firstProposal } from '../../log/kept-name.js';
+import { HoldfastError } from '../../base/errors.js';
+import { limits } from '../../base/limits.js';
+import { readIdentity, type StoredIdentity } from '../../disk/identity.js';
+import { firstProposal } from '../../disk/kept-name.js';
 import type { LinkTarget } from '../../net/link-targets.js';
 import { FolderSocket, socketsAreFiles } from '../../platform/local-sockets.js';
 import type { MemberId } from '../../raft/types.js';

@@ -8,9 +8,8 @@ import { closeSync, existsSync, readdirSync, rmSync, writeSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { backoffMs } from '../../base/backoff.js';
-import { openPrivateSync, readPrivateSync } from '../../files/private-files.js';
-import { ownNote } from '../../log/directory-lock.js';
-import { replaceFile } from '../../log/durable-file.js';
+import { ownNote } from '../../disk/directory-lock.js';
+import { replaceFile } from '../../disk/durable-file.js';
 import { native } from '../../native/addon.js';
 import {
   destructiveOptions,
@@ -20,6 +19,7 @@ import {
   type StoreSecrets,
   shouldReplace,
 } from '../../options/store-options.js';
+import { openPrivateSync, readPrivateSync } from '../../platform/private-files.js';
 import { otherProcesses, ownFile, processesFolder } from './presence.js';
 import { comparable, type SecretProofs, SecretProver } from './secret-comparison.js';
 

@@ -5,10 +5,10 @@
  */
 import { closeSync, openSync } from 'node:fs';
 import { devNull } from 'node:os';
-import { HoldfastError } from '../../errors.js';
-import type { DiskThread } from '../../log/disk-thread.js';
-import { fileError, freeBytesOf } from '../../log/durable-file.js';
-import { Identity, shardDirectory } from '../../log/identity.js';
+import { HoldfastError } from '../../base/errors.js';
+import type { DiskThread } from '../../disk/disk-thread.js';
+import { fileError, freeBytesOf } from '../../disk/durable-file.js';
+import { Identity, shardDirectory } from '../../disk/identity.js';
 import { native } from '../../native/addon.js';
 import { checkCanListen, retryWhileInUse } from '../../net/address-in-use.js';
 import type { WorkerSetup } from '../protocol.js';

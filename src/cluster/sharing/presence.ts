@@ -14,17 +14,17 @@ import {
 } from 'node:fs';
 import { basename, join } from 'node:path';
 import { digestOf } from '../../base/digest.js';
+import { HoldfastError } from '../../base/errors.js';
 import { codeOf } from '../../base/kinds.js';
 import { systemError } from '../../base/system-error.js';
-import { HoldfastError } from '../../errors.js';
-import { checkDataDirectory, mayWriteBeside } from '../../files/ownership.js';
-import { openPrivateSync } from '../../files/private-files.js';
-import { openedTwice, ownNote } from '../../log/directory-lock.js';
-import { fileError, isStillThere, makeDirectory } from '../../log/durable-file.js';
+import { openedTwice, ownNote } from '../../disk/directory-lock.js';
+import { fileError, isStillThere, makeDirectory } from '../../disk/durable-file.js';
 import { native } from '../../native/addon.js';
 import { lockUnlessTaken } from '../../native/file-lock.js';
 import { userId } from '../../platform/files.js';
 import { FolderSocket, socketsAreFiles } from '../../platform/local-sockets.js';
+import { checkDataDirectory, mayWriteBeside } from '../../platform/ownership.js';
+import { openPrivateSync } from '../../platform/private-files.js';
 
 const PREFIX = 'process-';
 /** A process's state is its file's size. Extending a sparse file works even on a full disk, unlike a write. */

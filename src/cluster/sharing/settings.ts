@@ -1,6 +1,6 @@
 /** The settings of a process while another process holds its directory's lock (rule W1). */
 import { randomBytes } from 'node:crypto';
-import type { StoredIdentity } from '../../log/identity.js';
+import type { StoredIdentity } from '../../disk/identity.js';
 import type { WorkerSettings } from '../../options/open.js';
 
 /**

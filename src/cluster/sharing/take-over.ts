@@ -5,7 +5,7 @@
  * the previous holder, and can be ahead of or behind the replica. Neither side may lose anything: the cluster relies on
  * the entries acknowledged from that disk, and reads from memory must never go back in time.
  */
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../../base/errors.js';
 import type { Entry, HardState, LogIndex, SnapshotMark, Term } from '../../raft/types.js';
 import type { Restored } from '../backup/restore.js';
 import type { BytesAfter, StoredLog } from '../shard/log-storage.js';

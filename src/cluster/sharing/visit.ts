@@ -1,11 +1,12 @@
 /** Lets `holdfast status --dir` reach a directory's lock holder without joining its store. */
+
+import { HoldfastError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { sleep } from '../../base/timers.js';
-import { HoldfastError } from '../../errors.js';
-import { checkDataDirectory } from '../../files/ownership.js';
-import { readFounding } from '../../log/identity.js';
+import { readFounding } from '../../disk/identity.js';
 import { native } from '../../native/addon.js';
 import { connectLocal, type StatusClient } from '../../net/status-client.js';
+import { checkDataDirectory } from '../../platform/ownership.js';
 import { checkSocketPath, socketOf } from './directory-socket.js';
 import { Presence } from './presence.js';
 

@@ -1,6 +1,6 @@
 /** Temporary storage for an incoming snapshot until the Raft core accepts it. */
 import type { SnapshotOffer } from '../../net/codec/snapshot-codec.js';
-import { writeAll } from '../../rdb/new-file.js';
+import { writeAll } from '../../platform/new-file.js';
 import type { SnapshotsDeps } from './snapshot-deps.js';
 import type { SnapshotState } from './snapshot-store.js';
 

@@ -1,5 +1,5 @@
+import { limits } from '../../base/limits.js';
 import type { ShardId } from '../../engine/router.js';
-import { limits } from '../../limits.js';
 import type { Allowance } from '../shard/compaction.js';
 
 /** What a shard has recorded about its log at its last tick. */

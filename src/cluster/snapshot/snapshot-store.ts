@@ -1,11 +1,11 @@
 /** Encodes and stores one shard's snapshots: their AUX fields, and their files in the data directory. */
 import { dirname } from 'node:path';
+import { HoldfastError } from '../../base/errors.js';
 import { boolean, count, listOf, number, objectOf, optional, type Shape } from '../../base/json-shape.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { retryDuringShortage } from '../../base/shortage.js';
-import { HoldfastError } from '../../errors.js';
-import { damaged, freeBytesOf } from '../../log/durable-file.js';
-import { SnapshotFiles } from '../../log/snapshot-files.js';
+import { damaged, freeBytesOf } from '../../disk/durable-file.js';
+import { SnapshotFiles } from '../../disk/snapshot-files.js';
 import type { NativeSnapshot } from '../../native/addon.js';
 import { decodeJson } from '../../net/codec/json-body.js';
 import { CONFIGURATION } from '../../net/configuration-shapes.js';

@@ -4,9 +4,9 @@
  * and sessions in AUX fields (rules S1 to S6, X5).
  */
 
+import { storeClosed } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { delay, within } from '../../base/wait.js';
-import { storeClosed } from '../../errors.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import {
   decodeSnapshotAck,

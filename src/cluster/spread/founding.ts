@@ -1,6 +1,6 @@
 /** Bootstrap records (`FoundingRecord`) for clusters with partial replication. */
 import { digestOf } from '../../base/digest.js';
-import type { FoundingRecord } from '../../log/identity.js';
+import type { FoundingRecord } from '../../disk/identity.js';
 import type { FirstShardRecovery } from '../../raft/configuration.js';
 import { ancestorsAfter } from '../members/founding.js';
 import { firstPlacement } from './placement-table.js';

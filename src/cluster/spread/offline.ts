@@ -1,10 +1,10 @@
 /** The additional steps of `holdfast recover` under partial replication. */
 
 import { codeOf, messageOf } from '../../base/kinds.js';
-import { damaged } from '../../log/durable-file.js';
-import { type FoundingRecord, shardDirectory } from '../../log/identity.js';
-import { LogFile } from '../../log/log-file.js';
-import { SnapshotFiles } from '../../log/snapshot-files.js';
+import { damaged } from '../../disk/durable-file.js';
+import { type FoundingRecord, shardDirectory } from '../../disk/identity.js';
+import { LogFile } from '../../disk/log-file.js';
+import { SnapshotFiles } from '../../disk/snapshot-files.js';
 import { CONFIGURATION } from '../../net/configuration-shapes.js';
 import {
   type Configuration,

@@ -4,10 +4,9 @@
  * range of terms and indexes above all earlier ones.
  */
 
-import { NO_ENTRY } from '../../archive/layout.js';
+import { HoldfastError } from '../../base/errors.js';
 import type { ShardId } from '../../engine/router.js';
 import type { Connections, PlannedRecovery, ShardCopy, Survey } from '../../engine/spread-requests.js';
-import { HoldfastError } from '../../errors.js';
 import { type Configuration, revisionOf, rowOf, type ShardRecovery } from '../../raft/configuration.js';
 import { hasQuorum } from '../../raft/quorum.js';
 import {
@@ -17,6 +16,7 @@ import {
   startOf,
 } from '../../raft/spread/generation.js';
 import type { MemberId, SnapshotMark } from '../../raft/types.js';
+import { NO_ENTRY } from '../archive/layout.js';
 import { refused } from '../members/member-changes.js';
 
 /** One process's survey result for one shard. */

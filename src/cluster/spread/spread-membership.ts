@@ -3,8 +3,8 @@
  * cluster's logs (rule H13). A process of the previous cluster is therefore not rejected as a rival, but joins with all
  * its data.
  */
-import type { HoldfastError } from '../../errors.js';
-import type { FoundingRecord } from '../../log/identity.js';
+import type { HoldfastError } from '../../base/errors.js';
+import type { FoundingRecord } from '../../disk/identity.js';
 import type { Hello } from '../../net/handshake.js';
 import type { Refusal } from '../../net/link.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';

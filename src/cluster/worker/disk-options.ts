@@ -1,6 +1,6 @@
+import { limits } from '../../base/limits.js';
 import type { Shortage } from '../../base/shortage.js';
-import { limits } from '../../limits.js';
-import type { DiskThreadOptions } from '../../log/disk-thread.js';
+import type { DiskThreadOptions } from '../../disk/disk-thread.js';
 import type { PostFromShard, WorkerSetup } from '../protocol.js';
 
 /** Returns the options of the disk thread. They stay the same across takeovers and handovers. */

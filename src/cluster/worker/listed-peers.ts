@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { HoldfastError } from '../../errors.js';
-import { limits } from '../../limits.js';
+import { HoldfastError } from '../../base/errors.js';
+import { limits } from '../../base/limits.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { peerListOf } from '../discovery/index.js';
 import { caughtUpByMs, listingOf } from '../members/listing.js';

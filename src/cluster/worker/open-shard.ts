@@ -1,6 +1,6 @@
+import type { DiskThread } from '../../disk/disk-thread.js';
+import { shardDirectory } from '../../disk/identity.js';
 import type { ShardId } from '../../engine/router.js';
-import type { DiskThread } from '../../log/disk-thread.js';
-import { shardDirectory } from '../../log/identity.js';
 import type { NativeLogOptions } from '../../native/addon-log.js';
 import { firstConfiguration } from '../../raft/configuration.js';
 import { LIMITS } from '../../raft/limits.js';

@@ -3,13 +3,13 @@
  * application and from peers to them.
  */
 
+import { HoldfastError, protocolError } from '../../base/errors.js';
 import { codeOf } from '../../base/kinds.js';
 import { delay } from '../../base/wait.js';
+import type { DiskThread } from '../../disk/disk-thread.js';
+import type { SettledTerms } from '../../disk/identity.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
-import { HoldfastError, protocolError } from '../../errors.js';
-import type { DiskThread } from '../../log/disk-thread.js';
-import type { SettledTerms } from '../../log/identity.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeSnapshotOffer } from '../../net/codec/snapshot-codec.js';
 import { type Configuration, electorateOf } from '../../raft/configuration.js';

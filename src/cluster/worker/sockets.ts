@@ -1,9 +1,9 @@
+import { HoldfastError, protocolError } from '../../base/errors.js';
 import { objectOf, optional } from '../../base/json-shape.js';
+import { limits } from '../../base/limits.js';
+import type { FoundingRecord } from '../../disk/identity.js';
 import type { LeaderlessRequest, MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
-import { HoldfastError, protocolError } from '../../errors.js';
-import { limits } from '../../limits.js';
-import type { FoundingRecord } from '../../log/identity.js';
 import { splitAddress } from '../../net/address.js';
 import { type Frame, FrameKind } from '../../net/codec/frame.js';
 import { checkJson, encodeJson } from '../../net/codec/json-body.js';

@@ -1,4 +1,4 @@
-import { protocolError } from '../../errors.js';
+import { protocolError } from '../../base/errors.js';
 import { type NativeSubscriber, Topic } from '../../native/addon-subscriber.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
 import { beginFrame, endFrame, FrameKind, noShard } from '../../net/codec/frame.js';

@@ -3,9 +3,9 @@
  * 2.17). This is the online counterpart of `recover.ts`, which works on a stopped peer's directory.
  */
 
+import { HoldfastError } from '../../base/errors.js';
+import type { Identity } from '../../disk/identity.js';
 import type { LeaderlessRequest, MemberReply } from '../../engine/member-requests.js';
-import { HoldfastError } from '../../errors.js';
-import type { Identity } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
 import { type Member, revisionOf, withOnlyVoter } from '../../raft/configuration.js';
 import { hasQuorum } from '../../raft/quorum.js';

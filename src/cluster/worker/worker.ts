@@ -5,20 +5,20 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
-import { closePreloadedArchive, preloadArchive } from '../../archive/thread.js';
 import { digestOf } from '../../base/digest.js';
+import { HoldfastError, storeClosed } from '../../base/errors.js';
 import { queueMicrotask } from '../../base/timers.js';
 import { type Deferred, deferred } from '../../base/wait.js';
+import type { FoundingLimits } from '../../disk/founding-limits.js';
+import { type FoundingRecord, Identity } from '../../disk/identity.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
-import { HoldfastError, storeClosed } from '../../errors.js';
-import type { StoreEvents } from '../../events.js';
-import type { FoundingLimits } from '../../log/founding-limits.js';
-import { type FoundingRecord, Identity } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
 import { type LinkMessage, ThreadLink } from '../../native/thread-link.js';
 import { listenForWakeUps } from '../../native/wake-up-socket.js';
 import { retryWhileInUse } from '../../net/address-in-use.js';
 import { type Configuration, type Member, memberIdOf, versionOf } from '../../raft/configuration.js';
+import type { StoreEvents } from '../../status/events.js';
+import { closePreloadedArchive, preloadArchive } from '../archive/thread.js';
 import { type Caller, Callers } from '../callers.js';
 import { processClock } from '../clock.js';
 import { failureOf } from '../failure.js';

@@ -3,7 +3,7 @@
  * `EXEC`, which does not name the command that caused it.
  */
 
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../../base/errors.js';
 import { native } from '../../native/addon.js';
 import { failureOf, subjectOf } from '../call-error.js';
 import type { Request } from '../executor.js';

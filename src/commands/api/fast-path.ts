@@ -6,8 +6,8 @@
  * now.
  */
 
+import { HoldfastError } from '../../base/errors.js';
 import { isBytes } from '../../base/kinds.js';
-import { HoldfastError } from '../../errors.js';
 import type { Argument, Bytes, NativeHandle } from '../../native/addon.js';
 import { listed, recorded, scored } from '../../native/elements.js';
 import type { ReadHandle } from '../../native/read-handle.js';

@@ -1,8 +1,8 @@
 /** Locks with a time limit and a fencing token. They consist of ordinary keys and commands. */
 import { randomUUID } from 'node:crypto';
 import { backOff } from '../../base/backoff.js';
+import { HoldfastError } from '../../base/errors.js';
 import { performance } from '../../base/timers.js';
-import { HoldfastError } from '../../errors.js';
 import { type Argument, native, type ReplyValue } from '../../native/addon.js';
 import { count, positive } from '../arguments.js';
 import { failureOf } from '../call-error.js';

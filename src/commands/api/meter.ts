@@ -1,7 +1,7 @@
 /** Counts, times and traces the calls of a store's methods. */
 import { tracingChannel } from 'node:diagnostics_channel';
+import { HoldfastError } from '../../base/errors.js';
 import { addDuration, newDurations, stopwatchMs } from '../../base/histogram.js';
-import { HoldfastError } from '../../errors.js';
 import type { Argument } from '../../native/addon.js';
 import { mayBlock } from '../blocking/blocking-request.js';
 import type { Executor, Request } from '../executor.js';

@@ -1,5 +1,5 @@
 /** The synchronous reads of a store, for its metrics and its errors. */
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../../base/errors.js';
 import type { Argument, Bytes } from '../../native/addon.js';
 import { failureOf } from '../call-error.js';
 import { argvOf, requestOf } from '../client-api.js';

@@ -1,7 +1,7 @@
 /** Optimistic transactions: a function reads and writes, and runs again if a key that it has read changes. */
 
 import { backOff } from '../../base/backoff.js';
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../../base/errors.js';
 import { native, type ReplyValue } from '../../native/addon.js';
 import { keyId, positive } from '../arguments.js';
 import { failureOf } from '../call-error.js';

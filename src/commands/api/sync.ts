@@ -1,6 +1,6 @@
 /** The synchronous client API: methods call a native keyspace handle. */
 
-import type { HoldfastError } from '../../errors.js';
+import type { HoldfastError } from '../../base/errors.js';
 import type { Argument, Bytes, NativeHandle, ReplyValue } from '../../native/addon.js';
 import type { ReadHandle } from '../../native/read-handle.js';
 import { bytes } from '../arguments.js';

@@ -1,6 +1,6 @@
 /** Transactions: methods queue commands, and `exec` runs them atomically. */
 
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../../base/errors.js';
 import type { Argument, Bytes, ReplyValue } from '../../native/addon.js';
 import { type CallSubject, subjectOf } from '../call-error.js';
 import { argvOf, encodeRequest, install, RUN, requestOf } from '../client-api.js';

@@ -1,10 +1,10 @@
 /** Watched keys. The watches themselves are replicated state: see `native/src/keyspace/changes/watch.rs`. */
 
 import { randomBytes } from 'node:crypto';
-import { HoldfastError } from '../../errors.js';
-import { limits } from '../../limits.js';
+import { HoldfastError } from '../../base/errors.js';
+import { limits } from '../../base/limits.js';
 import type { Argument, ReplyValue } from '../../native/addon.js';
-import { errorOfLine } from '../../resp-codec/reply.js';
+import { errorOfLine } from '../../resp/codec/reply.js';
 import { keyId } from '../arguments.js';
 import { requestOf } from '../client-api.js';
 import type { Request, RequestRunner, Watch } from '../executor.js';

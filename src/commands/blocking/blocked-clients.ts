@@ -12,9 +12,9 @@
  * element, whichever attempt finds it: the two clients exchange their attempts.
  */
 
+import { copyError, HoldfastError } from '../../base/errors.js';
 import { setImmediate } from '../../base/timers.js';
 import { unwatchAbort, watchAbort } from '../../base/wait.js';
-import { copyError, HoldfastError } from '../../errors.js';
 import {
   type Argument,
   type AttemptReason,

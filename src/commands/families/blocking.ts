@@ -13,8 +13,8 @@
  * lost only if the client closes the connection during the pop or before it has received the reply.
  */
 
+import { whole } from '../../base/option-checks.js';
 import type { Argument, Bytes, ReplyValue } from '../../native/addon.js';
-import { whole } from '../../option-checks.js';
 import { bytes, type OneOrMore, oneOf, type Pairs, pushAll, pushCounted } from '../arguments.js';
 import { installMethod } from '../client-api.js';
 import type { Definition } from '../definition.js';

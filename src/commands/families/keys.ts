@@ -1,5 +1,5 @@
 /** Commands for keys of any type, and for the whole keyspace. */
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../../base/errors.js';
 import type { Argument, Bytes } from '../../native/addon.js';
 import { bytes, instant, integer, type OneOrMore, pushAll } from '../arguments.js';
 import type { Definitions } from '../definition.js';

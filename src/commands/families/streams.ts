@@ -1,7 +1,7 @@
 /** Stream commands. */
 
+import { trueOrFalse } from '../../base/option-checks.js';
 import type { Argument, Bytes, ReplyValue } from '../../native/addon.js';
-import { trueOrFalse } from '../../option-checks.js';
 import {
   argument,
   bytes,

@@ -1,9 +1,9 @@
 /** Lets the callers of `getOrCompute` in this process share their requests and their computation. */
 
 import { backOff } from '../../base/backoff.js';
+import type { HoldfastError } from '../../base/errors.js';
 import { clearInterval, setInterval } from '../../base/timers.js';
 import { untilAborted } from '../../base/wait.js';
-import type { HoldfastError } from '../../errors.js';
 import type { Bytes } from '../../native/addon.js';
 import { keyId } from '../arguments.js';
 import type { ExpiryOptions } from '../families/strings.js';

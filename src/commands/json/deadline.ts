@@ -1,8 +1,8 @@
 /** The limits of waits and computations in `getOrCompute`. */
 
+import { HoldfastError } from '../../base/errors.js';
 import { clearTimeout, setTimeout } from '../../base/timers.js';
 import { unwatchAbort, watchAbort } from '../../base/wait.js';
-import { HoldfastError } from '../../errors.js';
 import type { Bytes } from '../../native/addon.js';
 import { keyNameOf } from './schema.js';
 

@@ -1,6 +1,6 @@
 /** Converts values to JSON text and back, and checks them with a schema of the application. */
 import { isDate, isUint8Array } from 'node:util/types';
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../../base/errors.js';
 import type { Bytes } from '../../native/addon.js';
 import { subjectOf } from '../call-error.js';
 import { requestOf } from '../client-api.js';

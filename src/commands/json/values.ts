@@ -1,8 +1,9 @@
 /** Typed values that are stored as JSON text in ordinary string keys. */
+
+import { limits } from '../../base/limits.js';
+import { whole } from '../../base/option-checks.js';
 import { untilAborted } from '../../base/wait.js';
-import { limits } from '../../limits.js';
 import type { Bytes } from '../../native/addon.js';
-import { whole } from '../../option-checks.js';
 import { bytes, positive } from '../arguments.js';
 import { type ExpiryOptions, stringWrites } from '../families/strings.js';
 import type { Commands } from '../families/table.js';

@@ -1,14 +1,14 @@
 /** The slow log, the live commands, and the channels with their messages. */
 
+import { HoldfastError } from '../../base/errors.js';
 import { codeOf } from '../../base/kinds.js';
 import { sleep } from '../../base/timers.js';
 import { METER } from '../../commands/api/meter.js';
-import { HoldfastError } from '../../errors.js';
 import { type Argument, native, type ReplyValue } from '../../native/addon.js';
 import { Topic } from '../../native/addon-subscriber.js';
-import { withoutPasswords } from '../../resp/acl/redact.js';
-import { descriptionOf } from '../../resp/reference/requests.js';
-import { splitInline } from '../../resp-codec/inline.js';
+import { splitInline } from '../../resp/codec/inline.js';
+import { withoutPasswords } from '../../resp-server/acl/redact.js';
+import { descriptionOf } from '../../resp-server/reference/requests.js';
 import type { Access } from '../access.js';
 import { excerptOf, toBytes } from '../bytes.js';
 import { bufferOf, type Connection, itemsOf } from '../connection.js';

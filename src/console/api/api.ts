@@ -1,7 +1,7 @@
 /** The requests of `protocol.ts`, without HTTP. */
 import { createRequire } from 'node:module';
-import { HoldfastError } from '../../errors.js';
-import type { Health } from '../../health.js';
+import { HoldfastError } from '../../base/errors.js';
+import type { Health } from '../../status/health.js';
 import { Access } from '../access.js';
 import { Watcher } from '../cluster/watcher.js';
 import type { Input } from '../input.js';

@@ -1,17 +1,17 @@
 /** The command line. Each terminal of a page has a connection, so that `MULTI` and `WATCH` work as in `redis-cli`. */
 
+import { HoldfastError } from '../../base/errors.js';
 import { stopwatchMs } from '../../base/histogram.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
+import { limits } from '../../base/limits.js';
 import { clearTimeout, setTimeout } from '../../base/timers.js';
-import { HoldfastError } from '../../errors.js';
-import { limits } from '../../limits.js';
 import type { ReplyValue } from '../../native/addon.js';
-import { withoutPasswords } from '../../resp/acl/redact.js';
-import { descriptionOf } from '../../resp/reference/requests.js';
-import type { Permissions } from '../../resp/users/permissions.js';
-import { nameOf } from '../../resp-codec/arguments.js';
-import { splitInline } from '../../resp-codec/inline.js';
-import { errorOfLine } from '../../resp-codec/reply.js';
+import { nameOf } from '../../resp/codec/arguments.js';
+import { splitInline } from '../../resp/codec/inline.js';
+import { errorOfLine } from '../../resp/codec/reply.js';
+import { withoutPasswords } from '../../resp-server/acl/redact.js';
+import { descriptionOf } from '../../resp-server/reference/requests.js';
+import type { Permissions } from '../../resp-server/users/permissions.js';
 import type { Access } from '../access.js';
 import { excerptOf } from '../bytes.js';
 import { type Connection, isDenial } from '../connection.js';

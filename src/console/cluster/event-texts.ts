@@ -1,9 +1,9 @@
 /** The events of a store as sentences. */
 
-import type { StoreEvents } from '../../events.js';
-import type { PastEvent } from '../../monitoring/emitter.js';
+import type { StoreEvents } from '../../status/events.js';
 import { moveText } from '../../status/spread.js';
 import type { PeerStatus } from '../../status/status.js';
+import type { PastEvent } from '../../store/monitoring/emitter.js';
 import type { ClusterEvent } from '../protocol.js';
 
 /** Other processes choose parts of some texts. */

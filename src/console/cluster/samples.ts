@@ -1,6 +1,6 @@
 /** Rates and latencies from the difference between two results of `Store.metrics`. */
 import { factOf } from '../../commands/facts.js';
-import { allProcesses, type StoreMetrics } from '../../monitoring/metrics.js';
+import { allProcesses, type StoreMetrics } from '../../store/monitoring/metrics.js';
 import type { Sample } from '../protocol.js';
 
 /** The counts of all commands since these processes have opened the store. */

@@ -4,11 +4,11 @@ import { codeOf, messageOf } from '../../base/kinds.js';
 import { within } from '../../base/wait.js';
 import type { Cluster } from '../../engine/engine.js';
 import type { MemberReply } from '../../engine/member-requests.js';
-import type { StoreMetrics } from '../../monitoring/metrics.js';
 import { NO_HANDSHAKE } from '../../net/socket-handshake.js';
 import { connectClient, type StatusClient } from '../../net/status-client.js';
 import { readStatus } from '../../status/read-status.js';
 import type { PeerStatus, StoreStatus } from '../../status/status.js';
+import type { StoreMetrics } from '../../store/monitoring/metrics.js';
 import type { Inside } from '../access.js';
 import { Latest } from './latest.js';
 

@@ -1,9 +1,9 @@
-import type { Health } from '../../health.js';
-import { processFactsOf } from '../../monitoring/diagnosis.js';
 import { clusterStatusOf } from '../../status/cluster.js';
+import type { Health } from '../../status/health.js';
 import { lacksMajority, memberRows } from '../../status/peers.js';
 import { PROBLEM_NAMES, type Problem, problemsOf } from '../../status/problems.js';
 import type { PeerStatus } from '../../status/status.js';
+import { processFactsOf } from '../../store/monitoring/diagnosis.js';
 import type { ClusterView, PeerView } from '../protocol.js';
 import type { Survey } from './survey.js';
 

@@ -2,10 +2,10 @@
 
 import { stopwatchMs } from '../../base/histogram.js';
 import { clearInterval, setInterval, sleep } from '../../base/timers.js';
-import type { Health } from '../../health.js';
-import type { PastEvent } from '../../monitoring/emitter.js';
-import type { StoreMetrics } from '../../monitoring/metrics.js';
 import { native } from '../../native/addon.js';
+import type { Health } from '../../status/health.js';
+import type { PastEvent } from '../../store/monitoring/emitter.js';
+import type { StoreMetrics } from '../../store/monitoring/metrics.js';
 import { type Inside, insideOf } from '../access.js';
 import { type ClusterView, SAMPLES_MAX, type Sample, STATE_EVERY_MS, type StateLine } from '../protocol.js';
 import { clusterEventOf } from './event-texts.js';

@@ -1,9 +1,9 @@
 /** One request and its response, with limits on size and time. */
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { HoldfastError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { clearTimeout, setTimeout } from '../../base/timers.js';
-import { HoldfastError } from '../../errors.js';
 import { badRequest } from '../input.js';
 import { type FailedLine, type Failure, REQUEST_BYTES_MAX } from '../protocol.js';
 import { SECURITY_HEADERS } from './guard.js';

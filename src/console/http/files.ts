@@ -1,6 +1,6 @@
 /** The files of the package that the console serves. A path of a request is only looked up here, never joined. */
 import { readFile } from 'node:fs/promises';
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../../base/errors.js';
 import { PROBLEM_NAMES, pageOf } from '../../status/problems.js';
 
 const pageFile = (name: string, type: string) => ({ path: `../page/${name}`, type });

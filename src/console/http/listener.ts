@@ -2,9 +2,9 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { HoldfastError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { sleep } from '../../base/timers.js';
-import { HoldfastError } from '../../errors.js';
 import { type Address, formatAddress } from '../../net/address.js';
 import type { SharedPort } from '../shared-port.js';
 import type { Router } from './router.js';

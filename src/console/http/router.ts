@@ -2,10 +2,10 @@
 
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { HoldfastError } from '../../base/errors.js';
 import { queueMicrotask, sleep } from '../../base/timers.js';
 import { within } from '../../base/wait.js';
-import { HoldfastError } from '../../errors.js';
-import type { Health } from '../../health.js';
+import type { Health } from '../../status/health.js';
 import { Api } from '../api/api.js';
 import { Input } from '../input.js';
 import type { ConsoleOptions } from '../options.js';

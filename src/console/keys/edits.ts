@@ -1,5 +1,5 @@
 /** The request `edit`. Each change is one command of a Redis client, so the ACL applies. */
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../../base/errors.js';
 import type { Argument, ReplyValue } from '../../native/addon.js';
 import { bufferOf, type Connection, isDenial, isUnknownCommand, itemsOf } from '../connection.js';
 import { badRequest, type Input } from '../input.js';

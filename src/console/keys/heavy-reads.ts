@@ -11,9 +11,9 @@
 import { native } from '../../native/addon.js';
 import type { ValuePart } from '../../native/addon-browse.js';
 import { Topic } from '../../native/addon-subscriber.js';
-import { nameOf } from '../../resp/command.js';
-import type { Description } from '../../resp/reference/catalog.js';
-import { descriptionOf, keysOf } from '../../resp/reference/requests.js';
+import { nameOf } from '../../resp-server/command.js';
+import type { Description } from '../../resp-server/reference/catalog.js';
+import { descriptionOf, keysOf } from '../../resp-server/reference/requests.js';
 import { type Connection, REPLY_BYTES_MAX } from '../connection.js';
 import { KEY_TYPES } from '../protocol.js';
 import { NO_ROWS, partOf } from './local-source.js';

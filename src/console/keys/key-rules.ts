@@ -1,8 +1,8 @@
 /** What the user of a console may see on the keys screen. */
-import { HoldfastError } from '../../errors.js';
-import { limits } from '../../limits.js';
-import { describeDenial } from '../../resp/acl/gate.js';
-import type { Grant, Permissions } from '../../resp/users/permissions.js';
+import { HoldfastError } from '../../base/errors.js';
+import { limits } from '../../base/limits.js';
+import { describeDenial } from '../../resp-server/acl/gate.js';
+import type { Grant, Permissions } from '../../resp-server/users/permissions.js';
 import { badRequest } from '../input.js';
 import type { Database, KeyType } from '../protocol.js';
 import { type Key, READS } from './source.js';

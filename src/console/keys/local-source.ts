@@ -1,9 +1,9 @@
 /** Reads keys from the memory of this process. That needs no majority, so the data can be as old as that of `store.local`. */
 
+import { HoldfastError } from '../../base/errors.js';
 import { stopwatchMs } from '../../base/histogram.js';
 import { nextTurn } from '../../base/timers.js';
 import { shardOfSlot } from '../../engine/router.js';
-import { HoldfastError } from '../../errors.js';
 import { native } from '../../native/addon.js';
 import type { KeyBatch, KeyQuery, ValuePart, ValueWindow } from '../../native/addon-browse.js';
 import { type Database, KEY_TYPES, type KeyType, PAGE_ROWS } from '../protocol.js';

@@ -1,5 +1,5 @@
 /** Reads keys with commands, for a light client and a store on Redis. The server applies its ACL. */
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../../base/errors.js';
 import type { ReplyValue } from '../../native/addon.js';
 import type { ValueRow } from '../../native/addon-browse.js';
 import { readsAllKeys } from '../access.js';

@@ -1,5 +1,5 @@
 /** What the keys screen needs from the memory of this process, or from the server that has the data. */
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../../base/errors.js';
 import type { ValueRow } from '../../native/addon-browse.js';
 import type { Database, KeyType } from '../protocol.js';
 

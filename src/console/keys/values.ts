@@ -1,5 +1,5 @@
 /** The requests `key`, `value` and `element`. */
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../../base/errors.js';
 import type { ValueRow } from '../../native/addon-browse.js';
 import { excerptOf, toBytes, wholeCharacters } from '../bytes.js';
 import type { Input } from '../input.js';

@@ -1,7 +1,7 @@
 /** Refuses heavy reads in a cluster with spread data. */
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../../base/errors.js';
 import type { Argument } from '../../native/addon.js';
-import { keysOf } from '../../resp/reference/requests.js';
+import { keysOf } from '../../resp-server/reference/requests.js';
 import type { Access } from '../access.js';
 import type { Connection } from '../connection.js';
 import {

@@ -1,6 +1,6 @@
 /** Reads the keys of a cluster with spread data. The memory of this process has only a part of them, so it sends commands. */
-import { HoldfastError } from '../../errors.js';
-import { limits } from '../../limits.js';
+import { HoldfastError } from '../../base/errors.js';
+import { limits } from '../../base/limits.js';
 import type { Connection } from '../connection.js';
 import type { KeyRules } from '../keys/key-rules.js';
 import { type NameFilter, PAGE_BYTES_MAX, RemoteSource } from '../keys/remote-source.js';

@@ -1,5 +1,5 @@
+import { protocolError } from '../../base/errors.js';
 import { objectOf, type Shape, string } from '../../base/json-shape.js';
-import { protocolError } from '../../errors.js';
 import { encodeFrame, type FrameKind, noShard } from './frame.js';
 
 /** Encodes a frame with a JSON body. */

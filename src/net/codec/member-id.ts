@@ -1,4 +1,4 @@
-import type { ByteReader, ByteWriter } from '../../log/byte-cursor.js';
+import type { ByteReader, ByteWriter } from '../../disk/byte-cursor.js';
 import type { MemberId } from '../../raft/types.js';
 
 const HALF = 2 ** 32;

@@ -4,9 +4,9 @@
  * Of `append` and `appendReply`, only the envelope is read here. The rest belongs to `native/src/log/frames.rs`.
  */
 
-import { protocolError } from '../../errors.js';
-import { limits } from '../../limits.js';
-import { ByteReader, type ByteWriter } from '../../log/byte-cursor.js';
+import { protocolError } from '../../base/errors.js';
+import { limits } from '../../base/limits.js';
+import { ByteReader, type ByteWriter } from '../../disk/byte-cursor.js';
 import type { Heartbeat, HeartbeatReply, Message, SnapshotMark } from '../../raft/types.js';
 import { beginFrame, encodeFrame, endFrame, FrameKind, noShard } from './frame.js';
 import { memberIdBytes, readMemberId, writeMemberId } from './member-id.js';

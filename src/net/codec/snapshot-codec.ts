@@ -3,7 +3,7 @@
  * S4).
  */
 
-import { ByteReader } from '../../log/byte-cursor.js';
+import { ByteReader } from '../../disk/byte-cursor.js';
 import type { MemberId, SnapshotMark, Term } from '../../raft/types.js';
 import { beginFrame, endFrame, FrameKind } from './frame.js';
 import { memberIdBytes, readMemberId, writeMemberId } from './member-id.js';

@@ -1,5 +1,5 @@
 /** Durations such as `'7d'` or `'1h30m'`. */
-import { parseDuration } from '../../option-checks.js';
+import { parseDuration } from '../../base/option-checks.js';
 
 const EXPECTED = "milliseconds or a text such as '90s', '1h30m' or '7d' (ms, s, m, h, d, w)";
 

@@ -1,8 +1,8 @@
 /** The class that replaces ioredis-mock: a client of ioredis with a connection to a test store. */
 
 import type { ClusterNode, ClusterOptions, Command, NodeRole, Redis, RedisOptions } from 'ioredis';
+import { HoldfastError } from '../../base/errors.js';
 import { testGlobal } from '../../base/test-global.js';
-import { HoldfastError } from '../../errors.js';
 import { keepImmediatesRunning } from '../clock/immediates.js';
 import { HANDSHAKE_ENDS } from './call-order.js';
 import { ioredis } from './installed.js';

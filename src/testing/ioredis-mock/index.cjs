@@ -1,6 +1,6 @@
 // The entry point `holdfast/testing/ioredis-mock` for `require()`. As in ioredis, the module is the class itself.
 'use strict';
-const { isSandboxed, jestObject, requireOutside } = require('../../commonjs.cjs');
+const { isSandboxed, jestObject, requireOutside } = require('../../entries/commonjs.cjs');
 
 if (isSandboxed) {
   // Jest runs this file again for each test file, but the ES modules only once. So it needs a class with new stores.

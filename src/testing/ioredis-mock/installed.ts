@@ -1,7 +1,7 @@
 /** The ioredis of the application. */
 
 import { createRequire } from 'node:module';
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../../base/errors.js';
 
 const NEEDED = 'holdfast/testing/ioredis-mock needs ioredis 5.11 or 6; run npm install ioredis';
 

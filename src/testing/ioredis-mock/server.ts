@@ -1,8 +1,8 @@
 /** The store for one host and port of the replacement for ioredis-mock. */
 import type { Duplex } from 'node:stream';
 import { isMap } from 'node:util/types';
+import { record } from '../../base/option-checks.js';
 import { native } from '../../native/addon.js';
-import { record } from '../../option-checks.js';
 import { OPTIONS } from '../../options/table.js';
 import { runWrites, type TestData, type TestValue, type Write, writesOf } from '../server/data.js';
 import { TestRedis } from '../server/test-redis.js';

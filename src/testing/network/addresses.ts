@@ -1,9 +1,9 @@
 /** The addresses that a test store takes over, and the one that it has for itself. */
 import { messageOf } from '../../base/kinds.js';
+import { whole } from '../../base/option-checks.js';
 import { testGlobal } from '../../base/test-global.js';
 import { type Address, isAnyAddress, isLoopback, parseAddress } from '../../net/address.js';
-import { whole } from '../../option-checks.js';
-import { isRedisAddress, parseRedisAddress } from '../../redis-client/redis-address.js';
+import { isRedisAddress, parseRedisAddress } from '../../resp/client/redis-address.js';
 
 /** A port, `host:port`, or a URL such as `redis://cache.internal:6380`. */
 export type TestAddress = number | string;

@@ -1,16 +1,16 @@
-/** Prepares the exports of the package for a test file of Jest. `src/commonjs.cjs` calls it, outside of the sandbox. */
+/** Prepares the exports of the package for a test file of Jest. `src/entries/commonjs.cjs` calls it, outside of the sandbox. */
 
 import { testGlobal } from '../../base/test-global.js';
 import { OptimisticTransaction } from '../../commands/api/optimistic.js';
 import { Transaction } from '../../commands/api/transaction.js';
+import { ChangeFeed } from '../../commands/feeds/feed.js';
 import { JsonValues } from '../../commands/json/values.js';
 import { StoreReads } from '../../engine/engine.js';
 import { Members } from '../../engine/members.js';
-import { ChangeFeed } from '../../feeds/feed.js';
-import { Health } from '../../health.js';
-import { Keyspace } from '../../keyspace.js';
-import { Store } from '../../store.js';
-import { Upstream } from '../../upstream/index.js';
+import { Health } from '../../status/health.js';
+import { Keyspace } from '../../store/keyspace.js';
+import { Store } from '../../store/store.js';
+import { Upstream } from '../../store/upstream/index.js';
 import { acceptMainInstances } from './classes.js';
 import { prepareIoredis } from './ioredis.js';
 import { adopting, adoptResultsOf } from './results.js';

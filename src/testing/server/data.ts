@@ -1,9 +1,9 @@
 /** Writes initial data to a keyspace, and copies its whole content. */
 import { isMap, isSet, isUint8Array } from 'node:util/types';
+import { record } from '../../base/option-checks.js';
 import { HANDLE } from '../../commands/api/fast-path.js';
-import type { Keyspace } from '../../keyspace.js';
 import { type Argument, native } from '../../native/addon.js';
-import { record } from '../../option-checks.js';
+import type { Keyspace } from '../../store/keyspace.js';
 
 /**
  * The value of a key. An array is a list, a `Set` is a set, and an object is a hash. A `Map` from members to scores is a

@@ -1,11 +1,11 @@
 /** Runs the requests of one client of a test store. It records them, and applies the faults that the test has prepared. */
 import { LongTimer } from '../../commands/blocking/long-timer.js';
 import { type Encoded, native } from '../../native/addon.js';
-import type { Client, ServerContext } from '../../resp/client.js';
-import { type Dispatched, nameOf } from '../../resp/command.js';
-import { Dispatcher } from '../../resp/connection/dispatcher.js';
-import { descriptionOf, keysOf } from '../../resp/reference/requests.js';
-import * as encode from '../../resp-codec/encode.js';
+import * as encode from '../../resp/codec/encode.js';
+import type { Client, ServerContext } from '../../resp-server/client.js';
+import { type Dispatched, nameOf } from '../../resp-server/command.js';
+import { Dispatcher } from '../../resp-server/connection/dispatcher.js';
+import { descriptionOf, keysOf } from '../../resp-server/reference/requests.js';
 import type { Effect } from './faults.js';
 
 const DEFAULT_USER = Buffer.from('default');

@@ -1,7 +1,8 @@
 /** The faults that a test has prepared for the next commands of Redis clients. */
+
+import { text, whole } from '../../base/option-checks.js';
 import { checkNames } from '../../commands/options.js';
-import { text, whole } from '../../option-checks.js';
-import { descriptionOf, keysOf } from '../../resp/reference/requests.js';
+import { descriptionOf, keysOf } from '../../resp-server/reference/requests.js';
 
 /** Selects the commands that a fault applies to. */
 export interface FaultOptions {

@@ -2,12 +2,12 @@
 import type { EncodedExecutor } from '../../commands/executor.js';
 import { memoryEngine } from '../../engine/memory-engine.js';
 import { EngineParts } from '../../engine/parts.js';
-import { Health } from '../../health.js';
-import { Keyspace } from '../../keyspace.js';
-import { StoreEmitter } from '../../monitoring/emitter.js';
 import { native } from '../../native/addon.js';
 import { type CheckedOptions, checkOpenOptions, type OpenOptions } from '../../options/open.js';
-import { Store } from '../../store.js';
+import { Health } from '../../status/health.js';
+import { Keyspace } from '../../store/keyspace.js';
+import { StoreEmitter } from '../../store/monitoring/emitter.js';
+import { Store } from '../../store/store.js';
 import { runWrites, type Write } from './data.js';
 
 /** A store without a log, with synchronous access to its keys. The caller closes `keys` and `store`. */

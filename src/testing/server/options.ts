@@ -1,11 +1,12 @@
 /** The options of `testRedis`. */
+
+import { text, trueOrFalse, whole } from '../../base/option-checks.js';
 import { checkNames } from '../../commands/options.js';
-import type { KeyspaceOptions } from '../../keyspace.js';
-import { text, trueOrFalse, whole } from '../../option-checks.js';
 import type { OpenOptions } from '../../options/open.js';
 import { namesFor } from '../../options/rows.js';
 import { OPTIONS, RESP_OPTIONS } from '../../options/table.js';
-import { setupWith } from '../../resp/users/setup.js';
+import { setupWith } from '../../resp-server/users/setup.js';
+import type { KeyspaceOptions } from '../../store/keyspace.js';
 import { patternOf, type TestAddress } from '../network/addresses.js';
 import { type TestData, writesOf } from './data.js';
 

@@ -1,8 +1,8 @@
 /** Shows one store as a master and a replica, so that Sentinel clients can follow a failover. Both have the same keys. */
 
 import { formatAddress } from '../../net/address.js';
-import type { ServerContext } from '../../resp/client.js';
-import { TopologyWatcher } from '../../resp/topology/watcher.js';
+import type { ServerContext } from '../../resp-server/client.js';
+import { TopologyWatcher } from '../../resp-server/topology/watcher.js';
 import type { StoreStatus } from '../../status/status.js';
 import { OWN_PORT } from '../network/addresses.js';
 

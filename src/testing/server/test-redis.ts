@@ -2,14 +2,14 @@
 
 import type { Duplex } from 'node:stream';
 import { isDeepStrictEqual } from 'node:util';
+import { HoldfastError } from '../../base/errors.js';
+import { trueOrFalse } from '../../base/option-checks.js';
 import { testGlobal } from '../../base/test-global.js';
-import { HoldfastError } from '../../errors.js';
-import type { Keyspace } from '../../keyspace.js';
 import { native } from '../../native/addon.js';
 import { formatAddress } from '../../net/address.js';
-import { trueOrFalse } from '../../option-checks.js';
-import * as encode from '../../resp-codec/encode.js';
-import type { Store } from '../../store.js';
+import * as encode from '../../resp/codec/encode.js';
+import type { Keyspace } from '../../store/keyspace.js';
+import type { Store } from '../../store/store.js';
 import { durationMs } from '../clock/duration.js';
 import { keepImmediatesRunning } from '../clock/immediates.js';
 import { TestClock } from '../clock/index.js';

@@ -3,7 +3,7 @@
 import { messageOf } from '../../base/kinds.js';
 import { testGlobal } from '../../base/test-global.js';
 import { formatAddress } from '../../net/address.js';
-import { REDIS_PORT } from '../../redis-client/redis-address.js';
+import { REDIS_PORT } from '../../resp/client/redis-address.js';
 import { keepImmediatesRunning } from '../clock/immediates.js';
 import {
   type AddressPattern,

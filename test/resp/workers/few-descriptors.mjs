@@ -29,7 +29,7 @@ function takeAllDescriptors() {
 async function runStore(dir) {
   const clients = fork(import.meta.filename, { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] });
   const { open } = await import('../../../dist/index.js');
-  const { createRedis } = await import('../../../dist/ioredis.js');
+  const { createRedis } = await import('../../../dist/entries/ioredis.js');
   const result = {};
   const on = { clientDropped: ({ message }) => Object.assign(result, { message }) };
   const store = await open({ dir, snapshotLogBytes: 2 ** 20, resp: { port: 0 }, on });

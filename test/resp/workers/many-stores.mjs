@@ -1,6 +1,7 @@
 /** Opens and closes stores with a Redis client, and prints the greatest growth of the resident memory in bytes. */
+
+import { createRedis } from '../../../dist/entries/ioredis.js';
 import { open } from '../../../dist/index.js';
-import { createRedis } from '../../../dist/ioredis.js';
 
 async function useStore() {
   const store = await open();

@@ -1,6 +1,6 @@
 /** Looks into the archive after each change, and checks what a restore would give at that moment (rules B3, B6 and B9). */
-import { Archive } from '../../../src/archive/archive.js';
-import { isBase, ShardHistory, type Step } from '../../../src/archive/history.js';
+import { Archive } from '../../../src/cluster/archive/archive.js';
+import { isBase, ShardHistory, type Step } from '../../../src/cluster/archive/history.js';
 import {
   compareMarks,
   folders,
@@ -13,14 +13,14 @@ import {
   objectsIn,
   partsOf,
   type Timeline,
-} from '../../../src/archive/layout.js';
-import type { Objects, StoredStatus } from '../../../src/archive/objects.js';
-import type { CheckedBackupOptions } from '../../../src/archive/options.js';
-import { newestState } from '../../../src/archive/restore-plan.js';
-import { OWNER_STATUS } from '../../../src/archive/shapes.js';
+} from '../../../src/cluster/archive/layout.js';
+import type { Objects, StoredStatus } from '../../../src/cluster/archive/objects.js';
+import { newestState } from '../../../src/cluster/archive/restore-plan.js';
+import { OWNER_STATUS } from '../../../src/cluster/archive/shapes.js';
 import { entriesOf } from '../../../src/cluster/backup/replay.js';
-import type { RestoredStart, RestorePoint } from '../../../src/log/archive-origin.js';
-import type { FoundingRecord } from '../../../src/log/identity.js';
+import type { RestoredStart, RestorePoint } from '../../../src/disk/archive-origin.js';
+import type { FoundingRecord } from '../../../src/disk/identity.js';
+import type { CheckedBackupOptions } from '../../../src/options/backup.js';
 import type { SnapshotMark, Term } from '../../../src/raft/types.js';
 import { check } from '../checkers/violation.js';
 import type { World } from '../world.js';

@@ -1,9 +1,9 @@
 /** Deliberate defects in the uploads, the ownership, the restore and the retention. */
-import { Archive, type Plan } from '../../../src/archive/archive.js';
-import { ShardHistory } from '../../../src/archive/history.js';
-import { archiveError, Objects, unlessDamaged } from '../../../src/archive/objects.js';
-import { startAt } from '../../../src/archive/restore-plan.js';
-import { Expiry } from '../../../src/archive/retention.js';
+import { Archive, type Plan } from '../../../src/cluster/archive/archive.js';
+import { ShardHistory } from '../../../src/cluster/archive/history.js';
+import { archiveError, Objects, unlessDamaged } from '../../../src/cluster/archive/objects.js';
+import { startAt } from '../../../src/cluster/archive/restore-plan.js';
+import { Expiry } from '../../../src/cluster/archive/retention.js';
 import { Admission } from '../../../src/cluster/backup/admission.js';
 import { Backups } from '../../../src/cluster/backup/backups.js';
 import { FoundingCheck } from '../../../src/cluster/backup/founding-check.js';

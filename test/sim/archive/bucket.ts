@@ -1,7 +1,8 @@
 /** The storage of an archive in virtual time, with its outages. */
-import type { ObjectStorage, StoredObject } from '../../../src/archive/storage/storage.js';
-import { HoldfastError } from '../../../src/errors.js';
-import type { FoundingRecord } from '../../../src/log/identity.js';
+
+import { HoldfastError } from '../../../src/base/errors.js';
+import type { ObjectStorage, StoredObject } from '../../../src/cluster/archive/storage/storage.js';
+import type { FoundingRecord } from '../../../src/disk/identity.js';
 import type { Peer } from '../peer.js';
 import type { Process } from '../process.js';
 import type { World } from '../world.js';

@@ -1,7 +1,7 @@
 /** What happens to whole sites and to the archive, and what their operator does about it. */
-import { newestMark } from '../../../src/archive/layout.js';
-import { grantIdOf } from '../../../src/archive/one-writer.js';
-import { Timelines } from '../../../src/archive/timelines.js';
+import { newestMark } from '../../../src/cluster/archive/layout.js';
+import { grantIdOf } from '../../../src/cluster/archive/one-writer.js';
+import { Timelines } from '../../../src/cluster/archive/timelines.js';
 import { upkeepMsOf } from '../../../src/cluster/backup/uploads.js';
 import type { Failure } from '../../../src/cluster/protocol.js';
 import { check } from '../checkers/violation.js';

@@ -1,9 +1,9 @@
 /** Records all that any process has applied. A roll call or a power failure forks a history, and both branches stay known. */
 import { crc32 } from 'node:zlib';
-import { NO_ENTRY } from '../../../src/archive/layout.js';
+import { NO_ENTRY } from '../../../src/cluster/archive/layout.js';
 import type { ArchivedEntry } from '../../../src/cluster/backup/replay.js';
-import { restoredMark } from '../../../src/log/archive-origin.js';
-import type { FoundingRecord } from '../../../src/log/identity.js';
+import { restoredMark } from '../../../src/disk/archive-origin.js';
+import type { FoundingRecord } from '../../../src/disk/identity.js';
 import { native } from '../../../src/native/addon.js';
 import { generationOf, startOf } from '../../../src/raft/spread/generation.js';
 import type { Entry, SnapshotMark, Term } from '../../../src/raft/types.js';

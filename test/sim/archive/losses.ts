@@ -1,7 +1,13 @@
 /** The objects that the archive has lost, and which failures of a restore they explain (rule B6). */
-import type { ShardHistory, Step } from '../../../src/archive/history.js';
-import { compareMarks, NO_ENTRY, newestMark, partsOf, type Timeline } from '../../../src/archive/layout.js';
-import { type RestorePoint, restoredMark } from '../../../src/log/archive-origin.js';
+import type { ShardHistory, Step } from '../../../src/cluster/archive/history.js';
+import {
+  compareMarks,
+  NO_ENTRY,
+  newestMark,
+  partsOf,
+  type Timeline,
+} from '../../../src/cluster/archive/layout.js';
+import { type RestorePoint, restoredMark } from '../../../src/disk/archive-origin.js';
 import type { SnapshotMark } from '../../../src/raft/types.js';
 
 /** A log object, a snapshot or a part. */

@@ -1,9 +1,10 @@
 /** An operator who calls `store.members.recover()` on a survivor (section 2.17, rules H11, H13 and B6). */
+
+import { HoldfastError } from '../../../src/base/errors.js';
 import { codeOf, messageOf } from '../../../src/base/kinds.js';
 import { delay } from '../../../src/base/wait.js';
 import type { MemberRequest } from '../../../src/engine/member-requests.js';
 import { recoverOn } from '../../../src/engine/members.js';
-import { HoldfastError } from '../../../src/errors.js';
 import type { Peer } from '../peer.js';
 import type { Process } from '../process.js';
 import type { World } from '../world.js';

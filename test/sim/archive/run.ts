@@ -1,6 +1,7 @@
 /** Runs sites with one archive through their disasters. At the end all of them are lost, and have to come back. */
-import { compareMarks, newestMark } from '../../../src/archive/layout.js';
+
 import { decodeText } from '../../../src/cluster/app/client.js';
+import { compareMarks, newestMark } from '../../../src/cluster/archive/layout.js';
 import type { Argument } from '../../../src/native/addon.js';
 import { check } from '../checkers/violation.js';
 import type { Deployment } from '../lists/deployment.js';

@@ -2,7 +2,9 @@
  * Checks what the processes do with their archive, and what they say about it. It takes the place of the usual checkers,
  * which know only one cluster with one history.
  */
-import { Archive, type Plan } from '../../../src/archive/archive.js';
+
+import { codeOf, messageOf } from '../../../src/base/kinds.js';
+import { Archive, type Plan } from '../../../src/cluster/archive/archive.js';
 import {
   compareMarks,
   newestMark,
@@ -10,13 +12,12 @@ import {
   objectsIn,
   partsIn,
   type Timeline,
-} from '../../../src/archive/layout.js';
-import { SILENT_INTERVALS, writerOf } from '../../../src/archive/one-writer.js';
-import type { OpenArchive } from '../../../src/archive/thread.js';
-import { codeOf, messageOf } from '../../../src/base/kinds.js';
+} from '../../../src/cluster/archive/layout.js';
+import { SILENT_INTERVALS, writerOf } from '../../../src/cluster/archive/one-writer.js';
+import type { OpenArchive } from '../../../src/cluster/archive/thread.js';
 import { upkeepMsOf } from '../../../src/cluster/backup/uploads.js';
 import type { HostEvent } from '../../../src/cluster/protocol.js';
-import type { FoundingRecord } from '../../../src/log/identity.js';
+import type { FoundingRecord } from '../../../src/disk/identity.js';
 import type { WorkerSettings } from '../../../src/options/open.js';
 import type { Entry, SnapshotMark, Term } from '../../../src/raft/types.js';
 import { check } from '../checkers/violation.js';

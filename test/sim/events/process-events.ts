@@ -1,10 +1,10 @@
+import { HoldfastError } from '../../../src/base/errors.js';
 import { decodeText } from '../../../src/cluster/app/client.js';
 import { FIRST_NEWS_MS } from '../../../src/cluster/spread/events/shard-events.js';
-import { HoldfastError } from '../../../src/errors.js';
 import { native } from '../../../src/native/addon.js';
 import { type NativeSubscriber, Topic } from '../../../src/native/addon-subscriber.js';
 import type { LogIndex } from '../../../src/raft/types.js';
-import { decodeReplies } from '../../../src/resp-codec/reply.js';
+import { decodeReplies } from '../../../src/resp/codec/reply.js';
 import { check } from '../checkers/violation.js';
 import type { Peer } from '../peer.js';
 import type { Process } from '../process.js';

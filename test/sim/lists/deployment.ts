@@ -1,7 +1,7 @@
 /** A platform that runs identical processes: it starts, closes and replaces them, and publishes their addresses. */
 import { cpSync } from 'node:fs';
+import { limits } from '../../../src/base/limits.js';
 import type { Failure, WorkerSetup } from '../../../src/cluster/protocol.js';
-import { limits } from '../../../src/limits.js';
 import { splitAddress } from '../../../src/net/address.js';
 import type { PeerRole } from '../../../src/net/handshake.js';
 import type { LinkPeer } from '../../../src/net/link.js';

@@ -1,7 +1,8 @@
 /** The connections of one process, in place of the `Link` with its sockets. The `Network` carries their frames. */
+
+import { HoldfastError } from '../../../src/base/errors.js';
+import { limits } from '../../../src/base/limits.js';
 import type { PeerLinks } from '../../../src/cluster/worker/sockets-platform.js';
-import { HoldfastError } from '../../../src/errors.js';
-import { limits } from '../../../src/limits.js';
 import { type FrameKind, frameHeaderBytes, shardOfFrame } from '../../../src/net/codec/frame.js';
 import type { Hello } from '../../../src/net/handshake.js';
 import type { LinkOptions } from '../../../src/net/link.js';

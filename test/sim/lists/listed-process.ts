@@ -3,6 +3,7 @@
  * connects them as `src/cluster/worker/worker.ts` does, and opens and closes the store as `src/cluster/app/peer.ts` does.
  */
 
+import { limits } from '../../../src/base/limits.js';
 import { DiscoveredList } from '../../../src/cluster/discovery/discovered-list.js';
 import { FixedList } from '../../../src/cluster/discovery/peer-list.js';
 import { failureOf } from '../../../src/cluster/failure.js';
@@ -17,8 +18,7 @@ import { recoverableMembership } from '../../../src/cluster/spread/worker/recove
 import { Sockets, type SocketsOwner } from '../../../src/cluster/worker/sockets.js';
 import type { SocketsPlatform } from '../../../src/cluster/worker/sockets-platform.js';
 import { recoverSurvivor, type Survivor } from '../../../src/cluster/worker/survivor.js';
-import { limits } from '../../../src/limits.js';
-import { type FoundingRecord, Identity, readName } from '../../../src/log/identity.js';
+import { type FoundingRecord, Identity, readName } from '../../../src/disk/identity.js';
 import type { Served } from '../../../src/net/handshake.js';
 import { type Member, memberOf } from '../../../src/raft/configuration.js';
 import type { MemberId } from '../../../src/raft/types.js';

@@ -1,5 +1,5 @@
 /** The random faults of a deployment. The platform replaces each process that ends. */
-import { limits } from '../../../src/limits.js';
+import { limits } from '../../../src/base/limits.js';
 import type { Death } from '../disk.js';
 import type { Peer } from '../peer.js';
 import type { World } from '../world.js';

@@ -1,8 +1,8 @@
 // A keyspace under the fake timers of node:test. It is not closed, because its clock must not keep the process alive.
 import assert from 'node:assert/strict';
 import { mock } from 'node:test';
+import { createRedis } from '../../../dist/entries/ioredis.js';
 import { Keyspace, open } from '../../../dist/index.js';
-import { createRedis } from '../../../dist/ioredis.js';
 import { TestClock } from '../../../dist/testing/clock/index.js';
 
 const clock = new TestClock();

@@ -1,5 +1,5 @@
 //! `INFO` for scripts. It has the fields that describe the store, and omits those about connections and files,
-//! which only `src/resp/commands/info.ts` knows. A missing field is better than a value that a script would trust.
+//! which only `src/resp-server/commands/info.ts` knows. A missing field is better than a value that a script would trust.
 
 use crate::command::Args;
 use crate::command::args::is_option;

@@ -4,7 +4,7 @@ use crate::command::Args;
 use crate::command::args::is_option;
 use crate::status::Status;
 
-/// The commands that `src/resp/` implements, so that they have no row in the command table.
+/// The commands that `src/resp-server/` implements, so that they have no row in the command table.
 /// `test/scripts/commands.test.ts` compares the list with `COMMAND LIST`.
 const OF_SERVER: &str = "acl asking auth bgrewriteaof bgsave client cluster command config debug discard exec hello \
     holdfast.waitreplicas lastsave latency lolwut module monitor multi psubscribe psync punsubscribe quit \

@@ -1,10 +1,11 @@
 /** Reads the entries of one shard from an archive, without executing them. */
-import type { ShardHistory, Span, Step } from '../../../archive/history.js';
-import { compareMarks, newestMark, OBJECT_BYTES, type SnapshotObject } from '../../../archive/layout.js';
-import { completeTip } from '../../../archive/restore-plan.js';
-import type { StoredTimeline, Timelines } from '../../../archive/timelines.js';
+
 import { codeOf, messageOf } from '../../../base/kinds.js';
-import type { RestorePoint } from '../../../log/archive-origin.js';
+import type { RestorePoint } from '../../../disk/archive-origin.js';
+import type { ShardHistory, Span, Step } from '../../archive/history.js';
+import { compareMarks, newestMark, OBJECT_BYTES, type SnapshotObject } from '../../archive/layout.js';
+import { completeTip } from '../../archive/restore-plan.js';
+import type { StoredTimeline, Timelines } from '../../archive/timelines.js';
 import { timeOf } from '../../entry-payload.js';
 import { type ListedEntry, listEntry } from '../../members/log-listing.js';
 import { checkEntry, damagedEntry, entriesOf } from '../replay.js';

@@ -1,6 +1,7 @@
 /** Builds the texts that tell an operator how far an archive reaches, and which writes a restore would lose. */
-import { newestMark } from '../../../archive/layout.js';
+
 import { native } from '../../../native/addon.js';
+import { newestMark } from '../../archive/layout.js';
 import type { ArchivedShard, Clocks, TimedSpan } from './archived-shard.js';
 import { STEP_MS } from './crossings.js';
 import { type Position, timeText } from './moments.js';

@@ -1,5 +1,5 @@
 /** Finds where the wall clock in a log passes a given time. A clock that was wrong for a while passes it more than once. */
-import type { Step } from '../../../archive/history.js';
+import type { Step } from '../../archive/history.js';
 import type { ArchivedEntry } from '../replay.js';
 
 /** A log object as a part of a history. */

@@ -1,8 +1,8 @@
 /** Exports an archive's state at a point in time as an RDB file. */
 import { resolve } from 'node:path';
-import { ioError } from '../../../errors.js';
+import { ioError } from '../../../base/errors.js';
+import { NewFile } from '../../../platform/new-file.js';
 import { joinFiles } from '../../../rdb/join.js';
-import { NewFile } from '../../../rdb/new-file.js';
 import { DEFAULT_RDB_VERSION, needsNewerVersion, saveSnapshot, takeSnapshot } from '../../../rdb/save.js';
 import type { Watched } from '../../../rdb/watched.js';
 import { bytesOf } from '../replay.js';

@@ -1,11 +1,12 @@
 /** Resolves the point in time that an operator has requested to a restorable state of each shard. */
-import type { Step } from '../../../archive/history.js';
-import { archiveError } from '../../../archive/objects.js';
+
+import { HoldfastError } from '../../../base/errors.js';
 import { codeOf, messageOf } from '../../../base/kinds.js';
-import { HoldfastError } from '../../../errors.js';
-import type { RestorePoint } from '../../../log/archive-origin.js';
+import type { RestorePoint } from '../../../disk/archive-origin.js';
 import { native } from '../../../native/addon.js';
 import type { LogIndex } from '../../../raft/types.js';
+import type { Step } from '../../archive/history.js';
+import { archiveError } from '../../archive/objects.js';
 import { damagedSnapshot, objectsOf } from '../replay.js';
 import { ArchivedShard, logsIn, type TimedSpan } from './archived-shard.js';
 import type { LogStep } from './crossings.js';

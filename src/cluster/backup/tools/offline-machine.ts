@@ -1,7 +1,8 @@
 /** A state machine without a cluster, into which the tools replay a shard of an archive. */
-import type { Step } from '../../../archive/history.js';
+
 import { native } from '../../../native/addon.js';
 import { checkLimits } from '../../../native/collection-limits.js';
+import type { Step } from '../../archive/history.js';
 import { processClock } from '../../clock.js';
 import type { SnapshotIo } from '../../shard/platform.js';
 import { StateMachine } from '../../shard/state-machine.js';

@@ -1,15 +1,16 @@
 /** Checks that an archive can be restored, before a disaster depends on it. */
-import { Archive } from '../../../archive/archive.js';
-import { isBase, type Step } from '../../../archive/history.js';
-import { type LogObject, partsOf, type SnapshotObject } from '../../../archive/layout.js';
-import type { Objects } from '../../../archive/objects.js';
-import { completeTips } from '../../../archive/restore-plan.js';
-import type { Timelines } from '../../../archive/timelines.js';
+
 import { codeOf, messageOf } from '../../../base/kinds.js';
 import { shortageOf } from '../../../base/shortage.js';
-import type { RestorePoint } from '../../../log/archive-origin.js';
+import type { RestorePoint } from '../../../disk/archive-origin.js';
 import { digest } from '../../../rdb/index.js';
 import type { Watched } from '../../../rdb/watched.js';
+import { Archive } from '../../archive/archive.js';
+import { isBase, type Step } from '../../archive/history.js';
+import { type LogObject, partsOf, type SnapshotObject } from '../../archive/layout.js';
+import type { Objects } from '../../archive/objects.js';
+import { completeTips } from '../../archive/restore-plan.js';
+import type { Timelines } from '../../archive/timelines.js';
 import type { SnapshotIo } from '../../shard/platform.js';
 import { objectsOf } from '../replay.js';
 import { type ArchivedShard, batchesOf } from './archived-shard.js';

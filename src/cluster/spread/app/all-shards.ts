@@ -5,11 +5,12 @@
  *
  * Each function sends its requests before its first `await`, which preserves the order of a Redis client's reads.
  */
+
+import { HoldfastError } from '../../../base/errors.js';
 import { addressedArgv, type Request } from '../../../commands/executor.js';
-import { HoldfastError } from '../../../errors.js';
 import { native } from '../../../native/addon.js';
-import * as encode from '../../../resp-codec/encode.js';
-import { decodeReply, splitArray } from '../../../resp-codec/reply.js';
+import * as encode from '../../../resp/codec/encode.js';
+import { decodeReply, splitArray } from '../../../resp/codec/reply.js';
 import type { Decode, ShardClient } from '../../app/client.js';
 import { processClock } from '../../clock.js';
 

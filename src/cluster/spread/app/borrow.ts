@@ -1,10 +1,10 @@
 /** Borrowing: temporarily replicates a shard to this process, for work that needs all of its keys (rule H1). */
 
+import { HoldfastError } from '../../../base/errors.js';
 import { sleep } from '../../../base/timers.js';
 import { untilAborted } from '../../../base/wait.js';
 import type { ShardId } from '../../../engine/router.js';
 import { TRANSFERS_PER_MOVE_MAX } from '../../../engine/spread/move-watch.js';
-import { HoldfastError } from '../../../errors.js';
 import type { SaveFormat } from '../../../rdb/spread-files.js';
 import type { Watched } from '../../../rdb/watched.js';
 import { decodeText } from '../../app/client.js';

@@ -1,12 +1,12 @@
 /** Completes a change feed's page with changes fetched from the leaders of shards that this process does not host. */
 
+import { HoldfastError } from '../../../base/errors.js';
 import { clearTimeout, setTimeout } from '../../../base/timers.js';
 import { type Deferred, deferred, within } from '../../../base/wait.js';
+import { Reader } from '../../../commands/feeds/local-sources.js';
 import type { ReadOnLeader } from '../../../commands/spread-reads.js';
-import { HoldfastError } from '../../../errors.js';
-import { Reader } from '../../../feeds/local-sources.js';
-import * as encode from '../../../resp-codec/encode.js';
-import { decodeReply } from '../../../resp-codec/reply.js';
+import * as encode from '../../../resp/codec/encode.js';
+import { decodeReply } from '../../../resp/codec/reply.js';
 
 /** The position after a change, and its key. The last row of a page has only the position of the next page. */
 type Row = readonly Buffer[];

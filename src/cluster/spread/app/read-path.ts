@@ -1,7 +1,8 @@
 /** The read path under partial replication. Reads that no lease allows locally go to the leader (rule H2). */
+
+import type { HoldfastError } from '../../../base/errors.js';
 import type { ReadStrategy, Request } from '../../../commands/executor.js';
 import type { LeaderReads } from '../../../commands/spread-reads.js';
-import type { HoldfastError } from '../../../errors.js';
 import { decodeBytes, decodeText, ShardClient } from '../../app/client.js';
 import {
   clientsOf,

@@ -1,5 +1,6 @@
 /** Saves under partial replication: writes a temporary file per shard, then merges them into one RDB file. */
 import { resolve } from 'node:path';
+import { ioError } from '../../../base/errors.js';
 import { codeOf } from '../../../base/kinds.js';
 import type { LocalData } from '../../../engine/engine.js';
 import {
@@ -9,12 +10,11 @@ import {
   type StoreSaveResult,
 } from '../../../engine/saves.js';
 import { checkCopyIsComplete } from '../../../engine/upstream-status.js';
-import { ioError } from '../../../errors.js';
 import { native } from '../../../native/addon.js';
+import { NewFile } from '../../../platform/new-file.js';
 import { consistencyOf, MISSING_SHARDS, PER_SHARD_FIELD } from '../../../rdb/consistency.js';
 import { digest, type SaveOptions } from '../../../rdb/index.js';
 import { joinFiles } from '../../../rdb/join.js';
-import { NewFile } from '../../../rdb/new-file.js';
 import { checkVersion, DEFAULT_RDB_VERSION, saveSnapshot, takeSnapshot } from '../../../rdb/save.js';
 import { checkMayReplace } from '../../../rdb/spread-files.js';
 import type { Borrower } from './borrow.js';

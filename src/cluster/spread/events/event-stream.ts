@@ -7,8 +7,9 @@
  *
  * The guest opens a stream by sending sequence number 0. If a frame is lost, the guest opens a new stream.
  */
+
+import { protocolError } from '../../../base/errors.js';
 import type { ShardId } from '../../../engine/router.js';
-import { protocolError } from '../../../errors.js';
 import { beginFrame, endFrame, FrameKind } from '../../../net/codec/frame.js';
 import type { MemberId } from '../../../raft/types.js';
 import type { Network } from '../../transport.js';

@@ -1,4 +1,4 @@
-import { protocolError } from '../../../errors.js';
+import { protocolError } from '../../../base/errors.js';
 import type { NativeForwarding } from '../../../native/addon-spread.js';
 import type { MemberId } from '../../../raft/types.js';
 import { type Channel, EventStream, Side, type StreamFrame, sendEnd } from './event-stream.js';

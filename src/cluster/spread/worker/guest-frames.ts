@@ -5,9 +5,10 @@
  *     reads:     count round | count firstId | request chunk
  *     outcomes:  u8 isRead | count key | count index | u32 offset | u32 total | bytes
  */
+
+import { protocolError } from '../../../base/errors.js';
+import { ByteReader, viewOf } from '../../../disk/byte-cursor.js';
 import type { ShardId } from '../../../engine/router.js';
-import { protocolError } from '../../../errors.js';
-import { ByteReader, viewOf } from '../../../log/byte-cursor.js';
 import { beginFrame, endFrame, FrameKind } from '../../../net/codec/frame.js';
 import {
   decodeOutcome,

@@ -1,8 +1,8 @@
+import { HoldfastError } from '../../../base/errors.js';
 import { messageOf } from '../../../base/kinds.js';
 import { deferred } from '../../../base/wait.js';
 import type { ShardId } from '../../../engine/router.js';
 import { checkCopyIsComplete } from '../../../engine/upstream-status.js';
-import { HoldfastError } from '../../../errors.js';
 import { type NativeSnapshot, native } from '../../../native/addon.js';
 import type { Milliseconds, ReadState, Term } from '../../../raft/types.js';
 import { resultOf, translated } from '../../../rdb/native-jobs.js';

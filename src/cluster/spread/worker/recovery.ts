@@ -2,6 +2,9 @@
  * `store.members.recover()` under partial replication, where each shard that has lost its majority is recovered
  * separately (rules H11 and H13).
  */
+
+import { HoldfastError } from '../../../base/errors.js';
+import type { FoundingRecord, Identity } from '../../../disk/identity.js';
 import type {
   LeaderlessRequest,
   MemberReply,
@@ -9,8 +12,6 @@ import type {
   RecoverRequest,
 } from '../../../engine/member-requests.js';
 import type { PlannedRecovery, Survey } from '../../../engine/spread-requests.js';
-import { HoldfastError } from '../../../errors.js';
-import type { FoundingRecord, Identity } from '../../../log/identity.js';
 import { native } from '../../../native/addon.js';
 import { type Configuration, type Member, revisionOf } from '../../../raft/configuration.js';
 import { generationOf, startOf } from '../../../raft/spread/generation.js';

@@ -5,9 +5,9 @@
  *     saveReply:    count serial | u8 state | count sizeBytes | bytes
  */
 
+import { protocolError } from '../../../base/errors.js';
+import type { ByteReader } from '../../../disk/byte-cursor.js';
 import type { ShardId } from '../../../engine/router.js';
-import { protocolError } from '../../../errors.js';
-import type { ByteReader } from '../../../log/byte-cursor.js';
 import { beginFrame, endFrame, FrameKind } from '../../../net/codec/frame.js';
 import type { Raft } from '../../../raft/raft.js';
 import type { Milliseconds } from '../../../raft/types.js';

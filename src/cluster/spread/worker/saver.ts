@@ -6,11 +6,11 @@
 import { randomInt } from 'node:crypto';
 import { open } from 'node:fs/promises';
 import type { MessagePort } from 'node:worker_threads';
+import { HoldfastError, ioError } from '../../../base/errors.js';
 import { sleep } from '../../../base/timers.js';
-import { HoldfastError, ioError } from '../../../errors.js';
 import { ThreadLink } from '../../../native/thread-link.js';
+import { writeAll } from '../../../platform/new-file.js';
 import type { MemberId, Milliseconds } from '../../../raft/types.js';
-import { writeAll } from '../../../rdb/new-file.js';
 import type { SaveFormat } from '../../../rdb/spread-files.js';
 import { processClock } from '../../clock.js';
 import type { SaveCalls, SaveJob } from '../../spread-protocol.js';

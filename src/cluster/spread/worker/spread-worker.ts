@@ -1,5 +1,5 @@
 /** The shard worker's components under partial replication. See `Layout` in `cluster/worker/worker.ts`. */
-import type { FoundingRecord } from '../../../log/identity.js';
+import type { FoundingRecord } from '../../../disk/identity.js';
 import type { WorkerSettings } from '../../../options/open.js';
 import type { Configuration } from '../../../raft/configuration.js';
 import { tooFewMembersText } from '../../../status/spread.js';

@@ -1,0 +1,293 @@
+/**
+ * The objects of an archive and their names. Names encode the links between objects, so following a chain only takes a
+ * listing.
+ *
+ *     archive-id                                   the format and the random id
+ *     timelines/N                                  a Timeline
+ *     grants/N-CLUSTER                             the operator allows this cluster to begin timeline N
+ *     history/N/status/NUMBER                      an OwnerStatus
+ *     history/N/shard-S/log/END-FROM-TIME-…        the entries after FROM up to END, as one LZ4 block
+ *     history/N/shard-S/snapshots/END-TIME-…       a snapshot at END, stored after its parts
+ *     history/N/shard-S/parts/ID-NUMBER            8 MiB of the RDB file of a snapshot
+ */
+import { limits } from '../../base/limits.js';
+import { type RestoredStart, restoredMark } from '../../disk/archive-origin.js';
+import type { FoundingRecord } from '../../disk/identity.js';
+import type { SnapshotMark } from '../../raft/types.js';
+import { ARCHIVE_ID, METADATA_BYTES_MAX, type StoredObject } from './storage/storage.js';
+
+/** The target size of a log object, and the size of a snapshot part. */
+export const OBJECT_BYTES = 8 * 1024 * 1024;
+/** The maximum uncompressed size of a log object. Its last entry may cross {@link OBJECT_BYTES}. */
+const LOG_BYTES_MAX = OBJECT_BYTES + limits.frameBytesMax;
+/** Limit on the parts of all snapshots of one shard and timeline (8 TiB). It bounds the part names we generate. */
+const PARTS_MAX = 2 ** 20;
+/** The status period: the owner stores a status once per this many upload intervals. */
+export const STATUS_INTERVALS = 3;
+
+/** The mark before the first entry of a log. */
+export const NO_ENTRY: SnapshotMark = { index: 0, term: 0 };
+
+/** The process that has stored a timeline or a status. */
+export interface Writer {
+  /** The name of the peer, and its option `backup.intervalMs`. */
+  readonly name: string;
+  readonly intervalMs: number;
+  /** The random id of the process's run. A new cluster that fences the previous writer uses its cluster id instead. */
+  readonly runId: string;
+  /** Identifies the data directory until the machine reboots. A copy has a different id. Missing without `dir`. */
+  readonly directoryId?: string | undefined;
+}
+
+/** The history that one cluster has written, with the settings on which its replay depends. */
+export interface Timeline
+  extends Pick<FoundingRecord, 'shards' | 'limits' | 'version' | 'hashSecret' | 'logId'> {
+  /** Timelines are numbered from 1. The highest number is the current timeline. */
+  readonly number: number;
+  /** The cluster that uploads to it. Missing after `rewind`, so that the next empty cluster need not wait. */
+  readonly owner?: Writer & { readonly clusterId: string };
+  /** The initial state: no keys, existing data that must first be uploaded as snapshots, or a restore point. */
+  readonly start: 'empty' | 'snapshots' | RestoredStart;
+  /** If `start` is `snapshots`: the owner's highest term at the start. Nothing else records it before a status. */
+  readonly term?: number | undefined;
+}
+
+/** A shard's commit and upload progress at the time of a status. */
+export interface ShardMarks {
+  /**
+   * The last committed entry. `termCrc` is the CRC-32 of its term's first entry, which tells apart two copies of a
+   * directory that have used the same term.
+   */
+  readonly applied: SnapshotMark & { readonly termCrc?: number | undefined };
+  /** The last entry that was uploaded. */
+  readonly archived: SnapshotMark;
+  /** The entry that was committed one status earlier. Continuing from an older state needs an operator's consent. */
+  readonly due: SnapshotMark;
+}
+
+/** The heartbeat of the owner. Statuses are numbered and never overwritten, so they also form a lease (rule B4). */
+export interface OwnerStatus extends Writer {
+  /** The wall clock of the writer. */
+  readonly atMs: number;
+  /** Set if a new cluster stored this status as a copy to fence the old writer: when the original was stored. */
+  readonly renewedAtMs?: number | undefined;
+  /** Set if the status to be copied for fencing was missing or damaged. An empty `shards` then proves nothing. */
+  readonly hasLostMarks?: boolean | undefined;
+  /** How long the writer has been without a known leader of shard 0. */
+  readonly leaderlessMs: number;
+  /** Whether the whole cluster closed cleanly. A successor then need not wait, unless it saw the cluster running. */
+  readonly isClosed: boolean;
+  readonly shards: readonly ShardMarks[];
+}
+
+/** A shard in a timeline. */
+export interface Place {
+  readonly timeline: number;
+  readonly shard: number;
+}
+
+/** The metadata encoded in a log object's name. */
+export interface LogFacts {
+  /** `from` is the entry before the object's first entry, and `end` is its last entry. */
+  readonly from: SnapshotMark;
+  readonly end: SnapshotMark;
+  /** The highest wall-clock time in its entries. */
+  readonly wallMs: number;
+  /** The CRC-32 of its last entry (rule B3). */
+  readonly endCrc: number;
+  /** The uncompressed size of its entries. `bytes` in a listing is the stored size. */
+  readonly sizeBytes: number;
+}
+
+/** The metadata encoded in a snapshot's name. */
+export interface SnapshotFacts {
+  /** Its last entry, and the wall clock in that entry. */
+  readonly end: SnapshotMark;
+  readonly wallMs: number;
+  /** The CRC-32 of that entry, or 0 if the log no longer had it (rule B3). */
+  readonly endCrc: number;
+  /** Random, because two attempts at the same entry can have different bytes. */
+  readonly id: number;
+  readonly parts: number;
+  /** The size of all parts. */
+  readonly sizeBytes: number;
+}
+
+/** A stored log object. */
+export interface LogObject extends StoredObject, Place, LogFacts {
+  readonly kind: 'log';
+}
+
+/** A complete snapshot. */
+export interface SnapshotObject extends StoredObject, Place, SnapshotFacts {
+  readonly kind: 'snapshot';
+}
+
+/** Orders marks as elections order logs: by term, and then by index. The greater one belongs to the newer history. */
+export function compareMarks(left: SnapshotMark, right: SnapshotMark): number {
+  return left.term - right.term || left.index - right.index;
+}
+
+/** Returns the greatest of the marks, or {@link NO_ENTRY}. */
+export function newestMark(...marks: (SnapshotMark | undefined)[]): SnapshotMark {
+  return marks.reduce<SnapshotMark>(
+    (best, mark) => (mark && compareMarks(mark, best) > 0 ? mark : best),
+    NO_ENTRY,
+  );
+}
+
+/** Returns the mark after which the log of a shard can begin in a timeline, or undefined if it needs a snapshot first. */
+export function startOf({ start }: Pick<Timeline, 'start'>, shard: number): SnapshotMark | undefined {
+  if (start === 'snapshots') return undefined;
+  return start === 'empty' ? NO_ENTRY : restoredMark(start, shard);
+}
+
+/** Returns the term in which a timeline has begun. */
+export function firstTermOf({ start, term = 0 }: Timeline): number {
+  return typeof start === 'string' ? term : start.term;
+}
+
+/** Pads numbers to a fixed width, so that names sort in numeric order. */
+const padded = (value: number, digits = 16): string => String(value).padStart(digits, '0');
+const markText = ({ term, index }: SnapshotMark): string => `${padded(term)}-${padded(index)}`;
+const historyOf = (timeline: number): string => `history/${padded(timeline, 8)}/`;
+const shardOf = ({ timeline, shard }: Place): string => `${historyOf(timeline)}shard-${shard}/`;
+
+/** The folders, each with the final `/`. */
+export const folders = {
+  timelines: 'timelines/',
+  probes: 'probes/',
+  histories: 'history/',
+  history: historyOf,
+  status: (timeline: number) => `${historyOf(timeline)}status/`,
+  log: (place: Place) => `${shardOf(place)}log/`,
+  snapshots: (place: Place) => `${shardOf(place)}snapshots/`,
+  parts: (place: Place) => `${shardOf(place)}parts/`,
+} as const;
+
+/** The names of the objects. */
+export const names = {
+  archive: ARCHIVE_ID,
+  timeline: (number: number) => `${folders.timelines}${padded(number, 8)}`,
+  grant: (timeline: number, clusterId: string) => `grants/${padded(timeline, 8)}-${clusterId}`,
+  status: (timeline: number, number: number) => `${folders.status(timeline)}${padded(number)}`,
+  /** Sorts after all objects of a timeline. */
+  afterHistory: (timeline: number) => `${historyOf(timeline)}~~`,
+  /** Sorts just before the log objects that end at `mark`. */
+  beforeLog: (place: Place, mark: SnapshotMark) => `${folders.log(place)}${markText(mark)}`,
+  log: (place: Place, { from, end, wallMs, endCrc, sizeBytes }: LogFacts) =>
+    `${folders.log(place)}${markText(end)}-${from.term}-${from.index}-${wallMs}-${endCrc}-${sizeBytes}`,
+  snapshot: (place: Place, { end, wallMs, endCrc, id, parts, sizeBytes }: SnapshotFacts) =>
+    `${folders.snapshots(place)}${markText(end)}-${wallMs}-${endCrc}-${id}-${parts}-${sizeBytes}`,
+  part: (place: Place, id: number, number: number) => `${folders.parts(place)}${id}-${padded(number, 8)}`,
+} as const;
+
+/** Returns the names of the parts of a snapshot. */
+export function partsOf(snapshot: SnapshotObject): string[] {
+  return Array.from({ length: snapshot.parts }, (_, number) => names.part(snapshot, snapshot.id, number));
+}
+
+/** Returns the uncompressed size of a log object, or undefined if `name` is not a valid name for one. */
+export function logSizeOf(name: string): number | undefined {
+  const [object] = objectsIn([{ name, bytes: 0, storedAtMs: 0 }]);
+  return object?.kind === 'log' ? object.sizeBytes : undefined;
+}
+
+/** Returns the limit for the stored size of an object, without its checksum. */
+export function bytesMaxOf(name: string): number {
+  const logBytes = logSizeOf(name);
+  // Incompressible data grows by at most this much (`LZ4_COMPRESSBOUND`).
+  if (logBytes !== undefined) return logBytes + Math.floor(logBytes / 255) + 16;
+  return /^history\/\d+\/shard-\d+\/parts\//.test(name) ? OBJECT_BYTES : METADATA_BYTES_MAX;
+}
+
+/** Returns the numbers in the last part of a name, or undefined if it does not consist of `count` safe integers. */
+function numbersOf({ name }: StoredObject, count: number): number[] | undefined {
+  const fields = name.slice(name.lastIndexOf('/') + 1).split('-');
+  const numbers = fields.map((field) => (/^\d+$/.test(field) ? Number(field) : Number.NaN));
+  return numbers.length === count && numbers.every(Number.isSafeInteger) ? numbers : undefined;
+}
+
+/**
+ * Returns the timelines or statuses in a listing, each with the number in its name. Like the other parsers, it accepts
+ * only names exactly as {@link names} writes them. A stray `timelines/1` sorts last, and would otherwise be mistaken
+ * for the newest timeline.
+ */
+export function numbered(listing: readonly StoredObject[]): (StoredObject & { readonly number: number })[] {
+  return listing
+    .filter(({ name }) => /^(?:timelines\/\d{8}|history\/\d{8}\/status\/\d{16})$/.test(name))
+    .flatMap((object) => numbersOf(object, 1)?.map((number) => ({ ...object, number })) ?? []);
+}
+
+/** Returns the parts in a listing, each with the id of its snapshot. */
+export function partsIn(listing: readonly StoredObject[]): (StoredObject & { readonly id: number })[] {
+  return listing.flatMap((object) => {
+    const [id] = (/\/parts\/\d+-\d{8}$/.test(object.name) && numbersOf(object, 2)) || [];
+    return id === undefined ? [] : { ...object, id };
+  });
+}
+
+/** Returns the timeline number of each object in a listing of `history/`, ignoring snapshot parts and status 0. */
+export function timelinesIn(listing: readonly StoredObject[]): number[] {
+  const pattern = /^history\/(\d{8})\/(?:status\/0*[1-9]|shard-\d+\/(?:log|snapshots)\/\d)/;
+  return listing.flatMap(({ name }) => pattern.exec(name)?.slice(1).map(Number) ?? []);
+}
+
+/** Returns the log objects of one shard in a listing. */
+export function logsIn(listing: readonly StoredObject[], { timeline, shard }: Place): LogObject[] {
+  return listing.flatMap((object) => {
+    const numbers = numbersOf(object, 7);
+    const [term = 0, index = 0, fromTerm = 0, fromIndex = 0, wallMs = 0, endCrc = 0, sizeBytes = 0] =
+      numbers ?? [];
+    // An object without entries would be its own predecessor.
+    if (numbers === undefined || fromIndex >= index || wallMs > limits.dateMsMax) return [];
+    if (sizeBytes > LOG_BYTES_MAX) return [];
+    const from = { term: fromTerm, index: fromIndex };
+    const log: LogObject = {
+      ...object,
+      kind: 'log',
+      timeline,
+      shard,
+      from,
+      end: { term, index },
+      wallMs,
+      endCrc,
+      sizeBytes,
+    };
+    return names.log(log, log) === object.name ? log : [];
+  });
+}
+
+/**
+ * Returns the snapshots of one shard in a listing. Callers build the names of all their parts, so snapshots beyond
+ * {@link PARTS_MAX} are ignored, those with the most parts first.
+ */
+export function snapshotsIn(listing: readonly StoredObject[], place: Place): SnapshotObject[] {
+  const snapshots = listing.flatMap((object) => snapshotOf(object, place) ?? []);
+  const accepted = new Set<SnapshotObject>();
+  let parts = 0;
+  for (const snapshot of snapshots.toSorted((left, right) => left.parts - right.parts)) {
+    parts += snapshot.parts;
+    if (parts <= PARTS_MAX) accepted.add(snapshot);
+  }
+  return snapshots.filter((snapshot) => accepted.has(snapshot));
+}
+
+function snapshotOf(object: StoredObject, { timeline, shard }: Place): SnapshotObject | undefined {
+  const numbers = numbersOf(object, 7);
+  const [term = 0, index = 0, wallMs = 0, endCrc = 0, id = 0, parts = 0, sizeBytes = 0] = numbers ?? [];
+  if (numbers === undefined || wallMs > limits.dateMsMax || sizeBytes > parts * OBJECT_BYTES)
+    return undefined;
+  const facts = { end: { term, index }, wallMs, endCrc, id, parts, sizeBytes };
+  const snapshot: SnapshotObject = { ...object, ...facts, kind: 'snapshot', timeline, shard };
+  return names.snapshot(snapshot, snapshot) === object.name ? snapshot : undefined;
+}
+
+/** Returns the log objects and snapshots of any timeline and shard in a listing. */
+export function objectsIn(listing: readonly StoredObject[]): (LogObject | SnapshotObject)[] {
+  return listing.flatMap((object) => {
+    const [, timeline, shard] = /^history\/(\d{8})\/shard-(\d+)\//.exec(object.name) ?? [];
+    const place = { timeline: Number(timeline), shard: Number(shard) };
+    return [...logsIn([object], place), ...snapshotsIn([object], place)];
+  });
+}

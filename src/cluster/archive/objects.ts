@@ -1,0 +1,188 @@
+/** Stores and reads the objects of one archive, each with a checksum. Log objects are compressed. */
+import { crc32 } from 'node:zlib';
+import { HoldfastError } from '../../base/errors.js';
+import type { Shape } from '../../base/json-shape.js';
+import { codeOf, messageOf } from '../../base/kinds.js';
+import { native } from '../../native/addon.js';
+import {
+  bytesMaxOf,
+  folders,
+  logSizeOf,
+  names,
+  numbered,
+  type OwnerStatus,
+  type Timeline,
+  timelinesIn,
+} from './layout.js';
+import { OWNER_STATUS, parseJson, timelineShape } from './shapes.js';
+import type { ObjectStorage } from './storage/storage.js';
+
+/** Each object ends with a line of eight hexadecimal digits, so that the small ones remain readable text. */
+export const CHECKSUM_BYTES = 10;
+
+/** The newest status of a timeline. */
+export interface StoredStatus extends OwnerStatus {
+  readonly number: number;
+  readonly storedAtMs: number;
+}
+
+/** Returns the error for an archive that cannot be used until an operator acts. */
+export function archiveError(message: string): HoldfastError {
+  return new HoldfastError('ARCHIVE', message);
+}
+
+/** For `catch`: turns the error for a damaged object into undefined. */
+export function unlessDamaged(error: unknown): undefined {
+  if (codeOf(error) !== 'ARCHIVE') throw error;
+}
+
+/** The remedy for an object that a restore needs, and that is missing or damaged. */
+export const PUT_BACK_OR_REWIND =
+  'Put the files back, or accept the loss with `holdfast backups rewind --latest`';
+
+/** Returns the error for a damaged or lost newest timeline. Suggests `rewind` only if an earlier timeline exists. */
+export function timelineError(text: string, hasEarlier: boolean): HoldfastError {
+  return archiveError(`${text}. ${hasEarlier ? PUT_BACK_OR_REWIND : 'Put it back, or use an empty archive'}`);
+}
+
+/** The objects of the archive with the id `id`. */
+export class Objects {
+  readonly storage: ObjectStorage;
+  /** The location of the archive, for errors. */
+  readonly to: string;
+  readonly id: string;
+
+  constructor(storage: ObjectStorage, to: string, id: string) {
+    this.storage = storage;
+    this.to = to;
+    this.id = id;
+  }
+
+  /** The checksum also covers the archive id and the name, to detect renamed objects and those of other archives. */
+  #checksum(name: string, content: Uint8Array): Buffer {
+    const sum = crc32(content, crc32(`${this.id}/${name}`));
+    return Buffer.from(`\n${sum.toString(16).padStart(8, '0')}\n`);
+  }
+
+  /** Stores an object. Resolves to false if the name already exists with different content. */
+  async put(name: string, content: Uint8Array): Promise<boolean> {
+    const logBytes = logSizeOf(name);
+    // Reject a size that a restore would refuse, so that the failure shows at upload time.
+    if (logBytes === undefined ? content.length > bytesMaxOf(name) : content.length !== logBytes)
+      throw archiveError(
+        `${this.to}/${name} would have ${content.length} bytes, which a restore would refuse`,
+      );
+    if (logBytes === undefined) return this.#putStored(name, content);
+    if (await this.#putStored(name, native.lz4Compress(content))) return true;
+    // A peer on another platform or release may have compressed the same entries to different bytes.
+    return (await this.find(name).catch(unlessDamaged))?.equals(content) ?? false;
+  }
+
+  #putStored(name: string, stored: Uint8Array): Promise<boolean> {
+    return this.storage.put(name, Buffer.concat([stored, this.#checksum(name, stored)]));
+  }
+
+  /** Resolves to the uncompressed content, or undefined if the object does not exist. Rejects with `ARCHIVE` if it is damaged. */
+  async find(name: string): Promise<Buffer | undefined> {
+    const stored = await this.#findStored(name);
+    const logBytes = logSizeOf(name);
+    if (stored === undefined || logBytes === undefined) return stored;
+    const content = native.lz4Decompress(stored, logBytes);
+    if (content !== null) return content;
+    throw archiveError(`${this.to}/${name} is damaged: it does not decompress to ${logBytes} bytes`);
+  }
+
+  async #findStored(name: string): Promise<Buffer | undefined> {
+    const bytes = await this.storage.get(name, bytesMaxOf(name) + CHECKSUM_BYTES);
+    if (bytes === undefined) return undefined;
+    const content = bytes.subarray(0, Math.max(0, bytes.length - CHECKSUM_BYTES));
+    if (this.#checksum(name, content).equals(bytes.subarray(content.length))) return content;
+    throw archiveError(`${this.to}/${name} is damaged, or belongs to another archive`);
+  }
+
+  /** Rejects with `ARCHIVE` if the object is missing or damaged. */
+  async get(name: string): Promise<Buffer> {
+    const content = await this.find(name);
+    if (content === undefined) throw archiveError(`${this.to}/${name} is missing`);
+    return content;
+  }
+
+  putJson(name: string, value: unknown): Promise<boolean> {
+    return this.put(name, Buffer.from(JSON.stringify(value)));
+  }
+
+  /** Like {@link find}. An object that does not have this shape counts as damaged. */
+  async findJson<T>(name: string, shape: Shape<T>): Promise<T | undefined> {
+    const content = await this.find(name);
+    if (content === undefined) return undefined;
+    const parsed = parseJson(content, shape);
+    if ('value' in parsed) return parsed.value;
+    throw archiveError(`${this.to}/${name} is damaged: ${parsed.reason}`);
+  }
+
+  /** Rejects with `ARCHIVE` if the timeline is missing or damaged. */
+  async timeline(number: number): Promise<Timeline> {
+    const timeline = await this.findJson(names.timeline(number), timelineShape(number));
+    if (timeline === undefined) throw archiveError(`${this.to}/${names.timeline(number)} is missing`);
+    return timeline;
+  }
+
+  /** Returns the current timeline and when it was stored, or undefined if the archive is empty. */
+  async newestTimeline(): Promise<{ readonly timeline: Timeline; readonly storedAtMs: number } | undefined> {
+    const all = numbered(await this.storage.list(folders.timelines));
+    const newest = all.at(-1);
+    if (newest === undefined) return undefined;
+    const timeline = await this.timeline(newest.number).catch((error) => {
+      throw codeOf(error) === 'ARCHIVE' ? timelineError(messageOf(error), all.length > 1) : error;
+    });
+    return { timeline, storedAtMs: newest.storedAtMs };
+  }
+
+  /**
+   * Returns the highest timeline after `present` that has objects in `history/` but none in `timelines/`, if any.
+   * Either the timeline object was lost, or the archive was emptied and its owner kept uploading briefly before it
+   * noticed.
+   */
+  async lostTimeline(present: number): Promise<number | undefined> {
+    const last = timelinesIn(await this.storage.list(folders.histories, names.afterHistory(present))).at(-1);
+    if (last === undefined) return undefined;
+    // Another cluster may have started a timeline since the caller's read. It stores `timelines/N` before any upload,
+    // so a second listing tells that case from a loss.
+    const begun = numbered(await this.storage.list(folders.timelines)).at(-1)?.number ?? 0;
+    return begun > present ? undefined : last;
+  }
+
+  /** Returns the error for a result of {@link lostTimeline}. */
+  lostTimelineError(number: number, present: number): HoldfastError {
+    const text = `${this.to}/${names.timeline(number)} is missing, although the backups that it describes exist`;
+    return timelineError(text, present > 0);
+  }
+
+  /**
+   * Stores a timeline. Resolves to false if its number is taken. An empty status 0 is stored first, so that a timeline
+   * with no status at all is known to have lost objects, while one with only status 0 is merely new (rule B6).
+   */
+  async putTimeline(timeline: Timeline): Promise<boolean> {
+    await this.put(names.status(timeline.number, 0), new Uint8Array());
+    return this.putJson(names.timeline(timeline.number), timeline);
+  }
+
+  /** Resolves to undefined if the owner has stored no status yet. Rejects with `ARCHIVE` if it is lost or damaged. */
+  async newestStatus(timeline: number): Promise<StoredStatus | undefined> {
+    const folder = folders.status(timeline);
+    // List twice if needed: a directory listing is not atomic, and can miss both a status and its replacement.
+    const last = async () => numbered(await this.storage.list(folder)).at(-1);
+    const newest = (await last()) ?? (await last());
+    if (newest === undefined)
+      throw archiveError(
+        `${this.to}/${folder} is missing, so the backups of timeline ${timeline} may be incomplete. ${PUT_BACK_OR_REWIND}`,
+      );
+    if (newest.number === 0) return undefined;
+    const status = await this.findJson(newest.name, OWNER_STATUS).catch((error) => {
+      throw codeOf(error) === 'ARCHIVE' ? archiveError(`${messageOf(error)}. ${PUT_BACK_OR_REWIND}`) : error;
+    });
+    // The owner has replaced it by a newer one since the listing.
+    if (status === undefined) throw new HoldfastError('IO', `${this.to}/${newest.name} was just replaced`);
+    return { ...status, number: newest.number, storedAtMs: newest.storedAtMs };
+  }
+}

@@ -1,0 +1,175 @@
+/** Decides what a cluster without data starts with (rules B5 and B6). */
+import type { RestoredStart, RestorePoint } from '../../disk/archive-origin.js';
+import { nextRollCallTerm } from '../../raft/generation.js';
+import { ShardHistory } from './history.js';
+import {
+  compareMarks,
+  firstTermOf,
+  names,
+  newestMark,
+  type OwnerStatus,
+  type Place,
+  type Timeline,
+} from './layout.js';
+import { archiveError, type Objects, PUT_BACK_OR_REWIND, unlessDamaged } from './objects.js';
+
+/** The timeline whose newest state a restore loads. */
+export interface Source {
+  readonly timeline: Timeline;
+  readonly status: OwnerStatus | undefined;
+  /** The highest term in the later timelines, which the restore skips. */
+  readonly skippedTerm: number;
+}
+
+/**
+ * Returns the state that a cluster without data restores. `present` is the newest timeline.
+ *
+ * @param status - The newest status. It must be read before this call, or it could promise objects that were uploaded
+ *   after the listings.
+ * @throws HoldfastError `ARCHIVE` if a shard is missing an object, or ends before an entry that the status promises.
+ */
+export async function newestState(
+  objects: Objects,
+  present: Timeline,
+  status: OwnerStatus | undefined,
+): Promise<RestoredStart> {
+  const source = await sourceOf(objects, present, status);
+  const points = await completeTips(objects, source.timeline, source.status);
+  const start = startAt(points, source.status, source.skippedTerm);
+  return source.timeline === present ? start : { ...start, skippedTimeline: present.number };
+}
+
+/**
+ * B6: returns the timeline to restore from, skipping timelines that never got a first snapshot of every shard. Such a
+ * timeline was never a usable backup, and a crash just before it started would have restored its predecessor too.
+ * Returns `present` if there is nothing to fall back to.
+ */
+export async function sourceOf(
+  objects: Objects,
+  present: Timeline,
+  status: OwnerStatus | undefined,
+): Promise<Source> {
+  const own: Source = { timeline: present, status, skippedTerm: 0 };
+  let source: Source | undefined = own;
+  while (source !== undefined && (await wasNeverComplete(objects, source)))
+    source = await predecessorOf(objects, source).catch(unlessDamaged);
+  return source === undefined || source.status?.hasLostMarks ? own : source;
+}
+
+/**
+ * Whether some shard provably never uploaded its first snapshot. A missing snapshot alone may have been lost. So the
+ * status must also show nothing archived, and the shard must have no log objects, which only follow a snapshot.
+ */
+async function wasNeverComplete(objects: Objects, { timeline, status }: Source): Promise<boolean> {
+  if (timeline.start !== 'snapshots' || status?.hasLostMarks) return false;
+  const unpromised = ShardHistory.ofShards(objects, timeline.shards).filter(
+    ({ shard }) => newestMark(status?.shards[shard]?.archived).index === 0,
+  );
+  const tips = await Promise.all(unpromised.map((history) => history.tip(timeline.number)));
+  return tips.includes(undefined);
+}
+
+/**
+ * Returns the timeline before `skipped`, or undefined if it holds an unrelated store's data, as after a `take-over`.
+ * The application must not come back with that data. Related timelines share `hashSecret`, because restore, recovery
+ * and rewind all keep it.
+ */
+async function predecessorOf(objects: Objects, skipped: Source): Promise<Source | undefined> {
+  const { number, hashSecret, shards } = skipped.timeline;
+  const timeline = await objects.timeline(number - 1);
+  if (timeline.hashSecret !== hashSecret || timeline.shards !== shards) return undefined;
+  const status = await objects.newestStatus(timeline.number);
+  const tips = await Promise.all(
+    ShardHistory.ofShards(objects, shards).map((history) => history.tip(number)),
+  );
+  const applied = (skipped.status?.shards ?? []).map((marks) => marks.applied);
+  const { term } = newestMark(...applied, ...tips.map((tip) => tip?.end));
+  return {
+    timeline,
+    status,
+    skippedTerm: Math.max(skipped.skippedTerm, firstTermOf(skipped.timeline), term),
+  };
+}
+
+/**
+ * Returns the newest state of each shard in one timeline.
+ *
+ * @throws HoldfastError `ARCHIVE` if a shard is missing an object, or ends before an entry that the status promises.
+ */
+export async function completeTips(
+  objects: Objects,
+  timeline: Timeline,
+  status: OwnerStatus | undefined,
+): Promise<RestorePoint[]> {
+  const points: RestorePoint[] = [];
+  const histories = ShardHistory.ofShards(objects, timeline.shards);
+  const tips = await Promise.all(histories.map((history) => completeTip(history, timeline.number, status)));
+  for (const history of histories) {
+    const tip = tips[history.shard];
+    if (tip === undefined) throw await incomplete(objects, history, timeline);
+    points.push(tip);
+  }
+  return points;
+}
+
+/** B6: returns a shard's newest state, or undefined if an object or an entry that `status` promises is missing. */
+export async function completeTip(
+  history: ShardHistory,
+  timeline: number,
+  status: OwnerStatus | undefined,
+): Promise<RestorePoint | undefined> {
+  const tip = await history.tip(timeline);
+  const { archived, due } = status?.shards[history.shard] ?? {};
+  const reaches = tip !== undefined && compareMarks(tip.end, newestMark(archived, due)) >= 0;
+  return reaches && (await history.stepsTo(tip)) !== undefined ? tip : undefined;
+}
+
+/**
+ * Returns the start of a timeline that continues from `points`. Its term opens a generation that the archive has never
+ * used, because new entries will reuse the indexes of the entries lost after `points` (rules L6 and P5).
+ *
+ * @param usedTerm - The highest term in the objects that the points leave behind.
+ */
+export function startAt(
+  points: readonly RestorePoint[],
+  status: OwnerStatus | undefined,
+  usedTerm = 0,
+): RestoredStart {
+  const marks = [...points.map(({ end }) => end), ...(status?.shards ?? []).map(({ applied }) => applied)];
+  return { points, term: nextRollCallTerm(Math.max(usedTerm, newestMark(...marks).term)) };
+}
+
+/**
+ * Describes a chain that reaches no snapshot, and ends in the missing timeline `parent`. That timeline has most likely expired,
+ * because a snapshot had replaced it, so the text names the snapshot first.
+ */
+export function lostBaseText({ to }: Objects, { shard, timeline }: Place, parent: number): string {
+  const text = `shard ${shard} in timeline ${timeline} of ${to} has no complete snapshot, and the earlier ${names.timeline(parent)} has expired or is lost`;
+  return `${text}. Put back the snapshot with all its parts, or that timeline if it has not expired`;
+}
+
+async function incomplete(objects: Objects, history: ShardHistory, timeline: Timeline): Promise<Error> {
+  const [{ number, start }, { shard }] = [timeline, history];
+  const where = `shard ${shard} in timeline ${number} of ${objects.to}`;
+  const good = await history.newestRestorable(number);
+  if (good === undefined && history.missingTimeline !== undefined)
+    return archiveError(
+      `${lostBaseText(objects, { shard, timeline: number }, history.missingTimeline)}. Otherwise use another archive`,
+    );
+  if (good === undefined) {
+    const cause =
+      start === 'snapshots'
+        ? '. Either that snapshot is lost, or the store stopped before uploading it and has no usable earlier backup here'
+        : '';
+    const remedy =
+      'If the store still has its data, start it with that. Or choose an earlier timeline N with `holdfast backups list`, and run `holdfast backups rewind --timeline N --latest`. Or use another archive';
+    return archiveError(`${where} has no complete snapshot${cause}. ${remedy}`);
+  }
+  const times = (await history.stepsTo(good))?.map((step) => ('wallMs' in step ? step.wallMs : 0));
+  const wallMs = times?.findLast((time) => time > 0);
+  const until =
+    wallMs === undefined ? 'is not usable' : `is complete only until ${new Date(wallMs).toISOString()}`;
+  return archiveError(
+    `${where} is missing writes that the cluster made, and ${until}. ${PUT_BACK_OR_REWIND}`,
+  );
+}

@@ -1,0 +1,267 @@
+/** Deletes objects that no state within the retention period needs. Always keeps the newest restorable state (B9). */
+import { codeOf, messageOf } from '../../base/kinds.js';
+import type { RestorePoint } from '../../disk/archive-origin.js';
+import { deleteAbandonedParts, type Lifetime } from './abandoned-parts.js';
+import { isBase, ShardHistory } from './history.js';
+import {
+  compareMarks,
+  firstTermOf,
+  folders,
+  type LogObject,
+  names,
+  newestMark,
+  numbered,
+  type Place,
+  partsIn,
+  partsOf,
+  type SnapshotObject,
+  type Timeline,
+} from './layout.js';
+import { archiveError, type Objects, unlessDamaged } from './objects.js';
+import { lostBaseText } from './restore-plan.js';
+import type { StoredObject } from './storage/storage.js';
+
+/** How many timelines are read at the same time. */
+const READS_AT_ONCE = 16;
+
+type Dated = Timeline & Lifetime;
+
+/** Returns a lower bound on the storage's current time: when the newest status, or else timeline, was stored. */
+export async function storageTime(objects: Objects, timeline: number): Promise<number> {
+  const status = numbered(await objects.storage.list(folders.status(timeline))).at(-1);
+  return (status ?? (await objects.newestTimeline()))?.storedAtMs ?? 0;
+}
+
+/**
+ * Deletes abandoned parts, and expired objects and timelines. Does nothing unless `owned` is the current timeline.
+ * Writes nothing, so it also works on a full bucket.
+ *
+ * @param nowMs - A lower bound on the storage's current time.
+ */
+export async function prune(
+  objects: Objects,
+  owned: number,
+  retentionMs: number,
+  nowMs: number,
+): Promise<void> {
+  const lifetimes = numbered(await objects.storage.list(folders.timelines)).map(
+    ({ number, storedAtMs }, at, all): Lifetime => ({
+      number,
+      beganAtMs: storedAtMs,
+      endedAtMs: all[at + 1]?.storedAtMs ?? Number.POSITIVE_INFINITY,
+    }),
+  );
+  if (lifetimes.at(-1)?.number !== owned) return;
+  await deleteAbandonedParts(objects, lifetimes, nowMs);
+  const cutoffMs = nowMs - retentionMs;
+  if (lifetimes.every(({ beganAtMs }) => beganAtMs >= cutoffMs)) return;
+  const timelines = await readTimelines(objects, lifetimes);
+  // A damaged timeline may depend on any earlier one, and the operator may put it back. A parent always has a lower number
+  // than its child, so the later timelines can expire regardless.
+  const damage = timelines.findLast((one) => 'error' in one);
+  const later = timelines.filter((one): one is Dated => one.number > (damage?.number ?? 0));
+  await new Expiry(objects, later, cutoffMs).run();
+  if (damage !== undefined) throw damageError(damage);
+}
+
+/** Placeholder for a timeline that cannot be read until an operator acts. */
+interface Damaged {
+  readonly number: number;
+  readonly error: unknown;
+}
+
+async function readTimelines(objects: Objects, lifetimes: readonly Lifetime[]): Promise<(Dated | Damaged)[]> {
+  const read = async (lifetime: Lifetime): Promise<Dated | Damaged> => {
+    try {
+      return { ...(await objects.timeline(lifetime.number)), ...lifetime };
+    } catch (error) {
+      if (codeOf(error) !== 'ARCHIVE') throw error;
+      return { number: lifetime.number, error };
+    }
+  };
+  const timelines = [];
+  for (let at = 0; at < lifetimes.length; at += READS_AT_ONCE)
+    timelines.push(...(await Promise.all(lifetimes.slice(at, at + READS_AT_ONCE).map(read))));
+  return timelines;
+}
+
+function damageError({ number, error }: Damaged): Error {
+  const remedy = `Put it back. Or, if \`holdfast backups verify\` says that a restore would succeed, delete it and ${folders.history(number)}`;
+  return archiveError(
+    `${messageOf(error)}, so the backups up to timeline ${number} do not expire. ${remedy}`,
+  );
+}
+
+/**
+ * One retention pass. It lists only the timelines that started before the cutoff, and deletes each once it is empty. So
+ * its cost does not grow with the number of restarts, apart from one read per newer timeline.
+ */
+export class Expiry {
+  readonly #objects: Objects;
+  readonly #timelines: readonly Dated[];
+  readonly #cutoffMs: number;
+  /** The timelines that began before the cutoff. No other timeline has an old object. */
+  readonly #old: readonly Dated[];
+  /** The timelines that still have a retained object, or that the restore of a retained state passes through. */
+  readonly #inUse = new Set<number>();
+
+  constructor(objects: Objects, timelines: readonly Dated[], cutoffMs: number) {
+    this.#objects = objects;
+    this.#timelines = timelines;
+    this.#cutoffMs = cutoffMs;
+    this.#old = timelines.filter(({ beganAtMs }) => beganAtMs < cutoffMs);
+  }
+
+  async run(): Promise<void> {
+    const restorable = await this.newestRestorableTimeline();
+    // A timeline's last state stays current until the next timeline starts, however old its objects are.
+    const ended = this.#old.filter(
+      ({ number, endedAtMs }) => number < restorable && endedAtMs < this.#cutoffMs,
+    );
+    const lasting = this.#old.filter((timeline) => !ended.includes(timeline));
+    for (let shard = 0; this.#old.some(({ shards }) => shard < shards); shard++) {
+      const batches = await this.#expiredOf(new ShardHistory(this.#objects, shard), lasting);
+      if (!(await this.#delete(batches))) return;
+    }
+    await this.#deleteTimelines(ended.filter(({ number }) => !this.#inUse.has(number)));
+  }
+
+  /**
+   * Returns the newest timeline in which all shards can be restored, or else the oldest timeline. A timeline that
+   * starts with snapshots supersedes its predecessor only once every shard has one. Public so that the simulator can
+   * override it.
+   */
+  async newestRestorableTimeline(): Promise<number> {
+    const [oldest, ...later] = this.#timelines;
+    for (const { number, shards } of later.reverse()) {
+      const histories = ShardHistory.ofShards(this.#objects, shards);
+      const states = await Promise.all(histories.map((history) => history.newestRestorable(number)));
+      if (!states.includes(undefined)) return number;
+    }
+    return oldest?.number ?? 0;
+  }
+
+  /**
+   * Returns the names of one shard's expired objects, in two batches. Snapshots are deleted before their parts, so that
+   * an interruption never leaves a snapshot that looks complete but is not.
+   *
+   * @param lasting - The old timelines whose last state is kept.
+   */
+  async #expiredOf(history: ShardHistory, lasting: readonly Dated[]): Promise<string[][]> {
+    const hasShard = ({ shards }: Timeline) => history.shard < shards;
+    const isOld = ({ storedAtMs }: StoredObject) => storedAtMs < this.#cutoffMs;
+    const listings = [];
+    for (const { number } of this.#old.filter(hasShard)) listings.push(await history.all(number));
+    const all = listings.flat();
+    const kept = this.#startsOfYoungTimelines(history.shard);
+    for (const { number } of lasting.filter(hasShard)) {
+      const last = await history.newestRestorable(number);
+      if (last === undefined && history.missingTimeline !== undefined)
+        throw this.#lostBase({ timeline: number, shard: history.shard }, history.missingTimeline);
+      if (last !== undefined) kept.push(last);
+      // Also keep a newer state that is missing an object, because the operator may put that object back.
+      const tip = await history.tip(number);
+      if (tip !== undefined && compareMarks(tip.end, newestMark(last?.end)) > 0) kept.push(tip);
+    }
+    for (const log of all)
+      if (log.kind === 'log' && !isOld(log))
+        kept.push({ timeline: log.timeline, end: log.from, index: log.from.index });
+    kept.push(...this.#uploadersTips(all));
+    const needed = await this.#neededBy(history, kept);
+    const isExpired = (object: StoredObject) => isOld(object) && !needed.has(object.name);
+    for (const object of all) if (!isExpired(object)) this.#inUse.add(object.timeline);
+    const expired = all.filter(isExpired);
+    const parts = expired.flatMap((object) => (object.kind === 'snapshot' ? partsOf(object) : []));
+    return [expired.map(({ name }) => name), parts];
+  }
+
+  /**
+   * Returns every point from which an uploader might still continue. An upload that failed can take effect late and
+   * become the newest tip, while the uploader continues from its own object on another branch. So every log object of
+   * the current timeline is kept until a snapshot has passed it.
+   */
+  #uploadersTips(all: readonly (LogObject | SnapshotObject)[]): RestorePoint[] {
+    const present = all.filter(({ timeline }) => timeline === this.#timelines.at(-1)?.number);
+    const after = present.slice(present.findLastIndex(({ kind }) => kind === 'snapshot') + 1);
+    return after.map(({ timeline, end }) => ({ timeline, end, index: end.index }));
+  }
+
+  /**
+   * Returns the error that aborts the pass when a chain has lost its base. The operator may still put the missing
+   * object back, so nothing that depends on it may be deleted.
+   */
+  #lostBase(place: Place, parent: number): Error {
+    return archiveError(
+      `${lostBaseText(this.#objects, place, parent)}. No expired backup is deleted meanwhile`,
+    );
+  }
+
+  /** A timeline that began after the cutoff depends on old objects only through the state at its start. */
+  #startsOfYoungTimelines(shard: number): RestorePoint[] {
+    return this.#timelines
+      .filter(({ beganAtMs }) => beganAtMs >= this.#cutoffMs)
+      .flatMap(({ start }) => (typeof start === 'string' ? [] : (start.points[shard] ?? [])))
+      .filter(({ timeline }) => this.#old.some(({ number }) => number === timeline));
+  }
+
+  /** Returns the names of the objects that the restore of any of `points` reads, and marks their timelines as in use. */
+  async #neededBy(history: ShardHistory, points: readonly RestorePoint[]): Promise<Set<string>> {
+    const needed = new Set<string>();
+    for (const point of points) {
+      this.#inUse.add(point.timeline);
+      let incomplete: SnapshotObject[] = [];
+      for await (const step of history.backwards(point, (snapshot) => incomplete.push(snapshot))) {
+        this.#inUse.add(step.timeline);
+        if ('name' in step && needed.has(step.name)) break;
+        if ('name' in step) needed.add(step.name);
+        if (!isBase(step)) continue;
+        incomplete = [];
+        break;
+      }
+      // If the walk has reached no complete snapshot, putting a part back may be the only way to restore this state.
+      for (const { name } of incomplete) needed.add(name);
+    }
+    return needed;
+  }
+
+  /** Deletes unused timelines. The current timeline is never among them, so timeline numbers are never reused. */
+  async #deleteTimelines(unused: readonly Dated[]): Promise<void> {
+    if (unused.length === 0) return;
+    const spared = await this.#withHighestTerm([...unused, ...this.#timelines.slice(-1)]);
+    for (const { number } of unused.filter((timeline) => timeline !== spared)) {
+      const listing = await this.#objects.storage.list(folders.history(number));
+      const rest = [...partsIn(listing), ...numbered(listing)].map(({ name }) => name);
+      // Delete `timelines/N` last: after an interruption, the next pass finds the remaining objects only through it.
+      if (!(await this.#delete([rest, [names.timeline(number)]]))) return;
+    }
+  }
+
+  /**
+   * Returns the timeline with the highest term. It must be kept, because `rewind` has to start above every term that
+   * the archive has seen (rule P5). It is usually the current timeline, but a cluster that took over the archive can
+   * have lower terms than its predecessor.
+   */
+  async #withHighestTerm(timelines: readonly Dated[]): Promise<Dated | undefined> {
+    let highest: { readonly timeline: Dated; readonly term: number } | undefined;
+    for (const timeline of timelines) {
+      const status = await this.#objects.newestStatus(timeline.number).catch(unlessDamaged);
+      const applied = newestMark(...(status?.shards ?? []).map((marks) => marks.applied));
+      const term = Math.max(applied.term, firstTermOf(timeline));
+      if (term >= (highest?.term ?? 0)) highest = { timeline, term };
+    }
+    return highest?.timeline;
+  }
+
+  /**
+   * Deletes the batches in order. Resolves to false, and deletes nothing, if a new timeline has started since the
+   * listings, because that timeline may depend on an older state.
+   */
+  async #delete(batches: readonly string[][]): Promise<boolean> {
+    const { storage } = this.#objects;
+    if (batches.every((batch) => batch.length === 0)) return true;
+    const present = numbered(await storage.list(folders.timelines)).at(-1);
+    if (present?.number !== this.#timelines.at(-1)?.number) return false;
+    for (const batch of batches) if (batch.length > 0) await storage.delete(batch);
+    return true;
+  }
+}

@@ -1,0 +1,25 @@
+import { bucketOf } from '../../../options/archive-location.js';
+import type { StorageOptions } from '../../../options/backup.js';
+import { DirectoryStorage } from './directory.js';
+import { LISTED_MAX } from './listing.js';
+import { openBucket } from './s3.js';
+import type { ObjectStorage } from './storage.js';
+
+/** The time limit of a request without data. A transfer gets more time, in proportion to its size. */
+const TIMEOUT_MS = 20_000;
+
+/**
+ * Returns the storage at `options.to`, which is a result of `parseLocation`. It makes no request, so only the first
+ * call shows whether the storage can be used.
+ *
+ * @throws HoldfastError `NEEDS_PACKAGE` if a bucket needs the SDK and it is not installed.
+ */
+export async function openStorage(
+  options: StorageOptions,
+  timeoutMs = TIMEOUT_MS,
+  listedMax = LISTED_MAX,
+): Promise<ObjectStorage> {
+  const location = bucketOf(options.to);
+  if (location === undefined) return new DirectoryStorage(options.to, timeoutMs, listedMax);
+  return openBucket(location, options, timeoutMs, listedMax);
+}

@@ -1,0 +1,305 @@
+/** An archive in an S3 bucket, on Amazon or on a compatible server. */
+import { createHash, getFips } from 'node:crypto';
+import type { Readable } from 'node:stream';
+import type * as Sdk from '@aws-sdk/client-s3';
+import { HoldfastError, REDACTED } from '../../../base/errors.js';
+import { messageOf } from '../../../base/kinds.js';
+import { shortageOf } from '../../../base/shortage.js';
+import type { BucketLocation } from '../../../options/archive-location.js';
+import type { StorageOptions } from '../../../options/backup.js';
+import { type Call, Calls } from './calls.js';
+import { Listing } from './listing.js';
+import { CHECK_ENDPOINT, isMissingObject, reasonOf, regionOf, remedyOf, statusOf } from './s3-errors.js';
+import { checkSdk } from './sdk.js';
+import { METADATA_BYTES_MAX, type ObjectStorage, type StoredObject } from './storage.js';
+
+/** S3 redirects from this region to that of the bucket. R2, MinIO and SeaweedFS accept it. */
+const DEFAULT_REGION = 'us-east-1';
+/** The second attempt covers a keep-alive connection that the server has just closed. Callers retry on outages. */
+const SDK_ATTEMPTS = 2;
+/** How many times a put is attempted while other requests write or delete the same object. */
+const PUT_ATTEMPTS = 4;
+const DELETES_AT_ONCE = 8;
+/** Each listing page counts as at least this many entries, so that endless empty pages also hit the limit. */
+const PAGE_ENTRIES_MIN = 250;
+/** The size limit of a listing or an error. A page has 1,000 keys of at most 1,024 bytes, which XML can make six times as long. */
+const XML_BYTES_MAX = 8 * 1024 * 1024;
+const VERSION_WARNING_OFF = 'AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED';
+
+/**
+ * Loads the SDK, which is an optional package. It makes no request.
+ *
+ * @throws HoldfastError `NEEDS_PACKAGE` if the SDK is not installed; `ARCHIVE` if it cannot be loaded, or `IO` if
+ *   that is due to a resource shortage.
+ */
+export async function openBucket(
+  location: BucketLocation,
+  options: StorageOptions,
+  timeoutMs: number,
+  listedMax: number,
+): Promise<ObjectStorage> {
+  checkSdk(options.to);
+  const sdk = await import('@aws-sdk/client-s3').catch((cause: unknown) => {
+    const text = `the archive ${options.to} cannot load the package @aws-sdk/client-s3 (${messageOf(cause)})`;
+    if (shortageOf(cause) !== undefined) throw new HoldfastError('IO', text, { cause });
+    throw new HoldfastError('ARCHIVE', `${text}: npm install @aws-sdk/client-s3`, { cause });
+  });
+  return new S3Storage(sdk, location, options, timeoutMs, listedMax);
+}
+
+class S3Storage implements ObjectStorage {
+  readonly #sdk: typeof Sdk;
+  readonly #location: BucketLocation;
+  readonly #calls: Calls;
+  readonly #listedMax: number;
+  readonly #client: Sdk.S3Client;
+  /** The region that the server or the option has named. Without one, the configuration of the SDK applies. */
+  #region: string | undefined;
+  #hadCredentials = false;
+
+  constructor(
+    sdk: typeof Sdk,
+    location: BucketLocation,
+    options: StorageOptions,
+    timeoutMs: number,
+    listedMax: number,
+  ) {
+    const { to, endpoint, region } = options;
+    this.#sdk = sdk;
+    this.#location = location;
+    this.#listedMax = listedMax;
+    this.#region = region;
+    this.#calls = new Calls(endpoint === undefined ? to : `${to} at ${endpoint}`, timeoutMs);
+    let configured: Promise<string> | undefined;
+    this.#client = createClient(sdk, {
+      ...(endpoint !== undefined && { endpoint, forcePathStyle: true }),
+      region: async () => {
+        if (this.#region !== undefined) return this.#region;
+        configured ??= configuredRegion(sdk);
+        return configured;
+      },
+      maxAttempts: SDK_ATTEMPTS,
+      streamCollector: readXml,
+      // Many other servers refuse the CRC headers that the SDK sends by default. `put` sends an MD5 digest instead.
+      requestChecksumCalculation: 'WHEN_REQUIRED',
+      responseChecksumValidation: 'WHEN_REQUIRED',
+      // `Calls` times out our own requests sooner. These timeouts are for credential fetches: all later requests wait
+      // for the same fetch, so a hung fetch would block the archive forever.
+      requestHandler: { connectionTimeout: 2 * timeoutMs, socketTimeout: 2 * timeoutMs },
+    });
+  }
+
+  async put(name: string, bytes: Uint8Array): Promise<boolean> {
+    this.#calls.checkName(name);
+    for (let attempt = 1; attempt <= PUT_ATTEMPTS; attempt++) {
+      if (await this.#create(name, bytes)) return true;
+      // The object can still be missing: it was deleted since, or the competing put failed or is still in flight.
+      const existing = await this.#read(name, bytes.length);
+      if (existing !== undefined) return existing !== 'tooLarge' && existing.equals(bytes);
+    }
+    throw this.#calls.error('IO', `write ${name}`, 'other requests are changing this object');
+  }
+
+  async get(name: string, bytesMax = METADATA_BYTES_MAX): Promise<Buffer | undefined> {
+    this.#calls.checkName(name);
+    const content = await this.#read(name, bytesMax);
+    if (content === 'tooLarge') throw this.#calls.tooLarge(name, bytesMax);
+    return content;
+  }
+
+  async list(folder: string, after = ''): Promise<StoredObject[]> {
+    const { prefix } = this.#location;
+    const listing = new Listing(this.#calls, folder, after, this.#listedMax);
+    let token: string | undefined;
+    do {
+      const page = await this.#listPage(folder, after, token);
+      listing.count(Math.max(page.Contents?.length ?? 0, PAGE_ENTRIES_MIN));
+      // The listing also drops the empty objects with a final slash, which consoles create for folders.
+      for (const { Key = '', Size = 0, LastModified } of page.Contents ?? [])
+        if (Key.startsWith(prefix)) listing.add(Key.slice(prefix.length), Size, LastModified?.getTime() ?? 0);
+      token = page.IsTruncated ? page.NextContinuationToken : undefined;
+    } while (token !== undefined);
+    return listing.sorted();
+  }
+
+  /** Deletes objects one by one. `DeleteObjects` needs fewer requests, but servers disagree on its checksum. */
+  async delete(names: readonly string[]): Promise<void> {
+    for (const name of names) this.#calls.checkName(name);
+    const deleteOne = (name: string) =>
+      this.#request(`delete ${name}`, ({ signal }) => {
+        const command = new this.#sdk.DeleteObjectCommand(this.#address(name));
+        return this.#client.send(command, { abortSignal: signal }).catch(ignoreMissing);
+      });
+    for (let start = 0; start < names.length; start += DELETES_AT_ONCE)
+      await Promise.all(names.slice(start, start + DELETES_AT_ONCE).map(deleteOne));
+  }
+
+  close(): void {
+    this.#calls.close();
+    this.#client.destroy();
+  }
+
+  #read(name: string, bytesMax: number): Promise<Buffer | 'tooLarge' | undefined> {
+    return this.#request(`read ${name}`, async (call) => {
+      const command = new this.#sdk.GetObjectCommand(this.#address(name));
+      const reply = await this.#client.send(command, { abortSignal: call.signal }).catch(ignoreMissing);
+      if (reply?.Body === undefined) return undefined;
+      const body = reply.Body as Readable;
+      const { ContentLength: announced = 0 } = reply;
+      if (announced > bytesMax) {
+        body.destroy();
+        return 'tooLarge';
+      }
+      call.allowTimeFor(announced);
+      // A chunked reply announces no length.
+      return readBody(body, bytesMax);
+    });
+  }
+
+  /** Resolves to false if the object exists (status 412), or another request is writing it (409). */
+  #create(name: string, bytes: Uint8Array): Promise<boolean> {
+    return this.#request(`write ${name}`, async (call) => {
+      call.allowTimeFor(bytes.length);
+      const command = new this.#sdk.PutObjectCommand({
+        ...this.#address(name),
+        Body: bytes,
+        IfNoneMatch: '*',
+        // A bucket with Object Lock refuses a put without a digest. In FIPS mode, Node.js has no MD5.
+        ...(getFips() ? { ChecksumAlgorithm: 'SHA256' } : { ContentMD5: md5(bytes) }),
+      });
+      try {
+        await this.#client.send(command, { abortSignal: call.signal });
+        return true;
+      } catch (error) {
+        if (statusOf(error) === 412 || statusOf(error) === 409) return false;
+        throw error;
+      }
+    });
+  }
+
+  async #listPage(folder: string, after: string, token?: string): Promise<Sdk.ListObjectsV2CommandOutput> {
+    const { bucket, prefix } = this.#location;
+    const start = safeStart(folder, after);
+    const command = new this.#sdk.ListObjectsV2Command({
+      Bucket: bucket,
+      Prefix: prefix + folder,
+      ...(token === undefined
+        ? start > folder && { StartAfter: prefix + start }
+        : { ContinuationToken: token }),
+    });
+    const action = `list ${folder}`;
+    const page = await this.#request(action, ({ signal }) =>
+      this.#client.send(command, { abortSignal: signal }),
+    );
+    // The SDK accepts any 200 reply as a listing, so a plain web server would look like an empty archive.
+    if (page.IsTruncated === undefined || (page.IsTruncated && !page.NextContinuationToken))
+      throw this.#calls.error('ARCHIVE', action, `the reply is not an S3 object list. ${CHECK_ENDPOINT}`);
+    return page;
+  }
+
+  #address(name: string): { Bucket: string; Key: string } {
+    return { Bucket: this.#location.bucket, Key: this.#location.prefix + name };
+  }
+
+  /** Runs one request within the time limit, and translates its errors. */
+  #request<T>(action: string, send: (call: Call) => Promise<T>): Promise<T> {
+    return this.#calls.run(action, async (call) => {
+      let secrets: (string | undefined)[] = [];
+      try {
+        const { accessKeyId, secretAccessKey, sessionToken } = await this.#client.config.credentials();
+        secrets = [sessionToken, secretAccessKey, accessKeyId];
+        this.#hadCredentials = true;
+        return await this.#inRegionOfBucket(() => send(call));
+      } catch (error) {
+        // The error of the SDK is not kept as the cause, because its properties can contain the signed request.
+        const reason = reasonOf(error, (text) => redact(text, secrets));
+        const remedy = remedyOf(error, this.#hadCredentials);
+        if (remedy === undefined) throw this.#calls.error('IO', action, reason);
+        throw this.#calls.error('ARCHIVE', action, `${reason}. ${remedy}`);
+      }
+    });
+  }
+
+  /**
+   * Follows a region redirect and remembers the region. The SDK's `followRegionRedirects` does not remember it, and
+   * would send every object twice.
+   */
+  async #inRegionOfBucket<T>(send: () => Promise<T>): Promise<T> {
+    const tried = this.#region;
+    try {
+      return await send();
+    } catch (error) {
+      const region = regionOf(error);
+      if (region === undefined || region === tried) throw error;
+      this.#region = region;
+      return send();
+    }
+  }
+}
+
+/** Reads the body of a reply. Above `bytesMax`, leaving the loop closes the connection. */
+async function readBody(body: Readable, bytesMax: number): Promise<Buffer | 'tooLarge'> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of body) {
+    bytes += chunk.length;
+    if (bytes > bytesMax) return 'tooLarge';
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}
+
+/** Collects each reply that the SDK parses, up to a size limit. The SDK's default collector has no limit. */
+async function readXml(body: Readable): Promise<Uint8Array> {
+  const content = await readBody(body, XML_BYTES_MAX);
+  if (content === 'tooLarge') throw new HoldfastError('IO', `the reply has more than ${XML_BYTES_MAX} bytes`);
+  return new Uint8Array(content);
+}
+
+/**
+ * Creates a client without the warning that later releases of the SDK will need a newer Node.js. An application that
+ * does not use the SDK itself would print it at each start. The SDK reads the variable in the constructor.
+ */
+function createClient(sdk: typeof Sdk, config: Sdk.S3ClientConfig): Sdk.S3Client {
+  if (process.env[VERSION_WARNING_OFF] !== undefined) return new sdk.S3Client(config);
+  process.env[VERSION_WARNING_OFF] = 'true';
+  try {
+    return new sdk.S3Client(config);
+  } finally {
+    delete process.env[VERSION_WARNING_OFF];
+  }
+}
+
+/** Returns the region from the environment or profile, or the default. Only a client exposes the SDK's lookup. */
+async function configuredRegion(sdk: typeof Sdk): Promise<string> {
+  const client = createClient(sdk, {});
+  try {
+    return await client.config.region();
+  } catch {
+    return DEFAULT_REGION;
+  } finally {
+    client.destroy();
+  }
+}
+
+/**
+ * Returns a `StartAfter` value shortly before `after`. SeaweedFS compares subfolder names without their slash, so a
+ * listing after `b-1` would omit `b/1`. The result therefore sorts before any such folder's name, and `list` filters
+ * out the extra objects.
+ */
+function safeStart(folder: string, after: string): string {
+  if (!after.startsWith(folder)) return after;
+  return folder + after.slice(folder.length).replace(/[^/](?:[ -.].*|\/?)$/su, '');
+}
+
+function ignoreMissing(error: unknown): undefined {
+  if (!isMissingObject(error)) throw error;
+}
+
+function md5(bytes: Uint8Array): string {
+  return createHash('md5').update(bytes).digest('base64');
+}
+
+function redact(text: string, secrets: readonly (string | undefined)[]): string {
+  return secrets.reduce<string>((rest, secret) => (secret ? rest.replaceAll(secret, REDACTED) : rest), text);
+}

@@ -1,0 +1,304 @@
+import { closeSync, ftruncateSync, openSync, readdirSync, writeSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { join, resolve } from 'node:path';
+import { threadId } from 'node:worker_threads';
+import { HoldfastError } from '../base/errors.js';
+import { codeOf } from '../base/kinds.js';
+import { describeErrno } from '../base/system-error.js';
+import { native } from '../native/addon.js';
+import { isLockTaken, lockUnlessTaken } from '../native/file-lock.js';
+import { OPEN_OR_CREATE } from '../platform/files.js';
+import { accessError } from '../platform/ownership.js';
+import { openPrivateSync, readPrivateSync } from '../platform/private-files.js';
+import { pidNamespace } from '../platform/system.js';
+import {
+  enterDataDirectory,
+  fileError,
+  isStillThere,
+  movedError,
+  type OpenFile,
+  replaceFile,
+} from './durable-file.js';
+import { shardDirectory } from './identity.js';
+
+const fileName = 'lock';
+/** The last line of the lock file. `openShared` helps only if the same thread has the lock. */
+const THREAD_NOTE = `thread ${threadId}\n`;
+
+/** The first word of a line of the lock file: why the holder waits for the archive, or its options (rule I7). */
+type Topic = 'wait' | 'options';
+
+/**
+ * An exclusive lock on a data directory (rule I8). The kernel holds it (`flock`), so it excludes other stores, processes and
+ * containers, and ends with the process. It has three parts, because none of them works everywhere:
+ *
+ * 1. The directory itself, which nobody can delete without deleting the store. Windows cannot lock a directory, and NFS locks
+ *    it only against the same host.
+ * 2. The file `lock`, which covers those cases until somebody deletes it as "stale".
+ * 3. Each log, which its writer locks before recovery. Where the first part does not work, a deleted lock file can admit a second
+ *    process while the first is still starting. Only one of them can then open a log, and the other fails.
+ *
+ * The lock file remains after a release. Another process may have opened it and be about to lock it.
+ */
+export class DirectoryLock {
+  readonly #directory: OpenFile;
+  #file: OpenFile;
+  #state: 'open' | 'held' | 'released' = 'open';
+  readonly #messages = new Map<Topic, string>();
+  /** The options that the previous holder has left in the lock file (rule I7). */
+  previousOptions: string | undefined;
+
+  private constructor(dir: string) {
+    this.#directory = openFile(dir, dir, () => openSync(dir, 'r'));
+    try {
+      this.#file = openLockFile(dir);
+    } catch (error) {
+      closeSync(this.#directory.fd);
+      throw error;
+    }
+  }
+
+  /**
+   * Prepares to lock `dir`, and creates it if it does not exist.
+   *
+   * @throws HoldfastError `IO`, also if the directory belongs to another user.
+   */
+  static open(dir: string): DirectoryLock {
+    enterDataDirectory(dir);
+    return new DirectoryLock(dir);
+  }
+
+  /**
+   * Locks `dir`, and creates it if it does not exist.
+   *
+   * @throws HoldfastError `IO` if another store uses the directory, or if its file system does not support
+   * locks.
+   */
+  static acquire(dir: string): DirectoryLock {
+    const lock = DirectoryLock.open(dir);
+    try {
+      if (lock.tryAcquire()) return lock;
+      throw new HoldfastError('IO', `${dir} is in use by ${lock.otherProcess()}; close that store first`);
+    } catch (error) {
+      lock.release();
+      throw error;
+    }
+  }
+
+  get isHeld(): boolean {
+    return this.#state === 'held';
+  }
+
+  /**
+   * Locks the directory without waiting. Returns false if another store has the lock. The parts that this call has got stay
+   * locked. All processes take them in the same order, so they cannot block each other.
+   *
+   * @throws HoldfastError `IO` if the file system does not support locks.
+   */
+  tryAcquire(): boolean {
+    if (this.#state !== 'open') return this.isHeld;
+    const dir = this.#directory.path;
+    if (!lockUnlessTaken(this.#directory.fd)) return false;
+    this.#reopenDeletedFile();
+    const errno = native.lockFile(this.#file.fd);
+    if (isLockTaken(errno)) return false;
+    if (errno !== 0) throw noLocks(this.#file.path, errno);
+    if (native.logIsOpen(shardDirectory(dir, 0))) return false;
+    this.#state = 'held';
+    this.previousOptions = this.#readOptions();
+    this.#writeNote();
+    hideFromGit(dir);
+    return true;
+  }
+
+  /**
+   * Checks that the path still leads to the directory that was opened.
+   *
+   * @throws HoldfastError `IO` if it was removed, moved or replaced. Another store may then have locked the new one.
+   */
+  checkDirectory(): void {
+    if (!isStillThere(this.#directory)) throw movedError(this.#directory.path);
+  }
+
+  /** Replaces a deleted lock file, so that other processes learn again who has the lock. Does nothing without the lock. */
+  restoreFile(): void {
+    if (!this.isHeld || !this.#reopenDeletedFile()) return;
+    // This fails if a waiting process has locked the new file first. The open log still keeps that process out.
+    native.lockFile(this.#file.fd);
+    this.#writeNote();
+  }
+
+  /** Returns whether a new file was opened. After an error, the old one stays, and the other two parts of the lock decide. */
+  #reopenDeletedFile(): boolean {
+    const old = this.#file;
+    try {
+      if (isStillThere(old)) return false;
+      this.#file = openLockFile(this.#directory.path);
+    } catch {
+      return false;
+    }
+    closeSync(old.fd);
+    return true;
+  }
+
+  /** Sets or removes a line of text, which the other processes can read whenever this one has the lock. */
+  setMessage(topic: Topic, text: string | undefined): void {
+    if (text === this.#messages.get(topic)) return;
+    if (text === undefined) this.#messages.delete(topic);
+    else this.#messages.set(topic, text);
+    if (this.isHeld) this.#writeNote();
+  }
+
+  #writeNote(): void {
+    writeNote(this.#file.fd, ownNote() + this.#line('wait') + this.#line('options') + THREAD_NOTE);
+  }
+
+  /** The options of the previous holder stay until this process runs the store, which `holdfast recover` never does. */
+  #line(topic: Topic): string {
+    const text = this.#messages.get(topic) ?? (topic === 'options' ? this.previousOptions : undefined);
+    return text === undefined ? '' : `${topic} ${text}\n`;
+  }
+
+  #readOptions(): string | undefined {
+    try {
+      return this.message('options');
+    } catch {
+      return undefined;
+    }
+  }
+
+  /**
+   * Returns the text that the process with the lock has left with {@link setMessage}.
+   *
+   * @throws HoldfastError `IO`
+   */
+  message(topic: Topic): string | undefined {
+    // The last line may be incomplete.
+    const lines = readNote(this.#file.path).split('\n').slice(0, -1);
+    return lines.find((line) => line.startsWith(`${topic} `))?.slice(topic.length + 1);
+  }
+
+  /**
+   * Describes the process that has the lock, after {@link tryAcquire} has failed.
+   *
+   * @throws HoldfastError `IO` if that is this process.
+   */
+  otherProcess(): string {
+    const note = readNote(this.#file.path);
+    if (note.startsWith(ownNote())) throw openedTwice(this.#directory.path, note.endsWith(THREAD_NOTE));
+    return holderIn(note, 'another process (which may be a program such as flock that locks the directory)');
+  }
+
+  /**
+   * Releases the lock, and returns the object with which to try it again. If the files cannot be opened once more, as during a
+   * lack of descriptors, this object keeps the lock and is returned.
+   */
+  unlock(): DirectoryLock {
+    try {
+      this.checkDirectory();
+      const next = new DirectoryLock(this.#directory.path);
+      this.release();
+      return next;
+    } catch {
+      return this;
+    }
+  }
+
+  /** Releases the lock by closing its files. Further calls do nothing. */
+  release(): void {
+    if (this.#state === 'released') return;
+    // The next process writes its note a moment after it has the lock. If this process opened the directory again in that
+    // moment, it would find its own name.
+    if (this.isHeld) writeNote(this.#file.fd, `\n${this.#line('options')}`);
+    this.#state = 'released';
+    closeSync(this.#file.fd);
+    closeSync(this.#directory.fd);
+  }
+}
+
+/** Describes the process that has the lock of `dir`, for the text of an error. Never throws. */
+export function lockHolder(dir: string): string {
+  try {
+    return holderIn(readNote(lockPath(dir)));
+  } catch {
+    return holderIn('');
+  }
+}
+
+function holderIn(note: string, unknown = 'another process'): string {
+  return note.split('\n')[0] || unknown;
+}
+
+/** Returns the path of the lock file of a data directory. */
+function lockPath(dir: string): string {
+  return join(dir, fileName);
+}
+
+/**
+ * Gives a new data directory its own `.gitignore`, which hides it from git, `npm pack` and the watchers that read this file.
+ * The working directory and one with content get none, because it would hide the files of the project. The store works
+ * without the file, so errors are ignored.
+ */
+export function hideFromGit(dir: string): void {
+  try {
+    const isNew = readdirSync(dir).every((name) => name === fileName);
+    if (isNew && resolve(dir) !== process.cwd()) replaceFile(join(dir, '.gitignore'), '*\n');
+  } catch {}
+}
+
+function openLockFile(dir: string): OpenFile {
+  const path = lockPath(dir);
+  return openFile(dir, path, () => openPrivateSync(path, OPEN_OR_CREATE));
+}
+
+function openFile(dir: string, path: string, open: () => number): OpenFile {
+  try {
+    return { path, fd: open() };
+  } catch (error) {
+    throw codeOf(error) === 'EACCES' ? accessError(dir, error) : fileError('open', path, error);
+  }
+}
+
+/**
+ * Writes the name of this process to the lock file, for the error message of other stores. The lock works
+ * without it, so errors are ignored.
+ */
+function writeNote(fd: number, note: string): void {
+  try {
+    ftruncateSync(fd);
+    writeSync(fd, note, 0);
+  } catch {}
+}
+
+/**
+ * Returns the name of this process. Two containers can have the same pid and host name. So on Linux, a second line contains
+ * the namespace of the pid.
+ */
+export function ownNote(): string {
+  const holder = `process ${process.pid} on ${hostname()}\n`;
+  const namespace = pidNamespace();
+  return namespace === undefined ? holder : `${holder}${namespace}\n`;
+}
+
+function readNote(path: string): string {
+  try {
+    return readPrivateSync(path);
+  } catch (error) {
+    if (codeOf(error) === 'ENOENT') return '';
+    throw fileError('read', path, error);
+  }
+}
+
+/** Returns the error for a second store of this process in `dir`. */
+export function openedTwice(dir: string, isSameThread = true): HoldfastError {
+  const advice = isSameThread
+    ? "this process; close that store first, or, if a development server loads the module again, use openShared('app', options) instead of open()"
+    : 'another thread of this process; close that store first, or open it with resp: { path } and use open({ connect: path }) in other threads';
+  return new HoldfastError('IO', `${dir} is in use by ${advice}`);
+}
+
+function noLocks(path: string, errno: number): HoldfastError {
+  const [code, reason] = describeErrno(errno);
+  const text = `cannot lock ${path} (${code}: ${reason}); use a directory on a file system with locks`;
+  return new HoldfastError('IO', text);
+}

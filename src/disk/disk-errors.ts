@@ -1,0 +1,39 @@
+/** The messages for the failures of native log files. */
+
+import { HoldfastError } from '../base/errors.js';
+import { systemError } from '../base/system-error.js';
+import type { NativeDiskFailure } from '../native/addon-disk.js';
+import { corrupt, fileError, movedError, newerFormat } from './durable-file.js';
+
+/** Returns the error that the application sees. */
+export function diskError({ failure, path, text, number }: NativeDiskFailure): HoldfastError {
+  switch (failure) {
+    case 'corrupt':
+      return corrupt(path, number, text);
+    case 'newerFormat':
+      return newerFormat(path, number);
+    case 'foreign':
+      return new HoldfastError('FOREIGN', `${path} belongs to ${text}`);
+    case 'io':
+      return fileError(text, path, systemError(number, text === 'sync' ? 'fdatasync' : text));
+    case 'moved':
+      return movedError(path);
+    case 'inUse':
+      return new HoldfastError(
+        'IO',
+        `the log in ${path} is in use by another process; close that store first`,
+      );
+    case 'invalid':
+      return new HoldfastError('FAULTED', `${path}: ${text}`);
+  }
+}
+
+/** Runs a native call on log files, and throws only `HoldfastError`. */
+export function onLogFiles<T>(call: () => T): T {
+  try {
+    return call();
+  } catch (error) {
+    const thrown = error as NativeDiskFailure | (Error & { code: string });
+    throw 'failure' in thrown ? diskError(thrown) : new HoldfastError(thrown.code, thrown.message);
+  }
+}

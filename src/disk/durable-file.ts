@@ -1,0 +1,176 @@
+/** File operations with results that survive a power failure. */
+
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  fsyncSync,
+  rmSync,
+  statfsSync,
+  statSync,
+  writeSync,
+} from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { HoldfastError } from '../base/errors.js';
+import { codeOf, messageOf } from '../base/kinds.js';
+import { fsyncDirectorySync, isSameFile, renameSync } from '../platform/files.js';
+import { checkDataDirectory } from '../platform/ownership.js';
+import { mkdirPrivateSync, openPrivateSync } from '../platform/private-files.js';
+
+/** Writes all of `bytes` at `position`. */
+export function writeAll(fd: number, bytes: Uint8Array, position: number): void {
+  for (let done = 0; done < bytes.length; )
+    done += writeSync(fd, bytes, done, bytes.length - done, position + done);
+}
+
+const REASONS: Readonly<Record<string, string>> = {
+  ENOSPC: 'no space left on the device',
+  EACCES:
+    'permission denied. Run this process as the owner of the directory, or change the owner with chown -R',
+  ELOOP: 'it is a symbolic link, which holdfast does not follow inside a data directory',
+};
+
+/** Creates the error for a failed file operation. `doing` is a verb, such as `write`. */
+export function fileError(doing: string, path: string, cause: unknown): HoldfastError {
+  const reason = REASONS[codeOf(cause) ?? ''] ?? messageOf(cause);
+  return new HoldfastError('IO', `cannot ${doing} ${path}: ${reason}`, { cause });
+}
+
+const GO_ON =
+  'let the other peers continue if they are a majority. Without peers, restore the archive or an RDB file into a new directory';
+const SALVAGE =
+  'or run `holdfast recover` with the path of the data directory, which keeps the writes before a damaged or missing part of the log. A copy of a running store is usually incomplete, so use the option backup instead';
+const ADVICE = `no file was changed. Restore this file, or ${GO_ON}`;
+
+/** Creates the error for a damaged or missing file of a data directory. Acknowledged data may be lost. */
+export function corrupt(path: string, offset: number, reason: string): HoldfastError {
+  return damaged(`${path}, offset ${offset}: ${reason}`);
+}
+
+/** Returns the free space of the disk of `dir`. Some file systems in user space report no size at all, and count as unlimited. */
+export function freeBytesOf(dir: string): number {
+  const { blocks, bavail, bsize } = statfsSync(dir);
+  return blocks === 0 ? Number.POSITIVE_INFINITY : bavail * bsize;
+}
+
+/** As {@link corrupt}, with a description that contains the path. */
+export function damaged(description: string): HoldfastError {
+  return new HoldfastError('CORRUPT', `${description}; ${ADVICE}, ${SALVAGE}`);
+}
+
+/** As {@link damaged}, for damage that `holdfast recover` cannot repair. */
+export function beyondRepair(description: string): HoldfastError {
+  return new HoldfastError('CORRUPT', `${description}; ${ADVICE}`);
+}
+
+/** Returns the result of `read`, or undefined if the file is damaged. */
+export function unlessCorrupt<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (codeOf(error) === 'CORRUPT') return undefined;
+    throw error;
+  }
+}
+
+/** Creates the error for a file of a later version. The caller has verified the checksum (rule V7). */
+export function newerFormat(path: string, format: number): HoldfastError {
+  const text = `${path} has format ${format}, which this version of holdfast cannot read; use a later version`;
+  return new HoldfastError('VERSION', text);
+}
+
+/** Makes the entries of a directory durable. */
+export function syncDirectory(path: string): void {
+  fsyncDirectorySync(path);
+}
+
+/**
+ * Creates a directory and its parents, and makes them durable. Does nothing if the directory exists.
+ *
+ * @throws HoldfastError `IO`
+ */
+export function makeDirectory(path: string): void {
+  try {
+    createMissing(resolve(path));
+  } catch (error) {
+    throw fileError('create', path, error);
+  }
+}
+
+/**
+ * Creates the data directory `dir`, or checks that this process may use the existing one (rule I8).
+ *
+ * @throws HoldfastError `IO`
+ */
+export function enterDataDirectory(dir: string): void {
+  makeDirectory(dir);
+  checkDataDirectory(dir);
+}
+
+/**
+ * Creates `path` and its missing parents, one at a time. The option `recursive` of `mkdirSync` would never
+ * return if a parent such as `/proc` exists but cannot contain directories.
+ */
+function createMissing(path: string): void {
+  if (isDirectory(path)) return;
+  const parent = dirname(path);
+  if (parent !== path) createMissing(parent);
+  try {
+    mkdirPrivateSync(path);
+  } catch (error) {
+    // Another process may have created it.
+    if (!isDirectory(path)) throw error;
+  }
+  syncDirectory(parent);
+}
+
+function isDirectory(path: string): boolean {
+  return statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false;
+}
+
+/** An open file of a data directory. */
+export interface OpenFile {
+  readonly path: string;
+  readonly fd: number;
+}
+
+/** Whether `path` still refers to the open file. */
+export function isStillThere({ path, fd }: OpenFile): boolean {
+  const current = statSync(path, { throwIfNoEntry: false });
+  return current !== undefined && isSameFile(current, fstatSync(fd));
+}
+
+/** Creates the error for an open file that is no longer at `path`. Later writes would be lost when the file is closed. */
+export function movedError(path: string): HoldfastError {
+  let lost = path;
+  while (!existsSync(dirname(lost))) lost = dirname(lost);
+  const text = `${lost} was removed, moved or replaced while the store was open, so new writes would be lost`;
+  return new HoldfastError(
+    'IO',
+    `${text}. Close the store, bring back the directory and open it again, or ${GO_ON}`,
+  );
+}
+
+/**
+ * Replaces a file. After a crash, the path contains either the old or the new file.
+ *
+ * @throws HoldfastError `IO`. The old file is unchanged, unless only the final sync of the directory has
+ * failed.
+ */
+export function replaceFile(path: string, content: string | Uint8Array): void {
+  const temporary = `${path}.tmp`;
+  try {
+    const fd = openPrivateSync(temporary, 'w');
+    try {
+      writeAll(fd, Buffer.from(content), 0);
+      fsyncSync(fd);
+    } finally {
+      closeSync(fd);
+    }
+    renameSync(temporary, path);
+    syncDirectory(dirname(path));
+  } catch (error) {
+    rmSync(temporary, { force: true });
+    throw fileError('write', path, error);
+  }
+}

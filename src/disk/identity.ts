@@ -1,0 +1,591 @@
+/**
+ * The identity of a peer in its data directory (sections 2.2 and 2.11). A peer may only vote if its directory
+ * still contains all data that it has acknowledged. A directory that cannot prove this is refused, or
+ * after a power failure marked as incomplete (rule P2).
+ */
+
+import { createHash, randomBytes } from 'node:crypto';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { HoldfastError } from '../base/errors.js';
+import { codeOf } from '../base/kinds.js';
+import { SHORTAGE_RETRY_MS, shortageOf } from '../base/shortage.js';
+import { clearTimeout, setTimeout } from '../base/timers.js';
+import { native } from '../native/addon.js';
+import type { LogPosition } from '../native/addon-disk.js';
+import { retryWhileBusySync } from '../platform/files.js';
+import { readBootId } from '../platform/system.js';
+import {
+  type FirstShardRecovery,
+  type Member,
+  memberIdOf,
+  type PlacementTable,
+} from '../raft/configuration.js';
+import type { Term, Timers } from '../raft/types.js';
+import type { ArchiveOrigin } from './archive-origin.js';
+import {
+  beyondRepair,
+  corrupt,
+  fileError,
+  newerFormat,
+  replaceFile,
+  syncDirectory,
+  unlessCorrupt,
+} from './durable-file.js';
+import { versionError } from './entry-version.js';
+import { differingLimit, type FoundingLimits } from './founding-limits.js';
+import { LogFile, readWatermark } from './log-file.js';
+import { lostName, moveLostFiles } from './lost-files.js';
+
+/** The directory inside a data directory into which `holdfast recover` loads an RDB file. */
+export const RECOVERY_STAGING = 'recovering';
+
+/** The founding record: what the peers agreed on when the cluster was founded. Only `historyId` is added later. */
+export interface FoundingRecord {
+  /** 32 hexadecimal digits. */
+  readonly clusterId: string;
+  /** The cluster id in logs and snapshots. It differs after a recovery from a lost majority. */
+  readonly logId: string;
+  /**
+   * 32 hexadecimal digits. All peers hash keys with this secret. It is sent only to peers, because it allows
+   * choosing keys that collide.
+   */
+  readonly hashSecret: string;
+  /**
+   * The random run id of the process that first admitted a second one. Copies of a single store have the same cluster id, but
+   * each has its own history. This id keeps the processes that have joined one copy away from the others (rule I6).
+   */
+  readonly historyId?: string;
+  /** The first members. Later ones are in the logs (rule C1). */
+  readonly members: readonly Member[];
+  readonly shards: number;
+  /** With spread data: the number of members that keep each shard, and the first placement table (rule H4). */
+  readonly copies?: number;
+  readonly placement?: PlacementTable;
+  readonly timers: Timers;
+  readonly limits: FoundingLimits;
+  /** The first cluster version: the newest one that all founders support. */
+  readonly version: number;
+  /** Unix time in milliseconds. Of two clusters that claim the same member, the older one continues (rule C16). */
+  readonly foundedAtMs?: number;
+  /** Whether the voters have directories. Either all of them have one, or none. Default: true. */
+  readonly isDurable?: boolean;
+  /** The ids of the last clusters that recoveries have replaced on the way to this one, the newest first. */
+  readonly ancestors?: readonly string[];
+  /** With the option `backup`: what the cluster has started with. */
+  readonly origin?: ArchiveOrigin;
+  /** H13: set if the last recovery concerned only shard 0, so that the processes of ancestors can join with their data. */
+  readonly recovery?: FirstShardRecovery;
+}
+
+/** Rule E15: by shard, the term that a process led without open promises when it closed, or null. */
+export type SettledTerms = readonly (Term | null)[];
+
+/** Options of {@link Identity.open}. */
+export interface IdentityOptions {
+  /** The name of the peer in the list of peers. */
+  readonly name: string;
+  /** Whether `name` is only a default, because the user has not set one. Default: false. */
+  readonly isUnnamed?: boolean;
+  /** The configuration of this process. A directory of a cluster with another one is refused. */
+  readonly expected?: {
+    readonly shards: number;
+    readonly copies?: number | undefined;
+    readonly limits?: FoundingLimits | undefined;
+  };
+  /** The id of this system start. Default: {@link readBootId}. */
+  readonly bootId?: string;
+  /** Accepts that acknowledged data is lost. Only for `holdfast recover`, which calls {@link checkLogEnd} itself. */
+  readonly isLossy?: boolean;
+}
+
+/** The new identity of {@link Identity.replace}. */
+export interface Replacement {
+  readonly name: string;
+  /** 32 hexadecimal digits. */
+  readonly incarnation: string;
+  readonly founding: FoundingRecord;
+  /** Unix time in milliseconds, for the name of the directory with the old files. */
+  readonly nowMs: number;
+}
+
+interface IdentityRecord {
+  readonly name: string;
+  readonly incarnation: string;
+  /** Set when the logs of all shards exist. */
+  readonly founding: FoundingRecord | null;
+  /** The newest known members. */
+  readonly members: readonly Member[];
+  /** The highest cluster version that is known to be committed. */
+  readonly version?: number;
+  /** The end of each log at the last clean shutdown. */
+  readonly ends: readonly LogPosition[];
+  /** Only present between a clean shutdown and the next start. */
+  readonly settledTerms?: SettledTerms | undefined;
+  /** The id of the system start in which the directory was last opened. */
+  readonly bootId: string;
+  /** Why the directory must not be used any more: acknowledged data is missing. */
+  readonly lost?: string;
+  /** See {@link Identity.incomplete}. */
+  readonly incomplete?: boolean;
+  /** See {@link Identity.feedReadAtMs}. */
+  readonly feedReadAtMs?: number;
+}
+
+const FORMAT = 1;
+/** The file contains JSON. With that ending, tools such as nodemon would restart the application at each write. */
+export const IDENTITY_FILE = 'identity';
+const shardName = /^shard-[0-9]+$/;
+
+/** Returns the names of the identity and of the shards in a data directory, which need not exist. */
+export function storeFiles(dir: string): string[] {
+  return existsSync(dir)
+    ? readdirSync(dir).filter((name) => name === IDENTITY_FILE || shardName.test(name))
+    : [];
+}
+
+/** Whether a data directory has the file with the identity. */
+export function hasIdentity(dir: string): boolean {
+  return existsSync(join(dir, IDENTITY_FILE));
+}
+
+/** Returns the directory of a shard inside a data directory. */
+export function shardDirectory(dir: string, shard: number): string {
+  return join(dir, `shard-${shard}`);
+}
+
+/** The identity of this process, stored in its data directory. */
+export class Identity {
+  /** Rule E5: whether this incarnation ran before. It may have made promises and votes. */
+  readonly restarted: boolean;
+  /** Rule D3: whether the system has not restarted since the last run. */
+  readonly isSameBoot: boolean;
+  /** Rule E15: empty unless the last run was closed cleanly. */
+  readonly settledTerms: SettledTerms;
+  readonly #path: string;
+  #record: IdentityRecord;
+  /** Set while `#record` has a change that the file lacks. */
+  #retry: NodeJS.Timeout | undefined;
+  #closed = false;
+
+  private constructor(path: string, record: IdentityRecord, found: IdentityRecord | undefined) {
+    this.#path = path;
+    this.#record = record;
+    this.restarted = found !== undefined;
+    this.isSameBoot = found?.bootId === record.bootId;
+    this.settledTerms = found?.settledTerms ?? [];
+  }
+
+  /**
+   * Reads the identity in `dir`, or creates one. The caller must have locked the directory.
+   *
+   * @throws HoldfastError `IO` if the directory cannot be used. `FOREIGN` if it belongs to another peer or
+   * cluster. `VERSION` if the cluster uses a later version.
+   * `CORRUPT` if its identity is damaged or missing. `LOST_STATE` if acknowledged data may be
+   * missing.
+   */
+  static open(dir: string, options: IdentityOptions): Identity {
+    refuseUnfinishedRecovery(dir);
+    const path = join(dir, IDENTITY_FILE);
+    const found = readRecord(path);
+    const bootId = options.bootId ?? readBootId();
+    if (found === undefined) refuseLogs(dir, `${path} is missing`, () => true);
+    else {
+      const { version = 0 } = found;
+      if (version > native.clusterVersions.newest) throw versionError(version, native.clusterVersions, dir);
+      refuseForeign(dir, found, options);
+      // A single voter has no peer from which it could repair itself, so it continues with the data that it
+      // has.
+      if (!options.isLossy) checkLogs(dir, found, isOnlyVoter(found));
+    }
+    const { name } = options;
+    const made = newRecord({ name, incarnation: randomBytes(16).toString('hex'), bootId });
+    const incomplete = found !== undefined && isIncomplete(dir, found, bootId);
+    const record: IdentityRecord = { ...(found ?? made), name, bootId, incomplete, settledTerms: undefined };
+    try {
+      writeRecord(path, record);
+    } catch (error) {
+      if (found === undefined || shortageOf(error) === undefined) throw error;
+      // Opening the logs would erase the only evidence of the power failure. After another restart, this peer would
+      // then vote although it may lack acknowledged entries (rule P2).
+      if (incomplete && found.incomplete !== true) throw error;
+      // An existing store must start even during a shortage. Without the new boot id, the next start
+      // assumes that the system has restarted. The old record is now relied on, and the last process may have
+      // ended between its rename and the sync of the directory.
+      syncDirectory(dir);
+    }
+    return new Identity(path, record, found);
+  }
+
+  /**
+   * Replaces an identity that may have lost acknowledged data, and creates empty logs. The old files are moved to
+   * a new directory inside `dir`, and its path is returned. After a crash meanwhile, {@link open} refuses `dir`.
+   *
+   * @throws HoldfastError `FOREIGN` if the old files belong to another cluster; then nothing is moved. `IO`.
+   */
+  static replace(
+    dir: string,
+    { name, incarnation, founding, nowMs }: Replacement,
+  ): { identity: Identity; lostPath: string } {
+    const path = join(dir, IDENTITY_FILE);
+    const before = readableFounding(path);
+    // Only `logId` is compared. If the cluster was recovered from another survivor, it has a new cluster id,
+    // but it still continues this log.
+    if (before !== undefined && before.logId !== founding.logId) throw otherCluster(dir, before, founding);
+    const lostPath = moveLostFiles(dir, storeFiles(dir), nowMs);
+    const identity = new Identity(path, newRecord({ name, incarnation, bootId: readBootId() }), undefined);
+    identity.found(founding);
+    return { identity, lostPath };
+  }
+
+  /** 32 hexadecimal digits, created with the directory. */
+  get incarnation(): string {
+    return this.#record.incarnation;
+  }
+
+  /** Undefined before the cluster is founded. */
+  get founding(): FoundingRecord | undefined {
+    return this.#record.founding ?? undefined;
+  }
+
+  /** The newest known members, to find them after a restart. */
+  get members(): readonly Member[] {
+    return this.#record.members;
+  }
+
+  /** Stores the members when they have changed. During a shortage, the file keeps the previous ones. */
+  setMembers(members: readonly Member[]): void {
+    if (JSON.stringify(members) !== JSON.stringify(this.#record.members)) this.#update({ members });
+  }
+
+  /** The highest cluster version that is known to be committed, or 0. */
+  get version(): number {
+    return this.#record.version ?? 0;
+  }
+
+  /** Stores a committed cluster version. Older releases then refuse the directory before they change a file. */
+  setVersion(version: number): void {
+    if (version > this.version) this.#update({ version });
+  }
+
+  /** Rule P2: whether the logs may lack their last second, and this peer has not caught up since. */
+  get incomplete(): boolean {
+    return this.#record.incomplete === true;
+  }
+
+  /**
+   * Records that this peer has caught up in all shards, so that it votes at once after its next start
+   * (rule P2).
+   */
+  caughtUp(): void {
+    if (this.incomplete) this.#update({ incomplete: false });
+  }
+
+  /** The end of each log at the last clean shutdown. */
+  get ends(): readonly LogPosition[] {
+    return this.#record.ends;
+  }
+
+  /** Rule S6: the Unix time at which a process of the cluster last had a change feed. */
+  get feedReadAtMs(): number | undefined {
+    return this.#record.feedReadAtMs;
+  }
+
+  setFeedReadAt(feedReadAtMs: number): void {
+    if (feedReadAtMs !== this.feedReadAtMs) this.#update({ feedReadAtMs });
+  }
+
+  /** Stores a change that may be late. During a shortage, the write is repeated until the identity is closed. */
+  #update(change: Partial<IdentityRecord>): void {
+    if (this.#closed) return;
+    this.#record = { ...this.#record, ...change };
+    try {
+      writeRecord(this.#path, this.#record);
+    } catch (error) {
+      if (shortageOf(error) === undefined) throw error;
+      this.#retry ??= setTimeout(() => this.#writeAgain(), SHORTAGE_RETRY_MS).unref();
+    }
+  }
+
+  /** I8: writes the identity again if its file was deleted. After an error, the caller finds the file missing again. */
+  restore(): void {
+    try {
+      if (!this.#closed && !existsSync(this.#path)) writeRecord(this.#path, this.#record);
+    } catch {}
+  }
+
+  #writeAgain(): void {
+    this.#retry = undefined;
+    try {
+      // The directory may have been removed and created again by another store, which must keep its identity.
+      if (readRecord(this.#path)?.incarnation === this.incarnation) writeRecord(this.#path, this.#record);
+    } catch (error) {
+      // A timer has no caller for other errors. The next change, or the next write of the log, reports a broken disk.
+      if (shortageOf(error) !== undefined)
+        this.#retry = setTimeout(() => this.#writeAgain(), SHORTAGE_RETRY_MS).unref();
+    }
+  }
+
+  /**
+   * Creates the logs of all shards and stores the founding record. Afterwards a missing log is an error. Must
+   * be called before this process sends a message with its member id.
+   *
+   * @throws HoldfastError `FOREIGN` if the directory belongs to another cluster.
+   */
+  found(founding: FoundingRecord): void {
+    if (this.#closed) throw new HoldfastError('CLOSED', `${this.#path}: closed`);
+    const before = this.#record.founding;
+    if (before !== null) {
+      if (before.clusterId === founding.clusterId) return;
+      throw otherCluster(dirname(this.#path), before, founding);
+    }
+    // The logs come first. After a crash in between, the identity has no founding record, and the unused logs
+    // are accepted and replaced. In the other order, the directory would look as if it had lost its logs.
+    const { logId, shards } = founding;
+    for (let shard = 0; shard < shards; shard += 1) {
+      LogFile.create(shardDirectory(dirname(this.#path), shard), { shard, clusterId: logId });
+    }
+    const record = { ...this.#record, founding, members: founding.members, version: founding.version };
+    writeRecord(this.#path, record);
+    this.#record = record;
+  }
+
+  /**
+   * Stores the founding record of a recovery from a lost majority. The logs now belong to a new cluster,
+   * which accepts their losses, so an earlier call of {@link lose} no longer applies.
+   */
+  refound(founding: FoundingRecord, members: readonly Member[]): void {
+    const { lost: _, ...before } = this.#record;
+    const record = { ...before, founding, members };
+    writeRecord(this.#path, record);
+    this.#record = record;
+  }
+
+  /**
+   * Records that acknowledged data is missing, so that the next {@link open} throws `LOST_STATE` with this
+   * reason (rule I4). Errors are ignored, because the store is already faulted. Without the record, the
+   * leader has to notice the loss again.
+   */
+  lose(reason: string): void {
+    if (this.#closed) return;
+    try {
+      if (readRecord(this.#path)?.incarnation !== this.incarnation) return;
+      const record = { ...this.#record, lost: reason };
+      writeRecord(this.#path, record);
+      this.#record = record;
+    } catch {}
+  }
+
+  /**
+   * Closes the identity. `clean`: all logs were closed without an error, so their ends are stored. During
+   * a shortage, the previous ends remain, which are still valid. Changes nothing if the directory was removed
+   * or belongs to another store now. Idempotent.
+   */
+  close(clean: boolean, settledTerms?: SettledTerms): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    clearTimeout(this.#retry);
+    const { founding } = this.#record;
+    if (!clean || founding === null) return;
+    try {
+      if (readRecord(this.#path)?.incarnation !== this.incarnation) return;
+      const dir = dirname(this.#path);
+      const ends = shardsOf(founding).map((shard) => readWatermark(shardDirectory(dir, shard)).position);
+      writeRecord(this.#path, { ...this.#record, ends, settledTerms });
+    } catch (error) {
+      if (shortageOf(error) === undefined) throw error;
+    }
+  }
+}
+
+const shardsOf = ({ shards }: FoundingRecord): number[] =>
+  Array.from({ length: shards }, (_, shard) => shard);
+
+function newRecord(own: Pick<IdentityRecord, 'name' | 'incarnation' | 'bootId'>): IdentityRecord {
+  const { name, incarnation, bootId } = own;
+  return { name, incarnation, founding: null, members: [], ends: [], bootId };
+}
+
+function writeRecord(path: string, identity: IdentityRecord): void {
+  const checksum = checksumOf(FORMAT, identity);
+  replaceFile(path, `${JSON.stringify({ format: FORMAT, checksum, identity }, null, 2)}\n`);
+}
+
+/** JSON preserves the order of keys, so a stored record has the same checksum after it was read. */
+function checksumOf(format: unknown, identity: unknown): string {
+  return createHash('sha256')
+    .update(JSON.stringify([format, identity]))
+    .digest('hex');
+}
+
+function readRecord(path: string): IdentityRecord | undefined {
+  let text: string;
+  try {
+    text = retryWhileBusySync(() => readFileSync(path, 'utf8'));
+  } catch (error) {
+    if (codeOf(error) === 'ENOENT') return undefined;
+    throw fileError('read', path, error);
+  }
+  let file: { format?: unknown; checksum?: unknown; identity?: unknown } | null;
+  try {
+    file = JSON.parse(text);
+  } catch {
+    throw beyondRepair(`${path}, offset 0: the identity of the peer is damaged, it is not JSON`);
+  }
+  if (file?.checksum !== checksumOf(file?.format, file?.identity)) {
+    throw beyondRepair(`${path}, offset 0: the identity of the peer is damaged, its checksum is wrong`);
+  }
+  if (file.format !== FORMAT) throw newerFormat(path, Number(file.format));
+  return file.identity as IdentityRecord;
+}
+
+/** Returns the founding record in a data directory, or undefined if it has none. Changes no file. */
+export function readFounding(dir: string): FoundingRecord | undefined {
+  return readRecord(join(dir, IDENTITY_FILE))?.founding ?? undefined;
+}
+
+/** Returns the name of the peer in a data directory, or undefined if it has no identity. Changes no file. */
+export function readName(dir: string): string | undefined {
+  return readRecord(join(dir, IDENTITY_FILE))?.name;
+}
+
+/** The member of a data directory, as a process without the lock sees it. */
+export interface StoredIdentity extends Pick<Member, 'name' | 'id'> {
+  readonly founding: FoundingRecord;
+  readonly members: readonly Member[];
+}
+
+/**
+ * Returns undefined if the directory belongs to no cluster yet. Changes no file, and needs no lock.
+ *
+ * @throws HoldfastError `FOREIGN` if `options` contradict the directory; `CORRUPT`; `VERSION`; `IO`.
+ */
+export function readIdentity(dir: string, options?: IdentityOptions): StoredIdentity | undefined {
+  const record = readRecord(join(dir, IDENTITY_FILE));
+  if (!record?.founding) return undefined;
+  if (options !== undefined) refuseForeign(dir, record, options);
+  const { name, incarnation, founding, members } = record;
+  return { name, id: memberIdOf(incarnation), founding, members };
+}
+
+/** Returns the founding record of an identity, or undefined if there is none that can be read. */
+function readableFounding(path: string): FoundingRecord | undefined {
+  try {
+    return readRecord(path)?.founding ?? undefined;
+  } catch (error) {
+    // A lack of descriptors or memory is no damage. The file may be intact and belong to another cluster, and
+    // its logs must then not be moved away.
+    if (shortageOf(error) !== undefined) throw error;
+    return undefined;
+  }
+}
+
+/**
+ * Throws `CORRUPT` if `matters` returns true for any log, or for old files of {@link Identity.replace}. The
+ * caller has found no identity that accounts for them. Such a directory must not pass for an empty one,
+ * because its peer could then help to found a new, empty cluster.
+ */
+function refuseLogs(dir: string, reason: string, matters: (log: string) => boolean): void {
+  const logs = readdirSync(dir).filter((name) => shardName.test(name) || lostName.test(name));
+  const log = logs.map((name) => join(dir, name)).find(matters);
+  if (log !== undefined)
+    throw beyondRepair(`${join(dir, IDENTITY_FILE)}, offset 0: ${reason}, but ${log} exists`);
+}
+
+/**
+ * Throws if `holdfast recover --rdb` was interrupted in `dir`. The directory would otherwise start an
+ * empty cluster, although the operator expects the data of the RDB file.
+ */
+function refuseUnfinishedRecovery(dir: string): void {
+  const staging = join(dir, RECOVERY_STAGING);
+  if (!existsSync(staging)) return;
+  const text = `${staging} exists, so \`holdfast recover --rdb\` has not finished`;
+  throw new HoldfastError('IO', `${text}: repeat that command, or use an empty directory`);
+}
+
+/**
+ * Whether the logs may lack acknowledged entries (rule P2). With `fsync: 'everysec'`, the watermark of an
+ * open log contains the boot id, and a clean close removes it. If it names an earlier boot, the system went
+ * down with writes in the page cache. The stored flag keeps this result until the peer has caught up, because
+ * opening a log overwrites the boot id.
+ */
+function isIncomplete(dir: string, { founding, incomplete }: IdentityRecord, bootId: string): boolean {
+  const bootOf = (shard: number) =>
+    unlessCorrupt(() => readWatermark(shardDirectory(dir, shard)))?.unsyncedBoot ?? bootId;
+  return incomplete || (founding !== null && shardsOf(founding).some((shard) => bootOf(shard) !== bootId));
+}
+
+/**
+ * Compares the watermarks of all logs with their ends at the last clean shutdown. Recovery compares each log
+ * only with its own watermark. It would not notice that both were replaced by an older copy of the shard's
+ * directory.
+ */
+function checkLogs(dir: string, { founding, ends, lost }: IdentityRecord, isLossy: boolean): void {
+  if (lost !== undefined && !isLossy) throw new HoldfastError('LOST_STATE', lost);
+  if (founding === null) {
+    // A crash during the first start can leave logs that were never used.
+    refuseLogs(dir, `${join(dir, IDENTITY_FILE)} belongs to no cluster`, (log) => LogFile.isUsed(log));
+    return;
+  }
+  for (const shard of shardsOf(founding)) checkLogEnd(shardDirectory(dir, shard), ends[shard]);
+}
+
+/** Throws `CORRUPT` if the log in `dir` is older than `end`, its end at the last clean shutdown. */
+export function checkLogEnd(dir: string, end: LogPosition | undefined): void {
+  const { position } = readWatermark(dir);
+  if (end === undefined || reaches(position, end)) return;
+  const text = `the log ended at byte ${end.bytes} of file ${end.sequence} when it was closed, but has changed since`;
+  throw corrupt(dir, 0, text);
+}
+
+function isOnlyVoter({ incarnation, members }: IdentityRecord): boolean {
+  const voters = members.filter(({ id }) => id !== 0);
+  return voters.length === 1 && voters[0]?.id === memberIdOf(incarnation);
+}
+
+/** Whether a log that is durable up to `position` can contain a log that ended at `end`. */
+function reaches(position: LogPosition, end: LogPosition): boolean {
+  if (position.sequence !== end.sequence) return position.sequence > end.sequence;
+  return position.bytes > end.bytes || (position.bytes === end.bytes && position.crc === end.crc);
+}
+
+function otherCluster(dir: string, before: FoundingRecord, { clusterId }: FoundingRecord): HoldfastError {
+  const reason = `belongs to cluster ${before.clusterId} already, not to ${clusterId}`;
+  return new HoldfastError('FOREIGN', `${dir} ${reason}`);
+}
+
+/** Whether no other member exists that could know the directory by its name. Its store can then take a new one. */
+function isSingleStore({ members, incarnation }: IdentityRecord): boolean {
+  return members.length === 1 && members[0]?.id === memberIdOf(incarnation);
+}
+
+function refuseForeign(dir: string, record: IdentityRecord, options: IdentityOptions): void {
+  const { name, founding } = record;
+  if (name !== options.name && !isSingleStore(record)) {
+    const reason = options.isUnnamed
+      ? `but the option name is missing; set name (--name) to ${name}`
+      : `not to ${options.name}; start a new peer with an empty directory, and it copies the data`;
+    throw new HoldfastError('FOREIGN', `${dir} belongs to peer ${name}, ${reason}`);
+  }
+  if (founding === null || options.expected === undefined) return;
+  const { shards, copies, limits } = options.expected;
+  if (founding.shards !== shards) {
+    const reason = `belongs to a cluster with shards: ${founding.shards}, which cannot be changed to ${shards}`;
+    throw new HoldfastError('FOREIGN', `${dir} ${reason}`);
+  }
+  if (founding.copies !== copies) {
+    const reason = `belongs to a cluster with ${copiesText(founding.copies)}, which cannot be changed to ${copiesText(copies)}`;
+    throw new HoldfastError('FOREIGN', `${dir} ${reason}. Restore an RDB file into a new cluster instead`);
+  }
+  const differing = limits && differingLimit(founding.limits, limits);
+  if (differing !== undefined) {
+    const { name, left, right } = differing;
+    const reason = `belongs to a cluster with limits.${name}: ${left}, which cannot be changed to ${right}`;
+    throw new HoldfastError('FOREIGN', `${dir} ${reason}`);
+  }
+}
+
+/** Describes the option `copies` in an error. */
+export function copiesText(copies: number | undefined): string {
+  return copies === undefined ? 'full copies' : `copies: ${copies}`;
+}

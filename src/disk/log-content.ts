@@ -1,0 +1,92 @@
+/** What goes into the log of a shard, and what comes out of it. The file format is in `native/src/disk/`. */
+import { existsSync } from 'node:fs';
+import { limits } from '../base/limits.js';
+import type {
+  NativeLogContent,
+  NativeLogLocation,
+  NativeNewEntry,
+  NativeRecord,
+  NativeWriteOptions,
+} from '../native/addon-disk.js';
+import { readBootId } from '../platform/system.js';
+import { entryOf } from '../raft/log.js';
+import { entryKindCode } from '../raft/native-log.js';
+import type { Entry, HardState, SnapshotMark } from '../raft/types.js';
+import { ByteReader } from './byte-cursor.js';
+import { checkEntryVersions, type VersionRange } from './entry-version.js';
+import { snapshotPath } from './snapshot-files.js';
+
+/** When a write counts as durable. `always`: after a sync. `everysec`: after the write, with a sync each second. */
+export type FsyncMode = 'always' | 'everysec';
+
+/** Where the log of a shard is, and what its files must match. */
+export interface LogLocation extends NativeLogLocation {
+  /** The cluster versions that the caller supports. Without them, entries are not checked. */
+  readonly versions?: VersionRange | undefined;
+}
+
+/** How a log is written. */
+export interface WriteOptions {
+  /** Default: `always`. */
+  readonly fsync?: FsyncMode;
+  /** Default: `logSegmentBytes`. */
+  readonly segmentBytes?: number;
+  /** The id of this start of the operating system. Default: {@link readBootId}. */
+  readonly bootId?: string;
+}
+
+/** A record to append. An entry replaces all entries from its index on. */
+export type LogRecord =
+  | { readonly type: 'entry'; readonly entry: Entry }
+  | { readonly type: 'hardState'; readonly hardState: HardState };
+
+/** The content of a log when it was read. */
+export interface LogContent {
+  readonly hardState: HardState;
+  readonly mark: SnapshotMark;
+  /** The entries after the mark, in ascending order and without gaps. */
+  readonly entries: readonly Entry[];
+  /** Bytes of an incomplete write at the end that were dropped. They were never acknowledged. */
+  readonly droppedBytes: number;
+}
+
+/** Fills in the defaults. */
+export function nativeOptions({ fsync, segmentBytes, bootId }: WriteOptions): NativeWriteOptions {
+  return {
+    isUnsynced: fsync === 'everysec',
+    segmentBytes: segmentBytes ?? limits.logSegmentBytes,
+    bootId: bootId ?? readBootId(),
+  };
+}
+
+/** Converts an entry for native code. */
+export const nativeEntry = (entry: Entry): NativeNewEntry => ({ ...entry, kind: entryKindCode(entry.kind) });
+
+/** Converts a record for native code. */
+export function nativeRecord(record: LogRecord): NativeRecord {
+  return record.type === 'entry' ? { entry: nativeEntry(record.entry) } : { hardState: record.hardState };
+}
+
+/**
+ * Unpacks the content of the log at `location`.
+ *
+ * @throws HoldfastError `VERSION` for an entry of an unsupported cluster version (rule V5).
+ */
+export function contentOf({ packs, ...facts }: NativeLogContent, { dir, versions }: LogLocation): LogContent {
+  const entries: Entry[] = [];
+  for (const pack of packs) {
+    for (const reader = new ByteReader(pack); reader.remaining > 0; ) {
+      const index = facts.mark.index + entries.length + 1;
+      entries.push(
+        entryOf({ index, term: reader.count(), kind: reader.u8(), data: reader.bytes(reader.u32()) }),
+      );
+    }
+  }
+  if (versions !== undefined) checkEntryVersions(entries, versions, dir);
+  return { ...facts, entries };
+}
+
+/** Whether the snapshot exists that the log in `dir` continues. A log that starts at the first entry needs none. */
+export function hasSnapshot(dir: string, mark: SnapshotMark): boolean {
+  return mark.index === 0 || existsSync(snapshotPath(dir, mark));
+}

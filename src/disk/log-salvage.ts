@@ -1,0 +1,117 @@
+/**
+ * Rebuilds the log of a shard from its intact part, for `holdfast recover` (section 2.17). This module picks the newest intact
+ * snapshot and keeps the previous files. `native/src/disk/salvage.rs` finds the entries that continue the snapshot.
+ */
+import { closeSync, existsSync, fdatasyncSync, linkSync, openSync, readSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { HoldfastError } from '../base/errors.js';
+import { native } from '../native/addon.js';
+import type { LogPosition } from '../native/addon-disk.js';
+import { openPrivateSync } from '../platform/private-files.js';
+import type { Entry, HardState, SnapshotMark } from '../raft/types.js';
+import { onLogFiles } from './disk-errors.js';
+import { fileError, makeDirectory, syncDirectory, writeAll } from './durable-file.js';
+import { contentOf, type LogLocation, nativeEntry } from './log-content.js';
+import { SnapshotFiles } from './snapshot-files.js';
+
+/** The part of a log that can be kept. */
+export interface Salvaged {
+  readonly hardState: HardState;
+  /** The newest intact snapshot. */
+  readonly mark: SnapshotMark;
+  /** The entries after it. */
+  readonly entries: readonly Entry[];
+  /** How many bytes the log is known to have had after these entries. It may have had more. */
+  readonly missingBytes: number;
+}
+
+const COPY_BYTES = 1024 * 1024;
+const NO_SNAPSHOT: SnapshotMark = { index: 0, term: 0 };
+
+/**
+ * Returns undefined if neither a snapshot nor the start of the log is left. Changes no log file and no snapshot.
+ *
+ * @param closedAt - The end of the log at the last clean shutdown.
+ */
+export async function readSalvage(
+  location: LogLocation,
+  closedAt: LogPosition | undefined,
+  isIntact: (snapshotPath: string) => Promise<boolean>,
+): Promise<Salvaged | undefined> {
+  const { dir } = location;
+  if (!existsSync(dir)) return undefined;
+  const mark = await newestIntact(dir, isIntact);
+  const found = onLogFiles(() => native.logReadSalvage(location, mark, closedAt));
+  if (found === null) return undefined;
+  const { hardState, entries } = contentOf(found.content, location);
+  return { hardState, mark, entries, missingBytes: found.missingBytes };
+}
+
+async function newestIntact(
+  dir: string,
+  isIntact: (path: string) => Promise<boolean>,
+): Promise<SnapshotMark> {
+  for (const { path, mark } of SnapshotFiles.open(dir).list()) if (await isIntact(path)) return mark;
+  return NO_SNAPSHOT;
+}
+
+/**
+ * Saves the files of the shard in `keptIn`, and then replaces its log by `salvaged`. The watermark switches to the new
+ * log in one step. After a crash before that, the shard is still damaged, and can be salvaged again.
+ *
+ * @throws HoldfastError `IO`
+ */
+export function writeSalvage(
+  location: LogLocation,
+  { hardState, mark, entries }: Salvaged,
+  keptIn: string,
+): void {
+  try {
+    keepFiles(location.dir, keptIn);
+  } catch (error) {
+    throw error instanceof HoldfastError ? error : fileError('rebuild the log in', location.dir, error);
+  }
+  onLogFiles(() => native.logWriteSalvage(location, hardState, mark, entries.map(nativeEntry)));
+}
+
+function keepFiles(dir: string, keptIn: string): void {
+  makeDirectory(keptIn);
+  const snapshots = SnapshotFiles.open(dir)
+    .list()
+    .map(({ path }) => path);
+  const { segments, watermark } = onLogFiles(() => native.logPaths(dir));
+  const keptPath = (path: string) => join(keptIn, basename(path));
+  // Only the watermark is changed in place. For the other files a link is enough, and needs no space.
+  for (const path of [...snapshots, ...segments])
+    if (!tryLink(path, keptPath(path))) copyDurably(path, keptPath(path));
+  if (watermark !== undefined) copyDurably(watermark, keptPath(watermark));
+  syncDirectory(keptIn);
+}
+
+/** Copies in pieces, because a snapshot can be too large for one buffer. */
+function copyDurably(from: string, to: string): void {
+  const piece = Buffer.allocUnsafe(COPY_BYTES);
+  const source = openSync(from, 'r');
+  let target: number | undefined;
+  try {
+    target = openPrivateSync(to, 'w');
+    for (let at = 0, bytes = 1; bytes > 0; at += bytes) {
+      bytes = readSync(source, piece, 0, piece.length, at);
+      writeAll(target, piece.subarray(0, bytes), at);
+    }
+    fdatasyncSync(target);
+  } finally {
+    closeSync(source);
+    if (target !== undefined) closeSync(target);
+  }
+}
+
+/** Returns false on a file system without hard links. */
+function tryLink(from: string, to: string): boolean {
+  try {
+    linkSync(from, to);
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,173 @@
+/** `holdfast/console`: a page in the browser that shows the keys, the cluster and the activity of a store. */
+import cluster from 'node:cluster';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { digestOf } from '../base/digest.js';
+import { HoldfastError } from '../base/errors.js';
+import { messageOf } from '../base/kinds.js';
+import { text, whole } from '../base/option-checks.js';
+import { shortageOf } from '../base/shortage.js';
+import { insideOf } from '../console/access.js';
+import { type Listener, listen, listenInTurn } from '../console/http/listener.js';
+import { type AnyRequest, Router } from '../console/http/router.js';
+import { type ConsoleHandlerOptions, checkOptions, type ServeConsoleOptions } from '../console/options.js';
+import { TOKEN_PARAMETER } from '../console/protocol.js';
+import { SharedPort } from '../console/shared-port.js';
+import { randomToken, storedToken, TOKEN_FILE } from '../console/token.js';
+import { formatAddress, isAnyAddress } from '../net/address.js';
+import type { Health } from '../status/health.js';
+import type { Store } from '../store/store.js';
+
+export type { ConsoleHandlerOptions, ConsoleOptions, ServeConsoleOptions } from '../console/options.js';
+
+const VALID_TOKEN = /^[\w.~-]{16,}$/;
+
+/** A request listener of `node:http`, a middleware of Express, and a hook or a route handler of Fastify. */
+export interface ConsoleHandler<Request = IncomingMessage> {
+  (
+    request: Request,
+    response: ServerResponse | { readonly raw: ServerResponse; hijack(): unknown },
+    next?: () => unknown,
+  ): void;
+  /**
+   * Ends the requests of open pages, which would delay the `close()` of the HTTP server. Never rejects.
+   *
+   * @example
+   * const { consoleHandler } = await import('holdfast/console');
+   * const handler = consoleHandler(store, { authorize: () => false });
+   * process.once('SIGTERM', () => handler.close());
+   */
+  close(): Promise<void>;
+}
+
+/** A console with its own port. */
+export interface ConsoleServer extends AsyncDisposable {
+  /** The address for the browser. It contains the token, so treat it like a password. */
+  readonly url: string;
+  readonly port: number;
+  /**
+   * Closes the port and all connections. Never rejects. It does not close the store.
+   *
+   * @example
+   * const { serveConsole } = await import('holdfast/console');
+   * const server = await serveConsole(store);
+   * process.once('SIGTERM', () => server.close());
+   */
+  close(): Promise<void>;
+}
+
+function healthOf(store: Store | Health): Health {
+  const health = (store as Store | undefined)?.health ?? (store as Health | undefined);
+  if (health?.watched === undefined)
+    throw new TypeError('store must be the result of `await open()`, or a Health');
+  return health;
+}
+
+/**
+ * Returns a handler that serves the console in the HTTP server of an application. To see the cluster while `open()` still
+ * waits for a majority, pass the `Health` of the option `health` instead of the store.
+ *
+ * With Express, write `app.use('/admin/store', handler)`. With Fastify, set `basePath`, and write
+ * `app.all('/admin/store*', handler)`. For other paths the handler calls `next`, and without `next` it replies with 404.
+ *
+ * @throws TypeError if `authorize` is missing, or for an unknown or invalid option.
+ * @example
+ * const { createServer } = await import('node:http');
+ * const { consoleHandler } = await import('holdfast/console');
+ * const handler = consoleHandler(store, {
+ *   basePath: '/admin/store',
+ *   hosts: ['shop.example.com'],
+ *   authorize: ({ headers }) => {
+ *     const session = /\bsession=(\w+)/.exec(headers.cookie ?? '')?.[1];
+ *     // A local read also works without a quorum, when the console is needed most.
+ *     return session !== undefined && store.local.hget(`session:${session}`, 'role') === 'admin';
+ *   },
+ * });
+ * createServer((request, response) => handler(request, response, () => response.end('the shop'))).listen(3000);
+ */
+export function consoleHandler<Request = IncomingMessage>(
+  store: Store | Health,
+  options: ConsoleHandlerOptions<Request>,
+): ConsoleHandler<Request> {
+  const health = healthOf(store);
+  if (typeof options?.authorize !== 'function')
+    throw new TypeError(
+      'authorize must be a function that returns true for the requests of an administrator',
+    );
+  const checked = checkOptions(options, ['authorize', 'basePath']);
+  const basePath = text(options.basePath ?? '/', 'basePath');
+  if (!basePath.startsWith('/')) throw new TypeError('basePath must start with /');
+  const router = new Router(health, {
+    ...checked,
+    authorize: options.authorize,
+    basePath: basePath.replace(/\/$/, ''),
+  });
+  const handler = (...[request, response, next]: Parameters<ConsoleHandler<Request>>) =>
+    router.handle(request as AnyRequest, response, next);
+  return Object.assign(handler, { close: () => router.close() });
+}
+
+/**
+ * Serves the console on its own port, protected by a token. `store` can be a `Health`, as for `consoleHandler`.
+ *
+ * Processes that share a `dir`, such as the workers of PM2, can all call it with the same `port`. They get the same `url`.
+ * One of them serves the console, and another one takes over when it exits.
+ *
+ * @throws TypeError or RangeError at once, for an unknown or invalid option.
+ * @throws HoldfastError `IO` if the port cannot be used. Its `cause` is the error of the system, such as `EADDRINUSE`.
+ * @example
+ * const { serveConsole } = await import('holdfast/console');
+ * const { url } = await serveConsole(store, { port: 7380 });
+ * console.log(`the console is at ${url}`);
+ */
+export function serveConsole(
+  store: Store | Health,
+  options: ServeConsoleOptions = {},
+): Promise<ConsoleServer> {
+  const health = healthOf(store);
+  const checked = checkOptions(options, ['port', 'host', 'token']);
+  const [port, host] = [
+    whole(options.port ?? 0, 'port', 0, 65_535),
+    text(options.host ?? '127.0.0.1', 'host'),
+  ];
+  if (options.token !== undefined && !VALID_TOKEN.test(text(options.token, 'token')))
+    throw new TypeError('token must have at least 16 characters, and only letters, digits and . _ ~ -');
+  const address = { host, port };
+  const dir = port !== 0 && health.watched.isOpen ? insideOf(health)?.engine.cluster?.dir : undefined;
+  const hosts = [...(checked.hosts ?? []), host.toLowerCase()];
+  const serve = async (): Promise<ConsoleServer> => {
+    const access = [address, options.writable === true, options.user?.username];
+    const token = options.token ?? (dir === undefined ? randomToken() : await sharedToken(dir, access));
+    const newRouter = () => new Router(health, { ...checked, hosts, token, basePath: '' });
+    // Workers of `node:cluster` would receive the connections of one port in turn, and refuse each other's random tokens.
+    const hasOwnToken = cluster.isWorker && port !== 0 && options.token === undefined;
+    if (dir === undefined && !hasOwnToken)
+      return serverOf(await listen(newRouter(), address, port === 0), host, token);
+    const shared = dir === undefined ? undefined : new SharedPort(dir, address);
+    const hasEnded = () => health.state === 'faulted' || health.state === 'closing';
+    return serverOf(await listenInTurn({ newRouter, address, shared, hasEnded }), host, token);
+  };
+  return serve();
+}
+
+/** Each kind of `access` has its own token, so that the link to a read-only console never opens a writable one. */
+async function sharedToken(dir: string, access: unknown[]): Promise<string> {
+  const name = `${TOKEN_FILE}-${digestOf(access).slice(0, 16)}`;
+  const token = await storedToken(dir, name).catch((error) => {
+    if (shortageOf(error) === undefined) throw error;
+    // On a full disk the token cannot be stored, but the console is needed all the more.
+    const text = `${messageOf(error)}, so the url of this console works only while this process serves the port`;
+    process.emitWarning(text, { code: 'HOLDFAST_CONSOLE' });
+    return randomToken();
+  });
+  if (VALID_TOKEN.test(token)) return token;
+  throw new HoldfastError('IO', `the file ${name} in ${dir} contains no valid token: delete it`);
+}
+
+function serverOf({ port, close }: Listener, listenedOn: string, token: string): ConsoleServer {
+  const host = isAnyAddress(listenedOn) ? '127.0.0.1' : listenedOn;
+  const url = `http://${formatAddress({ host, port })}/#${TOKEN_PARAMETER}=${token}`;
+  // `console.log` and `JSON.stringify` must not print the token.
+  return Object.defineProperty({ url, port, close, [Symbol.asyncDispose]: close }, 'url', {
+    enumerable: false,
+  });
+}

@@ -1,0 +1,144 @@
+/** The entry point `holdfast/ioredis`: ioredis clients that use a store of this process, without a port. */
+import { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { Redis, type RedisOptions } from 'ioredis';
+import { object } from '../base/option-checks.js';
+import { clearTimeout, setTimeout } from '../base/timers.js';
+import {
+  connectorOf,
+  isFinalFailure,
+  RETRY_STEP_MS,
+  refuseSurplus,
+  scheduleReconnect,
+} from '../store/clients/store-clients.js';
+import type { Store } from '../store/store.js';
+
+/** The options that connect an ioredis client to a store. Their types fit ioredis 5 and 6. */
+export interface StoreConnectionOptions {
+  /** Opens the connections. With it, ioredis ignores `host`, `port` and `path`. */
+  readonly Connector: new (
+    options: unknown,
+  ) => never;
+  /** Returns the milliseconds before a reconnect, or `null` if the store is closed. */
+  readonly retryStrategy: (attempts: number) => number | null;
+}
+
+/**
+ * Returns a client of the installed ioredis, version 5 or 6, for a store. Its connection is a stream in memory, and
+ * its commands run on this thread. For a light client, the connection is a socket to one of its addresses.
+ *
+ * `duplicate()` opens another connection to the store. `store.close()` finishes the pending commands of all clients, and then
+ * ends them.
+ *
+ * @param options - Options of ioredis, such as `keyPrefix`. `host`, `port` and `path` are ignored.
+ * @throws TypeError if `store` is not a store, or if `options` is not an object, for example a URL.
+ * @example
+ * const redis = createRedis(store, { keyPrefix: 'shop:' });
+ * await redis.set('greeting', 'hello', 'EX', 60);
+ */
+export function createRedis(store: Store, options: Omit<RedisOptions, 'replyMapping'> = {}): Redis {
+  // Spreading a URL would drop its database, and the client would silently write to database 0.
+  object(options, 'options of createRedis', '{ db: 2 }, without an address');
+  if ('url' in options)
+    throw new TypeError('createRedis has no option url; to select a database, pass { db: 2 }');
+  return yieldAfterEnd(new Redis({ ...redisOptions(store), ...options }), store);
+}
+
+/**
+ * Delays the errors of a client and its duplicates after the store has closed. ioredis would reject in the same turn.
+ * A library that retries without a pause would then block the event loop forever.
+ */
+function yieldAfterEnd(client: Redis, store: Store): Redis {
+  // The methods are looked up for each call, because tracing libraries replace them.
+  const { prototype } = Redis;
+  client.sendCommand = (command, stream) => {
+    const send = () => prototype.sendCommand.call(client, command, stream);
+    if (client.status !== 'end' || !store.isClosed) return send();
+    setTimeout(send, RETRY_STEP_MS);
+    return command.promise;
+  };
+  client.duplicate = ((options) =>
+    yieldAfterEnd(prototype.duplicate.call(client, options) as Redis, store)) as Redis['duplicate'];
+  return client;
+}
+
+/**
+ * Returns connection options for libraries that create their own ioredis clients, such as
+ * `new Queue('mail', { connection: redisOptions(store) })`. The clients connect and end as those of {@link createRedis}.
+ *
+ * @throws TypeError if `store` is not a store.
+ * @example
+ * const connection = redisOptions(store); // for BullMQ: new Queue('mail', { connection })
+ */
+export function redisOptions(store: Store): StoreConnectionOptions;
+export function redisOptions(store: Store, surplus?: unknown): StoreConnectionOptions {
+  refuseSurplus(surplus, 'redisOptions', '{ ...redisOptions(store), db: 2 }');
+  const connect = connectorOf(store);
+  class Connector extends StoreConnector {
+    constructor(options: RedisOptions) {
+      super(store, connect, options);
+    }
+  }
+  return {
+    Connector: Connector as StoreConnectionOptions['Connector'],
+    retryStrategy: (attempts) => (store.isClosed ? null : scheduleReconnect(store, attempts)),
+  };
+}
+
+/** The connector of one client. It does not extend a class of ioredis, so that it works with every copy of it. */
+class StoreConnector {
+  readonly #store: Store;
+  readonly #connect: () => Promise<Duplex>;
+  readonly #options: RedisOptions;
+  #stream: Duplex | undefined;
+  #isWanted = false;
+  /** ioredis emits this error if `connect` returns a destroyed stream. */
+  firstError: unknown;
+
+  constructor(store: Store, connect: () => Promise<Duplex>, options: RedisOptions) {
+    this.#store = store;
+    this.#connect = connect;
+    this.#options = options;
+  }
+
+  /** Accepts every role, because each peer accepts writes. */
+  check(): boolean {
+    return true;
+  }
+
+  async connect(): Promise<Duplex> {
+    this.#isWanted = true;
+    this.firstError = undefined;
+    this.#stream = await this.#connect().catch(this.#failedStream).finally(this.#deferErrors);
+    this.#stream.once('close', this.#deferErrors);
+    if (!this.#isWanted) this.#stream.destroy();
+    return this.#stream;
+  }
+
+  /**
+   * If a connector rejects, ioredis ends its client for good. But the peer of a light client may only be restarting. After a
+   * destroyed stream, ioredis keeps its queued commands and tries again.
+   */
+  readonly #failedStream = (error: unknown): Duplex => {
+    if (isFinalFailure(this.#store, error)) throw error;
+    this.firstError = error;
+    return new Socket().destroy();
+  };
+
+  /**
+   * Like {@link yieldAfterEnd}, for clients that a library has created. A connector has only the options of its client.
+   * With automatic pipelining, commands wait for the next turn of the event loop.
+   */
+  readonly #deferErrors = (): void => {
+    if (this.#store.isClosed) this.#options.enableAutoPipelining = true;
+  };
+
+  disconnect(): void {
+    this.#isWanted = false;
+    const stream = this.#stream;
+    if (stream === undefined || stream.destroyed) return;
+    const timer = setTimeout(() => stream.destroy(), this.#options.disconnectTimeout);
+    stream.once('close', () => clearTimeout(timer));
+    stream.end();
+  }
+}

@@ -1,0 +1,85 @@
+/**
+ * Creates files atomically: a file is complete when it appears under its path. The native code for saves does
+ * the work.
+ */
+
+import { rm } from 'node:fs/promises';
+import { HoldfastError, ioError } from '../base/errors.js';
+import { systemError } from '../base/system-error.js';
+import { type NativeAnswer, type NativeNewFile, native } from '../native/addon.js';
+import { checkSavePath } from './ownership.js';
+
+/** A new file under a temporary name. The caller opens it by that name to write it. */
+export class NewFile {
+  readonly #path: string;
+  readonly #file: NativeNewFile;
+  readonly #parts: string[] = [];
+
+  private constructor(path: string, file: NativeNewFile) {
+    this.#path = path;
+    this.#file = file;
+  }
+
+  /**
+   * Creates the temporary file next to `path`. If `path` is a symbolic link, the link is kept, and its target
+   * is replaced. Only its owner can read the file. If it replaces another one, it gets the permissions of
+   * that one when it is complete.
+   *
+   * @throws HoldfastError `IO` if `path` is not a regular file, if it breaks rule I8 in a data directory, or for an error of the system.
+   */
+  static async create(path: string): Promise<NewFile> {
+    await checkSavePath(path);
+    return new NewFile(path, await answerOf(() => native.newFile(path), path, 'open'));
+  }
+
+  /** The temporary path. */
+  get temporary(): string {
+    return this.#file.temporary;
+  }
+
+  /** Returns the path of another temporary file, which {@link remove} also removes. */
+  part(): string {
+    const part = `${this.temporary}.${this.#parts.length}`;
+    this.#parts.push(part);
+    return part;
+  }
+
+  /** Syncs the file, and renames it to its final path. */
+  async commit(): Promise<void> {
+    await answerOf(() => this.#file.takePlace(), this.#path, 'rename');
+  }
+
+  /** Removes the parts, and the file unless it was already renamed. */
+  async remove(): Promise<void> {
+    await Promise.all([this.#file.remove(), ...this.#parts.map((path) => rm(path, { force: true }))]);
+  }
+}
+
+async function answerOf<T>(call: () => Promise<NativeAnswer<T>>, path: string, syscall: string): Promise<T> {
+  const answer = await ofFile(path, call);
+  if (typeof answer === 'number') throw ioError(systemError(answer, syscall, path), path);
+  if (typeof answer === 'string') throw new HoldfastError('IO', `${path}: ${answer}`);
+  return answer;
+}
+
+/** Runs an operation on the file at `path`, and converts its errors to `IO`. */
+export async function ofFile<T>(path: string, operation: () => Promise<T>): Promise<T> {
+  try {
+    return await operation();
+  } catch (cause) {
+    throw ioError(cause, path);
+  }
+}
+
+/** The part of a `FileHandle` that {@link writeAll} needs. */
+export interface Writable {
+  write(bytes: Uint8Array, offset: number, length: number): Promise<{ readonly bytesWritten: number }>;
+}
+
+/** Writes all bytes. A single `write` may write only a part. */
+export async function writeAll(file: Writable, bytes: Uint8Array): Promise<void> {
+  for (let written = 0; written < bytes.length; ) {
+    const { bytesWritten } = await file.write(bytes, written, bytes.length - written);
+    written += bytesWritten;
+  }
+}

@@ -1,0 +1,162 @@
+/**
+ * Rule I8: keeps a process out of the files of another user. All files that we create are private. So after one
+ * `sudo node script.mjs`, the service could no longer open its own store. Symbolic links are refused too, because
+ * the owner of the directory could use one to make root write anywhere.
+ */
+import { randomUUID } from 'node:crypto';
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  lstatSync,
+  readdirSync,
+  rmSync,
+  type Stats,
+  statSync,
+} from 'node:fs';
+import { lstat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { HoldfastError, ioError } from '../base/errors.js';
+import { codeOf } from '../base/kinds.js';
+import { userId } from './files.js';
+import { openPrivateSync } from './private-files.js';
+
+const ROOT = 0;
+/** How a file fails while it is being deleted: `EPERM` on Windows, `ESTALE` on NFS. */
+const DELETED_CODES: ReadonlySet<unknown> = new Set(['ENOENT', 'EPERM', 'ESTALE']);
+/** What every start of a store opens. The other entries of `dir` may belong to anyone, as with a bind mount. */
+const STORE_ENTRY = /^(lock|identity|store-options|served|processes|shard-\d+)$/;
+
+/**
+ * Whether the user `writer` may add private files next to a file of the user `owner`. Root can open any file, so its files
+ * never count. That admits a Kubernetes volume, which belongs to root and is shared through `fsGroup`.
+ */
+export function mayWriteBeside(owner: number, writer: number): boolean {
+  return owner === writer || owner === ROOT;
+}
+
+/** Explains why this process must not write next to `path`, and what to do. */
+export function otherOwnerText(path: string, owner: number): string {
+  const problem = `${path} belongs to user ${owner}, who could not open the files that user ${userId()} would create`;
+  return `${problem}. Run this process as that user (sudo -u '#${owner}'), or give the whole directory to user ${userId()} with chown -R`;
+}
+
+/** Explains why `path` is not used, and what to do. */
+export function linkText(path: string): string {
+  return `${path} is a symbolic link, which holdfast does not follow there. Replace it with its target, or link the whole directory`;
+}
+
+/**
+ * Checks that this process may use the data directory `dir`, which need not exist and may itself be a link. Every program
+ * that writes to a data directory calls this first.
+ *
+ * @throws HoldfastError `IO` if a file of the store is a symbolic link or belongs to another user, or if root enters the
+ * private directory of another user.
+ */
+export function checkDataDirectory(dir: string): void {
+  try {
+    const found = statSync(dir, { throwIfNoEntry: false });
+    if (!found?.isDirectory()) return;
+    const writer = new Writer(dir);
+    // A bind mount also belongs to another user, but only a directory that was made for a service is private.
+    if (userId() === ROOT && (found.mode & 0o077) === 0) writer.check(dir, found);
+    for (const name of readdirSync(dir)) if (STORE_ENTRY.test(name)) checkTree(join(dir, name), writer);
+  } catch (error) {
+    throw error instanceof HoldfastError ? error : accessError(dir, error);
+  }
+}
+
+function checkTree(path: string, writer: Writer): void {
+  try {
+    const found = lstatSync(path);
+    if (found.isSymbolicLink()) throw new HoldfastError('IO', linkText(path));
+    writer.check(path, found);
+    if (found.isDirectory()) for (const name of readdirSync(path)) checkTree(join(path, name), writer);
+  } catch (error) {
+    // The process with the lock removes files at any time.
+    if (!DELETED_CODES.has(codeOf(error))) throw error;
+  }
+}
+
+/** Creates the error for a failed access to `dir` or a file in it. A store that root has created is the usual reason for `EACCES`. */
+export function accessError(dir: string, cause: unknown): HoldfastError {
+  const error = ioError(cause, dir);
+  if (codeOf(cause) !== 'EACCES') return error;
+  const { path = dir } = cause as NodeJS.ErrnoException;
+  const [owner, user] = [ownerOf(path), userId()];
+  const chown = `sudo chown -R ${user} '${dir}'`;
+  const remedy =
+    owner === undefined || owner === user
+      ? `Check the permissions of ${dir} and its parents, or run ${chown}`
+      : `${path} belongs to ${owner === ROOT ? 'root' : `user ${owner}`}. Run this process as that user, or give the store to user ${user}: ${chown}`;
+  return new HoldfastError('IO', `${error.message}. ${remedy}`, { cause });
+}
+
+function ownerOf(path: string): number | undefined {
+  try {
+    return statSync(path).uid;
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Warns if root, which has just locked `dir`, is about to create a store in the directory of another user. That is normal for a
+ * bind mount in a container, and a mistake after `sudo`. The lock file shows which owner the file system gives to new files.
+ */
+export function warnIfRootCreatesStore(dir: string): void {
+  if (userId() !== ROOT || existsSync(join(dir, 'shard-0'))) return;
+  const owner = ownerOf(dir) ?? ROOT;
+  if (owner === ROOT || ownerOf(join(dir, 'lock')) !== ROOT) return;
+  const problem = `root is creating a store in ${dir}, which belongs to user ${owner}, who will not be able to open it`;
+  const remedy = `If that user runs the store, close it and run chown -R ${owner} '${dir}'`;
+  process.emitWarning(`${problem}. ${remedy}`, { code: 'HOLDFAST_ROOT_STORE' });
+}
+
+/**
+ * Applies {@link checkDataDirectory} to a file that is about to be saved at `path`, if that is in a data directory.
+ *
+ * @throws HoldfastError `IO`
+ */
+export async function checkSavePath(path: string): Promise<void> {
+  const dir = dirname(path);
+  const find = (file: string) => lstat(file).catch(() => undefined);
+  if (!(await find(join(dir, 'identity'))) || !(await find(join(dir, 'shard-0')))) return;
+  if ((await find(path))?.isSymbolicLink()) throw new HoldfastError('IO', linkText(path));
+  checkDataDirectory(dir);
+}
+
+/** This process as the creator of files in one directory. */
+class Writer {
+  readonly #dir: string;
+  #ownerOfNewFiles: number | undefined;
+
+  constructor(dir: string) {
+    this.#dir = dir;
+  }
+
+  check(path: string, { uid }: Stats): void {
+    const user = userId();
+    if (user === undefined || mayWriteBeside(uid, user)) return;
+    // Some mounts assign the owner themselves: NFS with `root_squash`, SMB, and the shared folders of virtual machines.
+    this.#ownerOfNewFiles ??= this.#probe() ?? user;
+    if (!mayWriteBeside(uid, this.#ownerOfNewFiles)) throw new HoldfastError('IO', otherOwnerText(path, uid));
+  }
+
+  /** Returns the owner that the file system gives to a new file, or undefined if this process cannot create one. */
+  #probe(): number | undefined {
+    const path = join(this.#dir, `.holdfast-probe-${randomUUID()}`);
+    let fd: number;
+    try {
+      fd = openPrivateSync(path, 'wx');
+    } catch {
+      return undefined;
+    }
+    try {
+      return fstatSync(fd).uid;
+    } finally {
+      closeSync(fd);
+      rmSync(path, { force: true });
+    }
+  }
+}

@@ -1,0 +1,46 @@
+import { tmpdir } from 'node:os';
+import { checkOptions, listenerOf } from '../options.js';
+import { pieces } from '../pieces.js';
+import { openSource, pathOf, type RdbSource } from '../source.js';
+import type { Watched } from '../watched.js';
+import { toolWork } from './tasks.js';
+import { jsonFrom } from './tools.js';
+
+/** Options of {@link rdbJson}. */
+export interface JsonOptions extends Watched {
+  /**
+   * Return everything in the file, in sorted order, so that two texts can be compared. Default: false, an
+   * array with an object of keys and values for each database.
+   */
+  canonical?: boolean;
+  /** Directory for temporary files, which have no names. Default: that of the system. */
+  tmpDir?: string;
+}
+
+/**
+ * Converts an RDB file to JSON text, in chunks. With `canonical`, the text starts after the whole file was
+ * read, and temporary files are used if memory does not suffice.
+ *
+ * O(bytes), with `canonical` O(bytes + n log n) for n keys. Holds at most one value in memory.
+ *
+ * @throws HoldfastError `CORRUPT` (a `CorruptRdbError` with `offset` and `reason`); `IO`.
+ */
+export async function* rdbJson(
+  source: RdbSource,
+  options: JsonOptions = {},
+): AsyncGenerator<string, void, undefined> {
+  checkOptions(options, ['canonical', 'tmpDir', 'onProgress', 'signal']);
+  const { canonical = false, tmpDir: folder = tmpdir(), signal, onProgress } = options;
+  const path = pathOf(source);
+  signal?.throwIfAborted();
+  const text =
+    path === undefined
+      ? jsonFrom(await openSource(source, signal), canonical, folder, listenerOf(options))
+      : pieces(toolWork({ tool: 'json', path, canonical, folder }), signal, onProgress);
+  const decoder = new TextDecoder();
+  for await (const piece of text) {
+    yield decoder.decode(piece, { stream: true });
+  }
+  const rest = decoder.decode();
+  if (rest !== '') yield rest;
+}

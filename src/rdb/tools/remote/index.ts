@@ -1,0 +1,175 @@
+/** Restores RDB files to running stores, Redis servers and Redis Clusters, and saves their data as RDB files. */
+
+import { HoldfastError, ioError } from '../../../base/errors.js';
+import { isError } from '../../../base/kinds.js';
+import { performance } from '../../../base/timers.js';
+import type { ClientTlsOptions } from '../../../options/tls.js';
+import { NewFile } from '../../../platform/new-file.js';
+import { consistencyOf } from '../../consistency.js';
+import { checkMayReplace } from '../../spread-files.js';
+import type { SkipUnsupported } from '../../unsupported.js';
+import type { KeySelection } from '../selection.js';
+import { addressesOf } from './first-contact.js';
+import { checkRestoreOptions, checkSaveOptions } from './options.js';
+import { dumpRedis } from './redis-save.js';
+import { RedisTarget } from './redis-target.js';
+import type { RestoreReport, SaveReport } from './report.js';
+import { type Conflict, type RestoreProgress, RestoreRun } from './restore-run.js';
+
+export { type RefusedKey, RestoreError, type RestoreReport, type SaveReport } from './report.js';
+export type { Conflict, RestoreProgress } from './restore-run.js';
+
+/** How to connect to a store or to Redis. */
+export interface RemoteOptions {
+  /** The password for addresses that contain none. Default: none. */
+  password?: string | undefined;
+  /**
+   * Certificates for a `rediss://` address. Files that cannot be used reject with `TLS`. Default: the authorities that
+   * Node.js trusts.
+   */
+  tls?: ClientTlsOptions | undefined;
+  /** Maximum time in milliseconds for connecting and authenticating, 1 to 600,000. Default: 2,000. */
+  timeoutMs?: number;
+  /**
+   * Time without progress in milliseconds after which the operation fails, 0 to 600,000. It includes retries
+   * during elections, or while a server is loading. A restore tries an address without a server for at most 5 seconds.
+   * 0: no retries. Default: 60,000.
+   */
+  retryMs?: number;
+  /** Aborts the operation. */
+  signal?: AbortSignal;
+}
+
+/** Options of {@link restoreRdb}. */
+export interface RestoreRdbOptions extends RemoteOptions, KeySelection, SkipUnsupported {
+  /**
+   * What to do with a key that exists: keep and count it (`'skip'`), replace it (`'replace'`), or end the
+   * restore (`'fail'`, with the code `BUSYKEY`). Keys that were already sent may still be restored. Default:
+   * `'fail'`.
+   */
+  onConflict?: Conflict;
+  /** Called regularly and at the end. If it throws, the restore ends with `ABORTED`. */
+  onProgress?: (progress: RestoreProgress) => void;
+}
+
+/**
+ * Restores an RDB file to a running store or to Redis. It sends a `RESTORE` for each key, with its expiry.
+ * The file is checked first, so a damaged one changes nothing. A restore can be repeated with `'skip'` or
+ * `'replace'`. Function libraries are restored first, unless `match`, `types` or `prefix` is set.
+ * A key that the target cannot store does not end the restore: it is in `refusals`, with the code `NOT_SUPPORTED`.
+ *
+ * @param path - The file.
+ * @param to - `redis[s]://[user:password@]host[:port][/db]` of a peer, a Redis server or a node of a Redis Cluster. A peer
+ * needs the option `resp`: the port is the one for Redis clients, not the one in `peers`. The other peers or nodes are
+ * found automatically. Without TLS and a user, `host:port` is enough. Of a list of these, the first that replies is used.
+ * @throws TypeError or RangeError for an invalid address or option.
+ * @throws HoldfastError if the restore cannot start: `CORRUPT`, `IO`, or the code of a server error, such as
+ * `WRONGPASS`.
+ * @throws RestoreError if the restore ends early. `code` is the reason, such as `BUSYKEY`, `ABORTED` or
+ * `OOM`. `report` contains what was done.
+ */
+export async function restoreRdb(
+  path: string,
+  to: string | readonly string[],
+  options: RestoreRdbOptions = {},
+): Promise<RestoreReport> {
+  const { timeoutMs, ...restoring } = checkRestoreOptions(options);
+  const { onProgress, signal } = options;
+  // Aborts connection attempts if the restore ends early. Requests that were sent can still receive a reply.
+  const ending = new AbortController();
+  const target = new RedisTarget(await addressesOf(to, options), { timeoutMs, signal: ending.signal });
+  try {
+    return await new RestoreRun(path, target, { ...restoring, onProgress, signal, ending }).run();
+  } finally {
+    await target.close();
+  }
+}
+
+/** Progress of a save. */
+export interface SaveProgress {
+  /**
+   * `'snapshot'`: the server creates the snapshot, `done` is 0 of 1. `'transfer'`: `done` is the
+   * number of received bytes.
+   */
+  readonly stage: 'snapshot' | 'transfer';
+  readonly done: number;
+  /** `undefined` if unknown. */
+  readonly total: number | undefined;
+}
+
+/** Options of {@link saveRdb}. */
+export interface SaveRdbOptions extends RemoteOptions {
+  /**
+   * RDB version of the file, 9 to 12. Only for stores, because Redis uses its own version. Default: 10, or 12 if a hash
+   * has fields that expire.
+   */
+  version?: number;
+  /**
+   * Saves the data that the peer has, also without a majority. It can lack the last writes: see `stalenessMs` in the result.
+   * With `copies`, it can also lack shards: see `missingShards`. Such a file replaces no existing one: the call rejects with `NOT_EMPTY`.
+   * Only for stores. Default: false, so the file has every write that was acknowledged before the call.
+   */
+  stale?: boolean | undefined;
+  /** Called regularly. If it throws, the save ends. */
+  onProgress?: (progress: SaveProgress) => void;
+}
+
+/** Maximum time without data from a Redis server, equal to its default `repl-timeout`. */
+const SILENCE_MS = 60_000;
+
+/**
+ * Saves the data of a running store or of Redis as an RDB file. The file contains the state at a single point
+ * in time. A Redis Cluster has one for each master, and a stale save with `copies` one for each shard. The file appears at `path`
+ * when it is complete, verified and synced.
+ *
+ * @param from - An address like `to` of {@link restoreRdb}. The server sends its data as to a replica (`PSYNC`). With a
+ * database in the address, only that database is saved.
+ * @throws TypeError or RangeError for an invalid address or option.
+ * @throws HoldfastError `IO`; `NO_QUORUM` if the peer has no majority and `stale` is not set; `CORRUPT` if the
+ * received data is damaged; `NOT_SUPPORTED` for a key that the RDB version cannot store; `TRYAGAIN` if slots of a Redis
+ * Cluster move meanwhile; the code of a server error.
+ */
+export async function saveRdb(
+  from: string | readonly string[],
+  path: string,
+  options: SaveRdbOptions = {},
+): Promise<SaveReport> {
+  const startedMs = performance.now();
+  const timeLimits = checkSaveOptions(options);
+  const { version, stale = false, signal, onProgress } = options;
+  const output = await NewFile.create(path);
+  try {
+    const { report, sources, stalenessMs } = await dumpRedis(await addressesOf(from, options), output, {
+      ...timeLimits,
+      silenceMs: SILENCE_MS,
+      version,
+      stale,
+      signal,
+      onSnapshot: () => onProgress?.({ stage: 'snapshot', done: 0, total: 1 }),
+      onProgress: (done, total) => onProgress?.({ stage: 'transfer', done, total }),
+    });
+    const { keys, bytes, checksum, aux } = report;
+    await checkMayReplace(path, consistencyOf(aux));
+    await output.commit();
+    const durationMs = performance.now() - startedMs;
+    return {
+      keys,
+      bytes,
+      sources,
+      checksum,
+      durationMs,
+      ...consistencyOf(aux),
+      ...(stale && { stalenessMs }),
+    };
+  } catch (error) {
+    signal?.throwIfAborted();
+    throw isOfSystem(error) ? ioError(error, path) : error;
+  } finally {
+    await output.remove();
+  }
+}
+
+/** Whether the error comes from the file system. Errors of connections are already HoldfastErrors. */
+function isOfSystem(error: unknown): boolean {
+  return isError(error) && !(error instanceof HoldfastError) && 'syscall' in error;
+}

@@ -1,0 +1,79 @@
+/** The reports of restores and saves. */
+import { HoldfastError } from '../../../base/errors.js';
+import type { Consistency } from '../../consistency.js';
+import type { UnsupportedKeys } from '../../unsupported.js';
+
+/** A key that could not be restored. */
+export interface RefusedKey {
+  /** Invalid UTF-8 is replaced. */
+  readonly key: string;
+  readonly code: string;
+  readonly message: string;
+}
+
+/** The result of a restore. `keys` is the sum of the counts up to `unsent`. */
+export interface RestoreReport extends Consistency {
+  /** Number of keys in the file. */
+  readonly keys: number;
+  /** Number of restored keys. */
+  readonly restored: number;
+  /** Number of existing keys that were kept. */
+  readonly skipped: number;
+  /**
+   * Number of keys that existed when they were sent again, because the first reply was lost. They were
+   * restored by the first attempt, or existed before. Always 0 if keys are replaced.
+   */
+  readonly unsure: number;
+  /** Number of keys that the target refused, or cannot store. */
+  readonly refused: number;
+  /** Number of expired keys, which are skipped. */
+  readonly expired: number;
+  /** Number of empty collections, which are skipped. */
+  readonly empty: number;
+  /** Number of keys that were not selected. */
+  readonly unwanted: number;
+  /** The keys that `skipUnsupported` has left out. */
+  readonly unsupported: UnsupportedKeys;
+  /** Number of keys without a reply, which may have been restored. Only if the restore ended early. */
+  readonly unanswered: number;
+  /** Number of keys that were not restored. Only if the restore ended early. */
+  readonly unsent: number;
+  /** Number of function libraries in the file. */
+  readonly functions: number;
+  /** Number of restored libraries. An existing one is only replaced with `onConflict: 'replace'`. */
+  readonly restoredFunctions: number;
+  /** Number of records with other module data. They are not restored. */
+  readonly moduleData: number;
+  /** The first 100 refused keys. */
+  readonly refusals: readonly RefusedKey[];
+  /** Size of the file. */
+  readonly bytes: number;
+  /** Duration in milliseconds. */
+  readonly durationMs: number;
+}
+
+/** The result of a save. */
+export interface SaveReport extends Consistency {
+  /** Number of keys in the file. */
+  readonly keys: number;
+  /** Size of the file. */
+  readonly bytes: number;
+  /** Number of servers that the data comes from. More than 1 only for a Redis Cluster. */
+  readonly sources: number;
+  /** `disabled` or `none` if the server does not write a checksum. */
+  readonly checksum: 'right' | 'disabled' | 'none';
+  /** With the option `stale`: the greatest possible age of the data in milliseconds, when the save began. */
+  readonly stalenessMs?: number;
+  /** Duration in milliseconds. */
+  readonly durationMs: number;
+}
+
+/** A restore ended early. `report` contains what was done. */
+export class RestoreError extends HoldfastError {
+  readonly report: RestoreReport;
+
+  constructor(code: string, message: string, report: RestoreReport, cause?: unknown) {
+    super(code, message, { cause, mayTakeEffect: report.unanswered > 0 });
+    this.report = report;
+  }
+}

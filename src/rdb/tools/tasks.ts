@@ -1,0 +1,17 @@
+/** The tools as work for threads of the pool. Tasks must support structured clone. */
+import { fileURLToPath } from 'node:url';
+import type { NativeRdbConvertOptions } from '../../native/addon.js';
+import type { Work } from '../jobs.js';
+import type { InspectToolOptions } from './tools.js';
+
+/** A tool and its files. */
+export type Task =
+  | { tool: 'inspect'; path: string; toolOptions: InspectToolOptions }
+  | { tool: 'diff'; before: string; after: string; folder: string }
+  | { tool: 'convert'; from: string; to: string; toolOptions: NativeRdbConvertOptions }
+  | { tool: 'json'; path: string; canonical: boolean; folder: string };
+
+/** Work for `worker.ts`. */
+export function toolWork(task: Task): Work<Task> {
+  return { module: fileURLToPath(new URL('./worker.js', import.meta.url)), order: task };
+}

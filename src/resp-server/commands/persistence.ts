@@ -1,0 +1,124 @@
+/** `SAVE`, `SHUTDOWN` and related commands, and the section `Persistence` of `INFO`. */
+
+import { join } from 'node:path';
+import { native } from '../../native/addon.js';
+import * as encode from '../../resp/codec/encode.js';
+import { errorOfLine } from '../../resp/codec/reply.js';
+import type { StoreStatus } from '../../status/status.js';
+import type { Client, ServerContext } from '../client.js';
+import { type CommandTable, nameOf, SYNTAX_ERROR } from '../command.js';
+import { type Field, shardTotals, sum } from '../statistics.js';
+
+const SHUTDOWN_OPTIONS = ['SAVE', 'NOSAVE', 'NOW', 'FORCE', 'ABORT'];
+
+const seconds = (ms: number): number => Math.floor(ms / 1000);
+
+/** Throws at once if the save cannot start. Clients cannot change the path. */
+function startSave(server: ServerContext): Promise<void> {
+  const [dir, file = ''] = ['dir', 'dbfilename'].map((name) => server.settings.get(name));
+  if (!dir) {
+    throw errorOfLine(`ERR there is no directory for ${file}: set the option dir, or call store.save(path)`);
+  }
+  if (server.counters.add('runningSaves', 1) === 1) return writeDump(server, join(dir, file));
+  server.counters.add('runningSaves', -1);
+  throw errorOfLine('ERR Background save already in progress');
+}
+
+async function writeDump(server: ServerContext, path: string): Promise<void> {
+  const { counters, nowMs } = server;
+  counters.set('saveStartedAtMs', Math.floor(nowMs()));
+  try {
+    const changes = shardTotals(server)('changes');
+    await server.store.save(path);
+    counters.set('savedChanges', changes);
+    counters.set('lastSaveAtMs', Math.floor(native.wallMs()));
+    counters.set('lastSaveFailed', 0);
+  } catch (error) {
+    counters.set('lastSaveFailed', 1);
+    throw error;
+  } finally {
+    counters.set('lastSaveMs', Math.floor(nowMs()) - counters.get('saveStartedAtMs'));
+    counters.add('saves', 1);
+    counters.add('runningSaves', -1);
+  }
+}
+
+function saveInBackground(argv: readonly Buffer[], _: Client, server: ServerContext): string {
+  if (argv.length > 2 || (argv.length === 2 && nameOf(argv[1]) !== 'SCHEDULE')) return SYNTAX_ERROR;
+  // INFO reports a failure.
+  startSave(server).catch(() => {});
+  return encode.status('Background saving started');
+}
+
+async function compactLogs(_: readonly Buffer[], __: Client, { store }: ServerContext): Promise<string> {
+  if (await store.compactLogs()) return encode.status('Background append only file rewriting started');
+  return encode.error('ERR there is no log to rewrite: the store has neither dir nor peers');
+}
+
+/** As in Redis, the start counts as the first save. */
+function lastSaveSeconds({ counters, nowMs, startedAtMs }: ServerContext): number {
+  if (counters.get('lastSaveAtMs') === 0)
+    counters.set('lastSaveAtMs', Math.floor(native.wallMs() - nowMs() + startedAtMs));
+  return seconds(counters.get('lastSaveAtMs'));
+}
+
+/** The process belongs to the application, so the command only passes the request to it. */
+async function shutdown(argv: readonly Buffer[], client: Client, server: ServerContext): Promise<string> {
+  const options = new Set(argv.slice(1).map(nameOf));
+  const conflicts =
+    (options.has('SAVE') && options.has('NOSAVE')) || (options.has('ABORT') && options.size > 1);
+  if (conflicts || [...options].some((option) => !SHUTDOWN_OPTIONS.includes(option))) return SYNTAX_ERROR;
+  if (options.has('ABORT')) return encode.error('ERR No shutdown in progress.');
+  try {
+    if (options.has('SAVE')) await startSave(server);
+  } catch (error) {
+    if (!options.has('FORCE')) throw error;
+  }
+  if (!(await server.store.requestShutdown(client.info.address))) {
+    return encode.error(
+      "ERR the store is part of an application, which does not handle the event 'shutdown'",
+    );
+  }
+  client.connection.end();
+  return '';
+}
+
+/** The commands of this file. */
+export const PERSISTENCE: CommandTable = {
+  SAVE: (_, __, server) => startSave(server).then(() => encode.OK),
+  BGSAVE: saveInBackground,
+  BGREWRITEAOF: compactLogs,
+  LASTSAVE: (_, __, server) => encode.integer(lastSaveSeconds(server)),
+  SHUTDOWN: shutdown,
+};
+
+/** Returns the section `Persistence`. The logs of the shards take the place of the AOF. */
+export function persistenceFields(server: ServerContext, { shards }: StoreStatus): Field[] {
+  const { counters, nowMs } = server;
+  const isSaving = counters.get('runningSaves') > 0;
+  const totals = shardTotals(server);
+  const snapshots = shards.flatMap((shard) => shard.snapshots ?? []);
+  const longest = (time: 'lastMs' | 'runningMs') =>
+    seconds(Math.max(-1, ...snapshots.map((one) => one[time])));
+  const failures = sum(snapshots.map((one) => one.failures));
+  return Object.entries({
+    loading: Number(shards.some(({ ready }) => !ready)),
+    current_cow_size: totals('snapshotBytes'),
+    rdb_changes_since_last_save: totals('changes') - counters.get('savedChanges'),
+    rdb_bgsave_in_progress: Number(isSaving),
+    rdb_last_save_time: lastSaveSeconds(server),
+    rdb_last_bgsave_status: counters.get('lastSaveFailed') ? 'err' : 'ok',
+    rdb_last_bgsave_time_sec: counters.get('saves') > 0 ? seconds(counters.get('lastSaveMs')) : -1,
+    rdb_current_bgsave_time_sec: isSaving ? seconds(nowMs() - counters.get('saveStartedAtMs')) : -1,
+    rdb_saves: counters.get('saves'),
+    aof_enabled: server.settings.get('dir') ? 1 : 0,
+    aof_rewrite_in_progress: Number(shards.some(({ isCompacting }) => isCompacting)),
+    aof_last_rewrite_time_sec: longest('lastMs'),
+    aof_current_rewrite_time_sec: longest('runningMs'),
+    aof_last_bgrewrite_status: failures > 0 ? 'err' : 'ok',
+    aof_rewrites: sum(snapshots.map(({ count }) => count)),
+    aof_rewrites_consecutive_failures: failures,
+    aof_last_write_status: counters.get('isDiskFull') ? 'err' : 'ok',
+    aof_current_size: sum(shards.map(({ logBytes }) => logBytes)),
+  });
+}

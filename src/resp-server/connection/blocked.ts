@@ -1,0 +1,73 @@
+/** Blocking commands of Redis clients. */
+
+import type { AttemptRunner, EncodedExecutor } from '../../commands/executor.js';
+import type { Encoded } from '../../native/addon.js';
+import * as encode from '../../resp/codec/encode.js';
+import { decodeOrThrow } from '../../resp/codec/reply.js';
+import type { Client, UnblockKind } from '../client.js';
+import type { ClientRequest } from '../command.js';
+
+const UNBLOCKED = encode.error('UNBLOCKED client unblocked via CLIENT UNBLOCK');
+const NOTHING: readonly Encoded[] = ['*-1\r\n', '$-1\r\n', '_\r\n'];
+
+/** A request for which a client is blocked. */
+export interface Blocked {
+  /** Never rejects. Errors are encoded as replies. */
+  readonly reply: Promise<Encoded>;
+  /** Ends the wait for `CLIENT UNBLOCK`. */
+  unblock(kind: UnblockKind): void;
+  /** Ends the wait without a reply. */
+  cancel(): void;
+  /** Ends the wait with an error reply. */
+  stop(error: unknown): void;
+}
+
+/** Starts a blocking command of the store. */
+export function blockedRequest(
+  executor: EncodedExecutor,
+  request: ClientRequest,
+  timeoutMs: number | undefined,
+  client: Client,
+): Blocked {
+  const { protocol, database } = client;
+  const runner: AttemptRunner<Encoded> = {
+    handle: executor.handle,
+    format: `RESP${protocol}`,
+    database,
+    nothing: protocol === 2 ? '*-1\r\n' : '_\r\n',
+    run: (attempt) => executor.execute({ ...attempt, database }, protocol, 'quickest'),
+    isNothing: (reply) => NOTHING.includes(reply),
+    valueOf: decodeOrThrow,
+    hasGone: () => client.connection.hasGone(),
+  };
+  const controller = new AbortController();
+  const { signal } = controller;
+  // If one of the functions below has aborted the wait, the reason of the signal is the reply.
+  const reply = executor.blockedClients
+    .wait(request, runner, { timeoutMs, signal })
+    .catch((thrown) =>
+      signal.aborted && thrown === signal.reason ? String(thrown) : encode.failure(thrown),
+    );
+  client.blocking.requests.add(request.argv);
+  void reply.then(() => client.blocking.requests.delete(request.argv));
+  return {
+    reply,
+    unblock: (kind) => controller.abort(kind === 'TIMEOUT' ? runner.nothing : UNBLOCKED),
+    cancel: () => controller.abort(''),
+    stop: (error) => controller.abort(encode.failure(error)),
+  };
+}
+
+/** Starts a command of the server that waits, such as `WAIT`. `run` must treat an abort as its timeout. */
+export function blockedCommand(run: (signal: AbortSignal) => string | Promise<string>): Blocked {
+  const controller = new AbortController();
+  const { signal } = controller;
+  return {
+    reply: Promise.resolve(run(signal)).then((reply) =>
+      typeof signal.reason === 'string' ? signal.reason : reply,
+    ),
+    unblock: (kind) => controller.abort(kind === 'ERROR' ? UNBLOCKED : undefined),
+    cancel: () => controller.abort(''),
+    stop: (error) => controller.abort(encode.failure(error)),
+  };
+}

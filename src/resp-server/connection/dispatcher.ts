@@ -1,0 +1,524 @@
+/**
+ * Runs the requests of a Redis client: commands of the connection, transactions, and commands of the store. Several requests
+ * can run at the same time, but they take effect in their order.
+ */
+
+import { type HoldfastError, REDACTED, takesPassword } from '../../base/errors.js';
+import { watchRequest } from '../../commands/api/watch.js';
+import { mayBlock, parseBlocking } from '../../commands/blocking/blocking-request.js';
+import type { EncodedExecutor, ReadStrategy, Request } from '../../commands/executor.js';
+import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.js';
+import type { CommandFact, Encoded } from '../../native/addon.js';
+import * as encode from '../../resp/codec/encode.js';
+import { GOODBYE, GOODBYE_PUSH } from '../../resp/codec/goodbye.js';
+import { ACL_GATE } from '../acl/gate.js';
+import type { Client, ServerContext } from '../client.js';
+import { type ClientRequest, type Dispatched, fitsArity, nameOf, wrongArity } from '../command.js';
+import { connectionCommand, databaseOf, type OwnRequest } from '../commands/connection-commands.js';
+import { subscriberReply } from '../commands/subscriptions.js';
+import type { Gate } from '../gate.js';
+import { serverCommandOf } from '../reference/catalog.js';
+import { descriptionOf, storeCommandOf } from '../reference/requests.js';
+import { executeOnOwnShards } from '../topology/per-node.js';
+import { REDIRECT_GATE, redirectionOf } from '../topology/redirect.js';
+import { TRUSTED } from '../users/users.js';
+import { type Blocked, blockedCommand, blockedRequest } from './blocked.js';
+import { DEBUGGER_GATE, noteDebugRequest } from './debugger-gate.js';
+import { MessageBarrier } from './message-barrier.js';
+import { type MayStart, type Pipeline, Pipelines } from './pipeline.js';
+import { ReplyBudget } from './reply-budget.js';
+import { ShardOrder } from './shard-order.js';
+import { Supervisor } from './supervisor.js';
+import { TransactionQueue } from './transaction-queue.js';
+import { Waits } from './waits.js';
+import { WatchedKeys } from './watched-keys.js';
+
+const QUOTED_CHARACTERS_MAX = 128;
+
+/** The gates, in the order of their checks. */
+const GATES: readonly Gate[] = [ACL_GATE, REDIRECT_GATE, DEBUGGER_GATE];
+
+/** Commands that control transactions or the connection, with their arity. The dispatcher itself runs them. */
+const CONTROLS: ReadonlyMap<string, number> = new Map(
+  [
+    'MULTI',
+    'EXEC',
+    'DISCARD',
+    'WATCH',
+    'QUIT',
+    'RESET',
+    'HOLDFAST.BLOCK',
+    'HOLDFAST.DB',
+    'HOLDFAST.UNBLOCK',
+  ].map((name) => [name, serverCommandOf(name).arity]),
+);
+
+/** The first words of HTTP requests. As in Redis, they end the connection, so that web pages cannot send commands. */
+const HTTP_WORDS = ['POST', 'HOST:'];
+
+/** What a subclass can replace. */
+interface Parts {
+  readonly budget: ReplyBudget;
+  newPipelines(mayStart: MayStart): Pipelines;
+}
+
+/** The dispatcher of a connection. */
+export class Dispatcher {
+  /** Blocking commands that do not block the connection. */
+  readonly waits = new Waits();
+  readonly #supervisor: Supervisor;
+  readonly #pipelines: Pipelines;
+  readonly #executor: EncodedExecutor;
+  protected readonly client: Client;
+  protected readonly server: ServerContext;
+  readonly #watched: WatchedKeys;
+  readonly #messageBarrier: MessageBarrier;
+  protected readonly budget: ReplyBudget;
+  readonly #order: ShardOrder;
+  #queue: TransactionQueue | undefined;
+  /**
+   * Numbers of pending requests in the log, and of pending reads that wait for a barrier. One of them is 0, see `#run`.
+   */
+  protected logRequests = 0;
+  protected barrierReads = 0;
+  /** Whether a read has begun to wait for a barrier in this turn. Further reads of the turn share that barrier. */
+  #hasNewBarrier = false;
+  #blocked: Blocked | undefined;
+  /** Whether a command of the server is running, alone or in a transaction. No other request runs meanwhile. */
+  #exclusive = false;
+  #ended = false;
+
+  constructor(executor: EncodedExecutor, client: Client, server: ServerContext, parts?: Parts) {
+    this.#executor = executor;
+    this.#watched = new WatchedKeys(executor);
+    this.#messageBarrier = new MessageBarrier(client, server);
+    this.client = client;
+    this.server = server;
+    this.budget = parts?.budget ?? new ReplyBudget(executor);
+    this.#order = new ShardOrder(client, server.keyspaces.length);
+    const mayStart: MayStart = (shard, onlyReads) =>
+      this.#order.admits(shard) && redirectionOf(shard, onlyReads, client, server) === undefined;
+    this.#pipelines = parts?.newPipelines(mayStart) ?? new Pipelines(executor, client, mayStart);
+    this.#supervisor = new Supervisor(client, server, (name, argv) => this.#dispatch(name, argv));
+  }
+
+  /** Whether the client has ended the connection, for example with `QUIT`. */
+  get ended(): boolean {
+    return this.#ended;
+  }
+
+  /** Whether the client has yet to authenticate. */
+  get isAnonymous(): boolean {
+    return this.client.user === undefined && this.server.users.permissionsOf(this.client) === undefined;
+  }
+
+  /** Tells the client that it may resend its requests without a reply. Empty if it would not understand that. */
+  get farewell(): string {
+    if (this.client.protocol === 0) return GOODBYE;
+    return this.client.origin.wantsGoodbye ? GOODBYE_PUSH : '';
+  }
+
+  /** Whether the client waits for a blocking command. No other request runs meanwhile. */
+  get blocked(): boolean {
+    return this.#blocked !== undefined;
+  }
+
+  /** Whether the next request waits for other clients: for a push to a key, or for the end of `CLIENT PAUSE`. */
+  get awaitsClients(): boolean {
+    return this.#blocked !== undefined || this.client.blocking.isPaused;
+  }
+
+  /** Ends the waits and watches of a client that has disconnected. */
+  leave(): void {
+    this.client.stopListening();
+    this.#watched.clear();
+    this.#queue?.release();
+    this.#blocked?.cancel();
+    this.waits.cancel();
+  }
+
+  /**
+   * Ends the waits of the client because the store closes. A client on a socket receives no reply to its blocked command,
+   * as when Redis shuts down, so it sends the command again after it has reconnected. The others receive `error`.
+   */
+  stopWaiting(error: HoldfastError): void {
+    if (this.client.origin.isInProcess) this.#blocked?.stop(error);
+    else this.#blocked?.cancel();
+    this.waits.stop(error);
+  }
+
+  /** Starts the requests of the input that need no {@link dispatch}. Returns `undefined` if the first one does. */
+  readonly startPipeline = (input: Buffer, start: number): Pipeline | undefined => {
+    const isWaiting = this.#blocked !== undefined || this.#exclusive || this.awaitsReadLease;
+    if (isWaiting || this.#queue !== undefined || !this.#supervisor.isPlain) return undefined;
+    if (!GATES.every((gate) => gate.isInPipelines || gate.isOpen(this.client, this.server))) return undefined;
+    const pipeline = this.#pipelines.start(input, start, {
+      inLog: this.logRequests,
+      atBarrier: this.barrierReads,
+    });
+    if (pipeline?.replies instanceof Promise) {
+      const isLogged = !pipeline.awaitsBarrier;
+      this.#order.add(pipeline.shard);
+      this.#count(isLogged, 1);
+      void pipeline.replies.then(() => this.#count(isLogged, -1));
+    }
+    return pipeline;
+  };
+
+  /** Runs a request. Never throws, and the promise never rejects: errors are encoded as replies. */
+  dispatch(argv: readonly Buffer[]): Dispatched {
+    if (this.#blocked !== undefined || this.#exclusive) return undefined;
+    if (this.client.replica !== undefined && !descriptionOf(argv)?.dispatch.includes('fromReplicas')) {
+      this.client.connection.destroy();
+      return '';
+    }
+    const reply = this.#dispatchChecked(argv);
+    if (this.client.info.lastCommand === 'script|debug') noteDebugRequest(argv, this.client);
+    return reply;
+  }
+
+  /** Replies with an error instead of running a request. Inside MULTI, EXEC then fails. */
+  protected reject(argv: readonly Buffer[], error: string): Dispatched {
+    return this.#supervisor.run(argv, (name) => this.#refuseCommand(name, error));
+  }
+
+  #dispatchChecked(argv: readonly Buffer[]): Dispatched {
+    const refusal = this.#refusalOf(argv);
+    if (refusal !== undefined) return this.reject(argv, refusal);
+    const { tracking } = this.client;
+    return tracking ? tracking.run(argv, () => this.#supervisor.run(argv)) : this.#supervisor.run(argv);
+  }
+
+  /** Returns the error reply of the first gate that refuses a request. */
+  #refusalOf(argv: readonly Buffer[]): string | undefined {
+    for (const gate of GATES) {
+      if (gate.isOpen(this.client, this.server)) continue;
+      const name = nameOf(argv[0]);
+      if (HTTP_WORDS.includes(name)) return undefined;
+      const request = { name, argv, queued: this.#queue?.argvs ?? [] };
+      const refusal = malformed(name, argv, this.server) ?? gate.refusalOf(request, this.client, this.server);
+      if (refusal !== undefined) return refusal;
+    }
+    return undefined;
+  }
+
+  #dispatch(name: string, argv: readonly Buffer[]): Dispatched {
+    const { subscriptions, tracking, protocol } = this.client;
+    if (this.#queue === undefined && this.#messageBarrier.defers(name)) return undefined;
+    // `tracking` has flushed the inboxes before it tracked the keys of this request. Another flush could send the
+    // invalidation of such a key before the reply, and the client would cache a value that is no longer tracked.
+    if (tracking === undefined) subscriptions?.inbox.flush();
+    const restricted =
+      subscriptions !== undefined && protocol === 2 ? subscriberReply(name, argv) : undefined;
+    if (restricted !== undefined) return restricted;
+    const controlArity = CONTROLS.get(name);
+    if (controlArity !== undefined) {
+      return fitsArity(controlArity, argv.length)
+        ? this.#control(name, argv)
+        : this.#refuseCommand(name, wrongArity(name));
+    }
+    if (HTTP_WORDS.includes(name)) {
+      this.#ended = true;
+      return '';
+    }
+    const own = connectionCommand(name, argv);
+    if (typeof own === 'string') return this.#refuse(own);
+    if (name === 'UNWATCH' && this.#queue === undefined) this.#watched.clear();
+    if (own !== undefined) return this.#runOwn(argv, own);
+    const fact = storeCommandOf(name);
+    if (fact === undefined) return this.#refuse(unknownCommand(argv, this.server));
+    if (!fitsArity(fact.arity, argv.length)) return this.#refuse(wrongArity(name));
+    return this.#queue === undefined ? this.#execute(argv, fact) : this.#enqueue(this.#queue, argv, fact);
+  }
+
+  #runOwn(argv: readonly Buffer[], { description, run }: OwnRequest): Dispatched {
+    const { flags, dispatch } = description;
+    this.noteOwnCommand(flags);
+    if (this.#queue !== undefined) {
+      if (flags.includes('no_multi') || dispatch.includes('neverQueued'))
+        return this.#refuse(encode.error('ERR Command not allowed inside a transaction'));
+      return this.#enqueue(this.#queue, argv, run);
+    }
+    if (!dispatch.includes('ordered')) return run(this.client, this.server);
+    if (this.logRequests > 0 || this.barrierReads > 0) return undefined;
+    if (dispatch.includes('waits')) {
+      return this.#waitFor(blockedCommand((signal) => run(this.client, this.server, signal)));
+    }
+    const reply = run(this.client, this.server);
+    if (!(reply instanceof Promise)) return reply;
+    this.#exclusive = true;
+    return reply.finally(() => {
+      this.#exclusive = false;
+    });
+  }
+
+  #control(name: string, argv: readonly Buffer[]): Dispatched {
+    switch (name) {
+      case 'MULTI':
+        if (this.#queue !== undefined) return encode.error('ERR MULTI calls can not be nested');
+        this.#setQueue(new TransactionQueue(this.client, this.server));
+        return encode.OK;
+      case 'EXEC':
+        return this.#exec();
+      case 'DISCARD':
+        if (this.#queue === undefined) return encode.error('ERR DISCARD without MULTI');
+        this.#setQueue(undefined);
+        return encode.OK;
+      case 'WATCH':
+        if (this.#queue !== undefined) return encode.error('ERR WATCH inside MULTI is not allowed');
+        return this.#run([watchRequest('0', argv.slice(1))], true, () =>
+          this.#watched.add(argv.slice(1), this.client.database),
+        );
+      case 'HOLDFAST.BLOCK':
+        return this.#startWait(argv);
+      case 'HOLDFAST.DB':
+        return this.#restoreIn(argv);
+      case 'HOLDFAST.UNBLOCK':
+        this.waits.unblock(String(argv[1]));
+        return encode.OK;
+      case 'QUIT':
+        this.#ended = true;
+        this.waits.cancel();
+        return encode.OK;
+      default:
+        this.#setQueue(undefined);
+        this.client.reset();
+        this.waits.cancel();
+        if (this.client.user !== TRUSTED) this.client.user = undefined;
+        return encode.status('RESET');
+    }
+  }
+
+  #setQueue(queue: TransactionQueue | undefined): void {
+    if (queue === undefined) this.#watched.clear();
+    this.#queue?.release();
+    this.#queue = queue;
+    this.client.transaction.queued = queue === undefined ? -1 : 0;
+  }
+
+  /** Returns the error reply. Inside MULTI, it also causes EXEC to fail. */
+  #refuse(reply: string): string {
+    if (this.#queue !== undefined) this.#queue.refused = true;
+    return reply;
+  }
+
+  /** Like `#refuse`, but a refused EXEC ends the transaction. */
+  #refuseCommand(name: string, error: string): string {
+    if (name !== 'EXEC') return this.#refuse(error);
+    this.#setQueue(undefined);
+    return error.replace(/^-(ERR |(?=NOAUTH|NOPERM))/, '-EXECABORT Transaction discarded because of: ');
+  }
+
+  #enqueue(
+    queue: TransactionQueue,
+    argv: readonly Buffer[],
+    step: Parameters<TransactionQueue['add']>[1],
+  ): string {
+    const refusal = queue.add(argv, step);
+    if (refusal !== undefined) return this.#refuse(encode.error(refusal));
+    this.client.transaction.queued = queue.length;
+    return encode.status('QUEUED');
+  }
+
+  #exec(): Dispatched {
+    const queue = this.#queue;
+    if (queue === undefined) return encode.error('ERR EXEC without MULTI');
+    if (queue.refused) {
+      this.#setQueue(undefined);
+      return encode.error('EXECABORT Transaction discarded because of previous errors.');
+    }
+    const writes = queue.writes || this.#watched.any;
+    const requests = queue.requests.map((request) => this.#withCaller(request, writes));
+    if (writes) this.noteWrites(requests);
+    if (requests.length < queue.length) return this.#execMixed(queue, requests);
+    if (!writes && !this.admitsReads(requests)) return undefined;
+    const { protocol } = this.client;
+    return this.#run(this.#watched.guard(requests), writes, (strategy) => {
+      try {
+        return this.#watched.exec(requests, protocol, strategy);
+      } finally {
+        this.#setQueue(undefined);
+      }
+    });
+  }
+
+  /** Runs a transaction that contains commands of the connection. All earlier requests must have ended. */
+  #execMixed(queue: TransactionQueue, requests: readonly Request[]): Dispatched {
+    if (this.logRequests > 0 || this.barrierReads > 0) return undefined;
+    this.#exclusive = true;
+    const finish = async (): Promise<Encoded> => {
+      try {
+        const stored = this.#watched.exec(requests, 0, 'quickest');
+        return await queue.finish(await stored, this.client, this.server);
+      } catch (thrown) {
+        return encode.failure(thrown);
+      } finally {
+        this.#exclusive = false;
+        this.#setQueue(undefined);
+      }
+    };
+    return finish();
+  }
+
+  #execute(argv: readonly Buffer[], command: CommandFact, database = this.client.database): Dispatched {
+    const { protocol } = this.client;
+    if (command.write) this.noteWrites([{ argv, command }]);
+    const wait = parseBlocking({ argv, command });
+    if (wait !== undefined) return this.#block({ argv, command }, wait.timeoutMs);
+    // The log of a shard cannot contain a read of all keys, so it waits for the earlier writes.
+    if (this.logRequests > 0 && !command.write && command.keys === 'all') return undefined;
+    const origin = this.client.tracking?.origin;
+    const request = this.#withCaller({ argv, command, database, origin }, command.write);
+    if (!command.write && !this.admitsRead(request)) return undefined;
+    if (this.client.cluster.isEnabled && command.isPerNode)
+      return this.#run([request], command.write, (strategy) =>
+        executeOnOwnShards({ ...request, argv }, strategy, this.client, this.server),
+      );
+    return this.#run([request], command.write, (strategy) =>
+      this.#executor.execute(request, protocol, strategy),
+    );
+  }
+
+  /** Returns whether a read may start now, and reserves the memory for its reply. */
+  protected admitsRead(request: Request): boolean {
+    return (this.logRequests === 0 && this.barrierReads === 0) || this.budget.reserve(request);
+  }
+
+  /** Returns whether a transaction that only reads may start now. */
+  protected admitsReads(_requests: readonly Request[]): boolean {
+    return true;
+  }
+
+  /** Called before requests that write. */
+  protected noteWrites(_requests: readonly Request[]): void {}
+  /** Called with the flags of each command that the connection runs itself. */
+  protected noteOwnCommand(_flags: readonly string[]): void {}
+
+  /** Returns the ids of the inbox and the trace that receive the reads and the commands of a script. */
+  protected scriptListeners(_writes: boolean): string {
+    const { tracking, monitor } = this.client;
+    return `${tracking?.scriptInbox ?? 0} ${monitor.trace}`;
+  }
+
+  /** Lets the commands of a script count as those of this client: for permissions, tracking, statistics and monitors. */
+  #withCaller(request: Request, writes: boolean): Request {
+    if (!RUNS_SCRIPT.test(request.command.name)) return request;
+    const client = this.scriptListeners(writes);
+    return withCaller(this.server.users.restrict(request, this.client), { client });
+  }
+
+  /** Runs `RESTORE` in another database, for a light client that loads a file. */
+  #restoreIn([, index, ...argv]: readonly Buffer[]): Dispatched {
+    const [database, command] = [databaseOf(index), storeCommandOf(nameOf(argv[0]))];
+    if (command?.name !== 'restore' || this.#queue !== undefined)
+      return this.#refuse(unknownCommand(argv, this.server));
+    return typeof database === 'string' ? database : this.#execute(argv, command, database);
+  }
+
+  /** Runs a blocking command. All earlier requests must have ended. */
+  #block(request: ClientRequest, timeoutMs: number | undefined): Dispatched {
+    if (this.logRequests > 0 || this.barrierReads > 0) return undefined;
+    const blocked = blockedRequest(this.#executor, request, timeoutMs, this.client);
+    this.client.blocking.hasTimeout = timeoutMs !== undefined;
+    return this.#waitFor(blocked);
+  }
+
+  #waitFor(blocked: Blocked): Promise<Encoded> {
+    this.#blocked = blocked;
+    this.client.blocking.unblock = (kind) => blocked.unblock(kind);
+    return blocked.reply.finally(() => {
+      this.#blocked = undefined;
+      this.client.blocking.unblock = undefined;
+      this.client.blocking.hasTimeout = false;
+    });
+  }
+
+  /** Starts a blocking command that does not block the connection. All earlier requests must have ended. */
+  #startWait([, id, ...argv]: readonly Buffer[]): Dispatched {
+    if (this.logRequests > 0 || this.barrierReads > 0) return undefined;
+    const command = storeCommandOf(nameOf(argv[0]));
+    if (command === undefined || !mayBlock(command)) return unknownCommand(argv, this.server);
+    if (this.waits.has(String(id))) return encode.error('ERR another wait has this id');
+    this.noteWrites([{ argv, command }]);
+    this.waits.add(String(id), blockedRequest(this.#executor, { argv, command }, undefined, this.client));
+    return encode.OK;
+  }
+
+  /**
+   * Starts a request of the store so that it cannot overtake earlier ones. A write waits until no read waits for a barrier.
+   * After pending writes, a read goes through the log. After reads that wait for a barrier, it waits for one, too.
+   * These rules order the requests of one shard, so `requests` also wait for the pending ones of other shards.
+   */
+  #run(
+    requests: readonly Request[],
+    writes: boolean,
+    start: (strategy: ReadStrategy) => Encoded | Promise<Encoded>,
+  ): Dispatched {
+    if (writes ? this.barrierReads > 0 : this.awaitsReadLease) return undefined;
+    if (!this.#order.admits(requests)) return undefined;
+    const strategy = this.logRequests > 0 ? 'log' : this.barrierReads > 0 ? 'barrier' : 'quickest';
+    const reply = start(strategy);
+    if (!(reply instanceof Promise)) return reply;
+    this.#order.add(requests);
+    return this.#counted(reply, writes || strategy === 'log');
+  }
+
+  async #counted(reply: Promise<Encoded>, logged: boolean): Promise<Encoded> {
+    this.#count(logged, 1);
+    try {
+      const encoded = await reply;
+      this.budget.received(encoded);
+      return encoded;
+    } catch (thrown) {
+      return encode.failure(thrown);
+    } finally {
+      this.#count(logged, -1);
+    }
+  }
+
+  #count(isLogged: boolean, change: number): void {
+    if (isLogged) this.logRequests += change;
+    else this.barrierReads += change;
+    if (this.logRequests === 0 && this.barrierReads === 0) {
+      this.budget.release();
+      this.#order.release();
+    }
+    if (isLogged || change < 0 || this.#hasNewBarrier) return;
+    this.#hasNewBarrier = true;
+    void Promise.resolve().then(() => {
+      this.#hasNewBarrier = false;
+    });
+  }
+
+  /**
+   * Whether the next read waits for the pending ones, so that it can use the read lease afterwards. Suppose that a busy
+   * client sends a read while each barrier is under way. If each of these reads began another barrier, one would always
+   * be pending, and the client would never read from memory again.
+   */
+  protected get awaitsReadLease(): boolean {
+    if (this.barrierReads === 0 || this.#hasNewBarrier) return false;
+    return this.#executor.handle.asksForReadLease();
+  }
+}
+
+/** Returns the error reply for an unknown command or a wrong number of arguments. */
+function malformed(name: string, argv: readonly Buffer[], server: ServerContext): string | undefined {
+  const own = connectionCommand(name, argv);
+  if (own !== undefined) return typeof own === 'string' ? own : undefined;
+  const arity = CONTROLS.get(name) ?? storeCommandOf(name)?.arity;
+  if (arity === undefined) return unknownCommand(argv, server);
+  return fitsArity(arity, argv.length) ? undefined : wrongArity(name);
+}
+
+function unknownCommand([name, ...args]: readonly Buffer[], { users }: ServerContext): string {
+  // Redis prints strings up to the first zero byte.
+  const text = (argument: Buffer | undefined): string =>
+    argument?.toString('utf8', 0, QUOTED_CHARACTERS_MAX).split('\0', 1)[0] ?? '';
+  let quoted = '';
+  for (const arg of args) {
+    if (quoted.length >= QUOTED_CHARACTERS_MAX) break;
+    quoted += `'${text(arg).slice(0, QUOTED_CHARACTERS_MAX - quoted.length)}' `;
+  }
+  if (users.hasPasswords || takesPassword(text(name))) quoted = REDACTED;
+  return encode.error(`ERR unknown command '${text(name)}', with args beginning with: ${quoted}`);
+}

@@ -1,0 +1,201 @@
+/**
+ * The fast path for requests of Redis clients. One native call parses and runs consecutive requests if they need no log
+ * and a lease allows them. Otherwise writes become one batch for the log, and reads share one read barrier.
+ * The dispatcher runs all other requests one by one.
+ */
+
+import { HoldfastError } from '../../base/errors.js';
+import { mayBlock } from '../../commands/blocking/blocking-request.js';
+import type { EncodedExecutor } from '../../commands/executor.js';
+import { type CommandFact, type Encoded, type NativeHandle, native } from '../../native/addon.js';
+import { PipelineState } from '../../native/pipeline.js';
+import * as encode from '../../resp/codec/encode.js';
+import type { Client } from '../client.js';
+import { descriptionOf } from '../reference/requests.js';
+
+/** Requests that were started together. */
+export interface Pipeline {
+  /** The number of the requests, and their size in the input. */
+  readonly count: number;
+  readonly bytes: number;
+  /** All replies together, or a promise of each reply. It never rejects. */
+  readonly replies: Encoded | Promise<Encoded[]>;
+  /** Whether the promise waits for a read barrier, instead of the log. */
+  readonly awaitsBarrier: boolean;
+  /** The shard for which the promise waits. */
+  readonly shard: number;
+}
+
+/** The pending requests of a client. At most one of the numbers is above 0. */
+export interface PendingCounts {
+  readonly inLog: number;
+  readonly atBarrier: number;
+}
+
+/** Returns whether requests for a shard may start now. Otherwise the dispatcher delays, redirects or refuses them. */
+export type MayStart = (shard: number, onlyReads: boolean) => boolean;
+
+const COMMANDS = native.commandTable();
+
+/** The dispatcher counts subcommands, and sends the source of `EVAL` to all shards. Internal commands have no description. */
+function isPlain(command: CommandFact): boolean {
+  const description = descriptionOf([Buffer.from(command.name)]);
+  return description?.subcommands.length === 0 && !mayBlock(command) && !/^eval(_ro)?$/.test(command.name);
+}
+
+/** Returns the state of native pipelines that take these commands. */
+export function stateFor(isAllowed: (command: CommandFact) => boolean): Int32Array {
+  const state = new Int32Array(PipelineState.allowed + COMMANDS.length);
+  state.set(
+    COMMANDS.map((command) => Number(isPlain(command) && isAllowed(command))),
+    PipelineState.allowed,
+  );
+  return state;
+}
+
+const WITH_PUSHES = stateFor(() => true);
+/** Blocked clients of this thread are served between a push and the next request. */
+const WITHOUT_PUSHES = stateFor((command) => command.push === null);
+
+const isError = (reply: Encoded): boolean => reply[0] === '-' || reply[0] === 0x2d;
+
+/** Reads that have waited for a barrier, and the state of their client when they arrived. */
+interface Reads extends Pick<Client, 'database' | 'protocol'> {
+  readonly requests: Buffer;
+  readonly count: number;
+  readonly label: string;
+}
+
+const failures = (count: number, error: unknown): Encoded[] => new Array(count).fill(encode.failure(error));
+
+/** Returns the replies to all reads. One native call ends after a limited size of replies. */
+function runReads(handle: NativeHandle, { requests, count, database, protocol, label }: Reads): Encoded[] {
+  const state = WITH_PUSHES;
+  const replies: Encoded[] = [];
+  let left = count;
+  state[PipelineState.end] = 0;
+  state[PipelineState.database] = database;
+  state[PipelineState.protocol] = protocol;
+  try {
+    while (left > 0) {
+      state[PipelineState.start] = state[PipelineState.end] ?? 0;
+      const ready = handle.runPipeline(requests, state, label);
+      if (ready === '') throw new HoldfastError('NOT_READY', 'this peer is not ready for reads');
+      replies.push(ready);
+      left -= state[PipelineState.count] ?? 0;
+    }
+    return replies;
+  } catch (error) {
+    return [...replies, ...failures(left, error)];
+  }
+}
+
+/** Starts the pipelines of one client. */
+export class Pipelines {
+  protected readonly executor: EncodedExecutor;
+  protected readonly client: Client;
+  protected readonly mayStart: MayStart;
+
+  constructor(executor: EncodedExecutor, client: Client, mayStart: MayStart) {
+    this.mayStart = mayStart;
+    this.executor = executor;
+    this.client = client;
+  }
+
+  /**
+   * Starts the requests from the position `start` on. Returns `undefined` if the first one needs the dispatcher.
+   *
+   * No request overtakes a pending one. After requests in the log, reads go through the log, too. After reads that wait
+   * for a barrier, further reads wait for one, and writes are left to the dispatcher.
+   */
+  start(input: Buffer, start: number, pending: PendingCounts): Pipeline | undefined {
+    const { handle, blockedClients } = this.executor;
+    const client = this.client;
+    const state = blockedClients.awaitPushes ? WITHOUT_PUSHES : WITH_PUSHES;
+    state[PipelineState.start] = start;
+    state[PipelineState.database] = client.database;
+    state[PipelineState.protocol] = client.protocol;
+    state[PipelineState.needsLeader] = Number(client.cluster.isEnabled && !client.cluster.readsAnyShard);
+    const isIdle = pending.inLog + pending.atBarrier === 0;
+    const ready = isIdle ? handle.runPipeline(input, state, client.info.label) : '';
+    return ready === '' ? this.startWaiting(input, state, pending) : this.#started(state, ready, false);
+  }
+
+  /** Starts requests whose replies are not available at once, if there is a log. */
+  protected startWaiting(input: Buffer, state: Int32Array, pending: PendingCounts): Pipeline | undefined {
+    const logged = this.sendToLog(input, state, pending);
+    if (logged !== undefined || pending.inLog > 0 || this.executor.afterBarrier === undefined) return logged;
+    this.executor.handle.measureReads(input, state);
+    if (state[PipelineState.count] === 0 || !this.mayStart(state[PipelineState.shard] ?? 0, true))
+      return undefined;
+    const replies = this.read(input, state);
+    return replies && this.#started(state, replies, true);
+  }
+
+  #started(state: Int32Array, replies: Pipeline['replies'], awaitsBarrier: boolean): Pipeline {
+    this.client.info.lastCommand = COMMANDS[state[PipelineState.lastRow] ?? 0]?.name ?? '';
+    return {
+      count: state[PipelineState.count] ?? 0,
+      bytes: (state[PipelineState.end] ?? 0) - (state[PipelineState.start] ?? 0),
+      replies,
+      awaitsBarrier,
+      shard: state[PipelineState.shard] ?? 0,
+    };
+  }
+
+  /** Lets the reads that `state` describes wait for one barrier. */
+  protected read(input: Buffer, state: Int32Array): Promise<Encoded[]> | undefined {
+    const count = state[PipelineState.count] ?? 0;
+    const shard = state[PipelineState.shard] ?? 0;
+    // Later input needs a barrier of its own, because a write can be acknowledged between this barrier and its arrival.
+    const requests = input.subarray(state[PipelineState.start], state[PipelineState.end]);
+    const { database, protocol, info } = this.client;
+    const reads = { requests, count, database, protocol, label: info.label };
+    return this.executor
+      .afterBarrier?.(shard, (handle) => runReads(handle, reads))
+      .catch((error) => failures(count, error));
+  }
+
+  /** Called before a batch goes to the log of a shard. */
+  protected noteWrite(_shard: number): void {}
+
+  /** Sends the requests as one batch. Unless others are pending in the log, the first one must be a write. */
+  protected sendToLog(input: Buffer, state: Int32Array, pending: PendingCounts): Pipeline | undefined {
+    const executor = this.executor;
+    if (executor.batch === undefined || pending.atBarrier > 0) return undefined;
+    const requests = executor.handle.encodePipeline(input, state, pending.inLog);
+    const count = state[PipelineState.count] ?? 0;
+    const shard = state[PipelineState.shard] ?? 0;
+    if (count === 0 || !this.mayStart(shard, false)) return undefined;
+    this.noteWrite(shard);
+    const replies = executor.batch(shard, { requests, count, failure: encode.failure }, this.client.protocol);
+    return replies && this.#started(state, this.recorded(input, state, replies), false);
+  }
+
+  /** Adds the requests that `state` describes to the statistics when their replies arrive. */
+  protected recorded(input: Buffer, state: Int32Array, sent: Promise<Encoded[]>): Promise<Encoded[]> {
+    const count = state[PipelineState.count] ?? 0;
+    const start = state[PipelineState.start] ?? 0;
+    const { label } = this.client.info;
+    const startedAtMs = native.boottimeMs();
+    return sent.then((replies) => {
+      const errors = replies.some(isError)
+        ? replies.map((reply) => (isError(reply) ? String(reply) : ''))
+        : [];
+      state[PipelineState.start] = start;
+      try {
+        this.executor.handle.recordPipeline(
+          input,
+          state,
+          label,
+          count,
+          native.boottimeMs() - startedAtMs,
+          errors,
+        );
+      } catch {
+        // The store is closed, so it has no statistics any more.
+      }
+      return replies;
+    });
+  }
+}

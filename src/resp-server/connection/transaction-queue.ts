@@ -1,0 +1,125 @@
+/** The commands of a client between MULTI and EXEC. */
+import { getHeapStatistics } from 'node:v8';
+import { limits } from '../../base/limits.js';
+import type { Request } from '../../commands/executor.js';
+import { type Encoded, native } from '../../native/addon.js';
+import { bytesOf, nilArray } from '../../resp/codec/encode.js';
+import { splitArray } from '../../resp/codec/reply.js';
+import { changesOwnUser, lateRefusal } from '../acl/gate.js';
+import type { Client, ServerContext } from '../client.js';
+import { nameOf } from '../command.js';
+import { type BoundCommand, databaseOf } from '../commands/connection-commands.js';
+
+const ARRAY = '*'.charCodeAt(0);
+
+/**
+ * The limit of the heap that each queued argument needs. An argument is an object on the heap, and with its copies
+ * during `EXEC` takes up to half of this. A full heap would end the thread, or the application for an in-process client.
+ */
+const HEAP_BYTES_PER_ARGUMENT = 1024;
+const ARGUMENTS_MAX = Math.floor(getHeapStatistics().heap_size_limit / HEAP_BYTES_PER_ARGUMENT);
+/** A transaction of this length is accepted even if those of other clients have used up {@link ARGUMENTS_MAX}. */
+const SHORT_ARGUMENTS_MAX = 256;
+
+/** The arguments in all open transactions of this thread. They share one heap, even if they belong to several stores. */
+let queuedArguments = 0;
+
+/** Returns the size of a request in RESP. */
+function requestBytes(argv: readonly Buffer[]): number {
+  const headerBytes = (count: number): number => String(count).length + '*\r\n'.length;
+  return argv.reduce((sum, { length }) => sum + headerBytes(length) + length + 2, headerBytes(argv.length));
+}
+
+export class TransactionQueue {
+  /** The commands of the store. */
+  readonly requests: Request[] = [];
+  /** The arguments of all commands. */
+  readonly argvs: (readonly Buffer[])[] = [];
+  /** Whether a command could not be queued, so that EXEC will run none. */
+  refused = false;
+  /** All commands in order; `undefined` for those of the store. */
+  readonly #steps: (BoundCommand | undefined)[] = [];
+  #bytes = 0;
+  #argumentCount = 0;
+  readonly #bytesMax: number;
+  /** The database of the next command. A queued `SELECT` changes that of the client only at EXEC. */
+  #database: number;
+  readonly #origin: number | undefined;
+  readonly #client: Client;
+  /** Whether a queued command can change the permissions for the commands after it. */
+  #changesUser = false;
+
+  constructor(client: Client, { clientSettings }: ServerContext) {
+    const { database, tracking } = client;
+    this.#client = client;
+    this.#bytesMax = Math.min(clientSettings.get().maxInputBytes, limits.respTransactionBytesMax);
+    this.#origin = tracking?.origin;
+    this.#database = database;
+  }
+
+  get length(): number {
+    return this.#steps.length;
+  }
+
+  /** Whether any command writes. */
+  get writes(): boolean {
+    return this.requests.some(({ command }) => command.write);
+  }
+
+  /** Queues a command of the store or the connection. Returns the text of an error if it cannot be queued. */
+  add(argv: readonly Buffer[], step: Request['command'] | BoundCommand): string | undefined {
+    // The commands of the store run first, as one entry of the log. They would still have the earlier permissions.
+    if (typeof step === 'function') this.#changesUser ||= changesOwnUser(argv, this.#client);
+    else if (this.#changesUser)
+      return 'ERR a transaction cannot use data after a change of its own user; send that change before MULTI';
+    this.#bytes += requestBytes(argv);
+    if (this.#bytes > this.#bytesMax) {
+      const canRise = this.#bytesMax < limits.respTransactionBytesMax;
+      const advice = canRise ? ', or raise resp.maxInputBytes (client-query-buffer-limit)' : '';
+      return `ERR transactions are limited to ${this.#bytesMax} bytes; split this one${advice}`;
+    }
+    const isShort = this.#argumentCount + argv.length <= SHORT_ARGUMENTS_MAX;
+    if (!isShort && queuedArguments + argv.length > ARGUMENTS_MAX) {
+      const advice = 'split this one, or raise --max-old-space-size of Node.js';
+      return `ERR the open transactions of all clients are limited to ${ARGUMENTS_MAX} arguments by the size of the heap; ${advice}`;
+    }
+    this.#argumentCount += argv.length;
+    queuedArguments += argv.length;
+    if (typeof step !== 'function')
+      this.requests.push({ argv, command: step, database: this.#database, origin: this.#origin });
+    else if (nameOf(argv[0]) === 'SELECT') {
+      const database = databaseOf(argv[1]);
+      if (typeof database === 'number') this.#database = database;
+    }
+    this.argvs.push(argv);
+    this.#steps.push(typeof step === 'function' ? step : undefined);
+    return undefined;
+  }
+
+  /** Leaves its part of the heap to other transactions. Must be called when the transaction or its connection ends. */
+  release(): void {
+    queuedArguments -= this.#argumentCount;
+    this.#argumentCount = 0;
+  }
+
+  /**
+   * Runs the commands of the connection, and returns the reply to EXEC with the replies of all commands in order.
+   * `stored` is the lossless reply to the commands of the store, which have run as one transaction. If it is an error
+   * or null, nothing runs. HELLO changes the protocol of the replies after it.
+   */
+  async finish(stored: Encoded, client: Client, server: ServerContext): Promise<Encoded> {
+    const bytes = bytesOf(stored);
+    if (stored === nilArray(0)) return nilArray(client.protocol);
+    if (bytes[0] !== ARRAY) return stored;
+    const replies = splitArray(bytes).values();
+    const parts: Buffer[] = [Buffer.from(`*${this.length}\r\n`)];
+    for (const [at, run] of this.#steps.entries()) {
+      const reply =
+        run === undefined
+          ? native.transcodeReply(replies.next().value ?? Buffer.alloc(0), client.protocol)
+          : (lateRefusal(this.argvs[at] ?? [], client, server) ?? (await run(client, server)));
+      parts.push(bytesOf(reply));
+    }
+    return Buffer.concat(parts);
+  }
+}

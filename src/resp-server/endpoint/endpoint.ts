@@ -1,0 +1,196 @@
+/**
+ * The Redis clients of a store, as seen by the application's thread. This thread serves the in-process clients. A
+ * worker serves the sockets, so that they and the application do not delay each other.
+ */
+import type { Duplex } from 'node:stream';
+import type { Worker } from 'node:worker_threads';
+import { HoldfastError, storeClosed } from '../../base/errors.js';
+import { clearTimeout, setTimeout } from '../../base/timers.js';
+import type { Attachment, Cluster, LocalData } from '../../engine/engine.js';
+import { ThreadLink } from '../../native/thread-link.js';
+import { startThread } from '../../native/threads.js';
+import { formatAddress } from '../../net/address.js';
+import type { TlsMaterial } from '../../net/tls.js';
+import type { CheckedRespOptions } from '../../options/resp.js';
+import type { StoreServices } from '../client.js';
+import { sharedClientSettings } from '../client-settings.js';
+import { SharedCounters } from '../shared/shared-counters.js';
+import type { ValueMemory } from '../shared/shared-value.js';
+import type { Users } from '../users/users.js';
+import { MemorySocket } from './memory-socket.js';
+import { RespServer, type SharedSetup } from './server.js';
+
+/** The address for Redis clients. */
+export interface RespAddress {
+  /** Host name or IP address. */
+  readonly host: string;
+  /** The port, 1 to 65535. */
+  readonly port: number;
+}
+
+/** The `workerData` of the worker. */
+export interface RespWorkerSetup {
+  readonly shared: SharedSetup;
+  readonly attachment: Attachment;
+  readonly counters: SharedArrayBuffer;
+  readonly clientSettings: ValueMemory;
+}
+
+/** What the worker can call on the application's thread. */
+export interface ApplicationFunctions {
+  store(name: keyof StoreServices, args: readonly unknown[]): unknown;
+  task(name: string, args: readonly unknown[]): unknown;
+}
+
+/** What the application's thread can call on the worker. */
+export interface WorkerFunctions {
+  /** Does nothing. The reply shows that the worker has loaded its code. */
+  loaded(): void;
+  listen(addresses: CheckedRespOptions<TlsMaterial>, isTakenOver: boolean): Promise<RespAddress | undefined>;
+  setTls(tls: TlsMaterial): void;
+  endPortClients(): void;
+  close(): Promise<void>;
+  task(name: string, args: readonly unknown[]): unknown;
+}
+
+/** How often an address is tried that could not be used after a take-over. */
+const LISTEN_RETRY_MS = 500;
+
+/** The servers of both threads. */
+export class Endpoint {
+  /** The address of the port, if there is one. */
+  address: RespAddress | undefined;
+  readonly #cluster: Cluster | undefined;
+  readonly #store: StoreServices;
+  readonly #shared: SharedSetup;
+  /** The numbers of connections of both threads. */
+  readonly counters = new SharedCounters();
+  readonly #clientSettings = sharedClientSettings();
+  readonly #server: RespServer;
+  #worker: Worker | undefined;
+  #link: ThreadLink<ApplicationFunctions, WorkerFunctions> | undefined;
+  #connections = 0;
+  #isClosed = false;
+  #retry: NodeJS.Timeout | undefined;
+
+  constructor(data: LocalData, cluster: Cluster | undefined, store: StoreServices, shared: SharedSetup) {
+    this.#cluster = cluster;
+    this.#store = store;
+    this.#shared = shared;
+    this.#server = new RespServer({
+      ...shared,
+      store,
+      counters: this.counters,
+      clientSettings: this.#clientSettings,
+      executor: data.encodedExecutor(),
+      status: () => store.status(),
+      otherThread: async (name, args) => this.#link?.call('task', name, args),
+    });
+  }
+
+  /** Starts the worker, which has no address until {@link listen}. `onFault` is called if the worker fails. */
+  async start(addresses: CheckedRespOptions, onFault: (error: HoldfastError) => void): Promise<void> {
+    const { maxClients, maxInputBytes } = addresses;
+    this.#clientSettings.update((settings) => ({ ...settings, maxClients, maxInputBytes }));
+    const { keyspaces } = this.#shared;
+    const shardPort = this.#cluster?.shardPort;
+    const attachment = { keyspaces, shardPort, status: await this.#store.status() };
+    // The store can have been closed meanwhile. A later worker would never be stopped.
+    if (this.#isClosed) throw storeClosed();
+    const setup: RespWorkerSetup = {
+      attachment,
+      shared: this.#shared,
+      counters: this.counters.memory,
+      clientSettings: this.#clientSettings.memory,
+    };
+    const worker = startThread(new URL('./worker.js', import.meta.url), {
+      name: 'holdfast-resp',
+      workerData: setup,
+      transferList: shardPort === undefined ? [] : [shardPort],
+    });
+    const link = ThreadLink.over<ApplicationFunctions, WorkerFunctions>(worker, {
+      store: (name, args) => Reflect.apply(this.#store[name], this.#store, args),
+      task: (name, args) => this.#server.runTask(name, args),
+    });
+    worker.on('error', (cause) => {
+      const text = `the worker for Redis clients failed: ${cause.message}`;
+      const error = new HoldfastError('FAULTED', text, { cause });
+      link.refuse(error);
+      onFault(error);
+    });
+    worker.on('exit', () => link.refuse(storeClosed()));
+    this.#worker = worker;
+    this.#link = link;
+    const { tls } = addresses;
+    // The call fails if the worker has ended, which `onFault` reports.
+    if (tls !== undefined) tls.onChange = (material) => void link.call('setTls', material).catch(() => {});
+    await link.call('loaded');
+  }
+
+  /**
+   * Opens the addresses. Port 0 selects a free port.
+   *
+   * `onUnusable` is given after a take-over of the directory. The application already uses the store then, so an address that
+   * cannot be used is only reported, and tried again until the store closes.
+   *
+   * @throws HoldfastError `IO` if an address cannot be used, for example because the port is in use.
+   */
+  async listen(addresses: CheckedRespOptions, onUnusable?: (error: HoldfastError) => void): Promise<void> {
+    try {
+      await this.#openAddresses(addresses, onUnusable !== undefined);
+    } catch (error) {
+      if (onUnusable === undefined || !(error instanceof HoldfastError) || error.code !== 'IO') throw error;
+      this.#openLater(addresses);
+      onUnusable(error);
+    }
+  }
+
+  #openLater(addresses: CheckedRespOptions): void {
+    if (this.#isClosed) return;
+    const retry = () => this.#openAddresses(addresses, false).catch(() => this.#openLater(addresses));
+    this.#retry = setTimeout(retry, LISTEN_RETRY_MS);
+  }
+
+  async #openAddresses(addresses: CheckedRespOptions, isTakenOver: boolean): Promise<void> {
+    this.address = await this.#link?.call(
+      'listen',
+      { ...addresses, tls: addresses.tls?.current },
+      isTakenOver,
+    );
+    const { host, port = this.address?.port, isTls, isShared } = addresses.discovery;
+    if (port !== undefined && host !== '' && isShared)
+      this.#cluster?.announceResp({ address: formatAddress({ host, port }), isTls });
+  }
+
+  /** The ACL users, as this thread sees them. */
+  get users(): Users {
+    return this.#server.context().users;
+  }
+
+  /** Makes the Redis clients of the port look for another peer, because this one has lost the majority. */
+  endPortClients(): void {
+    this.#link?.call('endPortClients').catch(() => {});
+  }
+
+  /** Opens an in-process connection, and returns the end of the client. */
+  connect(): Duplex {
+    const [client, server] = MemorySocket.pair();
+    const remote = `in-process:${++this.#connections}`;
+    client.server = this.#server.accept(server, remote, 'in-process:0', 'in-process');
+    return client;
+  }
+
+  /**
+   * Closes all connections after their last reply, and stops the worker. In-process connections accept requests until
+   * `drained` resolves. Never rejects.
+   */
+  async close(drained?: Promise<void>): Promise<void> {
+    this.#isClosed = true;
+    clearTimeout(this.#retry);
+    // This peer can lead for a while longer, and no client may be sent to its closed port.
+    if (this.address !== undefined) this.#cluster?.announceResp(undefined);
+    const closeServer = () => this.#server.close();
+    await Promise.allSettled([drained?.then(closeServer) ?? closeServer(), this.#link?.call('close')]);
+    await this.#worker?.terminate();
+  }
+}

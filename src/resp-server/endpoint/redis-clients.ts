@@ -1,0 +1,120 @@
+import type { EventEmitter } from 'node:events';
+import type { Duplex } from 'node:stream';
+import { HoldfastError, storeClosed } from '../../base/errors.js';
+import { messageOf } from '../../base/kinds.js';
+import type { Cluster, LocalData } from '../../engine/engine.js';
+import type { StoreEvents } from '../../status/events.js';
+import type { StoreServices } from '../client.js';
+import type { StoreConfig } from '../commands/config.js';
+import type { AclSetup } from '../users/setup.js';
+import type { Endpoint } from './endpoint.js';
+import { InProcessClients } from './in-process-clients.js';
+
+/** What {@link RedisClients} needs of its store. */
+export interface RedisClientsDeps {
+  readonly store: { readonly isClosed: boolean; services(): StoreServices; close(): Promise<void> };
+  readonly cluster: Cluster | undefined;
+  readonly events: EventEmitter<StoreEvents>;
+  readonly startedAtMs: number;
+  data(): LocalData;
+  isFaulted(): boolean;
+}
+
+/** Creates the {@link Endpoint} of a store when it is first needed, so that other stores never load its code. */
+export class RedisClients {
+  endpoint: Endpoint | undefined;
+  readonly #deps: RedisClientsDeps;
+  #config: StoreConfig | undefined;
+  #acl: AclSetup | undefined;
+  #inProcess: InProcessClients | undefined;
+
+  constructor(deps: RedisClientsDeps) {
+    this.#deps = deps;
+    deps.events.on('disk', ({ full }) => this.endpoint?.counters.set('isDiskFull', Number(full)));
+    deps.events.on('quorum', ({ lost }) => lost && this.endpoint?.endPortClients());
+  }
+
+  /** Opens the addresses of the option `resp`. Of the processes that share a directory, only the one with the lock has them (rule W3). */
+  async listen(config: StoreConfig, acl: AclSetup | undefined): Promise<void> {
+    const { store, cluster, events, isFaulted } = this.#deps;
+    const { resp } = config;
+    this.#config = config;
+    this.#acl = acl;
+    const onFault = (fault: HoldfastError): void => {
+      void store.close();
+      events.emit('fault', fault);
+    };
+    // A process that waits for the lock starts the worker as well, because its code may be missing during a take-over.
+    const started = resp && this.use((endpoint) => endpoint.start(resp, onFault));
+    const start = async (onUnusable?: (error: HoldfastError) => void): Promise<void> => {
+      await started;
+      if (resp !== undefined) await this.use((endpoint) => endpoint.listen(resp, onUnusable));
+    };
+    const onUnusable = ({ code, message }: HoldfastError) =>
+      events.emit('directoryFailed', { code, message });
+    const onTakeOverFailed = (error: unknown): void => {
+      if (store.isClosed || isFaulted()) return;
+      onFault(error instanceof HoldfastError ? error : new HoldfastError('FAULTED', messageOf(error)));
+    };
+    events.prependListener('directory', ({ hasLock }) => {
+      if (hasLock) start(onUnusable).catch(onTakeOverFailed);
+      // A process that hands the lock over has no port, and keeps its in-process clients.
+      else if (isFaulted()) void this.endpoint?.close();
+    });
+    await (cluster?.hasLock === false ? started : start());
+  }
+
+  /** Calls `work` with the endpoint. Rejects with `CLOSED` if the store closes while the code is loaded. */
+  use<T>(work: (endpoint: Endpoint) => T): Promise<T> {
+    return this.#use(work, () => !this.#deps.store.isClosed);
+  }
+
+  /** The connections of ioredis and node-redis. If this is never read, `close()` does not wait for such clients. */
+  get inProcess(): InProcessClients {
+    this.#inProcess ??= new InProcessClients();
+    return this.#inProcess;
+  }
+
+  /** A client that was created just before `close()` may still connect, and send its queued commands. */
+  get acceptsConnections(): boolean {
+    return !this.#deps.store.isClosed || this.#inProcess?.isDraining === true;
+  }
+
+  /** Opens an in-process connection, and returns the end of the client. */
+  connect(): Promise<Duplex> {
+    return this.#use(
+      (endpoint) => endpoint.connect(),
+      () => this.acceptsConnections,
+    );
+  }
+
+  /** Finishes the commands of all clients, and disconnects them. Never rejects. */
+  async close(): Promise<void> {
+    const drained = this.#inProcess?.drain();
+    // The first connection may create the endpoint while the clients are drained.
+    if (this.endpoint === undefined) await drained;
+    await this.endpoint?.close(drained);
+  }
+
+  async #use<T>(work: (endpoint: Endpoint) => T, isAllowed: () => boolean): Promise<T> {
+    const endpoint = this.endpoint ?? (await this.#load(isAllowed));
+    if (!isAllowed()) throw storeClosed();
+    return work(endpoint);
+  }
+
+  /** Even an `import()` of a loaded module can look for its file, so it must not run again. */
+  async #load(isAllowed: () => boolean): Promise<Endpoint> {
+    const { Endpoint } = await import('./endpoint.js');
+    const { settingsOf } = await import('../commands/config.js');
+    const { store, cluster, startedAtMs, data } = this.#deps;
+    if (!isAllowed()) throw storeClosed();
+    this.endpoint ??= new Endpoint(data(), cluster, store.services(), {
+      startedAtMs,
+      keyspaces: data().keyspaces,
+      settings: this.#config === undefined ? new Map() : settingsOf(this.#config),
+      acl: this.#acl,
+      discovery: this.#config?.resp?.discovery,
+    });
+    return this.endpoint;
+  }
+}

@@ -1,0 +1,79 @@
+/** Snapshots for replicas. They pass through a temporary file, so that a slow replica does not delay writers. */
+import { closeSync, createReadStream, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { HoldfastError } from '../../base/errors.js';
+import { checkCopyIsComplete } from '../../engine/upstream-status.js';
+import { type NativeSnapshot, native } from '../../native/addon.js';
+import { openPrivateSync } from '../../platform/private-files.js';
+import { temporaryRdbPath } from '../../platform/temporary-files.js';
+import { saveSnapshot, takeSnapshot } from '../../rdb/save.js';
+import type { ServerContext } from '../client.js';
+import type { SnapshotFile, SnapshotOptions } from '../distribution.js';
+
+export const PIECE_BYTES = 512 * 1024;
+
+/** A saved file omits nothing, so unless the client has chosen a version, expiring hash fields need that of Redis 7.4. */
+function takeForSave(keyspaces: readonly number[], version: number | undefined): NativeSnapshot | undefined {
+  if (version !== undefined) return takeSnapshot(keyspaces, { version });
+  try {
+    return takeSnapshot(keyspaces, {});
+  } catch {
+    return takeSnapshot(keyspaces, { version: 12 });
+  }
+}
+
+/**
+ * Returns the greatest possible age of this peer's data in milliseconds. Refuses a peer that has never caught up,
+ * because it has only a part of the keys, and its file would look complete.
+ */
+async function knownStaleness(server: ServerContext): Promise<number> {
+  const stalenessMs = await server.store.staleness();
+  if (!Number.isFinite(stalenessMs))
+    throw new HoldfastError('NOT_READY', 'this peer has not caught up since its start; use another peer');
+  checkCopyIsComplete(server.keyspaces);
+  return Math.ceil(stalenessMs);
+}
+
+/** Saves all shards at a single point in time, for the attached replicas or for a client that wants only the file. */
+export async function saveSnapshotFile(
+  server: ServerContext,
+  { isRdbOnly, freshness, rdbVersion }: SnapshotOptions,
+  signal: AbortSignal,
+): Promise<SnapshotFile> {
+  const { keyspaces, settings } = server;
+  const stalenessMs = isRdbOnly && freshness === 'stale' ? await knownStaleness(server) : undefined;
+  signal.throwIfAborted();
+  const path = temporaryRdbPath(settings.get('dir') || tmpdir());
+  let offset = 0;
+  const take = () => {
+    const snapshot = isRdbOnly ? takeForSave(keyspaces, rdbVersion) : native.backlogSnapshot(keyspaces);
+    if (!snapshot) return undefined;
+    offset = snapshot.backlogOffset;
+    return { snapshot, path, inPlace: true };
+  };
+  // The calls are synchronous, because this thread may end directly after its last connection.
+  const fd = openPrivateSync(path, 'wx+');
+  const unlink = (): void => {
+    try {
+      rmSync(path);
+    } catch {
+      // The next start removes a file that is left in the data directory.
+    }
+  };
+  signal.addEventListener('abort', unlink);
+  try {
+    const { bytes } = await saveSnapshot(keyspaces, take, { signal });
+    return {
+      offset,
+      bytes,
+      stalenessMs,
+      content: createReadStream(path, { fd, highWaterMark: PIECE_BYTES }),
+    };
+  } catch (error) {
+    closeSync(fd);
+    throw error;
+  } finally {
+    signal.removeEventListener('abort', unlink);
+    unlink();
+  }
+}

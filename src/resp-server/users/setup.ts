@@ -1,0 +1,102 @@
+/** Creates the users from the options of a store and from an ACL file. */
+import { readFile } from 'node:fs/promises';
+import { HoldfastError } from '../../base/errors.js';
+import { messageOf } from '../../base/kinds.js';
+import type { CheckedRespOptions } from '../../options/resp.js';
+import { type ValueMemory, valueMemory } from '../shared/shared-value.js';
+import { hashOf, newUser, RuleError, SEPARATOR, type User, withRules, wordsOf } from './rules.js';
+
+/** Size of all users as JSON. */
+const STATE_BYTES_MAX = 4 * 1024 * 1024;
+const EVERYTHING = ['on', 'nopass', '~*', '&*', '+@all'];
+
+type Access = CheckedRespOptions['access'];
+
+/** Everything about users that commands can change. */
+export interface AclState {
+  readonly users: readonly User[];
+  readonly protectedMode: boolean;
+  readonly logEntriesMax: number;
+}
+
+/** Plain data that the servers of both threads receive. It contains no password. */
+export interface AclSetup {
+  readonly initial: AclState;
+  readonly file: string | undefined;
+  /** The digest of `resp.password`. */
+  readonly passwordHash: string | undefined;
+  readonly stateMemory: ValueMemory;
+}
+
+const bytesOf = (text: string): string => Buffer.from(text).toString('latin1');
+
+/** `place` names the option or the line in errors. */
+function parseUser(place: string, name: string, words: readonly string[]): User {
+  if (name === '' || SEPARATOR.test(name))
+    throw new TypeError(`${place}: a user needs a name without spaces`);
+  try {
+    return withRules(newUser(name), words);
+  } catch (error) {
+    throw error instanceof RuleError
+      ? new TypeError(`${place}, rule ${error.at + 1}: ${error.message}`)
+      : error;
+  }
+}
+
+/** Adds the user `default` if it is missing. Without a password it is off, so that the other users protect the port. */
+function withDefault(users: readonly User[], passwordHash: string | undefined): User[] {
+  const given = users.find(({ name }) => name === 'default');
+  const base = given ?? withRules(newUser('default'), passwordHash ? EVERYTHING : []);
+  const others = users.filter((user) => user !== given);
+  return [withRules(base, passwordHash ? ['resetpass', `#${passwordHash}`] : []), ...others];
+}
+
+/**
+ * Reads an ACL file of Redis.
+ *
+ * @throws TypeError for an invalid line. HoldfastError `IO` if the file cannot be read.
+ */
+export async function readUsers(file: string, passwordHash: string | undefined): Promise<User[]> {
+  const text = await readFile(file, 'latin1').catch((cause) => {
+    throw new HoldfastError('IO', `cannot read the ACL file: ${messageOf(cause)}`, { cause });
+  });
+  const users = new Map<string, User>();
+  text.split('\n').forEach((line, at) => {
+    const [keyword = '#', name = '', ...words] = wordsOf(line);
+    const place = `${file}:${at + 1}`;
+    if (keyword.startsWith('#')) return;
+    if (keyword !== 'user') throw new TypeError(`${place}: a line must start with "user"`);
+    if (users.has(name)) throw new TypeError(`${place}: an earlier line has the same user`);
+    users.set(name, parseUser(place, name, words));
+  });
+  return withDefault([...users.values()], passwordHash);
+}
+
+/** Returns the setup of a store without passwords. */
+export function openSetup(): AclSetup {
+  return {
+    initial: { users: [withRules(newUser('default'), EVERYTHING)], protectedMode: true, logEntriesMax: 128 },
+    file: undefined,
+    passwordHash: undefined,
+    stateMemory: valueMemory(STATE_BYTES_MAX),
+  };
+}
+
+/** Returns the setup for a password and for users with their rules. Throws a `TypeError` for an invalid rule. */
+export function setupWith({ password, users }: Pick<Access, 'password' | 'users'>, option: string): AclSetup {
+  const setup = openSetup();
+  if (password === undefined && users === undefined) return setup;
+  const passwordHash = password && hashOf(bytesOf(password));
+  const given = Object.entries(users ?? {}).map(([name, rules]) =>
+    parseUser(`${option}.${wordsOf(name)[0] ?? ''}`, bytesOf(name), wordsOf(bytesOf(rules))),
+  );
+  return { ...setup, passwordHash, initial: { ...setup.initial, users: withDefault(given, passwordHash) } };
+}
+
+/** Returns the setup for the option `resp`. Rejects like {@link readUsers}. */
+export async function setupOf(options: Access): Promise<AclSetup> {
+  const { aclFile: file, protectedMode } = options;
+  const setup = setupWith(options, 'resp.users');
+  const users = file === undefined ? setup.initial.users : await readUsers(file, setup.passwordHash);
+  return { ...setup, file, initial: { ...setup.initial, users, protectedMode } };
+}

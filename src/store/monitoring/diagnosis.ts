@@ -1,0 +1,51 @@
+/** Applies the table of problems in `status/problems.ts` to this process, for the metrics and for the console. */
+import { messageOf } from '../../base/kinds.js';
+import { native } from '../../native/addon.js';
+import { clusterStatusOf } from '../../status/cluster.js';
+import type { Health, HealthState } from '../../status/health.js';
+import { memberRows } from '../../status/peers.js';
+import { type Problem, type ProcessFacts, problemsOf } from '../../status/problems.js';
+import type { StoreInside } from './health-source.js';
+
+/** A store, and what was last read from it. */
+interface Observed extends Pick<ProcessFacts, 'peers' | 'metrics'> {
+  readonly inside: Pick<StoreInside<unknown>, 'engine' | 'events'>;
+}
+
+/** Returns what the diagnosis needs to know about this process. It reports one reason at most why calls fail. */
+export function processFactsOf(
+  health: Health,
+  observed: Observed | undefined,
+  state: HealthState,
+): ProcessFacts {
+  const { fault, isOpen } = health.watched;
+  const { engine, events } = observed?.inside ?? {};
+  const isInUse = fault === undefined && state !== 'closing';
+  const isDisconnected = isInUse && engine?.kind === 'light-client' && engine.remote?.connections === 0;
+  const lacksQuorum = state === 'no quorum' || engine?.cluster?.hasQuorum === false;
+  return {
+    isOpen,
+    fault: fault === undefined ? undefined : messageOf(fault),
+    waitsFor: isInUse && !isOpen ? engine?.cluster?.reasonOfWaiting() : undefined,
+    isDisconnected,
+    hasLostQuorum: isInUse && isOpen && !isDisconnected && lacksQuorum,
+    peers: observed?.peers ?? [],
+    nowMs: native.wallMs(),
+    failovers: (events?.recent ?? []).flatMap((past) =>
+      past.event === 'failover' ? { shard: past.detail.shard, atMs: past.atMs } : [],
+    ),
+    metrics: observed?.metrics,
+  };
+}
+
+/** Returns the problems that a process can find without asking another one. */
+export function ownProblems(health: Health, { inside, metrics }: Omit<Observed, 'peers'>): Problem[] {
+  const own = metrics?.cluster;
+  const peers = own?.peers ?? [];
+  const rows = memberRows(peers).map((peer) => {
+    const isSelf = peer.name === own?.name && peer.address === own.address;
+    return { ...peer, status: isSelf ? own : undefined };
+  });
+  const self = processFactsOf(health, { inside, metrics, peers }, health.state);
+  return problemsOf({ ...clusterStatusOf(rows), self });
+}

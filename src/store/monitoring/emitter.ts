@@ -1,0 +1,75 @@
+import { channel } from 'node:diagnostics_channel';
+import { EventEmitter } from 'node:events';
+import { HoldfastError } from '../../base/errors.js';
+import { native } from '../../native/addon.js';
+import type { StoreListeners } from '../../options/open.js';
+import { EVENTS, type Logger, type StoreEvents } from '../../status/events.js';
+
+/** A message of the diagnostics channel `holdfast:event`. `detail` is the argument of the event's listeners. */
+export type EventMessage = {
+  [E in keyof StoreEvents]: { readonly store: string; readonly event: E; readonly detail: StoreEvents[E][0] };
+}[keyof StoreEvents];
+
+/** An event that a store has emitted, with its Unix time in milliseconds and its level in the log. */
+export type PastEvent = EventMessage & { readonly atMs: number; readonly level: keyof Logger };
+
+const RECENT_EVENTS_MAX = 100;
+
+const diagnostics = channel('holdfast:event');
+
+/** Passes each event of a store to the diagnostics channel, the logger and the listeners, and counts it. */
+export class StoreEmitter extends EventEmitter<StoreEvents> {
+  /** How often each event was emitted. */
+  readonly counts = Object.fromEntries(EVENTS.map((event) => [event, 0])) as Record<
+    keyof StoreEvents,
+    number
+  >;
+  /** The newest events, with the oldest first. An operator opens the console only after something has happened. */
+  readonly recent: PastEvent[] = [];
+  readonly #store: string;
+  readonly #logger: Logger | undefined;
+
+  constructor(store: string, { on, logger }: { on: StoreListeners; logger: Logger | undefined }) {
+    super();
+    this.#store = store;
+    this.#logger = logger;
+    for (const [event, listener] of Object.entries(on)) (this as EventEmitter).on(event, listener);
+  }
+
+  /** An own listener would not do: `SHUTDOWN` depends on the number of listeners. */
+  override emit(event: unknown, ...args: unknown[]): boolean {
+    const message = { store: this.#store, event, detail: args[0] } as EventMessage;
+    this.counts[message.event]++;
+    this.recent.push({ ...message, atMs: native.wallMs(), level: levelOf(message) });
+    if (this.recent.length > RECENT_EVENTS_MAX) this.recent.shift();
+    diagnostics.publish(message);
+    // No call rejects for this event, so without a listener the process would look healthy while its member is missing.
+    if (
+      message.event === 'directoryFailed' &&
+      this.#logger === undefined &&
+      this.listenerCount(message.event) === 0
+    )
+      process.emitWarning(message.detail.message, { code: 'HOLDFAST_TAKE_OVER_FAILED' });
+    // A logger that throws or rejects has no place left to report it.
+    this.#log(message).catch(() => {});
+    return EventEmitter.prototype.emit.call(this, message.event, ...args);
+  }
+
+  async #log(message: EventMessage): Promise<void> {
+    const { store, event, detail } = message;
+    const fields = detail instanceof HoldfastError ? { code: detail.code, message: detail.message } : detail;
+    await this.#logger?.[levelOf(message)]({ store, event, ...fields }, `holdfast: ${event}`);
+  }
+}
+
+function levelOf({ event, detail }: EventMessage): keyof Logger {
+  if (event === 'fault' || (event === 'disk' && detail.full)) return 'error';
+  if ((event === 'quorum' || event === 'shardQuorum') && detail.lost) return 'error';
+  if (event === 'unsafeClose' || (event === 'voters' && detail.voters.length < detail.members.length))
+    return 'warn';
+  if (event === 'rollCall' || event === 'unlisted' || event === 'listFailed' || event === 'emptyArchive')
+    return 'warn';
+  if (event === 'optionsDiffer') return 'warn';
+  if (event === 'failover' || event === 'waiting' || (event === 'peer' && !detail.up)) return 'warn';
+  return 'code' in detail || event === 'slowEntry' || event === 'tooFewMembers' ? 'warn' : 'info';
+}

@@ -1,0 +1,42 @@
+/** What `Health` reads from each kind of store. */
+import type { Engine } from '../../engine/engine.js';
+import type { Users } from '../../resp-server/users/users.js';
+import type { HealthSource } from '../../status/health.js';
+import type { StoreEmitter } from './emitter.js';
+import type { StoreMetrics } from './metrics.js';
+import { formatPrometheus } from './prometheus.js';
+
+/** @internal The parts of a store that the console reads. It finds them through `Health`, also during `open()`. */
+export interface StoreInside<Store> {
+  readonly store: Store;
+  readonly engine: Engine;
+  readonly events: StoreEmitter;
+  /** Returns the ACL users. Before `open()` has resolved, they are not those of the options. */
+  users(): Promise<Users>;
+}
+
+/** @internal Returns the state of a store for its `Health`. `checkNotFaulted` throws the error of a faulted store. */
+export function healthSourceOf(
+  inside: StoreInside<{ readonly isClosed: boolean; metrics(): Promise<StoreMetrics> }>,
+  checkNotFaulted: () => void,
+): HealthSource {
+  const { store, engine } = inside;
+  return {
+    inside,
+    fault() {
+      try {
+        checkNotFaulted();
+        return undefined;
+      } catch (error) {
+        return error;
+      }
+    },
+    isClosed: () => store.isClosed,
+    // A light client reconnects by itself. A store on Redis may reconnect only for its next call. If its connections
+    // counted, the load balancer would send no request that causes this call, and it would never be ready again.
+    hasQuorum: () =>
+      engine.kind === 'light-client' ? engine.remote?.connections !== 0 : (engine.cluster?.hasQuorum ?? true),
+    unavailableShards: () => engine.cluster?.unavailableShards ?? [],
+    metricsText: async () => formatPrometheus(await store.metrics()),
+  };
+}

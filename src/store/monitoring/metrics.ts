@@ -1,0 +1,178 @@
+/** The result of `Store.metrics`, and the parts of it that come from the meters and from the addon. */
+
+import { addDuration, type Histogram, histogramOf, newDurations } from '../../base/histogram.js';
+import { residentBytes } from '../../base/shortage.js';
+import { countedCode, METER, type Meter } from '../../commands/api/meter.js';
+import type { Engine, LocalData } from '../../engine/engine.js';
+import { largestShardOf } from '../../engine/spread/shard-memory.js';
+import { native } from '../../native/addon.js';
+import type { SharedCounters } from '../../resp-server/shared/shared-counters.js';
+import type { StoreEvents } from '../../status/events.js';
+import type { ClusterMetrics, KeyspaceMetrics } from '../../status/metrics.js';
+import type { Problem } from '../../status/problems.js';
+import type { CertificateStatus } from '../../status/status.js';
+
+/** The origin of a call: a method with a promise, `store.local`, `store.leased`, or a Redis client or light client. */
+export type CallSource = 'store' | 'local' | 'leased' | 'resp';
+
+/** The calls of one command from one source. */
+export interface CommandMetrics {
+  /** In lower case, such as `get`. A transaction is `exec`. */
+  readonly command: string;
+  readonly source: CallSource;
+  /** Number of calls, including the failed ones. */
+  readonly calls: number;
+  /** Number of calls that have failed or were refused. */
+  readonly failed: number;
+  /** The time until the reply. Frequent calls of methods are sampled, and blocking methods are not timed. */
+  readonly latency: Histogram;
+}
+
+/** The connections of Redis clients and light clients to this store. */
+export interface ClientMetrics {
+  /** Number of open connections. */
+  readonly connected: number;
+  /** Number of clients that wait in a command such as `BLPOP`. */
+  readonly blocked: number;
+  /** Number of accepted connections. */
+  readonly accepted: number;
+  /** Number of refused connections. */
+  readonly rejected: number;
+  readonly receivedBytes: number;
+  readonly sentBytes: number;
+}
+
+/** The metrics of a store in this process. Counts start at `open`. Parts that do not apply are missing. */
+export interface StoreMetrics {
+  /** Name of the store. */
+  readonly name: string;
+  /** Tells the processes of one directory apart: the pid and a random suffix, because pids repeat between containers. */
+  readonly process: string;
+  /**
+   * The metrics of the other processes that share the directory, such as the workers of PM2. Missing until there is one. A
+   * process that does not reply within a second is left out.
+   */
+  readonly otherProcesses?: readonly StoreMetrics[] | undefined;
+  /** `member` or `replica` (see the option `replica`) for a store with `peers` or `dir`. Otherwise the place of the data. */
+  readonly kind: Engine['kind'];
+  /** Milliseconds since `open` was called. */
+  readonly uptimeMs: number;
+  /** Resident memory of the whole process. Missing if the system does not report it. */
+  readonly residentBytes?: number | undefined;
+  /** The error of the event `fault`, if there was one. */
+  readonly fault?: { readonly code: string; readonly message: string } | undefined;
+  /** What is wrong as far as this process knows, with the errors first and in the words of the console. Empty after `close`. */
+  readonly problems: readonly Problem[];
+  /** How often each event was emitted. */
+  readonly events: Readonly<Record<keyof StoreEvents, number>>;
+  /** The commands that were called. */
+  readonly commands: readonly CommandMetrics[];
+  /** Failed calls by the code of their error. */
+  readonly errors: readonly { readonly code: string; readonly source: CallSource; readonly count: number }[];
+  /** Calls of methods that wait for their reply, including blocking ones. */
+  readonly pendingCalls: number;
+  /** Missing if this process has no data, or cannot read it any more. */
+  readonly keyspace?: KeyspaceMetrics | undefined;
+  /** Missing together with `keyspace`. */
+  readonly clients?: ClientMetrics | undefined;
+  /** With `peers` or `dir`. */
+  readonly cluster?: ClusterMetrics | undefined;
+  /** With `connect` or `redis`: the number of open connections for calls. */
+  readonly serverConnections?: number | undefined;
+  /** The certificates in use, as in `Store.certificates`. */
+  readonly certificates: readonly CertificateStatus[];
+}
+
+/** Returns the metrics of each process that shares the directory, including this one. */
+export function allProcesses(metrics: StoreMetrics): StoreMetrics[] {
+  return [metrics, ...(metrics.otherProcesses ?? [])];
+}
+
+type CallMetrics = Pick<StoreMetrics, 'commands' | 'errors'>;
+type DataMetrics = CallMetrics & Pick<StoreMetrics, 'keyspace' | 'clients'>;
+
+/** Returns the metrics of calls, keys and clients. `meter` belongs to the methods with promises. */
+export function dataMetrics(
+  engine: Engine,
+  { local, leased }: Pick<LocalData, 'local' | 'leased'>,
+  meter: Meter,
+  counters: SharedCounters | undefined,
+): DataMetrics & Pick<StoreMetrics, 'pendingCalls' | 'serverConnections' | 'residentBytes'> {
+  const data = nativeMetrics(engine.data, counters);
+  const parts = [methodMetrics('store', meter), methodMetrics('local', local[METER]), data];
+  if (leased !== local) parts.push(methodMetrics('leased', leased[METER]));
+  return {
+    ...data,
+    pendingCalls: meter.pending,
+    serverConnections: engine.remote?.connections,
+    residentBytes: residentBytes(),
+    commands: parts.flatMap(({ commands }) => commands),
+    errors: parts.flatMap(({ errors }) => errors),
+  };
+}
+
+function methodMetrics(source: CallSource, { commands, errors }: Meter): CallMetrics {
+  return {
+    commands: [...commands].map(([command, { calls, failed, durations }]) => {
+      return { command, source, calls, failed, latency: histogramOf(durations) };
+    }),
+    errors: [...errors].map(([code, count]) => ({ code, source, count })),
+  };
+}
+
+function nativeMetrics(data: LocalData | undefined, counters: SharedCounters | undefined): DataMetrics {
+  if (data === undefined) return { commands: [], errors: [] };
+  try {
+    const { keyspaces } = data;
+    return { keyspace: keyspaceMetrics(keyspaces), ...respMetrics(keyspaces[0] ?? 0, counters) };
+  } catch {
+    // The keyspaces are closed or faulted.
+    return { commands: [], errors: [] };
+  }
+}
+
+function keyspaceMetrics(keyspaces: readonly number[]): KeyspaceMetrics {
+  const shards = keyspaces.map((id) => ({ ...native.statistics(id), ...native.keyspaceCounters(id) }));
+  const total = (name: Exclude<keyof KeyspaceMetrics, 'maxMemoryPolicy' | 'largestShard'>) =>
+    shards.reduce((sum, shard) => sum + shard[name], 0);
+  const { maxMemory = 0, maxMemoryPolicy = 'noeviction' } = shards[0] ?? {};
+  return {
+    keys: total('keys'),
+    expires: total('expires'),
+    memoryBytes: total('memoryBytes'),
+    maxMemory,
+    maxMemoryPolicy,
+    largestShard: largestShardOf(keyspaces),
+    expiredKeys: total('expiredKeys'),
+    evictedKeys: total('evictedKeys'),
+    hits: total('hits'),
+    misses: total('misses'),
+  };
+}
+
+function respMetrics(id: number, counters: SharedCounters | undefined): DataMetrics {
+  const source = 'resp';
+  const { errors, total } = native.activity(id);
+  const counts = new Map<string, number>();
+  for (const [word, count] of errors) {
+    const code = countedCode(word);
+    counts.set(code, (counts.get(code) ?? 0) + count);
+  }
+  return {
+    commands: native.commandStatistics(id).map(({ name, calls, failed, rejected, micros, histogram }) => {
+      const durations = newDurations();
+      for (const [microsMax, count] of histogram) addDuration(durations, microsMax / 1000, count);
+      const latency = { ...histogramOf(durations), sumMs: micros / 1000 };
+      return { command: name, source, calls: calls + rejected, failed: failed + rejected, latency };
+    }),
+    errors: [...counts].map(([code, count]) => ({ code, source, count })),
+    clients: {
+      connected: counters?.get('connectedClients') ?? 0,
+      blocked: counters?.get('blockedClients') ?? 0,
+      accepted: counters?.get('connectionsReceived') ?? 0,
+      rejected: counters?.get('connectionsRejected') ?? 0,
+      receivedBytes: total.inputBytes,
+      sentBytes: total.outputBytes,
+    },
+  };
+}

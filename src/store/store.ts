@@ -1,0 +1,480 @@
+/** The public `Store`. `commands/` contains the commands, `cluster/` runs them. */
+
+import { randomBytes } from 'node:crypto';
+import type { EventEmitter } from 'node:events';
+import type { Duplex } from 'node:stream';
+import { type HoldfastError, storeClosed } from '../base/errors.js';
+import { isMisuse } from '../base/kinds.js';
+import { unknownName } from '../base/option-checks.js';
+import { queueMicrotask } from '../base/timers.js';
+import { AsyncCommands } from '../commands/api/async.js';
+import { METER } from '../commands/api/meter.js';
+import { printAsSummary } from '../commands/api/summary.js';
+import type { OneOrMore } from '../commands/arguments.js';
+import type { ChangeFeed, Feed, Message } from '../commands/feeds/feed.js';
+import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from '../commands/feeds/feeds.js';
+import { COMPUTATIONS } from '../commands/json/computations.js';
+import { checkNames, checkPath } from '../commands/options.js';
+import type { Flag } from '../commands/variants.js';
+import type { Engine, StoreReads } from '../engine/engine.js';
+import { checkLoadArguments, type LoadOptions, type LoadResult } from '../engine/load.js';
+import { Members, untilDone } from '../engine/members.js';
+import { EngineParts } from '../engine/parts.js';
+import { Saves, type StoreSaveOptions, type StoreSaveResult } from '../engine/saves.js';
+import { ServerCommands } from '../engine/server-commands.js';
+import { type Bytes, native } from '../native/addon.js';
+import { trackConnect } from '../native/keyspace-clock.js';
+import type { TlsSource } from '../net/tls-files.js';
+import type { StoreServices } from '../resp-server/client.js';
+import type { StoreConfig } from '../resp-server/commands/config.js';
+import type { RespAddress } from '../resp-server/endpoint/endpoint.js';
+import type { InProcessClients } from '../resp-server/endpoint/in-process-clients.js';
+import { RedisClients } from '../resp-server/endpoint/redis-clients.js';
+import type { AclSetup } from '../resp-server/users/setup.js';
+import { EVENTS, type StoreEvents } from '../status/events.js';
+import { Health } from '../status/health.js';
+import type { CertificateStatus, StoreStatus } from '../status/status.js';
+import { ownProblems } from './monitoring/diagnosis.js';
+import type { StoreEmitter } from './monitoring/emitter.js';
+import { healthSourceOf } from './monitoring/health-source.js';
+import { dataMetrics, type StoreMetrics } from './monitoring/metrics.js';
+import { Upstream } from './upstream/index.js';
+
+/** Options of {@link Store.upgrade}. */
+export interface UpgradeOptions {
+  /** Names of members that need not be connected. They can only return with the new release. Default: none. */
+  without?: readonly string[] | undefined;
+}
+
+/**
+ * The data that {@link open} returns: in memory, and depending on the options also on disk and on other peers.
+ * Each command is a method with the name of the Redis command in lower case, and returns a promise.
+ * {@link call} runs the commands without a method, such as `DUMP`.
+ *
+ * A write is acknowledged when a majority of the peers has it and it is applied in this process. A read sees
+ * every write that was acknowledged before it, on any peer. Among pending calls, only the writes to one shard keep
+ * their order, so await a call before you start one that depends on it.
+ */
+export class Store extends ServerCommands implements AsyncDisposable {
+  /** Name of this peer, or of this light client. */
+  readonly name: string;
+  /** The same commands, with Buffers instead of strings. */
+  readonly bytes: AsyncCommands<Buffer>;
+  /**
+   * Synchronous reads from the memory of this process, on any peer. The data may be as old as
+   * `local.staleness()`. Throws `NOT_READY` until this peer has caught up, and `NOT_PEER` in a light client.
+   * With the option `copies`, it only reads the keys of the option `hold`, and throws `NOT_HELD` for all others.
+   */
+  readonly local: StoreReads;
+  /**
+   * Synchronous linearizable reads on the leader of the key's shard. Other peers throw `NOT_LEASED` with the
+   * name of the leader, and light clients throw `NOT_PEER`.
+   */
+  readonly leased: StoreReads;
+  /** Lists and changes the members of the cluster. */
+  readonly members: Members;
+  /** Follows a running Redis or Valkey server, and takes over from it. */
+  readonly upstream: Upstream;
+  /** Whether this process is alive and ready for requests, with a handler for HTTP probes. */
+  readonly health: Health;
+  readonly #engine: Engine;
+  readonly #parts: EngineParts;
+  readonly #events: StoreEmitter;
+  readonly #timeoutMs: number;
+  readonly #saves: Saves;
+  readonly #feeds: Feeds;
+  readonly #startedAtMs = native.boottimeMs();
+  readonly #process = `${process.pid}-${randomBytes(2).toString('hex')}`;
+  readonly #resp: RedisClients;
+  #tls: readonly TlsSource[] = [];
+  #fault: HoldfastError | undefined;
+  /** Keeps the label `process` in the metrics. Without it, a slow reply or a reload would rename every series. */
+  #wasShared = false;
+  #closing: Promise<void> | undefined;
+
+  static {
+    printAsSummary(Store, (one) => ({ name: one.name, kind: one.#engine.kind, state: one.health.state }));
+  }
+
+  /** @internal Use {@link open}. */
+  constructor(name: string, engine: Engine, events: StoreEmitter, timeoutMs: number, health = new Health()) {
+    super(name, engine);
+    this.name = name;
+    this.bytes = new AsyncCommands(engine.executor(true), true, this[METER]);
+    this.#parts = new EngineParts(engine, name);
+    this.local = this.#parts.local;
+    this.leased = this.#parts.leased;
+    this.members = new Members(
+      async () => (await this.status()).peers,
+      (request) =>
+        this.#unlessClosed(() => untilDone(request, (asked) => this.#parts.changeMembers(asked), timeoutMs)),
+      name,
+      (member) => engine.cluster?.hasMember(member) === true,
+    );
+    engine.cluster?.shareMetrics(() => this.#ownMetrics());
+    this.upstream = new Upstream(name, engine.cluster, events, () => {
+      this.#checkNotFaulted();
+      return this.#parts.data('upstream');
+    });
+    const savedData = () => {
+      if (this.isClosed) throw storeClosed();
+      this.#checkNotFaulted();
+      return this.#parts.data();
+    };
+    this.#saves = engine.newSaves?.(savedData) ?? new Saves(savedData);
+    const inside = { store: this, engine, events, users: () => this.#resp.use((resp) => resp.users) };
+    this.health = health.watch(healthSourceOf(inside, () => this.#checkNotFaulted()));
+    this.#engine = engine;
+    this.#events = events;
+    this.#resp = new RedisClients({
+      store: this,
+      cluster: engine.cluster,
+      events,
+      startedAtMs: this.#startedAtMs,
+      data: () => this.#parts.data(),
+      isFaulted: () => this.#fault !== undefined,
+    });
+    this.#feeds = new Feeds(() => {
+      this.#checkNotFaulted();
+      return this.#parts.sources();
+    });
+    this.#timeoutMs = timeoutMs;
+    events.prependOnceListener('fault', (fault) => {
+      this.#fault = fault;
+      this.#feeds.fail(fault);
+    });
+  }
+
+  /**
+   * Calls `listener` for each event. An exception in a listener is an uncaught exception of the program, and
+   * does not affect the store. Only the option `on` of {@link open} receives the events during `open`.
+   *
+   * @example
+   * store.on('failover', ({ leader, unavailableMs }) => console.log(`${leader} leads after ${unavailableMs} ms`));
+   */
+  on<E extends keyof StoreEvents>(event: E, listener: (...args: StoreEvents[E]) => void): this {
+    if (!EVENTS.includes(event)) throw unknownName(event, EVENTS, 'event');
+    (this.#events as EventEmitter).on(event, listener);
+    return this;
+  }
+
+  /**
+   * Removes a listener.
+   *
+   * @example
+   * const report = () => console.log('the leader has changed');
+   * store.on('leader', report);
+   * store.off('leader', report);
+   */
+  off<E extends keyof StoreEvents>(event: E, listener: (...args: StoreEvents[E]) => void): this {
+    (this.#events as EventEmitter).off(event, listener);
+    return this;
+  }
+
+  /**
+   * Subscribes to channels. The result iterates over the messages that any peer publishes from now on. Each
+   * message arrives at most once: it is lost if this process needs a snapshot, or reconnects as a light client.
+   *
+   * Redis: `SUBSCRIBE`.
+   * @throws HoldfastError `CLOSED`. The iterator rejects with `OVERFLOW` above 32 MiB of unread messages.
+   * @example
+   * for await (const { message } of await store.subscribe('news')) console.log(message);
+   */
+  subscribe<Binary extends Flag = false>(
+    channels: OneOrMore<Bytes>,
+    options: FeedOptions<Binary> = {},
+  ): Promise<Feed<Message<FeedBulk<Binary>>>> {
+    return this.#feeds.subscribe('channel', channels, options);
+  }
+
+  /**
+   * Like {@link subscribe}, for the channels that match glob patterns such as `room:*`. Redis: `PSUBSCRIBE`.
+   *
+   * @example
+   * const rooms = await store.psubscribe('room:*');
+   * for await (const { channel, message } of rooms) console.log(channel, message);
+   */
+  psubscribe<Binary extends Flag = false>(
+    patterns: OneOrMore<Bytes>,
+    options: FeedOptions<Binary> = {},
+  ): Promise<Feed<Message<FeedBulk<Binary>>>> {
+    return this.#feeds.subscribe('pattern', patterns, options);
+  }
+
+  /**
+   * Iterates over the changes of the keys that match a glob pattern, as this process applies them. The option
+   * `after` continues at the position of a change, also after a restart and on another peer.
+   *
+   * @throws HoldfastError The iterator rejects with `POSITION_LOST` if its position is too old. Call `changes`
+   * without `after` then, and read the keys again.
+   * @example
+   * for await (const { key } of store.changes('user:*')) console.log(key ?? 'all keys', 'changed');
+   */
+  changes<Binary extends Flag = false>(
+    pattern: Bytes = '*',
+    options: ChangesOptions<Binary> = {},
+  ): ChangeFeed<FeedBulk<Binary>> {
+    return this.#feeds.changes(pattern, options);
+  }
+
+  /** Address for Redis clients, if the option `resp` has a port. */
+  get respAddress(): RespAddress | undefined {
+    return this.#resp.endpoint?.address;
+  }
+
+  /** The certificates of the options `tls` and `resp.tls` that are in use, with their expiry. */
+  get certificates(): readonly CertificateStatus[] {
+    return this.#tls.flatMap(({ status }) => status ?? []);
+  }
+
+  /**
+   * Returns the state of the cluster as this peer sees it. Does not need a majority. What is wrong with that state is in
+   * `problems` of {@link metrics}.
+   *
+   * @throws HoldfastError `CLOSED`, or the error of a faulted store.
+   * @example
+   * const { shards } = await store.status();
+   * for (const { shard, leader } of shards) console.log(`shard ${shard} is led by ${leader}`);
+   */
+  status(): Promise<StoreStatus> {
+    return this.#unlessClosed(() => this.#parts.status());
+  }
+
+  /**
+   * Returns the metrics of this process, for example for `formatPrometheus`. Asks no other peer, but includes the
+   * processes that share its directory in `otherProcesses`. Never rejects, also without a majority, after a fault and after `close`.
+   *
+   * @example
+   * const text = formatPrometheus(await store.metrics()); // the body of a reply to GET /metrics
+   */
+  async metrics(): Promise<StoreMetrics> {
+    const [own, others = []] = await Promise.all([
+      this.#ownMetrics(),
+      this.#engine.cluster?.siblingMetrics(),
+    ]);
+    this.#wasShared ||= others.length > 0;
+    return this.#wasShared ? { ...own, otherProcesses: others as StoreMetrics[] } : own;
+  }
+
+  async #ownMetrics(): Promise<StoreMetrics> {
+    const cluster = await this.#engine.cluster?.metrics();
+    const metrics = {
+      name: this.name,
+      process: this.#process,
+      kind: this.#engine.kind,
+      uptimeMs: native.boottimeMs() - this.#startedAtMs,
+      fault: this.#fault && { code: this.#fault.code, message: this.#fault.message },
+      events: { ...this.#events.counts },
+      ...dataMetrics(this.#engine, this, this[METER], this.#resp.endpoint?.counters),
+      cluster,
+      certificates: this.certificates,
+    };
+    const inside = { engine: this.#engine, events: this.#events };
+    return { ...metrics, problems: this.isClosed ? [] : ownProblems(this.health, { inside, metrics }) };
+  }
+
+  /**
+   * Loads an RDB file on all peers. Existing keys are replaced, other keys are kept. The file is checked
+   * first: if it is damaged, or contains unsupported keys or keys of databases above 15, nothing changes.
+   *
+   * @throws TypeError at once, if the path is invalid or an option is unknown.
+   * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `NOT_SUPPORTED` for such
+   * databases, and for a key that holdfast cannot store, unless `skipUnsupported` is set; `IO`; the errors of a write.
+   * @example
+   * await store.load('dump.rdb');
+   */
+  load(path: string | URL, options: LoadOptions = {}): Promise<LoadResult> {
+    const file = checkLoadArguments(path, options);
+    return this.#unlessClosed(() => this.#parts.load(file, options));
+  }
+
+  /**
+   * Saves the memory of this process as an RDB file that Redis can load. The file contains the state of all
+   * shards at a single point in time during the call. Writes continue. The state is what this peer has
+   * applied, which can be as old as `local.staleness()`. The file appears at `path` when it is complete and
+   * synced.
+   *
+   * With `copies`, the leaders send their shards as they were at one moment during the call. Writes pause for about a
+   * round trip, and reads that need a read barrier can wait as long. Unless `stale` is set, it rejects with `NO_QUORUM` if a
+   * shard has no majority, and with `TIMEOUT` if failures or other snapshots interrupt five attempts.
+   *
+   * @throws TypeError or RangeError at once, if the path is invalid, or for an unknown option or version.
+   * @throws HoldfastError `IO`; `CLOSED`, also if the store is closed meanwhile; `NOT_SUPPORTED` for a key that the RDB
+   * version cannot store; the error of a faulted store. An aborted `signal` rejects with its reason.
+   * @example
+   * await store.save('dump.rdb', { version: 12 }); // version 12 can store the expiry of hash fields
+   */
+  save(path: string | URL, options: StoreSaveOptions = {}): Promise<StoreSaveResult> {
+    const file = checkPath(path);
+    checkNames('save', options, ['onProgress', 'signal', 'version', 'compress', 'stale']);
+    return this.#unlessClosed(() => this.#saves.save(file, options));
+  }
+
+  /**
+   * Returns a digest of all shards in the memory of this process as 32 hex digits. Peers that have applied
+   * the same entries return the same digest. Another thread reads all keys. With `copies`, this process first
+   * copies each shard that it lacks, as for {@link save}.
+   *
+   * @throws HoldfastError `CLOSED`.
+   * @example
+   * console.log(store.name, await store.digest()); // compare the lines of all peers while no write is pending
+   */
+  digest(): Promise<string> {
+    return this.#unlessClosed(() => this.#saves.digest());
+  }
+
+  /**
+   * @internal Transfers the leadership of a shard to `to`, or to the peer that can lead soonest. Returns false if this peer
+   * does not lead the shard, or if no peer can take over. Tests use it to place a leader.
+   */
+  transfer(shard = 0, to?: string): Promise<boolean> {
+    return this.#unlessClosed(() => {
+      if (!this.#parts.data().keyspaces[shard]) throw new RangeError(`there is no shard ${shard}`);
+      return this.#engine.cluster?.transfer(shard, to) ?? Promise.resolve(false);
+    });
+  }
+
+  /**
+   * Returns whether every shard would keep a majority of voters that are connected to each other if this process were
+   * killed now. False if another peer is down, has not caught up or cannot reach the rest, and true for a store without peers.
+   *
+   * With `dir` and after `health.drain()`, a call also reports that this process has finished its work. The result is then
+   * true as well if all connected peers have reported the same. So peers that all stop do not wait for each other.
+   * Otherwise, of two draining peers that the cluster cannot spare together, only the first one gets true.
+   *
+   * @throws HoldfastError `CLOSED`, or the error of a faulted store.
+   * @example
+   * if (!(await store.safeToStop())) console.log('postpone the maintenance of this machine');
+   */
+  safeToStop(): Promise<boolean> {
+    return this.#unlessClosed(() => this.#parts.safeToStop(this.health.state === 'draining'));
+  }
+
+  /**
+   * Raises the cluster version now instead of after `rollbackWindowMs`. New commands then work, and **no peer can
+   * return to the previous release**. Waits until all members and connected replicas run the new release. So do not
+   * wait for it before the application reports that it is ready. Returns the version that all shards use.
+   *
+   * @throws TypeError at once, for an unknown or invalid option.
+   * @throws HoldfastError `TIMEOUT` after `timeoutMs`, with the peers that prevent it; `NOT_FOUND` if a name in `without`
+   * is not a member; `NOT_PEER` in a light client; `CLOSED`.
+   * @example
+   * const version = await store.upgrade({ without: ['c'] }); // c is down, and will return with the new release
+   */
+  upgrade(options: UpgradeOptions = {}): Promise<number> {
+    checkNames('upgrade', options, ['without']);
+    const { without = [] } = options;
+    if (!Array.isArray(without) || without.some((name) => typeof name !== 'string'))
+      throw new TypeError('without must be an array of names');
+    return this.#unlessClosed(async () => {
+      const request = { action: 'upgrade', without } as const;
+      const reply = await untilDone(request, () => this.#parts.changeMembers(request), this.#timeoutMs);
+      return Number(reply.version);
+    });
+  }
+
+  /**
+   * Closes the store: finishes the commands that Redis clients in this process have already been given, disconnects all
+   * Redis clients, waits up to 3 seconds for pending calls, transfers leadership, and releases all threads, sockets,
+   * timers and files. Further calls reject with `CLOSED`. Never rejects. Can be called several times.
+   *
+   * A member passes its vote to a second process with its name. Without one, a member with `dir` keeps its vote for its next
+   * start. A member without `dir` returns its vote, so that the others need a smaller majority. If `peers` has no names, the
+   * last voter without `dir` waits for a new process to take over the data. If this is not complete after
+   * `closeTimeoutMs`, the store emits `unsafeClose` and closes anyway.
+   *
+   * @example
+   * process.once('SIGTERM', () => store.close());
+   */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  #close(): Promise<void> {
+    for (const source of this.#tls) source.close();
+    for (const commands of [this, this.bytes]) commands[COMPUTATIONS].close(storeClosed());
+    const others = [this.#resp.close(), this.#saves.close(storeClosed())];
+    const all = Promise.all([...others, this.#feeds.close(), this.upstream.close(storeClosed())]);
+    return this.#engine.close(all);
+  }
+
+  /** Throws the error of a faulted store. Without a log, only the keyspace knows that a command has panicked. */
+  #checkNotFaulted(): void {
+    if (this.#fault !== undefined) throw this.#fault;
+    if (this.#engine.kind === 'memory')
+      for (const id of this.#parts.data().keyspaces) native.checkNotFaulted(id);
+  }
+
+  /** Runs `ask`, or rejects with `CLOSED` or the error of a faulted store. Only misuse is thrown at once. */
+  #unlessClosed<T>(ask: () => Promise<T>): Promise<T> {
+    if (this.#closing !== undefined) return Promise.reject(storeClosed());
+    try {
+      this.#checkNotFaulted();
+      return ask();
+    } catch (error) {
+      if (isMisuse(error)) throw error;
+      return Promise.reject(error);
+    }
+  }
+
+  /** @internal Prepares for Redis clients, and opens their addresses. */
+  listen(config: StoreConfig, acl?: AclSetup): Promise<void> {
+    return this.#resp.listen(config, acl);
+  }
+
+  /** @internal Opens a connection for a Redis client of this thread. For `wantsGoodbye`, see `RemoteData.dial`. */
+  async connectClient(wantsGoodbye = false): Promise<Duplex> {
+    if (!this.#resp.acceptsConnections) throw storeClosed();
+    this.#checkNotFaulted();
+    return this.#engine.remote?.dial(wantsGoodbye) ?? trackConnect(this.#resp.connect());
+  }
+
+  /** @internal Returns the connections that {@link close} drains, and how long their commands may wait for a peer. */
+  inProcessClients(): { clients: InProcessClients; timeoutMs: number } {
+    return { clients: this.#resp.inProcess, timeoutMs: this.#timeoutMs };
+  }
+
+  /** @internal Whether {@link close} was called. */
+  get isClosed(): boolean {
+    return this.#closing !== undefined;
+  }
+
+  /** @internal Returns the functions that commands of Redis clients can call. */
+  services(): StoreServices {
+    return {
+      save: async (path) => {
+        await this.#saves.catchUp(() => this.dbsize());
+        await this.#saves.saveInAnyVersion(path);
+      },
+      ...this.#saves.services(),
+      staleness: async () => this.local.staleness(),
+      compactLogs: async () => {
+        this.#engine.cluster?.compactLogs();
+        return this.#engine.cluster !== undefined;
+      },
+      ...this.upstream.services(),
+      transferTo: (name) => this.#parts.changeMembers({ action: 'transfer', name }),
+      requestShutdown: async (client) => {
+        queueMicrotask(() => this.#events.emit('shutdown', { client }));
+        return this.#events.listenerCount('shutdown') > 0;
+      },
+      reportDropped: async (detail) => queueMicrotask(() => this.#events.emit('clientDropped', detail)),
+      status: () => this.#parts.status(),
+    };
+  }
+
+  /** @internal Loads the files of the TLS options, now and after each change. */
+  async watchCertificates(...sources: (TlsSource | undefined)[]): Promise<void> {
+    this.#tls = sources.filter((source) => source !== undefined);
+    for (const source of this.#tls) {
+      await source.load();
+      source.watch(this.#events);
+    }
+  }
+
+  /** Calls {@link close}, for `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}

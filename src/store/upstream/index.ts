@@ -1,0 +1,295 @@
+import type { EventEmitter } from 'node:events';
+import { tmpdir } from 'node:os';
+import { HoldfastError } from '../../base/errors.js';
+import { messageOf } from '../../base/kinds.js';
+import { limits } from '../../base/limits.js';
+import { trueOrFalse, whole } from '../../base/option-checks.js';
+import { queueMicrotask, timeoutSignal } from '../../base/timers.js';
+import { checkNames, checkSignal } from '../../commands/options.js';
+import type { Cluster } from '../../engine/engine.js';
+import { storedStatus, type UpstreamStatus } from '../../engine/upstream-status.js';
+import { type ClientTlsOptions, checkClientTls } from '../../options/tls.js';
+import {
+  parseRedisAddress,
+  type RedisAddress,
+  redisAt,
+  redisLabel,
+} from '../../resp/client/redis-address.js';
+import type { UpstreamServices } from '../../resp-server/client.js';
+import type { StoreEvents } from '../../status/events.js';
+import { type LinkStatus, UpstreamLink } from './link.js';
+import { ALL_AT_ONCE, type ShardAccess } from './shards.js';
+import { SHARD_0_LAST } from './spread-shards.js';
+
+const FOLLOW_TYPES = {
+  replace: 'boolean',
+  tls: 'object',
+  tmpDir: 'string',
+  onProgress: 'function',
+  signal: 'object',
+};
+const TAKE_OVER_MS = 30_000;
+
+/** Options of {@link Upstream.follow}. */
+export interface FollowOptions {
+  /** Begins with a new copy, which replaces all keys and function libraries of the store. Default: false. */
+  replace?: boolean;
+  /** Certificates for a `rediss://` address. Default: the authorities that Node.js trusts. */
+  tls?: ClientTlsOptions;
+  /** Directory for the RDB file of a full copy. Default: `dir` of the store, or else that of the system. */
+  tmpDir?: string;
+  /** Called when the state changes, and once a second while connected. An exception in it is an uncaught exception. */
+  onProgress?: (status: UpstreamStatus) => void;
+  /** Closes the connection at any time. A store that has become read-only remains so. */
+  signal?: AbortSignal;
+}
+
+/** Options of {@link Upstream.takeOver}. */
+export interface TakeOverOptions {
+  /** Does not ask the server, and accepts that data may be missing. Works on any peer. Default: false. */
+  force?: boolean;
+  /** How long to wait for the last writes of the server. Default: 30,000. */
+  timeoutMs?: number;
+}
+
+/** A call of {@link Upstream.follow}. */
+interface Following {
+  readonly address: RedisAddress;
+  readonly ending: AbortController;
+  readonly started: Promise<UpstreamLink>;
+  readonly ended: Promise<void>;
+  link?: UpstreamLink;
+  error?: UpstreamStatus['error'];
+  /** The state in the last event `follow`. */
+  emitted?: UpstreamStatus['state'];
+}
+
+/** Moves the data of a running Redis or Valkey server to a store. See `Store.upstream`. */
+export class Upstream {
+  readonly #peer: string;
+  readonly #dir: string | undefined;
+  readonly #order: typeof ALL_AT_ONCE;
+  readonly #events: EventEmitter<StoreEvents>;
+  /** Throws if the store is faulted, or has no copy of the data. */
+  readonly #data: () => ShardAccess;
+  #following: Following | undefined;
+  #closed: HoldfastError | undefined;
+
+  /** @internal */
+  constructor(
+    peer: string,
+    cluster: Cluster | undefined,
+    events: EventEmitter<StoreEvents>,
+    data: () => ShardAccess,
+  ) {
+    this.#peer = peer;
+    this.#dir = cluster?.dir;
+    this.#order = cluster?.copies === undefined ? ALL_AT_ONCE : SHARD_0_LAST;
+    this.#events = events;
+    this.#data = data;
+  }
+
+  /**
+   * Follows the server at `redis[s]://[user:password@]host[:port]` as its replica. Resolves when the store has a
+   * copy, and applies further writes. Until {@link takeOver}, all peers refuse other writes with `READONLY`.
+   *
+   * Once the server has accepted it, this process reconnects by itself. The event `follow` reports each new state,
+   * and `followFailed` an error that stops it. A further call, also on another peer or after a restart, continues at
+   * the committed offset.
+   *
+   * @throws TypeError at once, for an invalid address or option.
+   * @throws HoldfastError `NOT_EMPTY` if the store has other data; `IO`; `CORRUPT`; `OOM`; errors of the server such
+   * as `WRONGPASS`; `ABORTED` after another call; `NOT_PEER`; `CLOSED`. An aborted `signal` rejects with its reason.
+   * @example
+   * await store.upstream.follow('redis://old-redis:6379', { onProgress: ({ state }) => console.log(state) });
+   */
+  follow(url: string, options: FollowOptions = {}): Promise<void> {
+    checkTypes('follow', options, FOLLOW_TYPES);
+    checkSignal(options.signal);
+    checkClientTls(options.tls);
+    const address = parseRedisAddress(url);
+    if (address.db)
+      throw new TypeError('a store follows all databases; remove the database from the address');
+    if (options.tls && !address.tls) throw new TypeError('the option tls needs a rediss:// address');
+    return new Promise((resolve, reject) => this.#start(url, options, resolve, reject));
+  }
+
+  /**
+   * Returns the progress, or `undefined` if the store follows no server. Needs neither the server nor a majority.
+   *
+   * @throws HoldfastError `NOT_PEER`, `CLOSED`, or the error of a faulted store.
+   * @example
+   * console.log(`${store.upstream.status()?.lagBytes} bytes are not copied yet`);
+   */
+  status(): UpstreamStatus | undefined {
+    const stored = storedStatus(this.#order.reported(this.#access().keyspaces));
+    if (this.#following === undefined) return stored;
+    const { address, ending, link, error } = this.#following;
+    const server = { host: address.host, port: address.port };
+    const base = stored ?? {
+      ...server,
+      peer: this.#peer,
+      isReadOnly: false,
+      isComplete: false,
+      offset: 0,
+      appliedAtMs: 0,
+    };
+    if (!ending.signal.aborted) return { ...base, ...server, state: 'connecting', ...link?.status };
+    return error === undefined ? stored : { ...base, state: 'detached', error };
+  }
+
+  /**
+   * Waits until the store has committed all writes of the server. Then disconnects, and makes the store writable.
+   * **Stop the writes to the server first**: later ones are not copied. Returns false if the store follows no server.
+   *
+   * @throws TypeError or RangeError at once, for an invalid option.
+   * @throws HoldfastError `TIMEOUT` or `IO`, and following continues; `DETACHED` if this process does not follow;
+   * `NOT_PEER`; the errors of a write.
+   * @example
+   * await store.upstream.takeOver(); // after the application has stopped writing to Redis
+   * await store.set('moved', 'yes');
+   */
+  takeOver(options: TakeOverOptions = {}): Promise<boolean> {
+    checkTypes('takeOver', options, { force: 'boolean', timeoutMs: 'number' });
+    const { force = false, timeoutMs = TAKE_OVER_MS } = options;
+    whole(timeoutMs, 'timeoutMs', 1, limits.timerMsMax);
+    return this.#takeOver(force, timeoutMs);
+  }
+
+  /** @internal Returns the functions for `REPLICAOF`. */
+  services(): UpstreamServices {
+    return {
+      follow: (url, replace) =>
+        new Promise((resolve, reject) => {
+          const onProgress = ({ state }: UpstreamStatus) => state === 'connecting' || resolve();
+          this.follow(url, { replace, onProgress }).catch(reject);
+        }),
+      takeOver: (force) => this.takeOver({ force }),
+      upstreamStatus: async () => this.status(),
+    };
+  }
+
+  /** @internal Closes the connections. */
+  close(reason: HoldfastError): Promise<void> {
+    this.#closed = reason;
+    return this.#stop(reason);
+  }
+
+  #start(url: string, options: FollowOptions, resolve: () => void, reject: (error: unknown) => void): void {
+    const access = this.#access();
+    const { replace = false, tmpDir = this.#dir ?? tmpdir() } = options;
+    const ending = new AbortController();
+    const signal = AbortSignal.any([ending.signal, options.signal ?? ending.signal]);
+    const onProgress = (): void => {
+      const status = signal.aborted ? undefined : this.status();
+      if (status === undefined) return;
+      this.#emitState(following, status);
+      queueMicrotask(() => options.onProgress?.(status));
+      if (status.state === 'streaming') resolve();
+    };
+    const started = this.#stop(new HoldfastError('ABORTED', 'follow was called again')).then(async () => {
+      const address = await redisAt(url, options.tls);
+      const writer = new this.#order.Writer(
+        access,
+        { host: address.host, port: address.port, peer: this.#peer },
+        signal,
+      );
+      following.link = new UpstreamLink(writer, { address, replace, tmpDir, signal, onProgress });
+      return following.link;
+    });
+    const onEnd = (error: HoldfastError): void => {
+      if (!signal.aborted) {
+        const failure = { code: error.code, message: error.message };
+        following.error = failure;
+        queueMicrotask(() => this.#events.emit('followFailed', failure));
+      }
+      ending.abort(error);
+      reject(error);
+    };
+    const following: Following = {
+      address: parseRedisAddress(url),
+      ending,
+      started,
+      ended: started.then((link) => link.run()).catch(onEnd),
+    };
+    this.#following = following;
+    if (!signal.aborted) this.#emitState(following, { state: 'connecting' });
+  }
+
+  /** Emits `follow` if the state has changed. An exception of a listener must not reach the link. */
+  #emitState(following: Following, { state, error, moduleData }: LinkStatus): void {
+    if (state === following.emitted || state === 'detached') return;
+    following.emitted = state;
+    const server = redisLabel(following.address);
+    const event = { state, server, ...error, ...(moduleData && { moduleData }) };
+    queueMicrotask(() => this.#events.emit('follow', event));
+  }
+
+  async #takeOver(force: boolean, timeoutMs: number): Promise<boolean> {
+    const access = this.#access();
+    const following = this.#following;
+    if (!force) {
+      const status = this.status();
+      if (status === undefined) return false;
+      if (following === undefined || status.state === 'detached') throw detached(status, this.#peer);
+      await caughtUp(following, timeoutMs);
+    }
+    await this.#stop(new HoldfastError('ABORTED', 'the store has taken over'));
+    if (this.#following === following) this.#following = undefined;
+    const wasReadOnly = await this.#order.release(access, force);
+    if (wasReadOnly) queueMicrotask(() => this.#events.emit('follow', { state: 'takenOver', force }));
+    return wasReadOnly;
+  }
+
+  async #stop(reason: HoldfastError): Promise<void> {
+    this.#following?.ending.abort(reason);
+    await this.#following?.ended;
+  }
+
+  #access(): ShardAccess {
+    if (this.#closed !== undefined) throw this.#closed;
+    return this.#data();
+  }
+}
+
+async function caughtUp({ started, ending }: Following, timeoutMs: number): Promise<void> {
+  const timeout = timeoutSignal(timeoutMs);
+  const link = await started;
+  try {
+    await link.catchUp(AbortSignal.any([ending.signal, timeout]));
+  } catch (cause) {
+    ending.signal.throwIfAborted();
+    if (!timeout.aborted) {
+      const text = `cannot read the replication offset of ${messageOf(cause)}; if the server is lost, take over with force`;
+      throw new HoldfastError(cause instanceof HoldfastError ? cause.code : 'IO', text, { cause });
+    }
+    throw new HoldfastError(
+      'TIMEOUT',
+      `the store has not caught up within ${timeoutMs} ms, and is ${link.status.state}; stop all writers, and try again`,
+    );
+  }
+}
+
+function detached({ peer, error }: UpstreamStatus, self: string): HoldfastError {
+  const reason = error === undefined ? '' : ` (${error.message})`;
+  const advice =
+    peer === self
+      ? 'Call follow() first'
+      : `Take over on peer ${peer}, which had the connection last. If that peer no longer follows, follow here first`;
+  return new HoldfastError(
+    'DETACHED',
+    `this process does not follow the server${reason}. ${advice}, or use force to accept missing writes`,
+  );
+}
+
+/** Checks the names of options, and the result of `typeof` for each. */
+function checkTypes<O extends object>(method: string, options: O, types: Record<keyof O, string>): void {
+  checkNames(method, options, Object.keys(types));
+  for (const [name, value] of Object.entries(options)) {
+    const type = types[name as keyof O];
+    if (value === undefined) continue;
+    if (type === 'boolean') trueOrFalse(value, `option '${name}' of ${method}`);
+    else if (typeof value !== type)
+      throw new TypeError(`option '${name}' of ${method} must have the type ${type}`);
+  }
+}

@@ -1,0 +1,72 @@
+import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
+import { Worker } from 'node:worker_threads';
+import { describe, expect, it } from 'vitest';
+import { DirectoryLock } from '../../src/disk/directory-lock.js';
+import { emptyDirectory } from './directories.js';
+import { kill, lockElsewhere } from './lock-holder.js';
+
+const unshare = ['unshare', '--pid', '--fork', '--kill-child', '--mount-proc'];
+const hasNamespaces = spawnSync(unshare[0] ?? '', [...unshare.slice(1), 'true']).status === 0;
+
+const refused = (dir: string, holder: string) =>
+  expect.objectContaining({ code: 'IO', message: `${dir} is in use by ${holder}; close that store first` });
+
+describe('the lock of a directory', { timeout: 20_000 }, () => {
+  it('excludes other stores of the same process until it is released', () => {
+    const dir = join(emptyDirectory(), 'new', 'data');
+    const lock = DirectoryLock.acquire(dir);
+    expect(() => DirectoryLock.acquire(dir)).toThrow(/is in use by this process; .* openShared\(/);
+    lock.release();
+    lock.release();
+    DirectoryLock.acquire(dir).release();
+  });
+
+  it('does not advise openShared if another thread has the lock', async () => {
+    const dir = emptyDirectory();
+    const lock = DirectoryLock.acquire(dir);
+    const code = `import(${JSON.stringify(new URL('../../dist/index.js', import.meta.url).href)})
+      .then(({ openShared }) => openShared('app', { dir: ${JSON.stringify(dir)} }))`;
+    const [error] = await once(new Worker(code, { eval: true }), 'error').finally(() => lock.release());
+    expect(error.message).toMatch(/is in use by another thread of this process; (?!.*openShared).* connect/);
+  });
+
+  it('ends with its process', async () => {
+    const dir = emptyDirectory();
+    const { child, said } = await lockElsewhere(dir);
+    try {
+      expect(said).toBe('locked');
+      expect(() => DirectoryLock.acquire(dir)).toThrow(refused(dir, `process ${child.pid} on ${hostname()}`));
+    } finally {
+      await kill(child);
+    }
+    DirectoryLock.acquire(dir).release();
+  });
+
+  it.skipIf(!hasNamespaces)('excludes other containers of the machine (needs unshare)', async () => {
+    const dir = emptyDirectory();
+    const lock = DirectoryLock.acquire(dir);
+    const late = await lockElsewhere(dir, unshare);
+    await kill(late.child);
+    expect(late.said).toContain(`${dir} is in use by process ${process.pid}`);
+    lock.release();
+    const { child, said } = await lockElsewhere(dir, unshare);
+    try {
+      expect(said).toBe('locked');
+      expect(readFileSync(join(dir, 'lock'), 'utf8')).toMatch(/^process 1 on /);
+      expect(() => DirectoryLock.acquire(dir)).toThrow(refused(dir, `process 1 on ${hostname()}`));
+    } finally {
+      await kill(child);
+    }
+  });
+
+  it('reports a file system without locks', () => {
+    expect(() => DirectoryLock.acquire('/dev/null/x')).toThrow(
+      expect.objectContaining({ code: 'IO', message: expect.stringContaining('/dev/null/x') }),
+    );
+    expect(() => DirectoryLock.acquire('/proc/self')).toThrow(expect.objectContaining({ code: 'IO' }));
+  });
+});
