@@ -37,7 +37,7 @@ export interface SaveOptions extends Watched {
 
 /** The result of saving an RDB file. */
 export interface SaveResult {
-  /** Size of the file. */
+  /** Size of the file in bytes. */
   bytes: number;
   /** Number of keys in the file. */
   keys: number;
@@ -128,6 +128,8 @@ async function save(take: () => SnapshotToSave | undefined, watched: Watched): P
   const startMs = native.boottimeMs();
   try {
     await checkSavePath(path);
+    // A small save can finish before `resultOf` first checks the signal, and would then replace the file despite the abort.
+    watched.signal?.throwIfAborted();
     const job = translated(() => snapshot.save(path, threadsMax - 1, inPlace), path);
     const saved = await resultOf(job, path, watched);
     return { ...saved, durationMs: native.boottimeMs() - startMs };

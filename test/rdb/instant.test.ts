@@ -187,6 +187,19 @@ describe('a save that fails', () => {
     await expect(keyspace.save(temporary.path('locked/a.rdb'))).rejects.toMatchObject({ code: 'IO' });
   });
 
+  test('because it is aborted right after the call writes nothing, however small it is', async () => {
+    using temporary = new Temporary();
+    using keyspace = new Keyspace();
+    // If the save started anyway, it would race with its cancellation, so one attempt proves little.
+    for (let attempt = 0; attempt < 50; attempt++) {
+      const controller = new AbortController();
+      const saving = keyspace.save(temporary.path('a.rdb'), { signal: controller.signal });
+      controller.abort();
+      await expect(saving).rejects.toBe(controller.signal.reason);
+    }
+    expect(readdirSync(temporary.folder)).toEqual([]);
+  });
+
   test('because the folder does not exist contains the reason of the system', async () => {
     using temporary = new Temporary();
     using keyspace = new Keyspace();

@@ -7,8 +7,8 @@ import { asFailure } from '../corrupt.js';
 import { pathOf } from '../source.js';
 
 /**
- * A path or a stream. The file at the path is replaced when the new one is complete and synced, and its
- * permissions are kept. A stream is not ended. Its errors end the operation.
+ * A path or a stream. The file at the path is replaced when the new one is complete and synced, and its permissions are
+ * kept. A stream is not ended, and a stream error fails the operation.
  */
 export type RdbTarget = string | URL | Writable;
 
@@ -23,18 +23,18 @@ export interface OpenTarget {
   discard(): Promise<void>;
 }
 
-/** Opens a target. The signal aborts waiting for the reader of a stream. */
+/** Opens a target. The signal aborts a wait for a stream's reader, and prevents a file's commit. */
 export async function openTarget(target: RdbTarget, signal?: AbortSignal): Promise<OpenTarget> {
   const path = pathOf(target);
-  if (path !== undefined) return openNewFile(path);
+  if (path !== undefined) return openNewFile(path, signal);
   if (typeof target !== 'object' || !('write' in target)) {
     throw new TypeError('target must be a path or a Writable');
   }
   return new StreamTarget(target, signal);
 }
 
-/** Creates a file that appears under its path when it is complete. */
-export async function openNewFile(path: string): Promise<OpenTarget> {
+/** Creates a file that appears under its path when it is complete, unless the signal has aborted by then. */
+export async function openNewFile(path: string, signal: AbortSignal | undefined): Promise<OpenTarget> {
   const created = await NewFile.create(path);
   const file = await ofFile(path, () => open(created.temporary, 'r+')).catch(async (error) => {
     await created.remove();
@@ -43,7 +43,11 @@ export async function openNewFile(path: string): Promise<OpenTarget> {
   return {
     keeps: false,
     write: (chunk) => ofFile(path, () => writeAll(file, chunk)),
-    commit: () => ofFile(path, () => file.close()).then(() => created.commit()),
+    async commit() {
+      await ofFile(path, () => file.close());
+      signal?.throwIfAborted();
+      await created.commit();
+    },
     async discard() {
       // The caller receives the original error, not one of these calls.
       await file.close().catch(() => {});

@@ -17,7 +17,7 @@ async function run(task: Task, client: Client): Promise<unknown> {
     }
     case 'convert': {
       const source = await openFile(task.from, { signal });
-      return convertFrom(source, () => openNewFile(task.to), task.toolOptions, client);
+      return convertFrom(source, () => openNewFile(task.to, signal), task.toolOptions, client);
     }
     case 'json': {
       const source = await openFile(task.path, { signal });

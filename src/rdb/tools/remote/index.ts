@@ -6,7 +6,7 @@ import { performance } from '../../../base/timers.js';
 import type { ClientTlsOptions } from '../../../options/tls.js';
 import { NewFile } from '../../../platform/new-file.js';
 import { consistencyOf } from '../../consistency.js';
-import { checkMayReplace } from '../../spread-files.js';
+import { checkMayReplace } from '../../partial-files.js';
 import type { SkipUnsupported } from '../../unsupported.js';
 import type { KeySelection } from '../selection.js';
 import { addressesOf } from './first-contact.js';
@@ -21,52 +21,48 @@ export type { Conflict, RestoreProgress } from './restore-run.js';
 
 /** How to connect to a store or to Redis. */
 export interface RemoteOptions {
-  /** The password for addresses that contain none. Default: none. */
+  /** The password to use if the address does not include one. Default: none. */
   password?: string | undefined;
-  /**
-   * Certificates for a `rediss://` address. Files that cannot be used reject with `TLS`. Default: the authorities that
-   * Node.js trusts.
-   */
+  /** Certificates for a `rediss://` address. Unusable files reject with `TLS`. Default: the CAs that Node.js trusts. */
   tls?: ClientTlsOptions | undefined;
   /** Maximum time in milliseconds for connecting and authenticating, 1 to 600,000. Default: 2,000. */
   timeoutMs?: number;
   /**
-   * Time without progress in milliseconds after which the operation fails, 0 to 600,000. It includes retries
-   * during elections, or while a server is loading. A restore tries an address without a server for at most 5 seconds.
-   * 0: no retries. Default: 60,000.
+   * Fail after this many milliseconds without progress, 0 to 600,000. This includes time spent retrying during
+   * elections or while a server is loading. If nothing is listening at the address, a restore gives up within 5
+   * seconds. 0 disables retries. Default: 60,000.
    */
   retryMs?: number;
   /** Aborts the operation. */
   signal?: AbortSignal;
 }
 
-/** Options of {@link restoreRdb}. */
+/** Options for {@link restoreRdb}. */
 export interface RestoreRdbOptions extends RemoteOptions, KeySelection, SkipUnsupported {
   /**
-   * What to do with a key that exists: keep and count it (`'skip'`), replace it (`'replace'`), or end the
-   * restore (`'fail'`, with the code `BUSYKEY`). Keys that were already sent may still be restored. Default:
-   * `'fail'`.
+   * What to do if a key already exists: keep and count it (`'skip'`), replace it (`'replace'`), or abort the restore
+   * (`'fail'`, with the code `BUSYKEY`). Keys that were already sent may still be restored. Default: `'fail'`.
    */
   onConflict?: Conflict;
-  /** Called regularly and at the end. If it throws, the restore ends with `ABORTED`. */
+  /** Called periodically and on completion. If it throws, the restore fails with `ABORTED`. */
   onProgress?: (progress: RestoreProgress) => void;
 }
 
 /**
- * Restores an RDB file to a running store or to Redis. It sends a `RESTORE` for each key, with its expiry.
- * The file is checked first, so a damaged one changes nothing. A restore can be repeated with `'skip'` or
- * `'replace'`. Function libraries are restored first, unless `match`, `types` or `prefix` is set.
- * A key that the target cannot store does not end the restore: it is in `refusals`, with the code `NOT_SUPPORTED`.
+ * Restores an RDB file to a running store or to Redis. It sends a `RESTORE` for each key, with its expiry. The file is
+ * checked first, so a damaged one changes nothing. A restore can be retried with `'skip'` or `'replace'`. Function
+ * libraries are restored first, unless `match`, `types` or `prefix` is set. A key that the target cannot store does not
+ * stop the restore: it is listed in `refusals`, with the code `NOT_SUPPORTED`.
  *
  * @param path - The file.
- * @param to - `redis[s]://[user:password@]host[:port][/db]` of a peer, a Redis server or a node of a Redis Cluster. A peer
- * needs the option `resp`: the port is the one for Redis clients, not the one in `peers`. The other peers or nodes are
- * found automatically. Without TLS and a user, `host:port` is enough. Of a list of these, the first that replies is used.
+ * @param to - `redis[s]://[user:password@]host[:port][/db]` of a peer, a Redis server or a node of a Redis Cluster. A
+ * peer needs the `resp` option: use its RESP server port, not the port in `peers`. The other peers or nodes are found
+ * automatically. Without TLS and a user, `host:port` is enough. Given a list, the first address that responds is used.
  * @throws TypeError or RangeError for an invalid address or option.
  * @throws HoldfastError if the restore cannot start: `CORRUPT`, `IO`, or the code of a server error, such as
  * `WRONGPASS`.
- * @throws RestoreError if the restore ends early. `code` is the reason, such as `BUSYKEY`, `ABORTED` or
- * `OOM`. `report` contains what was done.
+ * @throws RestoreError if the restore ends early. `code` is the reason, such as `BUSYKEY`, `ABORTED` or `OOM`. `report`
+ * contains what was done.
  */
 export async function restoreRdb(
   path: string,
@@ -97,7 +93,7 @@ export interface SaveProgress {
   readonly total: number | undefined;
 }
 
-/** Options of {@link saveRdb}. */
+/** Options for {@link saveRdb}. */
 export interface SaveRdbOptions extends RemoteOptions {
   /**
    * RDB version of the file, 9 to 12. Only for stores, because Redis uses its own version. Default: 10, or 12 if a hash
@@ -105,12 +101,13 @@ export interface SaveRdbOptions extends RemoteOptions {
    */
   version?: number;
   /**
-   * Saves the data that the peer has, also without a majority. It can lack the last writes: see `stalenessMs` in the result.
-   * With `copies`, it can also lack shards: see `missingShards`. Such a file replaces no existing one: the call rejects with `NOT_EMPTY`.
-   * Only for stores. Default: false, so the file has every write that was acknowledged before the call.
+   * Save whatever data the peer has, even without a majority. The latest writes may be missing: see `stalenessMs` in
+   * the result. With `copies`, whole shards may be missing too: see `missingShards`. A file with missing shards never
+   * overwrites an existing file; the call rejects with `NOT_EMPTY`. Stores only. Default: false, so the file includes
+   * every write acknowledged before the call.
    */
   stale?: boolean | undefined;
-  /** Called regularly. If it throws, the save ends. */
+  /** Called periodically. Throwing aborts the save. */
   onProgress?: (progress: SaveProgress) => void;
 }
 
@@ -118,16 +115,16 @@ export interface SaveRdbOptions extends RemoteOptions {
 const SILENCE_MS = 60_000;
 
 /**
- * Saves the data of a running store or of Redis as an RDB file. The file contains the state at a single point
- * in time. A Redis Cluster has one for each master, and a stale save with `copies` one for each shard. The file appears at `path`
- * when it is complete, verified and synced.
+ * Saves the data of a running store or of Redis as an RDB file. The file is a point-in-time snapshot (per master for a
+ * Redis Cluster, and per shard for a stale save with `copies`). The file appears at `path` when it is complete,
+ * verified and synced.
  *
- * @param from - An address like `to` of {@link restoreRdb}. The server sends its data as to a replica (`PSYNC`). With a
- * database in the address, only that database is saved.
+ * @param from - An address in the same format as `to` in {@link restoreRdb}. The server sends its data as it would to a
+ * replica (`PSYNC`). With a database in the address, only that database is saved.
  * @throws TypeError or RangeError for an invalid address or option.
- * @throws HoldfastError `IO`; `NO_QUORUM` if the peer has no majority and `stale` is not set; `CORRUPT` if the
- * received data is damaged; `NOT_SUPPORTED` for a key that the RDB version cannot store; `TRYAGAIN` if slots of a Redis
- * Cluster move meanwhile; the code of a server error.
+ * @throws HoldfastError `IO`; `NO_QUORUM` if the peer has no majority and `stale` is not set; `CORRUPT` if the received
+ * data is damaged; `NOT_SUPPORTED` for a key that the RDB version cannot store; `TRYAGAIN` if Redis Cluster slots
+ * migrate during the save; the code of a server error.
  */
 export async function saveRdb(
   from: string | readonly string[],
@@ -150,6 +147,7 @@ export async function saveRdb(
     });
     const { keys, bytes, checksum, aux } = report;
     await checkMayReplace(path, consistencyOf(aux));
+    signal?.throwIfAborted();
     await output.commit();
     const durationMs = performance.now() - startedMs;
     return {
