@@ -1,6 +1,6 @@
 /**
  * `npm run docs` builds the documentation site, checks its links, and serves it on this machine.
- * `npm run docs:build` passes `--build`, which ends after the check. Neither needs Rust or the built package.
+ * `npm run docs -- --build` passes `--build`, which ends after the check. Neither needs Rust or the built package.
  */
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

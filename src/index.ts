@@ -1,8 +1,8 @@
 /**
  * holdfast: a highly available store with the Redis data model, inside a Node.js process.
  *
- * The exported types are those of results, and of the options of functions other than Redis commands. The options of a
- * command are on its page of the reference. To name them, write `Parameters<Store['zrange']>[3]`.
+ * Result types and non-command option types are exported. Command options are documented in the command reference; to
+ * name such a type, write `Parameters<Store['zrange']>[3]`.
  */
 
 export { type ErrorCode, HoldfastError, hasErrorCode, type KnownErrorCode } from './base/errors.js';
@@ -59,8 +59,8 @@ export type { RespAddress } from './resp-server/endpoint/endpoint.js';
 export type { Logger, StoreEvents } from './status/events.js';
 export { Health, type HealthOptions, type HealthState, type ProbeHandler } from './status/health.js';
 export type { ClusterMetrics, KeyspaceMetrics, ShardData, ShardMetrics } from './status/metrics.js';
-export type { Problem } from './status/problems.js';
-export type { MoveProgress, MoveStatus, SpreadStatus } from './status/spread.js';
+export type { MoveProgress, MoveStatus, PlacementStatus } from './status/partial.js';
+export type { DiagnosedStatus, Problem } from './status/problems.js';
 export type {
   BackupStatus,
   CertificateStatus,
@@ -78,4 +78,4 @@ export { formatPrometheus } from './store/monitoring/prometheus.js';
 export { open } from './store/open/open.js';
 export { openShared } from './store/open/shared-store.js';
 export { Store, type UpgradeOptions } from './store/store.js';
-export type { FollowOptions, TakeOverOptions, Upstream } from './store/upstream/index.js';
+export type { CutOverOptions, FollowOptions, Upstream } from './store/upstream/index.js';

@@ -223,7 +223,7 @@ describe('the flags of serve', () => {
     const { placeholder = 'yes|no', choices = [] } = flag.syntax ?? {};
     const variable = flag.variable ?? variableOf(flag.name);
     // The other parts of `resp` count only with a port, and those of `backup` need its location.
-    const base = { HOLDFAST_RESP_PORT: '1', HOLDFAST_BACKUP_TO: 'archive' };
+    const base = { HOLDFAST_RESP_PORT: '1', HOLDFAST_BACKUP_ARCHIVE: 'archive' };
     const env = { ...base, [variable]: choices[1] ?? SAMPLES[placeholder] ?? '7' };
     for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
     onTestFinished(() => void vi.unstubAllEnvs());
@@ -270,17 +270,17 @@ describe('other usual forms of a value', () => {
     const [url, path] = [new URL('file:///srv/a%20b'), '/srv/a b'];
     const paths = <T>(one: T) => ({ dir: one, resp: { path: one } });
     expect(checkOpenOptions(paths(url))).toMatchObject(paths(path));
-    expect(checkOpenOptions({ backup: { to: url } }).backup?.to).toBe(path);
+    expect(checkOpenOptions({ backup: { archive: url } }).backup?.archive).toBe(path);
     expect(kind.pemFile.check(url, 'caFile', 'data')).toBe(path);
     expect(() => checkOpenOptions({ dir: new URL('https://example.com') })).toThrow('dir must be a path');
     const texts = {
       peers: 'main=localhost:1,b=localhost:2',
-      hold: '{a},{b}',
+      localKeys: '{a},{b}',
       limits: 'set-max-intset-entries=7',
     };
     expect(checkOpenOptions(texts)).toMatchObject({
       peers: [{ name: 'b', address: 'localhost:2' }, { name: 'main' }],
-      hold: ['{a}', '{b}'],
+      localKeys: ['{a}', '{b}'],
       limits: { setMaxIntsetEntries: 7 },
     });
   });
@@ -345,7 +345,7 @@ describe('a shorthand', () => {
     [{ connect: { host: 'a', port: 1 } }, "such as '10.0.0.1:6379'"],
     [{ dir: true }, "such as '/"],
     [{ peers: 3 }, 'or a DNS name'],
-    [{ backup: { to: true } }, "such as 's3://"],
+    [{ backup: { archive: true } }, "such as 's3://"],
     [{ resp: { port: 0, users: { app: { password: 'x' } } } }, "such as 'on >"],
     [{ on: console.log }, 'such as { fault:'],
     [{ limits: 5 }, 'such as {'],

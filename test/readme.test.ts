@@ -116,8 +116,8 @@ describe('programs', () => {
 
 /** Tools without a check, or with arguments that are only checked if they are files of this project. */
 const OTHER_TOOLS = [
-  ...['git', 'redis-cli', 'cargo', 'npx vitest', 'npx tsx', 'node', 'curl', 'openssl'],
-  ...['cd', 'chmod', 'cp', 'kill', 'mkdir', 'mv', 'rm', 'sudo', 'docker', 'kubectl', 'pm2', 'ssh'],
+  ...['bash', 'git', 'redis-cli', 'cargo', 'npx vitest', 'npx tsx', 'node', 'curl', 'openssl'],
+  ...['cd', 'chmod', 'cp', 'kill', 'mkdir', 'mv', 'rm', 'sleep', 'sudo', 'docker', 'kubectl', 'pm2', 'ssh'],
 ];
 const NPM_COMMANDS = ['ci', 'init', 'install'];
 

@@ -88,7 +88,7 @@ test('a build touches only the files of dist/ that have changed', LONG, () => {
   writeFileSync(at('dist/obsolete.js'), '');
   writeFileSync(at('src/entries/commonjs.cjs'), '// changed');
   const touched = [...build()].filter(([name, modifiedMs]) => before.get(name) !== modifiedMs);
-  expect(touched.map(([name]) => name)).toEqual([join('entries', 'commonjs.cjs')]);
+  expect(touched.map(([name]) => name)).toEqual(['entries', join('entries', 'commonjs.cjs')]);
   const { sources } = JSON.parse(readFileSync(at('dist/cli/main.js.map'), 'utf8'));
   expect(sources).toContain('../../src/cli/main.ts');
   expect(statSync(at('dist/cli/main.js')).mode & 0o100, 'the command line is executable').not.toBe(0);

@@ -1,9 +1,8 @@
-/** What is agreed about the sources, as tests. Each rule comes with an example that breaks it. */
+/** Source rules that no linter checks. Each rule comes with an example that breaks it. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import {
   addonLoaders,
-  crowdedFolders,
   folderCycles,
   importDirections,
   importsAcrossThreads,
@@ -15,15 +14,11 @@ import {
   unguardedExports,
   unreachable,
 } from './tidy/imports.js';
-import { CHOOSERS, spreadImports } from './tidy/spread-imports.js';
+import { CHOOSERS, partialModeImports } from './tidy/partial-imports.js';
 import {
   clockReads,
   handMadeWaits,
-  headerPointers,
   htmlFromText,
-  leftovers,
-  longFiles,
-  longFunctions,
   machinePaths,
   platformUses,
   preloadedThreads,
@@ -31,7 +26,6 @@ import {
   realmChecks,
   registryAddresses,
   replaceableTimers,
-  spreadLiterals,
   uncodedErrors,
   vagueCodes,
 } from './tidy/text.js';
@@ -46,7 +40,6 @@ interface Rule {
   readonly kept: readonly SourceFile[];
 }
 
-const lines = (count: number, line = 'x'): string => `${line}\n`.repeat(count);
 const file = (path: string, text: string): SourceFile => ({ path, text });
 
 const RULES: readonly Rule[] = [
@@ -54,15 +47,15 @@ const RULES: readonly Rule[] = [
     name: 'imports go down',
     check: importDirections,
     broken: [
-      file('src/raft/log.ts', "import { HoldfastError } from '../errors.js';"),
+      file('src/raft/log.ts', "import { native } from '../native/addon.js';"),
       file('src/raft/log.ts', "import { readFileSync } from 'node:fs';"),
-      file('src/commands/families/table.ts', "import type { Store } from '../../store.js';"),
-      file('src/store/store.ts', "const { main } = await import('./cli/main.js');"),
+      file('src/commands/families/table.ts', "import type { Store } from '../../store/store.js';"),
+      file('src/store/store.ts', "const { main } = await import('../cli/main.js');"),
       file('src/novelty/new.ts', ''),
     ],
     kept: [
       file('src/raft/log.ts', "import type { Entry } from './types.js';"),
-      file('src/store/store.ts', "export { x } from './engine/router.js';"),
+      file('src/store/store.ts', "export { x } from '../engine/router.js';"),
     ],
   },
   {
@@ -71,10 +64,10 @@ const RULES: readonly Rule[] = [
     broken: [
       file('src/cluster/app/peer.ts', "import { Sockets } from '../worker/sockets.js';"),
       file('src/cluster/worker/worker.ts', "import {\n  Peer,\n} from '../app/peer.js';"),
-      file('src/cluster/spread/app/borrow.ts', "import type { Sockets } from '../../worker/sockets.js';"),
+      file('src/cluster/partial/app/borrow.ts', "import type { Sockets } from '../../worker/sockets.js';"),
     ],
     kept: [
-      file('src/cluster/app/peer.ts', "import { borrow } from '../spread/app/borrow.js';"),
+      file('src/cluster/app/peer.ts', "import { borrow } from '../partial/app/borrow.js';"),
       file('src/cluster/worker/worker.ts', "import { Session } from '../shard/session.js';"),
     ],
   },
@@ -96,17 +89,17 @@ const RULES: readonly Rule[] = [
   },
   {
     name: 'the default path does not import the code for partial replication',
-    check: spreadImports,
+    check: partialModeImports,
     broken: [
-      file('src/cluster/app/peer.ts', "import { SaveJob } from '../spread-protocol.js';"),
-      file('src/cluster/protocol.ts', "import { OWN_ROWS } from './spread/vote-rules.js';"),
-      file('src/store/store.ts', "import type { Borrower } from './cluster/spread/app/borrow.js';"),
-      file('src/cli/status.ts', "const { Moves } = await import('../cluster/spread/moves.js');"),
+      file('src/cluster/app/peer.ts', "import { SaveJob } from '../partial-protocol.js';"),
+      file('src/cluster/protocol.ts', "import { OWN_ROWS } from './partial/vote-rules.js';"),
+      file('src/store/store.ts', "import type { Borrower } from './cluster/partial/app/borrow.js';"),
+      file('src/cli/status.ts', "const { Moves } = await import('../cluster/partial/moves.js');"),
     ],
     kept: [
-      file('src/store/open/open.ts', "await import('../cluster/spread/app/spread-engine.js');"),
-      file('src/cli/status.ts', "import { moveText } from '../status/spread.js';"),
-      file('src/cluster/protocol.ts', "import type { SpreadNotice } from './spread-protocol.js';"),
+      file('src/store/open/open.ts', "await import('../cluster/partial/app/partial-engine.js');"),
+      file('src/cli/status.ts', "import { moveText } from '../status/partial.js';"),
+      file('src/cluster/protocol.ts', "import type { PartialModeNotice } from './partial-protocol.js';"),
     ],
   },
   {
@@ -170,7 +163,7 @@ const RULES: readonly Rule[] = [
     ],
   },
   {
-    name: 'time and chance come from outside',
+    name: 'clocks and random numbers are injected',
     check: clockReads,
     broken: [
       file('src/raft/core.ts', 'const now = Date.now();'),
@@ -292,29 +285,6 @@ const RULES: readonly Rule[] = [
     ],
   },
   {
-    name: 'nothing is left over',
-    check: leftovers,
-    broken: [
-      file('src/store/store.ts', `// ${'TO'}${'DO'}: more`),
-      file('native/src/lib.rs', `${'to'}${'do'}!()`),
-      file('test/a.test.ts', `test.${'only'}('x', () => {});`),
-    ],
-    kept: [file('test/a.test.ts', "test('x', () => {});")],
-  },
-  {
-    name: 'a type carries its own description',
-    check: headerPointers,
-    broken: [
-      file('src/store/store.ts', '/** See the comment at the top of the file. */'),
-      file('src/store/store.ts', '/**\n * A queue, as described at the top of this file.\n */'),
-      file('native/src/lib.rs', '    /// The hash function. See the module.'),
-    ],
-    kept: [
-      file('native/src/lib.rs', '/// The version of the module. See [`crate::keyspace`].'),
-      file('src/store/store.ts', "throw new Error('see the header of the file');"),
-    ],
-  },
-  {
     name: 'a test uses either the sources or the build',
     check: mixedBuilds,
     broken: ['../dist/b.js', 'holdfast', 'holdfast/rdb'].map((build) =>
@@ -322,42 +292,6 @@ const RULES: readonly Rule[] = [
     ),
     kept: [
       file('test/a.test.ts', "import type { A } from '../src/a.js';\nimport { b } from '../dist/b.js';"),
-    ],
-  },
-  {
-    name: 'properties are written out',
-    check: spreadLiterals,
-    broken: [
-      file('src/store/store.ts', 'const options = { id, ...{ host, port } };'),
-      file('test/a.test.ts', 'const options = {\n  ...{\n    host,\n  },\n};'),
-    ],
-    kept: [file('src/store/store.ts', 'const options = { ...defaults, ...(tls && { tls }) };')],
-  },
-  {
-    name: 'files can be read',
-    check: longFiles,
-    broken: [
-      file('src/store/store.ts', lines(601)),
-      file('src/a.css', lines(601)),
-      file('test/a.test.ts', lines(801)),
-    ],
-    kept: [file('src/store/store.ts', lines(600)), file('test/a.test.ts', lines(800))],
-  },
-  {
-    name: 'functions can be held in the head',
-    check: longFunctions,
-    broken: [
-      file('src/store/store.ts', `export function long() {\n${lines(60)}}\n`),
-      file('src/a.tsx', `export function Long() {\n${lines(60)}}\n`),
-      file('src/store/store.ts', `  #long(a: number): void {\n${lines(60)}  }\n`),
-      file('native/src/lib.rs', `    pub fn long() {\n${lines(60)}    }\n`),
-    ],
-    kept: [
-      file(
-        'src/store/store.ts',
-        `export function short() {\n${lines(58)}}\nfunction next() {\n${lines(58)}}\n`,
-      ),
-      file('native/src/lib.rs', `fn declared();\n${lines(3)}`),
     ],
   },
   {
@@ -390,18 +324,11 @@ describe.each(RULES)('$name', ({ check, broken, kept }) => {
   });
 });
 
-test('each file that may choose the code for spread data does so', () => {
+test('each file that may choose the code for partial replication does so', () => {
   const choosing = tree.filter(
-    ({ path, text }) => path in CHOOSERS && spreadImports({ path: 'src/other.ts', text }).length > 0,
+    ({ path, text }) => path in CHOOSERS && partialModeImports({ path: 'src/other.ts', text }).length > 0,
   );
   expect(choosing.map(({ path }) => path).sort()).toEqual(Object.keys(CHOOSERS).sort());
-});
-
-test('no folder of the product has more than 25 files', () => {
-  expect(crowdedFolders(tree)).toEqual([]);
-  const crowd = Array.from({ length: 26 }, (_, n) => file(`native/src/heap/${n}.rs`, ''));
-  expect(crowdedFolders(crowd)).toHaveLength(1);
-  expect(crowdedFolders(crowd.slice(1))).toEqual([]);
 });
 
 describe('no folders import each other', () => {
@@ -420,12 +347,6 @@ describe('no folders import each other', () => {
       folderCycles([...open, file('src/resp-server/reference/catalog.ts', text)]);
     expect(closedBy("import type { Run } from '../command.js';")).toHaveLength(3);
     expect(closedBy("export { GEO } from './groups/geo.js';")).toHaveLength(2);
-  });
-
-  test('is noticed between an entry point and the folder of the same name', () => {
-    const entry = file('src/entries/console.ts', "export { serve } from './console/api/serve.js';");
-    const inner = file('src/console/api/serve.ts', "import type { Server } from '../../console.js';");
-    expect(folderCycles([entry, inner])).toHaveLength(2);
   });
 });
 

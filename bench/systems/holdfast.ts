@@ -103,8 +103,12 @@ export function holdfastWithBackup(): Contender {
     ...plain,
     describe(machines) {
       const { name, setup, ...rest } = plain.describe(machines);
-      return { ...rest, name: `${name}, with backup`, setup: `${setup} and backup.to, which is a directory` };
+      return {
+        ...rest,
+        name: `${name}, with backup`,
+        setup: `${setup} and backup.archive, which is a directory`,
+      };
     },
-    start: (site) => configure(site, 'memory', { backup: { to: site.newDirectory() } }),
+    start: (site) => configure(site, 'memory', { backup: { archive: site.newDirectory() } }),
   };
 }

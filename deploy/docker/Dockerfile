@@ -1,4 +1,4 @@
-# The image of `holdfast serve`. The build context is the checkout. See "Docker" in docs/operations/deployment.md.
+# The image of `holdfast serve`. The build context is the checkout. See "Docker" in docs/reference/deployment.md.
 FROM rust:1.95-bookworm AS rust
 
 FROM node:22-bookworm AS build

@@ -1,4 +1,4 @@
-# Three peers on one machine. See "Docker" in docs/operations/deployment.md.
+# Three peers on one machine. See "Docker" in docs/reference/deployment.md.
 name: holdfast
 
 x-environment: &environment
@@ -8,7 +8,7 @@ x-environment: &environment
   # All peers must share the archive. A volume is lost with this machine, so use s3://bucket/prefix in production.
   # The volume also shares its disk with the data, and keeps 7 days of writes: up to 235 GB at 1,000 small JSON writes per second.
   # A full disk stops all writes. HOLDFAST_BACKUP_RETENTION_MS shortens that time.
-  HOLDFAST_BACKUP_TO: /archive
+  HOLDFAST_BACKUP_ARCHIVE: /archive
   HOLDFAST_MAX_MEMORY: 1gb
   # Sentinel and cluster clients are sent to the published ports. For clients in containers of this network,
   # remove this variable and HOLDFAST_RESP_ANNOUNCE_PORT.

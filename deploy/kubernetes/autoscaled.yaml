@@ -1,5 +1,5 @@
 # Identical peers without volumes, which find each other by DNS. See "A Deployment with an autoscaler" in
-# docs/operations/deployment.md. The data is only in memory, so only the archive survives the loss of all pods.
+# docs/reference/deployment.md. The data is only in memory, so only the archive survives the loss of all pods.
 apiVersion: v1
 kind: Service
 metadata:
@@ -110,7 +110,7 @@ spec:
         - name: holdfast
           image: holdfast:0.1.0
           args: [serve, --json]
-          # The archive: HOLDFAST_BACKUP_TO and its credentials. The pods do not start until this Secret exists.
+          # The archive: HOLDFAST_BACKUP_ARCHIVE and its credentials. The pods do not start until this Secret exists.
           envFrom:
             - secretRef: { name: holdfast-backup }
           env:

@@ -1,4 +1,4 @@
-# Three peers. See "Kubernetes" in docs/operations/deployment.md. The image sets the ports and the data directory.
+# Three peers. See "Kubernetes" in docs/reference/deployment.md. The image sets the ports and the data directory.
 apiVersion: v1
 kind: Service
 metadata:
@@ -105,7 +105,7 @@ spec:
             - { name: HOLDFAST_MAX_MEMORY, value: 1gb }
             # Enable the archive before production: see docs/operations/recovery.md. The SDK takes its credentials from
             # the role of the service account, or from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
-            # - { name: HOLDFAST_BACKUP_TO, value: 's3://holdfast-backups/$(NAMESPACE)' }
+            # - { name: HOLDFAST_BACKUP_ARCHIVE, value: 's3://holdfast-backups/$(NAMESPACE)' }
             # - { name: HOLDFAST_BACKUP_REGION, value: eu-west-1 }
           ports:
             - { name: redis, containerPort: 6379 }

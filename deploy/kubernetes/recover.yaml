@@ -1,4 +1,4 @@
-# Creates a new cluster from the volume of holdfast-0. The commands are under "Kubernetes" in docs/operations/deployment.md.
+# Creates a new cluster from the volume of holdfast-0. The commands are under "Kubernetes" in docs/reference/deployment.md.
 # For another survivor, change the name in `args` and in `claimName`.
 apiVersion: batch/v1
 kind: Job
@@ -22,7 +22,7 @@ spec:
           args: [recover, /data/store, --name, holdfast-0, --secret-file, /etc/holdfast/secret]
           # With the archive of holdfast.yaml, the job refuses a survivor that is far behind it.
           # env:
-          #   - { name: HOLDFAST_BACKUP_TO, value: 's3://holdfast-backups/NAMESPACE' }
+          #   - { name: HOLDFAST_BACKUP_ARCHIVE, value: 's3://holdfast-backups/NAMESPACE' }
           #   - { name: HOLDFAST_BACKUP_REGION, value: eu-west-1 }
           securityContext:
             allowPrivilegeEscalation: false

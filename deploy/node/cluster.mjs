@@ -1,4 +1,4 @@
-/** The primary only starts the workers, which share one store. See "node:cluster" in docs/operations/deployment.md. */
+/** The primary only starts the workers, which share one store. See "node:cluster" in docs/reference/deployment.md. */
 import cluster from 'node:cluster';
 import { fileURLToPath } from 'node:url';
 

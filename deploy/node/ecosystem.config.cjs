@@ -1,4 +1,4 @@
-/** Two workers that share one store. See "PM2" in docs/operations/deployment.md. */
+/** Two PM2 workers that share one store. */
 module.exports = {
   apps: [
     {
@@ -6,13 +6,12 @@ module.exports = {
       script: 'app.mjs',
       exec_mode: 'cluster',
       instances: 2,
-      // A reload stops an old worker when the new one listens, or after this time. The new one copies the data first.
+      // How long a reload waits for a new worker to load the data and listen before stopping the old one.
       listen_timeout: 60_000,
-      // The default of 1.6 seconds can be too short to finish the requests and close the store.
+      // How long a worker gets to finish its requests and close the store. PM2's default is only 1.6 s.
       kill_timeout: 30_000,
-      // The directory must be outside the release, which a deploy replaces.
-      // For a cluster of machines, add HOLDFAST_NAME, HOLDFAST_PEERS and HOLDFAST_SECRET_FILE.
-      env: { HOLDFAST_DIR: process.env.HOLDFAST_DIR ?? `${require('node:os').homedir()}/app-data` },
+      // Use an absolute path outside the release directory, which a deploy replaces.
+      env: { HOLDFAST_DIR: `${require('node:os').homedir()}/app-data` },
     },
   ],
 };

@@ -1,5 +1,5 @@
-# Alert rules for Prometheus. Use one job for each cluster, with a name that begins with "holdfast".
-# monitoring.md explains what to do about each alert.
+# Prometheus alerting rules. Use one job per cluster, with a name starting with "holdfast".
+# monitoring.md has a runbook for each alert.
 groups:
   - name: holdfast
     rules:
@@ -8,7 +8,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: Prometheus cannot read the metrics of {{ $labels.instance }}.
+          summary: Prometheus cannot scrape {{ $labels.instance }}.
           runbook: docs/operations/monitoring.md#holdfastdown
 
       - alert: HoldfastNoQuorum
@@ -16,30 +16,30 @@ groups:
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: Peer {{ $labels.peer }} is not connected to a working majority, so its calls fail.
+          summary: Peer {{ $labels.peer }} cannot reach a majority, so its calls are failing.
           runbook: docs/operations/monitoring.md#holdfastnoquorum
 
       - alert: HoldfastShardUnavailable
-        # Only with the option copies. All peers stay ready, so no other alert is critical.
+        # Partial replication only. Peers stay ready, so no other critical alert fires.
         expr: min by (job, shard) (holdfast_shard_available and on (job, peer) holdfast_quorum == 1) == 0
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: Shard {{ $labels.shard }} has no majority, so the calls for its keys fail.
+          summary: Shard {{ $labels.shard }} has no majority, so calls for its keys are failing.
           runbook: docs/operations/monitoring.md#holdfastshardunavailable
 
       - alert: HoldfastFaulted
         expr: holdfast_faulted == 1
         labels: { severity: critical }
         annotations:
-          summary: Peer {{ $labels.peer }} is faulted and refuses all calls.
+          summary: Peer {{ $labels.peer }} has faulted and is rejecting all calls.
           runbook: docs/operations/monitoring.md#holdfastfaulted
 
       - alert: HoldfastDiskFull
         expr: holdfast_disk_full == 1
         labels: { severity: critical }
         annotations:
-          summary: Peer {{ $labels.peer }} lacks disk space or file descriptors for its log.
+          summary: Peer {{ $labels.peer }} is out of disk space or file descriptors for its log.
           runbook: docs/operations/monitoring.md#holdfastdiskfull
 
       - alert: HoldfastMemberDown
@@ -48,7 +48,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Member {{ $labels.remote }} is not connected to all other peers.
+          summary: Member {{ $labels.remote }} is unreachable from at least one peer.
           runbook: docs/operations/monitoring.md#holdfastmemberdown
 
       - alert: HoldfastTooFewCopies
@@ -64,7 +64,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: No move of a shard has finished for 30 minutes, and {{ $value }} are left.
+          summary: No shard move has finished in 30 minutes ({{ $value }} remaining).
           runbook: docs/operations/monitoring.md#holdfastmovesstuck
 
       - alert: HoldfastFrequentElections
@@ -79,7 +79,7 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: Peer {{ $labels.peer }} has data that can be {{ $value | humanizeDuration }} old.
+          summary: Peer {{ $labels.peer }} may be up to {{ $value | humanizeDuration }} behind.
           runbook: docs/operations/monitoring.md#holdfastreplicationlag
 
       - alert: HoldfastSlowCommits
@@ -87,7 +87,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: Peer {{ $labels.peer }} needs more than {{ $value | humanizeDuration }} for 1 % of its commits.
+          summary: Peer {{ $labels.peer }} has a p99 commit latency of {{ $value | humanizeDuration }}.
           runbook: docs/operations/monitoring.md#holdfastslowcommits
 
       - alert: HoldfastSlowDisk
@@ -95,33 +95,33 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: Peer {{ $labels.peer }} needs more than {{ $value | humanizeDuration }} for 1 % of its syncs.
+          summary: Peer {{ $labels.peer }} has a p99 fsync latency of {{ $value | humanizeDuration }}.
           runbook: docs/operations/monitoring.md#holdfastslowdisk
 
       - alert: HoldfastMemoryHigh
-        # With spread data, the limit applies to each shard.
+        # With partial replication, the limit applies to each shard.
         expr: >-
           (holdfast_largest_shard_bytes / ignoring (policy) holdfast_shard_limit_bytes{policy="noeviction"}
           or holdfast_memory_bytes / ignoring (policy) (holdfast_memory_limit_bytes{policy="noeviction"} > 0)) > 0.9
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Peer {{ $labels.peer }} uses {{ $value | humanizePercentage }} of its memory limit, and evicts no keys.
+          summary: Peer {{ $labels.peer }} is at {{ $value | humanizePercentage }} of its memory limit, with eviction disabled.
           runbook: docs/operations/monitoring.md#holdfastmemoryhigh
 
       - alert: HoldfastSnapshotFailed
         expr: increase(holdfast_events_total{event="snapshotFailed"}[15m]) > 0
         labels: { severity: warning }
         annotations:
-          summary: Peer {{ $labels.peer }} could not write a snapshot, so its log grows.
+          summary: Peer {{ $labels.peer }} could not write a snapshot, so its log is growing.
           runbook: docs/operations/monitoring.md#holdfastsnapshotfailed
 
       - alert: HoldfastBackupOverdue
-        expr: holdfast_backup_age_seconds > 3 * holdfast_backup_interval_seconds
+        expr: holdfast_backup_lag_seconds > 3 * holdfast_backup_interval_seconds
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Peer {{ $labels.peer }} reports that the archive lacks the writes of {{ $value | humanizeDuration }}.
+          summary: Peer {{ $labels.peer }} reports a backup lag of {{ $value | humanizeDuration }}.
           runbook: docs/operations/monitoring.md#holdfastbackupoverdue
 
       - alert: HoldfastBackupFailing
@@ -129,7 +129,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: Peer {{ $labels.peer }} cannot use the archive.
+          summary: Peer {{ $labels.peer }} is reporting backup errors.
           runbook: docs/operations/monitoring.md#holdfastbackupfailing
 
       - alert: HoldfastCertificateExpiring
@@ -144,5 +144,5 @@ groups:
         for: 3d
         labels: { severity: info }
         annotations:
-          summary: A higher cluster version has been available for 3 days.
+          summary: A newer cluster version has been available for 3 days.
           runbook: docs/operations/monitoring.md#holdfastupgradeunfinished

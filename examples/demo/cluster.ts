@@ -80,7 +80,7 @@ export class DemoCluster {
   }
 
   /** Returns the options of `open()` with which a process joins this cluster. */
-  async founding(): Promise<Pick<PeerOptions, 'peers' | 'secret' | 'shards'>> {
+  async clusterOptions(): Promise<Pick<PeerOptions, 'peers' | 'secret' | 'shards'>> {
     this.#peers ??= freeAddresses();
     return { peers: await this.#peers, secret: this.#secret, shards: this.#shards };
   }
@@ -100,7 +100,7 @@ export class DemoCluster {
     const view: PeerView = { name, pid: peer.pid, state: restarted ? 'catching up' : 'starting', shards: [] };
     this.#views.set(name, view);
     await peer.call('open', {
-      ...(await this.founding()),
+      ...(await this.clusterOptions()),
       name,
       settings: this.#settings,
       dir: join(this.dir, name),

@@ -1,4 +1,4 @@
-# The image of the service. The build context is this directory. See docs/operations/applications.md.
+# The image of the service. The build context is this directory. See docs/deploy/named-peers.md.
 # holdfast is not published yet, so its package comes from the stage `build` of deploy/docker/Dockerfile.
 FROM holdfast-build AS holdfast
 

@@ -10,7 +10,7 @@ module.exports = {
       listen_timeout: 60_000,
       // Longer than the time limits in main.js together.
       kill_timeout: 60_000,
-      env: { HOLDFAST_DIR: process.env.HOLDFAST_DIR ?? `${require('node:os').homedir()}/service-data` },
+      env: { HOLDFAST_DIR: `${require('node:os').homedir()}/service-data` },
     },
   ],
 };

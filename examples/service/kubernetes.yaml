@@ -1,4 +1,4 @@
-# Three pods, each with the application and a copy of the data. See docs/operations/applications.md.
+# Three pods, each with the application and a copy of the data. See docs/deploy/named-peers.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -107,7 +107,7 @@ spec:
             - { name: HOLDFAST_OPEN_TIMEOUT_MS, value: 15m }
             # Enable the archive before production: see docs/operations/recovery.md. The SDK takes its credentials from
             # the role of the service account, or from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
-            # - { name: HOLDFAST_BACKUP_TO, value: 's3://orders-backups/$(NAMESPACE)' }
+            # - { name: HOLDFAST_BACKUP_ARCHIVE, value: 's3://orders-backups/$(NAMESPACE)' }
             # - { name: HOLDFAST_BACKUP_REGION, value: eu-west-1 }
           ports:
             - { name: http, containerPort: 3000 }

@@ -4,7 +4,7 @@
 //!
 //! - [`structure`]: data structures; [`value`]: the data types.
 //! - [`keyspace`]: the hash table of keys, and the interface for commands, [`keyspace::Db`].
-//! - [`command`]: the commands; [`replica`]: applies the entries of a replicated log.
+//! - [`command`]: the commands; [`state_machine`]: applies the entries of a replicated log.
 //! - [`log`]: replicates and commits these entries; [`disk`]: stores them in files.
 //! - [`script`]: runs scripts in Lua.
 //! - [`rdb`], [`resp`]: formats of files and messages.
@@ -30,10 +30,10 @@ pub mod platform;
 pub mod queue;
 pub mod random;
 pub mod rdb;
-pub mod replica;
 pub mod reply;
 pub mod resp;
 pub mod script;
+pub mod state_machine;
 pub mod status;
 pub mod structure;
 mod sync;

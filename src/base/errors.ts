@@ -6,84 +6,87 @@
 import { types } from 'node:util';
 import { messageOf } from './kinds.js';
 
-/** The codes of holdfast itself. */
+/** Error codes specific to holdfast. */
 type StoreErrorCode =
   /** The store or keyspace is closed. */
   | 'CLOSED'
-  /** `store.leased`: this process does not lead the key's shard, or its lease has ended. */
+  /** `store.leased`: this process does not lead the key's shard, or its lease has expired. */
   | 'NOT_LEASED'
-  /** `store.local` with the option `copies`: the key has no hash tag of the option `hold`, or the command reads all keys. */
-  | 'NOT_HELD'
+  /** `store.local` with `copies`: the key's hash tag is not in `localKeys`, or the command reads all keys. */
+  | 'NOT_LOCAL'
   /** `store.local`, `recover`: this peer has not caught up yet. */
   | 'NOT_READY'
   /** The store was opened with `connect`, so this process has no copy of the data. */
   | 'NOT_PEER'
-  /** This kind of store, this server or this runtime lacks the feature, or a store or an RDB version cannot hold a value. */
+  /** This store type, server or runtime does not support the feature, or a store or RDB version cannot hold a value. */
   | 'NOT_SUPPORTED'
-  /** A member, a shard, a store in a directory or a point in the archive does not exist. Correct its name. */
+  /** No such member, shard, store in the directory, or restore point in the archive. Check the name. */
   | 'NOT_FOUND'
-  /** The request does not fit the present state, such as the removal of the last member. The message says what to change. */
+  /** The request is invalid in the current state, such as removing the last member. The message says what to change. */
   | 'NOT_ALLOWED'
-  /** `recover`: a majority can be reached, so a recovery is not needed and could lose writes. */
+  /** `recover`: a majority is reachable, so recovery is unnecessary and could lose writes. */
   | 'HAS_QUORUM'
-  /** No majority of the peers was reached in time. See {@link HoldfastError.mayTakeEffect}. */
+  /** A majority of peers could not be reached in time. See {@link HoldfastError.mayTakeEffect}. */
   | 'NO_QUORUM'
   /** The call took too long, although a majority is available. */
   | 'TIMEOUT'
-  /** Too many calls are waiting. This one was not sent. */
+  /** Too many calls are pending. The call was not sent. */
   | 'BUSY'
-  /** A subscriber has read too slowly, or its pattern is too slow, so messages are lost. */
+  /** Messages were dropped because a subscriber fell behind or its pattern is too slow to match. */
   | 'OVERFLOW'
-  /** `changes`: the changes after the position are no longer known. The caller has to read the keys again. */
+  /** `changes`: the position is no longer in the change history. Re-read the keys. */
   | 'POSITION_LOST'
   /** `transaction`: in every attempt, a key changed after it was read. Nothing was written. */
   | 'CONFLICT'
   /** `lock`: the lock was still held after `waitMs`. */
   | 'LOCKED'
-  /** `json`: a string is no JSON, or the schema refuses a value. `cause` contains the issues of the schema. */
+  /** `json`: the value is not valid JSON or fails validation. `cause` holds the schema's issues. */
   | 'INVALID_VALUE'
-  /** The request was repeated after its session had expired. It may have taken effect. */
+  /** The request was retried after its session had expired. It may have taken effect. */
   | 'SESSION_EXPIRED'
-  /** An invariant is broken. The store refuses all further calls. */
+  /** An invariant was violated. The store rejects all further calls. */
   | 'FAULTED'
-  /** A defect of holdfast has ended this call. The store continues. */
+  /** The call failed because of a bug in holdfast. The store keeps running. */
   | 'INTERNAL'
   /** A file is damaged. The message contains its path and the offset. */
   | 'CORRUPT'
   /**
-   * The file or log was written by a later release, or a command is newer than the cluster version in use. The
-   * message contains what to do.
+   * The file or log was written by a newer release, or a command is newer than the cluster version in use. The message
+   * says what to do.
    */
   | 'VERSION'
   /**
-   * A value in an RDB file exceeds the limit of the reader, or a value exceeds the length of a JavaScript
+   * A value in an RDB file exceeds the reader's size limit, or a value exceeds the maximum length of a JavaScript
    * string. In the second case, `cause` contains its bytes.
    */
   | 'TOO_LARGE'
   /** A file or address cannot be used. The message contains the reason. */
   | 'IO'
-  /** The archive of the option `backup` cannot be used until an operator acts. The message contains the remedy. */
+  /** The backup archive is unusable until an operator intervenes. The message says how to fix it. */
   | 'ARCHIVE'
   /** The directory, the peers or the secret belong to another cluster. */
   | 'FOREIGN'
   /** A certificate or key cannot be used or was refused, or only one side of a connection uses TLS. */
   | 'TLS'
-  /** The other process does not use the protocol of the peers, or a server has sent an unexpected reply. */
+  /** The other process does not speak the peer protocol, or a server sent an unexpected reply. */
   | 'PROTOCOL'
   /** `upstream.follow`, `recover --rdb` or an incomplete save would replace other data. */
   | 'NOT_EMPTY'
-  /** A command of the followed server has failed in the store, so a new copy is necessary. */
+  /** A command replicated from the upstream server failed in the store, so a full resync is required. */
   | 'DIVERGED'
-  /** `upstream.takeOver`: this process does not follow the server, so writes may be missing. */
+  /** `upstream.cutOver`: this process does not follow the server, so writes may be missing. */
   | 'DETACHED'
-  /** A restore was aborted by its signal or its `onProgress`, or `upstream.follow` or a change of the members by a later call. */
+  /**
+   * A restore was aborted by its signal or `onProgress`, or a later call superseded `upstream.follow` or a membership
+   * change.
+   */
   | 'ABORTED'
   /** An optional package or the native addon is missing. The message says what to install. */
   | 'NEEDS_PACKAGE'
   /** This peer may have lost writes that it acknowledged, so it must not vote. */
   | 'LOST_STATE';
 
-/** The first words of the Redis errors with which commands fail. */
+/** Redis error prefixes that commands can fail with. */
 type RedisErrorCode =
   | 'BUSYGROUP'
   | 'BUSYKEY'
@@ -110,21 +113,18 @@ type RedisErrorCode =
   | 'WRONGPASS'
   | 'WRONGTYPE';
 
-/** The codes of holdfast, such as `NO_QUORUM`, and of Redis commands, such as `WRONGTYPE`. See {@link hasErrorCode}. */
+/** A holdfast error code such as `NO_QUORUM`, or a Redis one such as `WRONGTYPE`. See {@link hasErrorCode}. */
 export type KnownErrorCode = StoreErrorCode | RedisErrorCode;
 
-/** A stable error code. Besides a {@link KnownErrorCode}, it can be any first word of an error that a script returns. */
+/** A stable error code: a {@link KnownErrorCode}, or the first word of an error returned by a script. */
 export type ErrorCode = KnownErrorCode | (string & {});
 
 /** The optional properties of a {@link HoldfastError}. */
 type ErrorDetails = Partial<Pick<HoldfastError, 'mayTakeEffect' | 'cause' | 'command' | 'key'>>;
 
-/** A condition that can occur in a correct program. Compare {@link code}, not the message. */
+/** An operational error, which even a correct program can encounter. Match on {@link code}, not on the message. */
 export class HoldfastError extends Error {
-  /**
-   * A process can load this package more than once, each time with its own class. `instanceof` returns true
-   * for errors of all of them.
-   */
+  /** Makes `instanceof` work across multiple copies of this package loaded in one process. */
   static override [Symbol.hasInstance](value: unknown): boolean {
     // biome-ignore lint/complexity/noThisInStatic: subclasses inherit this function.
     if (this !== HoldfastError) return Function.prototype[Symbol.hasInstance].call(this, value);
@@ -132,13 +132,13 @@ export class HoldfastError extends Error {
   }
 
   override readonly name = 'HoldfastError';
-  /** A stable code. {@link hasErrorCode} compares it, and lets TypeScript check the spelling. */
+  /** A stable error code. Test it with {@link hasErrorCode} so that TypeScript catches typos. */
   readonly code: ErrorCode;
   /** For writes: whether the write may still take effect although the call has failed. */
   readonly mayTakeEffect: boolean;
-  /** If a command of a store has failed: its name in lower case, or `exec` for a whole transaction. */
+  /** The lowercase name of the store command that failed, or `exec` for a whole transaction. */
   declare readonly command?: string | undefined;
-  /** The first key of this command, if it has one: its first 200 bytes as UTF-8. */
+  /** The failed command's first key, if any, truncated to 200 bytes and decoded as UTF-8. */
   declare readonly key?: string | undefined;
 
   constructor(code: ErrorCode, message: string, options: ErrorDetails = {}) {

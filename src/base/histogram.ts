@@ -7,13 +7,13 @@ const BOUNDS_MS = [
 /** The position of the sum. The position before it counts the durations above the last bound. */
 const SUM = BOUNDS_MS.length + 1;
 
-/** The distribution of a duration. */
+/** A latency histogram. */
 export interface Histogram {
-  /** Number of durations. */
+  /** Number of samples. */
   readonly count: number;
-  /** Their total in milliseconds. */
+  /** Sum of all samples in milliseconds. */
   readonly sumMs: number;
-  /** For each bound from 1 microsecond to 1 minute: the number of all durations up to it. */
+  /** Cumulative buckets, with upper bounds from 1 microsecond to 1 minute. */
   readonly buckets: readonly { readonly upToMs: number; readonly count: number }[];
 }
 

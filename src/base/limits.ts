@@ -118,7 +118,7 @@ export const limits = {
   respPushBytesMax: 32 * MiB,
   /** How long a request of a light client waits for a changed key. */
   respChangesWaitMs: 500,
-  /** Number of Redis replicas and running saves on a port. Each can have a temporary file with all data. */
+  /** Number of Redis replicas and running saves per RESP server. Each can have a temporary file with all data. */
   respReplicasMax: 16,
   /** A Redis replica is disconnected if it neither reads nor acknowledges for this time. */
   respReplicaTimeoutMs: 60_000,

@@ -107,8 +107,8 @@ export function whole(
 type SizeUnit = 'b' | 'k' | 'kb' | 'm' | 'mb' | 'g' | 'gb';
 
 /**
- * A number of bytes, or a text with an integer and a unit, such as `'512mb'`. As in `redis.conf`, `k`, `m` and `g` are
- * powers of 1,000, and `kb`, `mb` and `gb` are powers of 1,024. So are `Ki`, `Mi` and `Gi`, as in Kubernetes.
+ * A number of bytes, or a string with an integer and a unit, such as `'512mb'`. As in `redis.conf`, `k`, `m` and `g`
+ * are powers of 1,000, and `kb`, `mb` and `gb` are powers of 1,024. So are `Ki`, `Mi` and `Gi`, as in Kubernetes.
  */
 export type Size = number | `${number}${'' | SizeUnit | Uppercase<SizeUnit> | 'Ki' | 'Mi' | 'Gi'}`;
 
@@ -141,7 +141,7 @@ const DURATION_PART = /(\d{1,15}(?:\.\d{1,15})?)(ms|[smhdw]) ?/g;
 type DurationUnit = keyof typeof DURATION_UNITS;
 type DurationPart = `${number}${DurationUnit}`;
 
-/** A number of milliseconds, or a text such as `'30s'`, `'1.5h'` or `'1h30m'`. The units are ms, s, m, h, d and w. */
+/** A number of milliseconds, or a string such as `'30s'`, `'1.5h'` or `'1h30m'`. The units are ms, s, m, h, d and w. */
 export type Duration = number | `${number}` | DurationPart | `${DurationPart}${DurationPart}`;
 
 /** Returns the milliseconds of a duration such as `30s`, rounded to an integer, or `undefined` if `duration` is none. */

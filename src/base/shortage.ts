@@ -59,7 +59,7 @@ export async function retryDuringShortage<T>(
 /** Returns an error that {@link shortageOf} recognizes. Errors lose their causes on the way to another thread. */
 export function shortageError(shortage: Shortage): Error {
   const [code] = [...SHORTAGES].find(([, each]) => each === shortage) ?? [];
-  return Object.assign(new Error(`a lack of ${shortage}`), { code });
+  return Object.assign(new Error(`a shortage of ${shortage}`), { code });
 }
 
 /** Returns the resident memory of the process, or `undefined` during a shortage: on Linux, reading it needs a descriptor. */

@@ -12,8 +12,8 @@ import {
 } from '../engine/members.js';
 import { connectExactly, connectTyped, type StatusClient } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
+import { tooFewMembersText } from '../status/partial.js';
 import { memberRows } from '../status/peers.js';
-import { tooFewMembersText } from '../status/spread.js';
 import type { PeerStatus, StoreStatus } from '../status/status.js';
 import { type CredentialFlags, readCredentials } from './common/credentials.js';
 import { UsageError, whyNoPeer } from './common/failure.js';
@@ -105,7 +105,7 @@ function membersTable(peers: readonly PeerStatus[]): string {
   const hasZones = peers.some(({ zone }) => zone !== undefined);
   const rows = memberRows(peers).map((peer) => [
     ...[peer.name, peer.address, kindOf(peer, peers)],
-    `${peer.up ? 'up' : 'down'}${peer.waitsFor ? printable(`, waits for ${peer.waitsFor}`) : ''}`,
+    `${peer.isConnected ? 'up' : 'down'}${peer.waitsFor ? printable(`, waits for ${peer.waitsFor}`) : ''}`,
     ...(hasZones ? [printable(peer.zone ?? '')] : []),
   ]);
   return tableOf(rows, { head: ['name', 'address', 'kind', 'state', ...(hasZones ? ['zone'] : [])] });
@@ -199,16 +199,16 @@ async function change(client: AnyPeer, request: MemberRequest, { timeoutMs }: Me
   await untilDone(request, ask, timeoutMs).finally(() => listening.stop());
 }
 
-function printMembers({ peers, spread }: StoreStatus): void {
+function printMembers({ peers, placement }: StoreStatus): void {
   printLine(membersTable(peers));
   const staying = peers.filter(({ isMember, isLeaving }) => isMember && !isLeaving);
-  const tooFew = tooFewMembersText(staying.length, spread?.copies ?? 0);
+  const tooFew = tooFewMembersText(staying.length, placement?.copies ?? 0);
   if (tooFew !== undefined) warn(`warning: ${tooFew}`);
 }
 
 function explainSpares(peers: readonly PeerStatus[]): void {
   for (const { name } of peers.filter((peer) => kindOf(peer, peers) === 'spare'))
-    warn(`${name} runs, but is not a member. \`holdfast members add ${name}\` makes it one`);
+    warn(`${name} is running but is not a member. \`holdfast members add ${name}\` makes it one`);
 }
 
 /** A removal can be repeated, so it also succeeds with a mistyped name. */
@@ -226,7 +226,7 @@ export async function membersCommand(
   options: MembersOptions,
 ): Promise<void> {
   // An unset variable of a script becomes an empty argument, which the cluster would take for a name.
-  if (Object.values(request ?? {}).includes('')) throw new UsageError('the name of a member is empty');
+  if (Object.values(request ?? {}).includes('')) throw new UsageError('a member name is empty');
   await using client = new AnyPeer(options, await readCredentials(options));
   // This request is not repeated, so a wrong address fails at once.
   const before = (await client.status()) as StoreStatus;

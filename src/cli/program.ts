@@ -32,7 +32,7 @@ function exec(): Command {
   return withFlags(new Command('exec'), flagsWithoutVariables(EXEC_OPTIONS))
     .allowUnknownOption(!hasSeparator)
     .description(
-      'run a command with a new store in memory, in REDIS_URL, REDIS_HOST and REDIS_PORT; exit with its exit code',
+      'run a command with a new in-memory store, whose address is in REDIS_URL, REDIS_HOST and REDIS_PORT; exit with its exit code',
     )
     .option('--resp-port <port>', 'port of the store (default: a free one)', port)
     .usage('[options] -- <command...>')
@@ -63,7 +63,7 @@ function status(): Command {
         'data directory of a running store on this machine, instead of --peer',
       ).conflicts(['peer', 'waitSafe']),
     )
-    .addOption(timeoutFlag('for the reply of each peer', 2_000))
+    .addOption(timeoutFlag("for each peer's reply", 2_000))
     .addOption(
       new Option(
         '--wait-safe [seconds]',
@@ -115,7 +115,7 @@ function members(): Command {
   sub('add <name>', 'add a member; its process can start before or after')
     .argument('[address]', 'host:port at which the other peers reach the new member', address)
     .action((name, address, options) => run({ action: 'add', name, address }, options));
-  sub('promote <name>', 'turn a running process without a vote into a member').action((name, options) =>
+  sub('promote <name>', 'promote a running non-voter to a member').action((name, options) =>
     run({ action: 'promote', name }, options),
   );
   sub('remove <name>', 'remove a member; its process continues as a spare').action((name, options) =>
@@ -130,7 +130,7 @@ function members(): Command {
 function upgrade(): Command {
   return onAnyPeer(new Command('upgrade'))
     .description(
-      'enable the features of the new release now; afterwards, no peer can return to the previous release',
+      'enable the features of the new release now; afterwards, no peer can roll back to the previous release',
     )
     .option(
       '--without <name,...>',
@@ -148,21 +148,21 @@ function upgrade(): Command {
 function recover(): Command {
   const command = withCredentials(new Command('recover'))
     .description(
-      'create a new cluster from one surviving peer or from an RDB file, after a majority of the members is lost or a log is damaged; with --peer and the option copies, recover each shard from its newest copy',
+      'create a new cluster from one surviving peer or from an RDB file, after a majority of the members is lost or a log is damaged; with --peer and the copies option, recover each shard from its newest copy',
     )
     .argument('[dir]', 'data directory of the surviving peer, which must be stopped')
     .option('--name <name>', 'name of the peer that owns <dir> (default: the name that <dir> has stored)')
     .addOption(
       new Option(
         '--peer <host:port>',
-        'address of a surviving peer that still runs, instead of <dir>; it need not stop',
+        'address of a surviving peer that is still running, instead of <dir>; it need not stop',
       )
         .argParser(address)
         .conflicts(['name', 'rdb', 'peers', 'shards', 'copies', 'limits', 'before', 'list']),
     )
     .option(
       '--empty-shards <list>',
-      'with --peer and the option copies: shards that have lost all copies, and should start again empty; written as 3,7',
+      'with --peer and the copies option: shards that have lost all copies, and should start again empty; written as 3,7',
       (list: string) => list.split(',').map((shard) => wholeNumber(1, SHARDS_MAX - 1)(shard)),
     )
     .option(
@@ -209,12 +209,12 @@ function withRdbOptions(command: Command): Command {
     )
     .option(
       '--copies <n>',
-      'with --rdb: number of members that keep each shard (default: all)',
+      'with --rdb: number of members that host each shard (default: all)',
       wholeNumber(1, limits.copiesMax),
     )
     .option(
       '--limits <list>',
-      'with --rdb: limits of compact encodings and of scripts, as for serve (default: as in Redis)',
+      'with --rdb: compact-encoding and script limits, as for serve (default: as in Redis)',
       parserOf(limitList),
     );
 }
@@ -256,7 +256,7 @@ export function program(): Command {
     .option('--verbose', 'print errors with their stack trace (or set HOLDFAST_DEBUG=1)')
     .addHelpText(
       'after',
-      `${examples('holdfast dev')}\n\nExit codes: 0 fine, 1 failed, 2 wrong usage, 128 + n ended by signal n.`,
+      `${examples('holdfast dev')}\n\nExit codes: 0 success, 1 failure, 2 usage error, 128 + n terminated by signal n.`,
     );
   for (const command of [dev, serve, exec, status, members, upgrade, recover, backups, rdb])
     root.addCommand(command());

@@ -14,7 +14,7 @@ import { syncDirectory } from '../disk/durable-file.js';
 import {
   IDENTITY_FILE,
   RECOVERY_STAGING,
-  readFounding,
+  readBootstrap,
   readIdentity,
   readName,
   storeFiles,
@@ -82,8 +82,8 @@ async function ofSurvivor(peer: RecoverOptions): Promise<string> {
 
 function salvageLine({ shard, salvage }: RecoveredShard): string[] {
   if (salvage === undefined) return [];
-  const { mark, entries, missingBytes, keptIn } = salvage;
-  const last = mark.index + entries.length;
+  const { base, entries, missingBytes, keptIn } = salvage;
+  const last = base.index + entries.length;
   const missing =
     missingBytes > 0
       ? `All writes after entry ${last} are missing: at least ${missingBytes} bytes of the log`
@@ -95,7 +95,7 @@ function salvageLine({ shard, salvage }: RecoveredShard): string[] {
 
 /** Returns the marker that exists in `staging` while the store that has its identity in `home` is being moved. */
 function markerOf(staging: string, home: string): string {
-  return join(staging, `moving-${readFounding(home)?.clusterId}`);
+  return join(staging, `moving-${readBootstrap(home)?.clusterId}`);
 }
 
 /** Moves the store out of the staging directory, and removes that. A peer refuses to start for as long as it exists. */
@@ -162,8 +162,8 @@ async function ofRdbFile(
     await recoverCluster({ ...peer, dir, members, copies });
     moveStore(dir, peer.dir);
     const written = statSync(path).mtime.toISOString();
-    const skipped = moduleData === 0 ? '' : ` Records of modules that were skipped: ${moduleData}.`;
-    return `Loaded ${keys} keys of ${path}, last modified ${written}.${skipped} Writes that the file lacks are lost.`;
+    const skipped = moduleData === 0 ? '' : ` Skipped module records: ${moduleData}.`;
+    return `Loaded ${keys} keys of ${path}, last modified ${written}.${skipped} Writes that are not in the file are lost.`;
   } finally {
     lock.release();
   }

@@ -38,8 +38,8 @@ export async function watchStatus(ask: Ask, everyMs: number, isJson = false): Pr
     const time = new Date().toISOString();
     const tables = render(report);
     const text = isJson ? JSON.stringify({ time, ...report }) : `${time}\n${tables}`;
-    // The age of the archive differs in each reply, so a log would otherwise receive every repetition.
-    const state = tables.replaceAll(/; age \S+ s$/gm, '');
+    // The backup lag differs in each reply, so a log would otherwise receive every repetition.
+    const state = tables.replaceAll(/; lag \S+ s$/gm, '');
     if (redraw !== undefined) redraw(text);
     else if (state !== shown && !stdout.write(`${text}\n`)) await once(stdout, 'drain');
     shown = state;

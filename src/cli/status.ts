@@ -14,10 +14,10 @@ import {
   clusterStatusOf,
   statusesOf,
 } from '../status/cluster.js';
+import { type PlacementStatus, progressText } from '../status/partial.js';
 import { memberRows } from '../status/peers.js';
 import { type Problem, problemsOf } from '../status/problems.js';
 import { readStatus } from '../status/read-status.js';
-import { progressText, type SpreadStatus } from '../status/spread.js';
 import type { StoreStatus, VersionStatus } from '../status/status.js';
 import { type CredentialFlags, readCredentials } from './common/credentials.js';
 import { whyNoPeer } from './common/failure.js';
@@ -52,7 +52,7 @@ export interface StatusReport extends ClusterStatus {
 }
 
 /** A process that no peer lists. */
-const STRANGER = { name: '?', address: '', isMember: false, hasVote: false, up: false } as const;
+const STRANGER = { name: '?', address: '', isMember: false, hasVote: false, isConnected: false } as const;
 const NEVER_JOINED = 'it was added as a member, but has never joined. Start it, or remove it';
 
 async function ask(
@@ -103,13 +103,16 @@ export function reportOf(replies: readonly Reply[], earlier: readonly Reply[] = 
     return {
       ...peer,
       address: status?.address || address,
-      up: status !== undefined,
+      isConnected: status !== undefined,
       error: failure?.message,
       status,
     };
   });
   const unstarted = (best[0]?.peers ?? [])
-    .filter(({ name, address, up }) => address === '' && !up && asked.every((peer) => peer.name !== name))
+    .filter(
+      ({ name, address, isConnected }) =>
+        address === '' && !isConnected && asked.every((peer) => peer.name !== name),
+    )
     .map((peer) => ({ ...peer, error: NEVER_JOINED }));
   const cluster = clusterStatusOf([...asked, ...unstarted]);
   return { ...cluster, problems: problemsOf(cluster) };
@@ -123,14 +126,14 @@ function versionLine({ current, available, blockedBy, rollbackUntilMs }: Version
   return [...parts, ...blockedBy.map(({ name, reason }) => `${name} ${reason}`)].join('; ');
 }
 
-function peersTable({ shards, peers, spread }: ClusterStatus): string {
-  const rows = peers.map(({ name, address, up, error = 'no reply', zone = '', isLeaving }) => {
-    const row = [name, address, up ? 'up' : `down: ${printable(error)}`];
-    if (spread === undefined) return row;
+function peersTable({ shards, peers, placement }: ClusterStatus): string {
+  const rows = peers.map(({ name, address, isConnected, error = 'no reply', zone = '', isLeaving }) => {
+    const row = [name, address, isConnected ? 'up' : `down: ${printable(error)}`];
+    if (placement === undefined) return row;
     const count = shards.filter(({ voters }) => voters?.includes(name)).length;
     return [...row, printable(zone), isLeaving ? `${count}, leaving` : count];
   });
-  return tableOf(rows, { head: ['peer', 'address', 'state', ...(spread ? ['zone', 'shards'] : [])] });
+  return tableOf(rows, { head: ['peer', 'address', 'state', ...(placement ? ['zone', 'shards'] : [])] });
 }
 
 function shardsTable({ shards }: ClusterStatus): string {
@@ -145,7 +148,7 @@ function shardsTable({ shards }: ClusterStatus): string {
   return tableOf(rows, { head: ['shard', 'leader', 'term', 'peer', 'role', 'commit', 'applied', 'lag'] });
 }
 
-function spreadLines({ copies, moves }: SpreadStatus, { shards }: ClusterStatus): string[] {
+function placementLines({ copies, moves }: PlacementStatus, { shards }: ClusterStatus): string[] {
   const isUnknown = moves.length === 0 && shards[0]?.leader === undefined;
   const rows = moves.map((move) => {
     const state = move.isRunning ? ['running', progressText(move) ?? []].flat().join(': ') : 'planned';
@@ -161,26 +164,26 @@ function spreadLines({ copies, moves }: SpreadStatus, { shards }: ClusterStatus)
 function archiveLines(cluster: ClusterStatus): string[] {
   const backups = [cluster, ...statusesOf(cluster)].flatMap(({ backup }) => backup ?? []);
   return backups
-    .filter(({ to }, at) => at === backups.findIndex((backup) => backup.to === to))
-    .map(({ to, timeline, ageMs }) => {
+    .filter(({ archive }, at) => at === backups.findIndex((backup) => backup.archive === archive))
+    .map(({ archive, timeline, lagMs }) => {
       const owned = timeline === undefined ? 'no uploads from this cluster' : `timeline ${timeline}`;
-      const age = ageMs === undefined ? 'unknown' : `${(ageMs / 1000).toFixed(1)} s`;
-      return `archive ${to}; ${owned}; age ${age}`;
+      const lag = lagMs === undefined ? 'unknown' : `${(lagMs / 1000).toFixed(1)} s`;
+      return `archive ${archive}; ${owned}; lag ${lag}`;
     });
 }
 
 /** Returns a line for each directory that several processes share. */
 function processLines({ peers }: ClusterStatus): string[] {
-  return peers.flatMap(({ name, processes: [holder, ...others] = [] }) => {
-    if (holder === undefined) return [];
+  return peers.flatMap(({ name, processes: [active, ...others] = [] }) => {
+    if (active === undefined) return [];
     const waiting = others.map(({ pid }) => pid).join(', ');
-    return `${name} has ${others.length + 1} processes: ${holder.pid} has the lock; on standby: ${waiting}`;
+    return `${name} has ${others.length + 1} processes: ${active.pid} has the lock; on standby: ${waiting}`;
   });
 }
 
 /** Returns the text for people. */
 export function render(report: StatusReport): string {
-  const { spread, version, problems } = report;
+  const { placement, version, problems } = report;
   const lines = [
     ...processLines(report),
     ...archiveLines(report),
@@ -190,7 +193,7 @@ export function render(report: StatusReport): string {
   return [
     peersTable(report),
     shardsTable(report),
-    ...(spread === undefined ? [] : spreadLines(spread, report)),
+    ...(placement === undefined ? [] : placementLines(placement, report)),
     ...lines.map(printable),
   ].join('\n');
 }

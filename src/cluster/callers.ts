@@ -6,7 +6,7 @@ import { CallerId, type FromWorker, type ToShard } from './protocol.js';
 /** Posts a message to one calling thread. */
 export type Caller = (message: FromWorker) => void;
 
-/** The threads that send requests to the shard worker. `SpreadCallers` extends this class for partial replication. */
+/** The threads that send requests to the shard worker. `PartialModeCallers` extends this class for partial replication. */
 export class Callers {
   protected readonly application: Caller;
   protected readonly respWorker: Caller;

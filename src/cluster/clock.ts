@@ -10,8 +10,8 @@ import type { Milliseconds } from '../raft/types.js';
 const ACCEPTED_UPTIME_MS = 10 * 60 * 1000;
 
 /**
- * The source of time, timers and random numbers for a shard. The simulator passes its own, so that a
- * seed determines the whole run.
+ * The source of time, timers and random numbers for a shard. The simulator passes its own, so that a seed determines
+ * the whole simulation.
  */
 export interface Clock extends TimerSource {
   /** The lease clock: monotonic time since boot, which keeps running while the system is suspended. */

@@ -12,9 +12,9 @@ import { decodeJson } from '../net/codec/json-body.js';
 import { majority } from '../raft/quorum.js';
 import type { LogIndex, MemberId } from '../raft/types.js';
 
-/** Log entries between two comparisons. A comparison does bounded work, so the overhead per entry is constant. */
+/** Log entries between two digest comparisons. Each does bounded work, so the overhead per entry is constant. */
 export const COMPARE_EVERY_ENTRIES = 1024;
-/** Maximum number of comparisons for which reports are collected. The oldest one is dropped first. */
+/** Maximum number of digest comparisons for which reports are collected. The oldest one is dropped first. */
 const OPEN_MAX = 8;
 
 /** A peer's digest of part of its keyspace at log index `index`, or the leader's verdict on that peer. */

@@ -1,4 +1,4 @@
-/** Encodes request chunks, and decodes outcomes and entry payloads. `native/src/replica/entry_payload.rs` has the layout. */
+/** Encodes request chunks, and decodes outcomes and entry payloads. `native/src/state_machine/entry_payload.rs` has the layout. */
 
 import { protocolError } from '../base/errors.js';
 import { viewOf, wordAt } from '../disk/byte-cursor.js';
@@ -9,7 +9,7 @@ import { RequestEncoder } from '../resp/codec/request-encoder.js';
 const OUTAGE_PENDING = 2;
 const PAYLOAD_HEADER_BYTES = 48;
 const FLAGS_OFFSET = 3;
-const RUN_HEADER_BYTES = 28;
+const BATCH_HEADER_BYTES = 28;
 export const LENGTH_BYTES = 4;
 
 /**
@@ -133,7 +133,7 @@ export function requestsOf(payload: Uint8Array): Buffer[] {
   const requests: Buffer[] = [];
   for (let at = PAYLOAD_HEADER_BYTES; at < buffer.length; ) {
     const session = readU64(view, at);
-    at += RUN_HEADER_BYTES;
+    at += BATCH_HEADER_BYTES;
     for (let count = buffer.readUInt32LE(at - LENGTH_BYTES); count > 0; count--) {
       const start = at + LENGTH_BYTES;
       at = start + buffer.readUInt32LE(at);
@@ -143,7 +143,7 @@ export function requestsOf(payload: Uint8Array): Buffer[] {
   return requests;
 }
 
-/** The outcome of a request. `native/src/replica/outcomes.rs` describes the layout. */
+/** The outcome of a request. `native/src/state_machine/outcomes.rs` describes the layout. */
 export interface RequestOutcome {
   readonly kind: (typeof OUTCOME_KINDS)[number];
   readonly seq: number;

@@ -11,8 +11,8 @@ export function stalenessOf(freshAt: Milliseconds, now: Milliseconds): Milliseco
 }
 
 /**
- * Caps a shard's freshness at `now`. Must be called whenever the lease changes, because a freshness in the future is
- * only valid under the lease that it came from.
+ * Caps `freshness[shard]`, the time up to which the local copy has every acknowledged write, at `now`. Must be called
+ * whenever the lease changes: a sole voter sets that time to its lease expiry, which holds only under that lease.
  */
 export function limitFreshness(freshness: Float64Array, shard: number, now: Milliseconds): void {
   freshness[shard] = Math.min(freshness[shard] ?? 0, now);

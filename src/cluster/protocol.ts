@@ -2,26 +2,26 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import type { Durations } from '../base/histogram.js';
-import type { FoundingRecord, SettledTerms, StoredIdentity } from '../disk/identity.js';
+import type { BootstrapRecord, SettledTerms, StoredIdentity } from '../disk/identity.js';
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
 import type { ShardId } from '../engine/router.js';
 import type { NativeAbandoned } from '../native/addon-log.js';
 import type { TlsMaterial } from '../net/tls.js';
 import type { WorkerSettings } from '../options/open.js';
 import type { Electorate } from '../raft/quorum.js';
-import type { MemberId, RaftStatus, SnapshotMark } from '../raft/types.js';
+import type { EntryId, MemberId, RaftStatus } from '../raft/types.js';
 import type { StoreEvents } from '../status/events.js';
 import type { PeerInfo } from '../status/opening.js';
 import type { RespPort, ShardStatus, StoreStatus, VersionStatus } from '../status/status.js';
 import type { Target } from './archive/archive.js';
-import type { ShardMarks } from './archive/layout.js';
+import type { ShardProgress } from './archive/layout.js';
 import type {
-  SpreadEvent,
-  SpreadNotice,
-  SpreadRequest,
-  SpreadStanding,
-  SpreadState,
-} from './spread-protocol.js';
+  PartialModeEvent,
+  PartialModeNotice,
+  PartialModeRequest,
+  PartialModeState,
+  PartialModeVoteState,
+} from './partial-protocol.js';
 import type { ShardTimings } from './timings.js';
 import type { Unlisted } from './transport.js';
 
@@ -43,7 +43,7 @@ export interface Abandoned extends Omit<NativeAbandoned, 'caller'> {
 
 /** A per-shard message from a calling thread to the shard worker. Writes use `app/mailbox.ts` instead. */
 export type ToShard =
-  | SpreadRequest
+  | PartialModeRequest
   /** Cancels these writes. A write that has not been sent yet will never take effect. */
   | {
       readonly type: 'withdraw';
@@ -61,7 +61,7 @@ export interface WorkerCalls {
   /** Returns the metrics of the other processes that share this data directory (rule W8). */
   siblingMetrics(): Promise<readonly unknown[]>;
   /** Returns the role and voting status of this process in each open shard. */
-  standings(): readonly ShardStanding[];
+  voteStates(): readonly ShardVoteState[];
   /** Asks the leader of shard 0 for a membership change. */
   changeMembers(request: MemberRequest): Promise<MemberReply>;
   /** Starts a leadership transfer. Returns false if this peer does not lead the shard, or no peer can take over. */
@@ -75,10 +75,10 @@ export interface WorkerCalls {
   /** Resolves once this process is a voter, or is not in line to become one (rule C13). */
   joined(): Promise<void>;
   /**
-   * Promotes this standby to member after it has acquired the directory lock (rule W3). Resolves to undefined on
-   * success, or to the reason why the process remains a replica.
+   * Makes this in-memory replica take over the identity and log files in its data directory, now that it has the
+   * directory lock (rule W3). Resolves to undefined on success, or to the reason why it remains a replica.
    */
-  takeOver(setup: WorkerSetup): Promise<Failure | undefined>;
+  promote(setup: WorkerSetup): Promise<Failure | undefined>;
   /**
    * Demotes this member so that it can release the directory lock (rule W7). Resolves once the worker has closed its
    * files and runs as a replica.
@@ -86,14 +86,14 @@ export interface WorkerCalls {
   handOver(setup: WorkerSetup): Promise<void>;
   /**
    * Makes disk writes fail instead of retrying on a full disk or another resource shortage, because the store is
-   * closing. Unlike most calls, this is handled immediately even during a takeover.
+   * closing. Unlike most calls, this is handled immediately even during `promote`.
    */
   stopWaiting(): void;
   /** Updates, for the status, which options differ between the processes that share the directory (rule I7). */
   setOptionDifferences(differences: readonly string[]): void;
   /** Rewrites the `identity` file after it was deleted (rule I8). */
   restoreIdentity(): void;
-  /** Records why a takeover failed (rule W3). Call errors cite `reason` until another process holds the lock. */
+  /** Records why `promote` failed (rule W3). Call errors cite `reason` until another process holds the lock. */
   declined(reason: string): void;
   /** First step of `close()`. Resolves once leadership is transferred where possible and no request is pending. */
   drain(): Promise<void>;
@@ -117,15 +117,15 @@ export interface ApplicationCalls {
 }
 
 /** Announces that this peer has bootstrapped or joined a cluster, or is restarting in one. */
-export interface Founded {
-  readonly type: 'founded';
-  readonly founding: FoundingRecord;
+export interface Bootstrapped {
+  readonly type: 'bootstrapped';
+  readonly bootstrap: BootstrapRecord;
   /** The id of this process. */
   readonly self: MemberId;
-  /** Whether this member has run before, and so may have forgotten a lease promise (rule E5). */
+  /** Whether this member is restarting, and so may have forgotten a promise not to vote during a lease (rule E5). */
   readonly restarted: boolean;
   readonly settledTerms?: SettledTerms;
-  /** Whether the host has not rebooted since the last run, so that its wall clock can be trusted (rule D3). */
+  /** Whether the machine has not rebooted since the store was last open, so its wall clock can be trusted (rule D3). */
   readonly isSameBoot: boolean;
   /** Whether a power failure may have dropped the last second of the logs (rule P2). */
   readonly incomplete: boolean;
@@ -136,25 +136,28 @@ export interface Founded {
  *
  * `voter`: a committed configuration lists it as a voter. `spare`: it has the data but is not in line for a vote,
  * because it is not a member or another process votes under its name. `joining`: it is waiting for the data or for its
- * vote. `guest`: with partial replication, the placement table does not assign the shard to this process.
+ * vote. `nonHost`: with partial replication, the placement table does not assign the shard to this process.
  */
-export type Standing = 'voter' | 'spare' | 'joining' | 'guest';
+export type VoteState = 'voter' | 'spare' | 'joining' | 'nonHost';
 
 /** The state of a shard that `open()` and `close()` check to decide whether they have to keep waiting. */
-export interface ShardStanding
+export interface ShardVoteState
   extends Pick<RaftStatus, 'id' | 'role' | 'leader' | 'commit'>,
     Electorate,
-    SpreadStanding {
+    PartialModeVoteState {
   readonly shard: ShardId;
-  readonly ready: boolean;
-  readonly standing: Standing;
-  /** Set on a spare that cannot become a voter because of the peer list (rule C8). */
+  readonly isReady: boolean;
+  readonly voteState: VoteState;
+  /** Set if this process cannot become a voter because a `peers` option omits it or one of the voters (rule C8). */
   readonly unlisted?: Unlisted;
-  /** On a leader: the names of the absent members that a spare may replace, if any (rule C8). */
+  /**
+   * On a leader: the names of the members that have been disconnected for so long that a non-member may replace them
+   * (rule C8).
+   */
   readonly givenUp?: readonly string[];
   /**
-   * The revision of the committed membership (rule C7), or 0 during a membership change. A follower may also learn it
-   * from the leader's reports.
+   * The sequence number of the committed membership (rule C7), or 0 during a membership change. A follower may also
+   * learn it from the leader's reports.
    */
   readonly revision: number;
   /** Whether this peer is connected to the leader or to a quorum of the voters. Slow peers count as connected. */
@@ -167,14 +170,20 @@ export interface ShardStanding
  * The state of one shard, from which the shard worker makes its reports and its decisions. A field that is only for display
  * belongs in `ShardStatus` instead, which `shardStatusOf` fills in.
  */
-export interface HostStatus
+export interface DriverStatus
   extends RaftStatus,
-    ShardStanding,
+    ShardVoteState,
     Pick<
       ShardStatus,
-      'leased' | 'hasReadLease' | 'silentMs' | 'logBytes' | 'snapshotIndex' | 'usedBytes' | 'connectedVoters'
+      | 'hasLeaderLease'
+      | 'hasReadLease'
+      | 'silentMs'
+      | 'logBytes'
+      | 'snapshotIndex'
+      | 'usedBytes'
+      | 'connectedVoters'
     >,
-    SpreadState {
+    PartialModeState {
   /** The index of the last entry that this process has stored, committed or not. */
   readonly durable?: number | undefined;
   readonly version: VersionStatus;
@@ -189,18 +198,18 @@ export interface HostStatus
 /** The parts of the public status that are available once the shards are open. `id` identifies this process. */
 export interface OpenedStatus
   extends Pick<StoreStatus, 'shards' | 'version' | 'backup' | 'optionDifferences'>,
-    Pick<HostStatus, 'id' | 'moves' | 'storedTable'> {}
+    Pick<DriverStatus, 'id' | 'moves' | 'storedTable'> {}
 
 /** The backup progress of one shard. */
 export interface ShardBackup {
-  /** Undefined while the cluster does not own a timeline in the archive. */
+  /** Where backups are uploaded. Undefined until this cluster has its own backup history (timeline) in the archive. */
   readonly target: Target | undefined;
   /** The last committed entry (`applied`), and the last entry in the archive (`archived`). */
-  readonly applied: ShardMarks['applied'];
-  readonly archived: SnapshotMark;
-  /** The backup lag. See `BackupStatus.ageMs`. */
-  readonly ageMs: number | undefined;
-  /** The wall-clock time at which `ageMs` was measured, so that a recipient can account for the report's delay. */
+  readonly applied: ShardProgress['applied'];
+  readonly archived: EntryId;
+  /** The backup lag: how many milliseconds of acknowledged writes may be missing from the archive (RPO). */
+  readonly lagMs: number | undefined;
+  /** The wall-clock time at which `lagMs` was measured, so that a recipient can account for the report's delay. */
   readonly wallMs: number;
   readonly problem: Failure | undefined;
 }
@@ -212,15 +221,18 @@ export interface BackupReport {
   /** The cluster of the process. `runId` is set only if the process may write to the archive. */
   readonly clusterId: string | undefined;
   readonly runId: string | undefined;
-  /** The run that wrote the newest status in the archive, if that status belongs to this cluster (rule B4). */
+  /**
+   * The `runId` of the process that wrote the archive's newest manifest (a periodic liveness and progress record), if
+   * that manifest belongs to this cluster (rule B4).
+   */
   readonly writer: string | undefined;
-  /** The timeline that the cluster owns in the archive. */
+  /** The number of the timeline (one cluster's backup history within the archive) that this cluster uploads to. */
   readonly timeline: number | undefined;
   /**
-   * The number of the newest status that the process has read in that timeline. A process that points at a copy of the
-   * archive sees this number fall behind (rule B1).
+   * The number of the newest manifest (periodic progress record) that the process has read from the backup archive. If
+   * the process is configured with a copy of the archive by mistake, this number falls behind its peers' (rule B1).
    */
-  readonly statusNumber: number | undefined;
+  readonly manifestNumber: number | undefined;
   /** Why the process is waiting for the archive, while that wait makes progress. Its peers then keep waiting too. */
   readonly progress: string | undefined;
   /**
@@ -239,7 +251,7 @@ export interface ArchiveWait {
   readonly endsByItself: boolean;
 }
 
-/** The fields of {@link HostStatus} that a leader copies verbatim into its reports. */
+/** The fields of {@link DriverStatus} that a leader copies verbatim into its reports. */
 export const REPORTED_FIELDS = [
   'shard',
   'term',
@@ -258,20 +270,22 @@ export const REPORTED_FIELDS = [
 ] as const;
 
 /** The voters and the version of a shard, as its leader reports them. */
-export type ShardReport = Pick<HostStatus, Exclude<(typeof REPORTED_FIELDS)[number], 'commit'>> & {
-  readonly version: Pick<HostStatus['version'], 'current'>;
+export type ShardReport = Pick<DriverStatus, Exclude<(typeof REPORTED_FIELDS)[number], 'commit'>> & {
+  readonly version: Pick<DriverStatus['version'], 'current'>;
   /** The commit index, for processes that do not host the shard. */
   readonly commit?: number;
 };
 
 export type { PeerInfo };
 
-/** Why a process is waiting for the peer list, or for the processes on that list. */
+/** Why a process is waiting for the `peers` option to resolve, or for the processes at those addresses. */
 export interface ListWait {
   /** User-facing text: what the process is waiting for (`reason`), and what the user can do about it (`step`). */
   readonly reason: string;
   readonly step: string;
-  /** When the wait is expected to be over, on the lease clock. If set, it does not count against `openTimeoutMs`. */
+  /**
+   * When the wait should be over, in milliseconds since boot. If set, the wait does not count against `openTimeoutMs`.
+   */
   readonly untilMs?: number;
 }
 
@@ -281,7 +295,7 @@ type Public<Name extends keyof StoreEvents> = Name extends unknown
   : never;
 
 /** An event that the store reports to the application. */
-export type HostEvent =
+export type WorkerEvent =
   | Public<'role' | 'peer' | 'refused' | 'voters' | 'tooFewMembers' | 'move' | 'listFailed' | 'slowEntry'>
   | Public<'disk' | 'directory' | 'directoryFailed' | 'optionsDiffer' | 'snapshotFailed'>
   | Public<'backup' | 'backupFailed' | 'emptyArchive' | 'restore'>
@@ -293,10 +307,10 @@ export type HostEvent =
       readonly term: number;
       readonly unavailableMs: number;
     }
-  | SpreadEvent
+  | PartialModeEvent
   | { readonly event: 'repair'; readonly path: string }
   | { readonly event: 'rollCall'; readonly shard: ShardId; readonly leader: MemberId }
-  /** Why a process without a leader or a vote is waiting for the listed peers. `wait` is undefined afterwards. */
+  /** Why a process without a leader or a vote is waiting for the processes in `peers`. `wait` is undefined afterwards. */
   | { readonly event: 'listWait'; readonly wait: ListWait | undefined }
   | { readonly event: 'archiveWait'; readonly wait: ArchiveWait | undefined }
   /** `close()` has started waiting for a process that can take over the last copy of the data (rule C19). */
@@ -306,7 +320,7 @@ export type HostEvent =
 
 /** What the shard worker sends besides the replies to {@link WorkerCalls}. */
 export type FromWorker =
-  | SpreadNotice
+  | PartialModeNotice
   | {
       readonly type: 'abandoned';
       readonly shard: ShardId;
@@ -323,9 +337,9 @@ export type FromWorker =
     }
   /** All processes known to the worker. Sent whenever the list changes. */
   | { readonly type: 'peers'; readonly peers: readonly PeerInfo[] }
-  | Founded
+  | Bootstrapped
   | { readonly type: 'ready'; readonly shard: ShardId }
-  | { readonly type: 'event'; readonly event: HostEvent }
+  | { readonly type: 'event'; readonly event: WorkerEvent }
   | { readonly type: 'fault'; readonly failure: Failure }
   /** The worker no longer uses the directory or the keyspaces, and is about to exit. */
   | { readonly type: 'stopped' };
@@ -345,18 +359,18 @@ export interface WorkerSetup {
   /** A random id that changes each time the process starts (rule I3). */
   readonly runId: string;
   /**
-   * A lease-clock time at which this process already held the directory lock. No earlier run can have made a lease
-   * promise after this time, so the wait for forgotten promises counts from here (rule E5). Most of that wait has
-   * passed by the time the threads have started and read their logs.
+   * A time (since boot) at which this process already held the directory lock. The previous process on this directory
+   * may have promised a leader not to vote during its lease, but only before this time. The wait for such a promise to
+   * expire therefore counts from here, and overlaps with starting the threads and reading the logs (rule E5).
    */
   readonly lockedAtMs: number;
   /** All shards in order, with the ids of their keyspaces. */
   readonly shards: readonly { readonly shard: ShardId; readonly keyspace: number }[];
-  /** For each shard, the lease-clock time up to which the local copy is known to be complete. See `freshness.ts`. */
+  /** For each shard, the time (since boot) before which every acknowledged write is known to be applied locally. */
   readonly freshness: Float64Array;
   /** The shared memory for the metrics, by shard. Without it, nothing is measured. */
   readonly timings?: readonly ShardTimings[];
-  /** The shared memory for the latency of syncs. */
+  /** The shared memory in which fsync latency is recorded. */
   readonly syncDurations?: Durations;
   /** The message port to the RESP worker, if there is one. */
   readonly respPort?: MessagePort | undefined;
@@ -366,7 +380,7 @@ export interface WorkerSetup {
   readonly tls?: TlsMaterial | undefined;
   /** Whether the files in the directory have lost data. They are replaced once the cluster is working without them. */
   readonly lostData: boolean;
-  /** Set on a standby, while another process holds the directory lock. `settings` then describe a replica (rule W1). */
+  /** Set while another process holds the directory lock. `settings` then describe a replica (rule W1). */
   readonly joined?:
     | { readonly dir: string; readonly identity: StoredIdentity; readonly backup?: WorkerSettings['backup'] }
     | undefined;

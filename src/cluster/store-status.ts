@@ -18,7 +18,7 @@ export function storeStatusOf(
   opened?: OpenedStatus,
 ): StoreStatus {
   const { id, shards = [], version, backup, moves = [], storedTable, optionDifferences } = opened ?? {};
-  const namesakes = peers.filter((peer) => peer.up && peer.name === name);
+  const namesakes = peers.filter((peer) => peer.isConnected && peer.name === name);
   return {
     name,
     address: (namesakes.find((peer) => peer.id === id) ?? namesakes[0])?.address ?? '',
@@ -27,13 +27,16 @@ export function storeStatusOf(
     peers: withoutWaiting(peers).map(peerStatusOf),
     version: version ?? { current: 0, available: 0, blockedBy: [] },
     ...(backup && { backup }),
-    ...(copies !== undefined && { spread: { copies, moves, storedTable } }),
+    ...(copies !== undefined && { placement: { copies, moves, storedTable } }),
     ...(optionDifferences?.length && { optionDifferences }),
     ...(isDiscovered && { isDiscovered }),
   };
 }
 
-/** Filters out standbys, so that processes which share a directory appear as a single peer (rule W8). */
+/**
+ * Filters out standbys (processes waiting for a directory lock), so that processes which share a directory appear as a
+ * single peer (rule W8).
+ */
 export function withoutWaiting(peers: readonly PeerInfo[]): PeerInfo[] {
   return peers.filter(({ isStandby }) => !isStandby);
 }

@@ -1,10 +1,10 @@
 /** Sends the messages of a shard to other peers. */
 
-import type { FoundingRecord } from '../disk/identity.js';
+import type { BootstrapRecord } from '../disk/identity.js';
 import type { ShardId } from '../engine/router.js';
 import { encodeFrame, FrameKind } from '../net/codec/frame.js';
 import { encodeMessage } from '../net/codec/message-codec.js';
-import type { Hello, PeerRole } from '../net/handshake.js';
+import type { Hello, PeerKind } from '../net/handshake.js';
 import type { PeerConnection } from '../net/peer-link.js';
 import type { Configuration } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../raft/types.js';
@@ -13,11 +13,13 @@ import { type DigestReport, encodeDigestReport } from './comparison.js';
 
 /** What a process reports about its peer list, the addresses that its `peers` option resolves to. */
 export interface Listing {
-  /** The advertised address. With discovery, it is empty until the process has found itself in the list. */
+  /**
+   * The advertised address. With discovery, it is empty until the process finds itself among the addresses in `peers`.
+   */
   readonly address: string;
-  /** Whether the process relies on its list containing every voter. */
+  /** Whether the process assumes that its `peers` option lists every voter, as `autoHeal` requires. */
   readonly isTrusted: boolean;
-  /** The addresses of a static list. Absent for a DNS name or a function, and with `dir`. */
+  /** The addresses in a static `peers` option. Absent if `peers` is a DNS name or a function, or if `dir` is set. */
   readonly addresses?: readonly string[] | undefined;
   /** With discovery: the value of the process's `voters` option. */
   readonly voters?: number | undefined;
@@ -27,9 +29,10 @@ export interface Listing {
 export interface Unlisted {
   readonly reason: string;
   /**
-   * Set if the voters list the process, but the process's own static list omits a voter. That happens when an operator
-   * shortens the lists before removing the members. After more restarts, only the unlisted voters would be left, and
-   * the listed processes could bootstrap a second cluster without them. So `open()` must fail in such a process.
+   * Set if the voters' `peers` options include the process, but its own static `peers` list omits a voter. That happens
+   * when an operator shortens the lists before removing the members. After more restarts, only the omitted voters would
+   * be left, and the listed processes could bootstrap a second cluster without them. So `open()` must fail in such a
+   * process.
    */
   readonly lacksVoter?: true;
 }
@@ -54,7 +57,7 @@ export interface ConnectedPeer {
   /** The peer's own connections. Absent until its first report. */
   readonly links?: readonly ReportedLink[] | undefined;
   readonly zone?: string;
-  /** The peer's view of its peer list. Absent until its first report. */
+  /** What the peer has reported about its `peers` option. Absent until its first report. */
   readonly listing?: Listing | undefined;
   /** The latest membership that the peer has reported. */
   readonly members?: Configuration | undefined;
@@ -63,18 +66,24 @@ export interface ConnectedPeer {
    * only meaningful while this process has not joined a cluster.
    */
   readonly listsUs?: boolean | undefined;
-  /** If the peer leads shard 0: the names of the members that have been absent long enough for a spare to replace. */
+  /**
+   * If the peer leads shard 0: the names of the members that have been absent long enough for a non-member to replace
+   * them.
+   */
   readonly givenUp?: readonly string[] | undefined;
   /** Set if the peer is a standby, waiting for the lock of a shared directory. */
   readonly waiting?: Hello['waiting'];
-  /** The processes that share the peer's directory. Absent unless the peer holds the lock and has standbys. */
+  /**
+   * The processes that share the peer's directory. Absent unless the peer holds the lock and other processes wait for
+   * it.
+   */
   readonly processes?: PeerStatus['processes'];
   /** Whether the peer has reported that it has finished joining, so that its `open()` may resolve (rule C13). */
   readonly hasJoined?: boolean | undefined;
   /** Whether the peer has reported that it is closing or handing its directory over. */
   readonly isClosing?: boolean | undefined;
   /** Determines whether the peer can become a voter. */
-  readonly role: PeerRole;
+  readonly peerKind: PeerKind;
   /** Whether the peer fsyncs each entry before acknowledging it. */
   readonly syncsFirst?: boolean | undefined;
   /**
@@ -88,14 +97,16 @@ export interface ConnectedPeer {
 export interface Network {
   readonly connected: ReadonlyMap<MemberId, ConnectedPeer>;
   /** The cluster's bootstrap record. Undefined until this process belongs to a cluster. */
-  readonly founding?: FoundingRecord | undefined;
-  /** What this process reports about its peer list. If absent, the list does not restrict who can vote. */
+  readonly bootstrap?: BootstrapRecord | undefined;
+  /**
+   * What this process tells its peers about its `peers` option. If absent, that option does not restrict who can vote.
+   */
   readonly listing?: Listing | undefined;
   /** Why the last attempt to resolve the peer list failed. Undefined after a success. */
   readonly listProblem?: string | undefined;
   /**
-   * Whether `open()` must keep waiting because this process is not in the peer list yet, or because the holder of its
-   * directory lock has not finished joining (rule C13).
+   * Whether `open()` must keep waiting because this process is not in the peer list yet, or because the process that
+   * has locked its data directory has not finished joining (rule C13).
    */
   readonly awaitsListing?: boolean;
   /** Whether the startup check for a process running from a copy of this data directory is in progress (rule I6). */
@@ -167,7 +178,7 @@ export class ShardTransport {
 
   /** Whether the peer is a replica, which never votes. */
   isReplica(peer: MemberId): boolean {
-    return this.#network.connected.get(peer)?.role === 'replica';
+    return this.#network.connected.get(peer)?.peerKind === 'replica';
   }
 
   /** Sends a Raft message to `message.to`. */

@@ -73,7 +73,7 @@ export function argvOf(name: Bytes, args: readonly Argument[]): Argument[] {
 
 /** `call('CONFIG', ...)` is a natural first attempt, and the error of Redis alone suggests that there is no `CONFIG`. */
 const PORT_ADVICE =
-  'commands of connections and of the server, such as CONFIG, INFO and CLIENT, exist only on the port for Redis clients';
+  'connection and server commands, such as CONFIG, INFO and CLIENT, exist only on the RESP server';
 
 /** Looks up the command and returns the request. The error for an unknown command starts like that of Redis. */
 export function requestOf(argv: readonly Argument[]): Request {

@@ -16,7 +16,7 @@ import type {
   ReplyEncoding,
   ReplyValue,
 } from '../native/addon.js';
-import type { LeaderReads } from './spread-reads.js';
+import type { LeaderReads } from './partial-reads.js';
 import type { Bulk } from './variants.js';
 
 /** Lets the caller cancel a request that has not yet left this process. */
@@ -38,7 +38,7 @@ export interface Request {
   readonly database?: number | undefined;
   /** The id of a subscriber in this process that receives no invalidations for this request. */
   readonly origin?: number | undefined;
-  /** The shards that run a write of a Redis client on all keys, and with spread data also a read. Default: all. */
+  /** The shards that run a write of a Redis client on all keys, and with partial replication also a read. Default: all. */
   readonly shards?: readonly number[] | undefined;
   /** Set if the caller may cancel the request. */
   readonly attempt?: Attempt | undefined;
@@ -150,7 +150,7 @@ export interface EncodedExecutor {
     /** Ends all waits with `error`, and refuses further ones. */
     refuse(error: HoldfastError): void;
   };
-  /** Set if the data is spread. The keyspace of a shard in this process is then empty unless the process holds it. */
+  /** Set under partial replication. The keyspace of a shard in this process is then empty unless the process holds it. */
   readonly leaderReads?: LeaderReads | undefined;
   /** Runs a command. Returns the reply without a promise if it is available at once. */
   execute(request: Request, encoding: ReplyEncoding, strategy: ReadStrategy): Encoded | Promise<Encoded>;

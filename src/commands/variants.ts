@@ -61,13 +61,13 @@ export type Reply<F extends Variant, T> = F['reply'] extends 'now'
  */
 export type OptionalCount = [count?: number | undefined];
 
-/** With a count an array, without a count an item, or `null` if there is none. */
+/** An array if a count is given; otherwise a single item, or `null` if there is none. */
 export type OneOrMany<N extends number | undefined, B extends Bulk> = N extends number ? B[] : B | null;
 
 /** An optional boolean option. */
 export type Flag = boolean | undefined;
 
-/** The type of the option `Name` in options of type `O`. */
+/** The type of the `Name` option in options of type `O`. */
 export type Chosen<O, Name extends string> = O extends { [N in Name]?: infer Value } ? Value : false;
 
 /**

@@ -67,7 +67,7 @@ export class Access {
     if (this.#user === undefined) return Permissions.of(TRUSTED);
     const user = (await inside.users()).verify(latin1(this.#user.username), latin1(this.#user.password));
     if (user !== undefined) return Permissions.of(user);
-    throw new HoldfastError('WRONGPASS', 'the user of the console is disabled or has another password');
+    throw new HoldfastError('WRONGPASS', 'the console user is disabled or has a different password');
   }
 
   /** Opens a connection, which the caller must close. */

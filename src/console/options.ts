@@ -12,27 +12,27 @@ export interface ConsoleOptions {
   /** The ACL user for all data that the console reads or changes. Default: the user of the application's own clients. */
   user?: { username: string; password: string } | undefined;
   /**
-   * The names under which browsers reach the console, such as `admin.example.com`. A name without a port allows each
-   * port. `localhost` and IP addresses are always allowed, because DNS rebinding needs a name.
+   * Host names that browsers may use to reach the console, such as `admin.example.com`. A name without a port matches
+   * any port. `localhost` and IP addresses are always allowed, because DNS rebinding requires a domain name.
    */
   hosts?: readonly string[] | undefined;
-  /** The origins of the page, such as `https://admin.example.com`, if a proxy replaces the header `Host`. */
+  /** Allowed page origins, such as `https://admin.example.com`. Set this if a proxy rewrites the `Host` header. */
   origins?: readonly string[] | undefined;
 }
 
-/** Options of `consoleHandler`. */
+/** Options for `consoleHandler`. */
 export interface ConsoleHandlerOptions<Request = IncomingMessage> extends ConsoleOptions {
   /**
-   * Returns whether a request may use the console, for example after a look at its session. It receives the request of
-   * the framework. Only `true` allows the request, and an exception refuses it. While a page
-   * receives live updates, it is called again every 5 s with the same request. Such a request ends after 15 minutes.
+   * Decides whether a request may use the console, for example by checking its session. Receives the framework's
+   * request object. Only `true` grants access; throwing denies it. A live-update request is rechecked every 5 s and
+   * closed after 15 minutes.
    */
   authorize(request: Request): boolean | Promise<boolean>;
   /** The path of the console, such as `/admin/store`. Omit it if Express mounts the handler at a path. Default: `/`. */
   basePath?: string | undefined;
 }
 
-/** Options of {@link serveConsole}. */
+/** Options for {@link serveConsole}. */
 export interface ServeConsoleOptions extends ConsoleOptions {
   /** Default: a free port. */
   port?: number | undefined;

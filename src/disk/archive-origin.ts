@@ -1,13 +1,13 @@
-/** What a founding record says about the archive from which its cluster has started (rules B1 to B9). */
+/** What a bootstrap record says about the archive from which its cluster has started (rules B1 to B9). */
 import { count, listOf, objectOf, optional } from '../base/json-shape.js';
-import type { LogIndex, SnapshotMark, Term } from '../raft/types.js';
-import { MARK } from './mark-shape.js';
+import type { EntryId, LogIndex, Term } from '../raft/types.js';
+import { ENTRY_ID } from './entry-id-shape.js';
 
 /** A state of one shard in an archive. */
 export interface RestorePoint {
   readonly timeline: number;
   /** The end of an object of that timeline, or its start. Each object names the one before it, so this selects one chain. */
-  readonly end: SnapshotMark;
+  readonly end: EntryId;
   /** The last entry of the state. It is before `end` if the state is in the middle of an object. */
   readonly index: LogIndex;
 }
@@ -22,14 +22,14 @@ export interface RestoredStart {
   readonly skippedTimeline?: number | undefined;
 }
 
-/** The shape of a {@link RestoredStart}, in a founding record or in a timeline. */
+/** The shape of a {@link RestoredStart}, in a bootstrap record or in a timeline. */
 export const RESTORED_START = objectOf<RestoredStart>({
-  points: listOf(objectOf<RestorePoint>({ timeline: count, end: MARK, index: count })),
+  points: listOf(objectOf<RestorePoint>({ timeline: count, end: ENTRY_ID, index: count })),
   term: count,
   skippedTimeline: optional(count),
 });
 
-/** The state of the archive at the founding. */
+/** The archive's state when the cluster was bootstrapped. */
 export interface ArchiveOrigin {
   readonly archiveId: string;
   /** Missing if the archive was empty. */
@@ -38,10 +38,10 @@ export interface ArchiveOrigin {
    * The number of the timeline that the cluster begins, and the newest status of the previous owner. Missing with
    * `backup.readOnly`, so that such a cluster never takes the archive, even if the option is removed later.
    */
-  readonly claim?: { readonly timeline: number; readonly afterStatus: number };
+  readonly claim?: { readonly timeline: number; readonly afterManifest: number };
 }
 
-/** Returns the mark of the snapshot with which the log of a restored shard begins. No entry has this index or this term. */
-export function restoredMark({ points, term }: RestoredStart, shard: number): SnapshotMark {
+/** Returns the entry id of the snapshot with which the log of a restored shard begins. No entry has this index or this term. */
+export function restoredEntryId({ points, term }: RestoredStart, shard: number): EntryId {
   return { index: (points[shard]?.index ?? 0) + 1, term };
 }

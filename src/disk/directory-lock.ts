@@ -25,7 +25,7 @@ const fileName = 'lock';
 /** The last line of the lock file. `openShared` helps only if the same thread has the lock. */
 const THREAD_NOTE = `thread ${threadId}\n`;
 
-/** The first word of a line of the lock file: why the holder waits for the archive, or its options (rule I7). */
+/** Prefix of a lock file line: why the active process is waiting for the archive, or its options (rule I7). */
 type Topic = 'wait' | 'options';
 
 /**
@@ -45,7 +45,7 @@ export class DirectoryLock {
   #file: OpenFile;
   #state: 'open' | 'held' | 'released' = 'open';
   readonly #messages = new Map<Topic, string>();
-  /** The options that the previous holder has left in the lock file (rule I7). */
+  /** The options that the previous active process left in the lock file (rule I7). */
   previousOptions: string | undefined;
 
   private constructor(dir: string) {
@@ -153,7 +153,7 @@ export class DirectoryLock {
     writeNote(this.#file.fd, ownNote() + this.#line('wait') + this.#line('options') + THREAD_NOTE);
   }
 
-  /** The options of the previous holder stay until this process runs the store, which `holdfast recover` never does. */
+  /** The last active process's options stay until this process runs the store, which `holdfast recover` never does. */
   #line(topic: Topic): string {
     const text = this.#messages.get(topic) ?? (topic === 'options' ? this.previousOptions : undefined);
     return text === undefined ? '' : `${topic} ${text}\n`;
@@ -186,7 +186,10 @@ export class DirectoryLock {
   otherProcess(): string {
     const note = readNote(this.#file.path);
     if (note.startsWith(ownNote())) throw openedTwice(this.#directory.path, note.endsWith(THREAD_NOTE));
-    return holderIn(note, 'another process (which may be a program such as flock that locks the directory)');
+    return processNamedIn(
+      note,
+      'another process (which may be a program such as flock that locks the directory)',
+    );
   }
 
   /**
@@ -217,15 +220,15 @@ export class DirectoryLock {
 }
 
 /** Describes the process that has the lock of `dir`, for the text of an error. Never throws. */
-export function lockHolder(dir: string): string {
+export function activeProcessOf(dir: string): string {
   try {
-    return holderIn(readNote(lockPath(dir)));
+    return processNamedIn(readNote(lockPath(dir)));
   } catch {
-    return holderIn('');
+    return processNamedIn('');
   }
 }
 
-function holderIn(note: string, unknown = 'another process'): string {
+function processNamedIn(note: string, unknown = 'another process'): string {
   return note.split('\n')[0] || unknown;
 }
 
@@ -275,9 +278,9 @@ function writeNote(fd: number, note: string): void {
  * the namespace of the pid.
  */
 export function ownNote(): string {
-  const holder = `process ${process.pid} on ${hostname()}\n`;
+  const owner = `process ${process.pid} on ${hostname()}\n`;
   const namespace = pidNamespace();
-  return namespace === undefined ? holder : `${holder}${namespace}\n`;
+  return namespace === undefined ? owner : `${owner}${namespace}\n`;
 }
 
 function readNote(path: string): string {

@@ -1,6 +1,6 @@
 /**
  * The shard worker's side of the native disk thread (`native/src/disk/`). Ordinary entries, terms and votes go from the native
- * log to that thread and back without this module. It opens and closes logs, stores the marks of snapshots, and reports failures.
+ * log to that thread and back without this module. It opens and closes logs, stores the entry ids of snapshots, and reports failures.
  */
 
 import { HoldfastError } from '../base/errors.js';
@@ -11,7 +11,7 @@ import { type Deferred, deferred } from '../base/wait.js';
 import { native } from '../native/addon.js';
 import type { NativeDisk, NativeDiskEvent, NativeLogContent, NativeLogQueue } from '../native/addon-disk.js';
 import { listenForWakeUps } from '../native/wake-up-socket.js';
-import type { LogIndex, SnapshotMark } from '../raft/types.js';
+import type { EntryId, LogIndex } from '../raft/types.js';
 import { diskError, onLogFiles } from './disk-errors.js';
 import {
   contentOf,
@@ -198,7 +198,7 @@ export class LogWriter {
       this.#opened = deferred();
       const content = contentOf(await this.#opened.promise, location);
       this.#opened = undefined;
-      this.#request((queue) => queue.start(hasSnapshot(location.dir, content.mark)));
+      this.#request((queue) => queue.start(hasSnapshot(location.dir, content.base)));
       await this.drained();
       // A failure can arrive together with the reply, and so before this function continues.
       if (this.#failure !== undefined) throw this.#failure;
@@ -219,9 +219,9 @@ export class LogWriter {
     this.#request((queue) => queue.append(records.map(nativeRecord)));
   }
 
-  /** Queues the mark of the newest snapshot, whose file must already be durable. Throws like {@link append}. */
-  setMark(mark: SnapshotMark): void {
-    this.#request((queue) => queue.setMark(mark));
+  /** Queues a new log base: the entry id of the newest snapshot, which must be durable. Throws like {@link append}. */
+  setBase(base: EntryId): void {
+    this.#request((queue) => queue.setBase(base));
   }
 
   /** Queues a call of `LogFile.compact`. */
@@ -261,7 +261,7 @@ export class LogWriter {
     if (this.#failure !== undefined) return;
     this.#failure = error;
     this.#opened?.reject(error);
-    // While the log closes, an error matters only if records or a mark have not become durable.
+    // While the log closes, an error matters only if records or a new base are not durable yet.
     const isLoss = this.queue.queuedBytes() > 0 || this.#waiting.length > 0;
     for (const waiting of this.#waiting.splice(0)) waiting.reject(error);
     if (!this.#isClosing || isLoss) this.#onError?.(error);

@@ -23,6 +23,7 @@ import {
 } from '../raft/configuration.js';
 import type { Term, Timers } from '../raft/types.js';
 import type { ArchiveOrigin } from './archive-origin.js';
+import { type BootstrapLimits, differingLimit } from './bootstrap-limits.js';
 import {
   beyondRepair,
   corrupt,
@@ -33,15 +34,14 @@ import {
   unlessCorrupt,
 } from './durable-file.js';
 import { versionError } from './entry-version.js';
-import { differingLimit, type FoundingLimits } from './founding-limits.js';
 import { LogFile, readWatermark } from './log-file.js';
 import { lostName, moveLostFiles } from './lost-files.js';
 
 /** The directory inside a data directory into which `holdfast recover` loads an RDB file. */
 export const RECOVERY_STAGING = 'recovering';
 
-/** The founding record: what the peers agreed on when the cluster was founded. Only `historyId` is added later. */
-export interface FoundingRecord {
+/** The bootstrap record: what the peers agreed on when the cluster was bootstrapped. Only `historyId` is added later. */
+export interface BootstrapRecord {
   /** 32 hexadecimal digits. */
   readonly clusterId: string;
   /** The cluster id in logs and snapshots. It differs after a recovery from a lost majority. */
@@ -59,15 +59,15 @@ export interface FoundingRecord {
   /** The first members. Later ones are in the logs (rule C1). */
   readonly members: readonly Member[];
   readonly shards: number;
-  /** With spread data: the number of members that keep each shard, and the first placement table (rule H4). */
+  /** With partial replication: the number of members that keep each shard, and the first placement table (rule H4). */
   readonly copies?: number;
   readonly placement?: PlacementTable;
   readonly timers: Timers;
-  readonly limits: FoundingLimits;
-  /** The first cluster version: the newest one that all founders support. */
+  readonly limits: BootstrapLimits;
+  /** The first cluster version: the newest one that all initial members support. */
   readonly version: number;
   /** Unix time in milliseconds. Of two clusters that claim the same member, the older one continues (rule C16). */
-  readonly foundedAtMs?: number;
+  readonly bootstrappedAtMs?: number;
   /** Whether the voters have directories. Either all of them have one, or none. Default: true. */
   readonly isDurable?: boolean;
   /** The ids of the last clusters that recoveries have replaced on the way to this one, the newest first. */
@@ -91,7 +91,7 @@ export interface IdentityOptions {
   readonly expected?: {
     readonly shards: number;
     readonly copies?: number | undefined;
-    readonly limits?: FoundingLimits | undefined;
+    readonly limits?: BootstrapLimits | undefined;
   };
   /** The id of this system start. Default: {@link readBootId}. */
   readonly bootId?: string;
@@ -104,7 +104,7 @@ export interface Replacement {
   readonly name: string;
   /** 32 hexadecimal digits. */
   readonly incarnation: string;
-  readonly founding: FoundingRecord;
+  readonly bootstrap: BootstrapRecord;
   /** Unix time in milliseconds, for the name of the directory with the old files. */
   readonly nowMs: number;
 }
@@ -113,7 +113,7 @@ interface IdentityRecord {
   readonly name: string;
   readonly incarnation: string;
   /** Set when the logs of all shards exist. */
-  readonly founding: FoundingRecord | null;
+  readonly bootstrap: BootstrapRecord | null;
   /** The newest known members. */
   readonly members: readonly Member[];
   /** The highest cluster version that is known to be committed. */
@@ -225,16 +225,16 @@ export class Identity {
    */
   static replace(
     dir: string,
-    { name, incarnation, founding, nowMs }: Replacement,
+    { name, incarnation, bootstrap, nowMs }: Replacement,
   ): { identity: Identity; lostPath: string } {
     const path = join(dir, IDENTITY_FILE);
-    const before = readableFounding(path);
+    const before = readableBootstrap(path);
     // Only `logId` is compared. If the cluster was recovered from another survivor, it has a new cluster id,
     // but it still continues this log.
-    if (before !== undefined && before.logId !== founding.logId) throw otherCluster(dir, before, founding);
+    if (before !== undefined && before.logId !== bootstrap.logId) throw otherCluster(dir, before, bootstrap);
     const lostPath = moveLostFiles(dir, storeFiles(dir), nowMs);
     const identity = new Identity(path, newRecord({ name, incarnation, bootId: readBootId() }), undefined);
-    identity.found(founding);
+    identity.bootstrapCluster(bootstrap);
     return { identity, lostPath };
   }
 
@@ -243,9 +243,9 @@ export class Identity {
     return this.#record.incarnation;
   }
 
-  /** Undefined before the cluster is founded. */
-  get founding(): FoundingRecord | undefined {
-    return this.#record.founding ?? undefined;
+  /** Undefined before the cluster is bootstrapped. */
+  get bootstrap(): BootstrapRecord | undefined {
+    return this.#record.bootstrap ?? undefined;
   }
 
   /** The newest known members, to find them after a restart. */
@@ -327,36 +327,36 @@ export class Identity {
   }
 
   /**
-   * Creates the logs of all shards and stores the founding record. Afterwards a missing log is an error. Must
+   * Creates the logs of all shards and stores the bootstrap record. Afterwards a missing log is an error. Must
    * be called before this process sends a message with its member id.
    *
    * @throws HoldfastError `FOREIGN` if the directory belongs to another cluster.
    */
-  found(founding: FoundingRecord): void {
+  bootstrapCluster(bootstrap: BootstrapRecord): void {
     if (this.#closed) throw new HoldfastError('CLOSED', `${this.#path}: closed`);
-    const before = this.#record.founding;
+    const before = this.#record.bootstrap;
     if (before !== null) {
-      if (before.clusterId === founding.clusterId) return;
-      throw otherCluster(dirname(this.#path), before, founding);
+      if (before.clusterId === bootstrap.clusterId) return;
+      throw otherCluster(dirname(this.#path), before, bootstrap);
     }
-    // The logs come first. After a crash in between, the identity has no founding record, and the unused logs
+    // The logs come first. After a crash in between, the identity has no bootstrap record, and the unused logs
     // are accepted and replaced. In the other order, the directory would look as if it had lost its logs.
-    const { logId, shards } = founding;
+    const { logId, shards } = bootstrap;
     for (let shard = 0; shard < shards; shard += 1) {
       LogFile.create(shardDirectory(dirname(this.#path), shard), { shard, clusterId: logId });
     }
-    const record = { ...this.#record, founding, members: founding.members, version: founding.version };
+    const record = { ...this.#record, bootstrap, members: bootstrap.members, version: bootstrap.version };
     writeRecord(this.#path, record);
     this.#record = record;
   }
 
   /**
-   * Stores the founding record of a recovery from a lost majority. The logs now belong to a new cluster,
+   * Stores the bootstrap record of a recovery from a lost majority. The logs now belong to a new cluster,
    * which accepts their losses, so an earlier call of {@link lose} no longer applies.
    */
-  refound(founding: FoundingRecord, members: readonly Member[]): void {
+  rebootstrap(bootstrap: BootstrapRecord, members: readonly Member[]): void {
     const { lost: _, ...before } = this.#record;
-    const record = { ...before, founding, members };
+    const record = { ...before, bootstrap, members };
     writeRecord(this.#path, record);
     this.#record = record;
   }
@@ -385,12 +385,12 @@ export class Identity {
     if (this.#closed) return;
     this.#closed = true;
     clearTimeout(this.#retry);
-    const { founding } = this.#record;
-    if (!clean || founding === null) return;
+    const { bootstrap } = this.#record;
+    if (!clean || bootstrap === null) return;
     try {
       if (readRecord(this.#path)?.incarnation !== this.incarnation) return;
       const dir = dirname(this.#path);
-      const ends = shardsOf(founding).map((shard) => readWatermark(shardDirectory(dir, shard)).position);
+      const ends = shardsOf(bootstrap).map((shard) => readWatermark(shardDirectory(dir, shard)).position);
       writeRecord(this.#path, { ...this.#record, ends, settledTerms });
     } catch (error) {
       if (shortageOf(error) === undefined) throw error;
@@ -398,12 +398,12 @@ export class Identity {
   }
 }
 
-const shardsOf = ({ shards }: FoundingRecord): number[] =>
+const shardsOf = ({ shards }: BootstrapRecord): number[] =>
   Array.from({ length: shards }, (_, shard) => shard);
 
 function newRecord(own: Pick<IdentityRecord, 'name' | 'incarnation' | 'bootId'>): IdentityRecord {
   const { name, incarnation, bootId } = own;
-  return { name, incarnation, founding: null, members: [], ends: [], bootId };
+  return { name, incarnation, bootstrap: null, members: [], ends: [], bootId };
 }
 
 function writeRecord(path: string, identity: IdentityRecord): void {
@@ -430,7 +430,7 @@ function readRecord(path: string): IdentityRecord | undefined {
   try {
     file = JSON.parse(text);
   } catch {
-    throw beyondRepair(`${path}, offset 0: the identity of the peer is damaged, it is not JSON`);
+    throw beyondRepair(`${path}, offset 0: the identity of the peer is damaged, it is not valid JSON`);
   }
   if (file?.checksum !== checksumOf(file?.format, file?.identity)) {
     throw beyondRepair(`${path}, offset 0: the identity of the peer is damaged, its checksum is wrong`);
@@ -439,9 +439,9 @@ function readRecord(path: string): IdentityRecord | undefined {
   return file.identity as IdentityRecord;
 }
 
-/** Returns the founding record in a data directory, or undefined if it has none. Changes no file. */
-export function readFounding(dir: string): FoundingRecord | undefined {
-  return readRecord(join(dir, IDENTITY_FILE))?.founding ?? undefined;
+/** Returns the bootstrap record in a data directory, or undefined if it has none. Changes no file. */
+export function readBootstrap(dir: string): BootstrapRecord | undefined {
+  return readRecord(join(dir, IDENTITY_FILE))?.bootstrap ?? undefined;
 }
 
 /** Returns the name of the peer in a data directory, or undefined if it has no identity. Changes no file. */
@@ -451,7 +451,7 @@ export function readName(dir: string): string | undefined {
 
 /** The member of a data directory, as a process without the lock sees it. */
 export interface StoredIdentity extends Pick<Member, 'name' | 'id'> {
-  readonly founding: FoundingRecord;
+  readonly bootstrap: BootstrapRecord;
   readonly members: readonly Member[];
 }
 
@@ -462,16 +462,16 @@ export interface StoredIdentity extends Pick<Member, 'name' | 'id'> {
  */
 export function readIdentity(dir: string, options?: IdentityOptions): StoredIdentity | undefined {
   const record = readRecord(join(dir, IDENTITY_FILE));
-  if (!record?.founding) return undefined;
+  if (!record?.bootstrap) return undefined;
   if (options !== undefined) refuseForeign(dir, record, options);
-  const { name, incarnation, founding, members } = record;
-  return { name, id: memberIdOf(incarnation), founding, members };
+  const { name, incarnation, bootstrap, members } = record;
+  return { name, id: memberIdOf(incarnation), bootstrap, members };
 }
 
-/** Returns the founding record of an identity, or undefined if there is none that can be read. */
-function readableFounding(path: string): FoundingRecord | undefined {
+/** Returns the bootstrap record of an identity, or undefined if there is none that can be read. */
+function readableBootstrap(path: string): BootstrapRecord | undefined {
   try {
-    return readRecord(path)?.founding ?? undefined;
+    return readRecord(path)?.bootstrap ?? undefined;
   } catch (error) {
     // A lack of descriptors or memory is no damage. The file may be intact and belong to another cluster, and
     // its logs must then not be moved away.
@@ -483,7 +483,7 @@ function readableFounding(path: string): FoundingRecord | undefined {
 /**
  * Throws `CORRUPT` if `matters` returns true for any log, or for old files of {@link Identity.replace}. The
  * caller has found no identity that accounts for them. Such a directory must not pass for an empty one,
- * because its peer could then help to found a new, empty cluster.
+ * because its peer could then help to bootstrap a new, empty cluster.
  */
 function refuseLogs(dir: string, reason: string, matters: (log: string) => boolean): void {
   const logs = readdirSync(dir).filter((name) => shardName.test(name) || lostName.test(name));
@@ -500,7 +500,7 @@ function refuseUnfinishedRecovery(dir: string): void {
   const staging = join(dir, RECOVERY_STAGING);
   if (!existsSync(staging)) return;
   const text = `${staging} exists, so \`holdfast recover --rdb\` has not finished`;
-  throw new HoldfastError('IO', `${text}: repeat that command, or use an empty directory`);
+  throw new HoldfastError('IO', `${text}: rerun that command, or use an empty directory`);
 }
 
 /**
@@ -509,10 +509,10 @@ function refuseUnfinishedRecovery(dir: string): void {
  * down with writes in the page cache. The stored flag keeps this result until the peer has caught up, because
  * opening a log overwrites the boot id.
  */
-function isIncomplete(dir: string, { founding, incomplete }: IdentityRecord, bootId: string): boolean {
+function isIncomplete(dir: string, { bootstrap, incomplete }: IdentityRecord, bootId: string): boolean {
   const bootOf = (shard: number) =>
     unlessCorrupt(() => readWatermark(shardDirectory(dir, shard)))?.unsyncedBoot ?? bootId;
-  return incomplete || (founding !== null && shardsOf(founding).some((shard) => bootOf(shard) !== bootId));
+  return incomplete || (bootstrap !== null && shardsOf(bootstrap).some((shard) => bootOf(shard) !== bootId));
 }
 
 /**
@@ -520,14 +520,14 @@ function isIncomplete(dir: string, { founding, incomplete }: IdentityRecord, boo
  * only with its own watermark. It would not notice that both were replaced by an older copy of the shard's
  * directory.
  */
-function checkLogs(dir: string, { founding, ends, lost }: IdentityRecord, isLossy: boolean): void {
+function checkLogs(dir: string, { bootstrap, ends, lost }: IdentityRecord, isLossy: boolean): void {
   if (lost !== undefined && !isLossy) throw new HoldfastError('LOST_STATE', lost);
-  if (founding === null) {
+  if (bootstrap === null) {
     // A crash during the first start can leave logs that were never used.
     refuseLogs(dir, `${join(dir, IDENTITY_FILE)} belongs to no cluster`, (log) => LogFile.isUsed(log));
     return;
   }
-  for (const shard of shardsOf(founding)) checkLogEnd(shardDirectory(dir, shard), ends[shard]);
+  for (const shard of shardsOf(bootstrap)) checkLogEnd(shardDirectory(dir, shard), ends[shard]);
 }
 
 /** Throws `CORRUPT` if the log in `dir` is older than `end`, its end at the last clean shutdown. */
@@ -549,7 +549,7 @@ function reaches(position: LogPosition, end: LogPosition): boolean {
   return position.bytes > end.bytes || (position.bytes === end.bytes && position.crc === end.crc);
 }
 
-function otherCluster(dir: string, before: FoundingRecord, { clusterId }: FoundingRecord): HoldfastError {
+function otherCluster(dir: string, before: BootstrapRecord, { clusterId }: BootstrapRecord): HoldfastError {
   const reason = `belongs to cluster ${before.clusterId} already, not to ${clusterId}`;
   return new HoldfastError('FOREIGN', `${dir} ${reason}`);
 }
@@ -560,24 +560,24 @@ function isSingleStore({ members, incarnation }: IdentityRecord): boolean {
 }
 
 function refuseForeign(dir: string, record: IdentityRecord, options: IdentityOptions): void {
-  const { name, founding } = record;
+  const { name, bootstrap } = record;
   if (name !== options.name && !isSingleStore(record)) {
     const reason = options.isUnnamed
-      ? `but the option name is missing; set name (--name) to ${name}`
+      ? `but the name option is missing; set name (--name) to ${name}`
       : `not to ${options.name}; start a new peer with an empty directory, and it copies the data`;
     throw new HoldfastError('FOREIGN', `${dir} belongs to peer ${name}, ${reason}`);
   }
-  if (founding === null || options.expected === undefined) return;
+  if (bootstrap === null || options.expected === undefined) return;
   const { shards, copies, limits } = options.expected;
-  if (founding.shards !== shards) {
-    const reason = `belongs to a cluster with shards: ${founding.shards}, which cannot be changed to ${shards}`;
+  if (bootstrap.shards !== shards) {
+    const reason = `belongs to a cluster with shards: ${bootstrap.shards}, which cannot be changed to ${shards}`;
     throw new HoldfastError('FOREIGN', `${dir} ${reason}`);
   }
-  if (founding.copies !== copies) {
-    const reason = `belongs to a cluster with ${copiesText(founding.copies)}, which cannot be changed to ${copiesText(copies)}`;
+  if (bootstrap.copies !== copies) {
+    const reason = `belongs to a cluster with ${copiesText(bootstrap.copies)}, which cannot be changed to ${copiesText(copies)}`;
     throw new HoldfastError('FOREIGN', `${dir} ${reason}. Restore an RDB file into a new cluster instead`);
   }
-  const differing = limits && differingLimit(founding.limits, limits);
+  const differing = limits && differingLimit(bootstrap.limits, limits);
   if (differing !== undefined) {
     const { name, left, right } = differing;
     const reason = `belongs to a cluster with limits.${name}: ${left}, which cannot be changed to ${right}`;

@@ -11,7 +11,7 @@ import type {
 import { readBootId } from '../platform/system.js';
 import { entryOf } from '../raft/log.js';
 import { entryKindCode } from '../raft/native-log.js';
-import type { Entry, HardState, SnapshotMark } from '../raft/types.js';
+import type { Entry, EntryId, HardState } from '../raft/types.js';
 import { ByteReader } from './byte-cursor.js';
 import { checkEntryVersions, type VersionRange } from './entry-version.js';
 import { snapshotPath } from './snapshot-files.js';
@@ -43,8 +43,8 @@ export type LogRecord =
 /** The content of a log when it was read. */
 export interface LogContent {
   readonly hardState: HardState;
-  readonly mark: SnapshotMark;
-  /** The entries after the mark, in ascending order and without gaps. */
+  readonly base: EntryId;
+  /** The entries after the base, in ascending order and without gaps. */
   readonly entries: readonly Entry[];
   /** Bytes of an incomplete write at the end that were dropped. They were never acknowledged. */
   readonly droppedBytes: number;
@@ -76,7 +76,7 @@ export function contentOf({ packs, ...facts }: NativeLogContent, { dir, versions
   const entries: Entry[] = [];
   for (const pack of packs) {
     for (const reader = new ByteReader(pack); reader.remaining > 0; ) {
-      const index = facts.mark.index + entries.length + 1;
+      const index = facts.base.index + entries.length + 1;
       entries.push(
         entryOf({ index, term: reader.count(), kind: reader.u8(), data: reader.bytes(reader.u32()) }),
       );
@@ -87,6 +87,6 @@ export function contentOf({ packs, ...facts }: NativeLogContent, { dir, versions
 }
 
 /** Whether the snapshot exists that the log in `dir` continues. A log that starts at the first entry needs none. */
-export function hasSnapshot(dir: string, mark: SnapshotMark): boolean {
-  return mark.index === 0 || existsSync(snapshotPath(dir, mark));
+export function hasSnapshot(dir: string, base: EntryId): boolean {
+  return base.index === 0 || existsSync(snapshotPath(dir, base));
 }

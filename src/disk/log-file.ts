@@ -1,7 +1,7 @@
 /** Blocking access to the log of a shard, for the start of a store and for the tools that work on a stopped one. */
 import { native } from '../native/addon.js';
 import type { NativeLogFile, TestDevice, Watermark } from '../native/addon-disk.js';
-import type { LogIndex, SnapshotMark } from '../raft/types.js';
+import type { EntryId, LogIndex } from '../raft/types.js';
 import { onLogFiles } from './disk-errors.js';
 import { makeDirectory } from './durable-file.js';
 import {
@@ -64,7 +64,7 @@ export class LogFile {
         onLogFiles(() => file.takeContent()),
         location,
       );
-      onLogFiles(() => file.start(hasSnapshot(dir, content.mark), options.device));
+      onLogFiles(() => file.start(hasSnapshot(dir, content.base), options.device));
       return { ...content, log: new LogFile(file, options.device) };
     } catch (error) {
       file.abandon();
@@ -94,11 +94,11 @@ export class LogFile {
   }
 
   /** Records a durable snapshot. If the log does not continue it, all entries are removed (rule S3). */
-  setMark(mark: SnapshotMark): void {
-    onLogFiles(() => this.#native.setMark(mark, this.#device));
+  setBase(base: EntryId): void {
+    onLogFiles(() => this.#native.setBase(base, this.#device));
   }
 
-  /** Removes the segments that have only entries up to `index` and up to the mark. Infinity includes the newest one. */
+  /** Removes the segments that have only entries up to `index` and up to the base. Infinity includes the newest one. */
   compact(index: LogIndex): void {
     onLogFiles(() => this.#native.compact(index, this.#device));
   }

@@ -8,7 +8,7 @@ import { HoldfastError } from '../base/errors.js';
 import { native } from '../native/addon.js';
 import type { LogPosition } from '../native/addon-disk.js';
 import { openPrivateSync } from '../platform/private-files.js';
-import type { Entry, HardState, SnapshotMark } from '../raft/types.js';
+import type { Entry, EntryId, HardState } from '../raft/types.js';
 import { onLogFiles } from './disk-errors.js';
 import { fileError, makeDirectory, syncDirectory, writeAll } from './durable-file.js';
 import { contentOf, type LogLocation, nativeEntry } from './log-content.js';
@@ -18,7 +18,7 @@ import { SnapshotFiles } from './snapshot-files.js';
 export interface Salvaged {
   readonly hardState: HardState;
   /** The newest intact snapshot. */
-  readonly mark: SnapshotMark;
+  readonly base: EntryId;
   /** The entries after it. */
   readonly entries: readonly Entry[];
   /** How many bytes the log is known to have had after these entries. It may have had more. */
@@ -26,7 +26,7 @@ export interface Salvaged {
 }
 
 const COPY_BYTES = 1024 * 1024;
-const NO_SNAPSHOT: SnapshotMark = { index: 0, term: 0 };
+const NO_SNAPSHOT: EntryId = { index: 0, term: 0 };
 
 /**
  * Returns undefined if neither a snapshot nor the start of the log is left. Changes no log file and no snapshot.
@@ -40,18 +40,15 @@ export async function readSalvage(
 ): Promise<Salvaged | undefined> {
   const { dir } = location;
   if (!existsSync(dir)) return undefined;
-  const mark = await newestIntact(dir, isIntact);
-  const found = onLogFiles(() => native.logReadSalvage(location, mark, closedAt));
+  const base = await newestIntact(dir, isIntact);
+  const found = onLogFiles(() => native.logReadSalvage(location, base, closedAt));
   if (found === null) return undefined;
   const { hardState, entries } = contentOf(found.content, location);
-  return { hardState, mark, entries, missingBytes: found.missingBytes };
+  return { hardState, base, entries, missingBytes: found.missingBytes };
 }
 
-async function newestIntact(
-  dir: string,
-  isIntact: (path: string) => Promise<boolean>,
-): Promise<SnapshotMark> {
-  for (const { path, mark } of SnapshotFiles.open(dir).list()) if (await isIntact(path)) return mark;
+async function newestIntact(dir: string, isIntact: (path: string) => Promise<boolean>): Promise<EntryId> {
+  for (const { path, entryId: base } of SnapshotFiles.open(dir).list()) if (await isIntact(path)) return base;
   return NO_SNAPSHOT;
 }
 
@@ -63,7 +60,7 @@ async function newestIntact(
  */
 export function writeSalvage(
   location: LogLocation,
-  { hardState, mark, entries }: Salvaged,
+  { hardState, base, entries }: Salvaged,
   keptIn: string,
 ): void {
   try {
@@ -71,7 +68,7 @@ export function writeSalvage(
   } catch (error) {
     throw error instanceof HoldfastError ? error : fileError('rebuild the log in', location.dir, error);
   }
-  onLogFiles(() => native.logWriteSalvage(location, hardState, mark, entries.map(nativeEntry)));
+  onLogFiles(() => native.logWriteSalvage(location, hardState, base, entries.map(nativeEntry)));
 }
 
 function keepFiles(dir: string, keptIn: string): void {

@@ -2,21 +2,21 @@ import { randomUUID } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { removeLeftover } from '../platform/files.js';
-import type { SnapshotMark } from '../raft/types.js';
+import type { EntryId } from '../raft/types.js';
 import { fileError, makeDirectory } from './durable-file.js';
 
 /** A complete and durable snapshot file. */
 export interface SnapshotFile {
   readonly path: string;
-  readonly mark: SnapshotMark;
+  readonly entryId: EntryId;
 }
 
 const published = /^snapshot-([0-9]{1,16})-([0-9]{1,16})\.rdb$/;
 /** A draft, or the temporary file that replaces it once it is complete. */
 const leftOver = /^snapshot-[0-9]{1,16}-[0-9]{1,16}\.rdb\.[0-9]+\.tmp(\.[0-9a-zA-Z-]{36}\.tmp)?$/;
 
-/** Returns the path of the published snapshot with this mark, in the directory of a shard. */
-export function snapshotPath(dir: string, { index, term }: SnapshotMark): string {
+/** Returns the path of the published snapshot with this entry id, in the directory of a shard. */
+export function snapshotPath(dir: string, { index, term }: EntryId): string {
   return join(dir, `snapshot-${term}-${index}.rdb`);
 }
 
@@ -56,7 +56,7 @@ export class SnapshotFiles {
     try {
       return readdirSync(this.#dir)
         .flatMap((name) => this.#describe(name))
-        .sort((a, b) => b.mark.index - a.mark.index || b.mark.term - a.mark.term);
+        .sort((a, b) => b.entryId.index - a.entryId.index || b.entryId.term - a.entryId.term);
     } catch (error) {
       throw fileError('list', this.#dir, error);
     }
@@ -65,20 +65,20 @@ export class SnapshotFiles {
   #describe(name: string): SnapshotFile[] {
     const [, term, index] = published.exec(name) ?? [];
     if (term === undefined || index === undefined) return [];
-    return [{ path: join(this.#dir, name), mark: { index: Number(index), term: Number(term) } }];
+    return [{ path: join(this.#dir, name), entryId: { index: Number(index), term: Number(term) } }];
   }
 
   /** Returns a path for a new snapshot. Several drafts can be written at the same time. */
-  draftPath(mark: SnapshotMark): string {
+  draftPath(entryId: EntryId): string {
     this.#drafts += 1;
-    const path = `${this.path(mark)}.${this.#drafts}.tmp`;
+    const path = `${this.path(entryId)}.${this.#drafts}.tmp`;
     // A save would follow a symbolic link of this name (rule I8).
     removeLeftover(path);
     return path;
   }
 
-  /** Returns the path of the published snapshot with this mark. */
-  path(mark: SnapshotMark): string {
-    return snapshotPath(this.#dir, mark);
+  /** Returns the path of the published snapshot with this entry id. */
+  path(entryId: EntryId): string {
+    return snapshotPath(this.#dir, entryId);
   }
 }

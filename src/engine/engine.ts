@@ -12,7 +12,7 @@ import type { Sources } from '../commands/feeds/sources.js';
 import type { Bulk } from '../commands/variants.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
 import type { ReadHandle } from '../native/read-handle.js';
-import type { PeerRole } from '../net/handshake.js';
+import type { PeerKind } from '../net/handshake.js';
 import type { PeerCredentials } from '../net/tls.js';
 import type { ClusterMetrics } from '../status/metrics.js';
 import type { RespPort, StoreStatus } from '../status/status.js';
@@ -34,7 +34,7 @@ class MeteredReads<B extends Bulk> extends ReadOnlyCommands<B> {
 
 installMetered(MeteredReads.prototype);
 
-/** Synchronous reads from the memory of this process. See `Store.local` and `Store.leased`. */
+/** Synchronous reads from this process's memory. See `Store.local` and `Store.leased`. */
 export class StoreReads extends MeteredReads<string> {
   /** The same reads, with Buffers instead of strings. */
   readonly bytes: ReadOnlyCommands<Buffer>;
@@ -48,7 +48,7 @@ export class StoreReads extends MeteredReads<string> {
   }
 
   /**
-   * The greatest possible age of the data in milliseconds. 0 on a leader with a lease, Infinity if unknown.
+   * Returns an upper bound on data staleness in milliseconds: 0 on a leader with a lease, Infinity if unknown.
    *
    * @example
    * const isFresh = store.local.staleness() < 1_000;
@@ -80,7 +80,7 @@ export interface Attachment {
  * - `redis` has `remote`, and neither `status` nor `load`.
  */
 export interface Engine {
-  readonly kind: PeerRole | 'memory' | 'light-client' | 'redis';
+  readonly kind: PeerKind | 'memory' | 'light-client' | 'redis';
   /** Returns what runs the commands of the methods with promises. `bytes` selects Buffers instead of strings. */
   executor(bytes: boolean): Executor;
   /** Resolves when the store is ready. */
@@ -123,9 +123,9 @@ export interface Cluster {
   readonly hasLock: boolean;
   /** The option `copies`. */
   readonly copies?: number | undefined;
-  /** Whether this peer is connected to a working majority. With spread data, see the event `quorum`. */
+  /** Whether this peer is connected to a working majority. With partial replication, see the event `quorum`. */
   readonly hasQuorum: boolean;
-  /** With spread data: the other shards that have lost their majority. */
+  /** With partial replication: the other shards that have lost their majority. */
   readonly unavailableShards: readonly number[];
   /** The port to the shard worker, for the worker of the Redis clients. Undefined without the option `resp`. */
   readonly shardPort: MessagePort | undefined;
@@ -133,13 +133,13 @@ export interface Cluster {
   credentials(): PeerCredentials;
   /** Returns what `open()` waits for, and what to do. */
   reasonOfWaiting(): string;
-  /** Never rejects. */
-  metrics(): Promise<ClusterMetrics>;
+  /** Never rejects. Given a `status`, it never waits either: it skips the worker query and each shard's `data`. */
+  metrics(status?: StoreStatus): Promise<ClusterMetrics>;
   /** Sets the function that returns the metrics of this process to the others that share its directory. */
   shareMetrics(read: () => Promise<unknown>): void;
   /** Returns the metrics of those processes, as far as they reply in time. Never rejects. */
   siblingMetrics(): Promise<readonly unknown[]>;
-  /** Reports the port for Redis clients to the other peers. `undefined` withdraws it. */
+  /** Advertises the RESP server's address to the other peers. `undefined` withdraws it. */
   announceResp(resp: RespPort | undefined): void;
   /** Starts a snapshot of each shard, which shortens the log. */
   compactLogs(): void;

@@ -29,9 +29,9 @@ export interface LoadProgress {
   readonly totalKeys: number;
 }
 
-/** Options of `load`. */
+/** Options for `load`. */
 export interface LoadOptions extends SkipUnsupported {
-  /** Called while keys are added, and at the end. An exception ends the load. */
+  /** Called as keys are added and on completion. Throwing aborts the load. */
   onProgress?: (progress: LoadProgress) => void;
   /** Stops the load. Acknowledged keys remain. */
   signal?: AbortSignal;
@@ -41,11 +41,11 @@ export interface LoadOptions extends SkipUnsupported {
 export interface LoadResult extends Consistency {
   /** Number of loaded keys. Existing keys with the same names were replaced. */
   readonly keys: number;
-  /** Number of records that modules of Redis keep outside of values, such as search indexes. They are skipped. */
+  /** Number of auxiliary Redis module records, such as search indexes, that were skipped. */
   readonly moduleData: number;
-  /** The keys that `skipUnsupported` has left out. */
+  /** The keys skipped by `skipUnsupported`. */
   readonly unsupported: UnsupportedKeys;
-  /** Size of the file. */
+  /** Size of the file in bytes. */
   readonly bytes: number;
   /** Duration in milliseconds. */
   readonly durationMs: number;

@@ -2,12 +2,12 @@
 import type { Departure } from '../raft/configuration.js';
 import type { MemberId } from '../raft/types.js';
 import type {
+  PartialModeDone,
+  PartialModeRecovery,
+  PartialModeWaiting,
   RecoverShardsRequest,
-  SpreadDone,
-  SpreadRecovery,
-  SpreadWaiting,
   SurveyRequest,
-} from './spread-requests.js';
+} from './partial-requests.js';
 
 /** A request to the leader of shard 0. */
 export type MemberRequest =
@@ -27,7 +27,7 @@ export interface LeaveRequest extends Departure {
 }
 
 /** Makes the peer that receives it the only voter of a new cluster (section 2.17). It needs no leader. */
-export interface RecoverRequest extends SpreadRecovery {
+export interface RecoverRequest extends PartialModeRecovery {
   readonly action: 'recover';
   /** Whether to continue although the archive has newer writes (rule B6). */
   readonly ignoreArchive?: boolean | undefined;
@@ -70,7 +70,7 @@ type MemberAction =
     };
 
 /** The reply to a request that is complete. */
-export interface Done extends SpreadDone {
+export interface Done extends PartialModeDone {
   readonly done: true;
   /** The result of an upgrade. */
   readonly version?: number;
@@ -83,7 +83,7 @@ export interface Done extends SpreadDone {
 /** The state of a requested change. `reason`: why it has not been made yet. `hasBegun`: see {@link MemberChange}. */
 export type MemberReply =
   | Done
-  | ({ readonly done: false; readonly reason: string; readonly hasBegun?: boolean } & SpreadWaiting);
+  | ({ readonly done: false; readonly reason: string; readonly hasBegun?: boolean } & PartialModeWaiting);
 
 /** Ends the rollback window. `without`: names of members that need not be connected. */
 export interface UpgradeRequest {

@@ -9,8 +9,8 @@ import { parseAddress } from '../net/address.js';
 import { memberRows } from '../status/peers.js';
 import type { PeerStatus } from '../status/status.js';
 import type { Done, MemberChange, MemberReply, MemberRequest } from './member-requests.js';
-import { MoveWatch } from './spread/move-watch.js';
-import { recoverShards } from './spread-requests.js';
+import { MoveWatch } from './partial/move-watch.js';
+import { recoverShards } from './partial-requests.js';
 
 const ASK_EVERY_MS = 100;
 const BEGUN = { hasBegun: true };
@@ -70,16 +70,16 @@ function failureText(request: MemberRequest): string {
   return `${request.name} ${request.action === 'stop' ? 'cannot stop safely' : 'is unchanged'}`;
 }
 
-/** Options of {@link Members.recover}. */
+/** Options for {@link Members.recover}. */
 export interface RecoverOptions {
   /**
-   * With `copies`: the shards that have no copy left, and start again **without their keys**. A copy that returns later is
-   * discarded. Default: none, so such a shard makes the call reject.
+   * With `copies`: shards that have no surviving copy and should restart **without their keys**. A copy that reappears
+   * later is discarded. Default: none, so the call rejects if any shard has no copy left.
    */
   emptyShards?: readonly number[] | undefined;
   /**
-   * With `backup`: gives up the writes that the archive has and the survivor lacks. Default: false, so they make the call reject,
-   * as does an archive that this process cannot read.
+   * With `backup`: discard archived writes that the survivor does not have. Default: false, so the call rejects if the
+   * archive is ahead of the survivor or this process cannot read it.
    */
   ignoreArchive?: boolean | undefined;
 }
@@ -87,29 +87,31 @@ export interface RecoverOptions {
 /** The result of {@link Members.recover}. */
 export interface Recovery {
   /**
-   * Writes that were acknowledged in the last `stalenessMs` milliseconds before the recovery can be lost. This is the time
-   * since the survivor was last known to be current. Infinity if it is unknown.
+   * Writes that were acknowledged in the last `stalenessMs` milliseconds before the recovery may have been lost. This
+   * is the time since the survivor was last known to be up to date. Infinity if it is unknown.
    */
   readonly stalenessMs: number;
-  /** With `copies`: the shards that were recovered. Missing for other clusters. */
+  /** With `copies`: the shards that were recovered. Absent for other clusters. */
   readonly shards?: readonly RecoveredShard[];
 }
 
-/** A shard that continues after it has lost its majority. */
+/** A shard that was recovered after losing its majority. */
 export interface RecoveredShard {
   readonly shard: number;
-  /** Name of the process from which the shard continues. */
+  /** Name of the process whose copy the shard was recovered from. */
   readonly survivor: string;
-  /** Whether the shard has started again without keys. */
+  /** Whether the shard restarted empty. */
   readonly isEmpty: boolean;
   /** See {@link Recovery.stalenessMs}. */
   readonly stalenessMs: number;
-  /** Set if the copy may lack more than the last writes, with the reason. The archive or an RDB file may then be newer. */
+  /**
+   * Explains why the copy may be missing more than the latest writes. If set, the archive or an RDB file may be newer.
+   */
   readonly warning?: string;
 }
 
 /**
- * Makes the peer `name`, which `complete` asks, the only voter of a new cluster. With spread data, it recovers the shards
+ * Makes the peer `name`, which `complete` asks, the only voter of a new cluster. With partial replication, it recovers the shards
  * without a majority instead. Resolves when all of them have leaders.
  */
 export async function recoverOn(
@@ -126,13 +128,13 @@ export async function recoverOn(
 }
 
 /**
- * The members of a cluster. A member is a name with a vote. Every process can call these methods, and the leader
- * makes the changes. Each method resolves when the change is complete in all shards. If it is not after
- * `timeoutMs` (see {@link open}), it rejects with `TIMEOUT` and the reason, and can be called again. It rejects
- * with `ABORTED` if another change cancels it, as `remove` does with a waiting `add` of the same name.
+ * Lists and changes cluster membership. A member is a name that carries a vote. Any process can call these methods; the
+ * leader carries out the change, and the promise resolves once it is complete in every shard. After `timeoutMs` (see
+ * {@link open}) the call rejects with `TIMEOUT` and the reason, and is safe to retry. It rejects with `ABORTED` if
+ * another change supersedes it, for example when `remove` cancels a pending `add` of the same name.
  *
- * With `copies`, a change is complete when all of its shards have moved, which can take minutes. Then `timeoutMs` limits
- * only the time without progress. The event `move` and {@link Store.status} show the progress.
+ * With `copies`, a change completes only after the affected shards have moved, which can take minutes, so `timeoutMs`
+ * only limits how long it may stall. The `move` event and {@link Store.status} report progress.
  */
 export class Members {
   readonly #list: () => Promise<readonly PeerStatus[]>;
@@ -160,8 +162,8 @@ export class Members {
   }
 
   /**
-   * Returns all members and the connected replicas, as this process knows them. Does not need a majority.
-   * A member with a new process that cannot vote yet has `hasVote: false`, and the reason in `waitsFor`.
+   * Returns all members and connected replicas known to this process. Does not need a majority. A member whose new
+   * process cannot vote yet has `hasVote: false`, and the reason in `waitsFor`.
    *
    * @example
    * for (const { name } of await store.members.list()) console.log(name);
@@ -171,9 +173,9 @@ export class Members {
   }
 
   /**
-   * Adds a member. The process with this name gets the vote when it has copied the data. It can be started
-   * before or after this call. `address`: where the others reach it, if it is not connected yet.
-   * If the call rejects with `TIMEOUT` because the process does not run, the name stays a member until you {@link remove} it.
+   * Adds a member. The process with this name, which may start before or after the call, becomes a voter once it has
+   * copied the data. `address` tells the peers where to reach it if it is not connected yet. If the call rejects with
+   * `TIMEOUT` because the process is not running, the name remains a member until you {@link remove} it.
    *
    * @example
    * await store.members.add('d', '10.0.0.4:7600');
@@ -183,21 +185,22 @@ export class Members {
   }
 
   /**
-   * Makes a member of a running process that has no vote. Unlike {@link add}, it changes nothing until the process
-   * has copied the data. Rejects with `NOT_ALLOWED` for a process with `replica: true`.
+   * Promotes a running non-voter to a member. Unlike {@link add}, it changes nothing until the process has copied the
+   * data. Rejects with `NOT_ALLOWED` for a process with `replica: true`.
    *
    * @example
-   * await store.members.promote('d'); // d runs already, and has no vote yet
+   * await store.members.promote('d'); // d is already running as a non-voter
    */
   promote(name: string): Promise<void> {
     return this.#change({ action: 'promote', name });
   }
 
   /**
-   * Removes a member. If its process runs, it continues as a spare. Rejects with `NOT_ALLOWED` for the last member.
+   * Removes a member. If its process is still running, it continues as a spare. Rejects with `NOT_ALLOWED` for the last
+   * member.
    *
-   * Resolves to whether this process knew a member with this name before the call. `false` means a wrong name, or that an earlier
-   * call has removed the member. That is no error, because the call must be repeatable after a `TIMEOUT`.
+   * Resolves to whether this process knew of the member before the call. `false` means the name is wrong or the member
+   * was already removed. This is not an error, so the call is safe to retry after a `TIMEOUT`.
    *
    * @example
    * if (!(await store.members.remove('d'))) console.warn('no member is named d');
@@ -208,7 +211,7 @@ export class Members {
   }
 
   /**
-   * Passes the vote of member `name` to the running process `by` in a single step, so that the number of votes
+   * Transfers the vote from member `name` to the running process `by` in a single step, so that the number of voters
    * never changes. Rejects with `NOT_FOUND` if `name` is not a member, and with `NOT_ALLOWED` if `by` already is.
    *
    * @example
@@ -219,20 +222,21 @@ export class Members {
   }
 
   /**
-   * After a majority of the voters is permanently lost, continues as a new cluster with the data of this peer, without
-   * stopping it. This peer becomes the only voter. Processes that wait in `open()` then join, and get their votes. Other
-   * survivors are faulted with `LOST_STATE`, and join when they are opened again.
+   * Recovers from the permanent loss of a majority by forming a new cluster from this peer's data, without a restart.
+   * This peer becomes the only voter. Processes waiting in `open()` then join and become voters. Other survivors fault
+   * with `LOST_STATE`, and join when they are reopened.
    *
-   * **The last acknowledged writes can be lost.** If the other voters are only cut off, both sides accept writes until they
-   * meet again. The writes of the other side are then lost. So an operator decides this, never a timer.
+   * **The latest acknowledged writes may be lost.** If the other voters are merely partitioned away, both sides accept
+   * writes until they reconnect, and the other side's writes are then lost. Leave this decision to an operator, never
+   * to a timer.
    *
-   * With `copies`, any process can call this, once all survivors run. It recovers only the shards that have lost their majority,
-   * each from its newest reachable copy. No survivor is faulted, and each keeps its other shards.
+   * With `copies`, call this from any process once all survivors are running. Only shards that lost their majority are
+   * recovered, each from its newest reachable copy. Survivors do not fault, and keep their other shards.
    *
-   * @throws TypeError at once, for an unknown or invalid option.
+   * @throws TypeError synchronously for an unknown or invalid option.
    * @throws HoldfastError `HAS_QUORUM` if a majority is connected; `NOT_READY` if this peer has not caught up;
-   * `NOT_ALLOWED` for a replica without `copies`, and with the shards that have no copy left;
-   * `ARCHIVE` if the archive of the option `backup` has newer writes, or cannot be read.
+   * `NOT_ALLOWED` for a replica without `copies`, or if shards have no copy left (the error lists them); `ARCHIVE` if
+   * the backup archive has newer writes, or cannot be read.
    * @example
    * const { stalenessMs } = await store.members.recover();
    * console.log(`writes of the last ${stalenessMs} ms may be lost`);

@@ -5,10 +5,10 @@ import type { Engine } from './engine.js';
 /** What a call needs, with the reason why a store on Redis lacks it and what to use instead. */
 const LACKS_OF_REDIS = {
   reads: 'has no synchronous reads; use its methods with promises',
-  data: 'has no copy of the data and no shards; `holdfast rdb save` saves the data of Redis',
-  peers: 'has no peers or members; manage the servers with the tools of Redis',
+  data: "has no copy of the data and no shards; `holdfast rdb save` saves a Redis server's data",
+  peers: "has no peers or members; manage the servers with Redis's own tools",
   load: 'cannot load files; use restoreRdb()',
-  syncs: 'cannot wait for the disks of the servers; send WAITAOF on the connection of the writes',
+  syncs: "cannot wait for the servers' disks; send WAITAOF on the connection that made the writes",
   changes: 'has no history of changes; subscribe to keyspace notifications',
 } as const;
 

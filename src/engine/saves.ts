@@ -4,19 +4,20 @@ import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from '../rd
 import { checkVersion, needsNewerVersion } from '../rdb/save.js';
 import type { LocalData } from './engine.js';
 
-/** Options of `Store.save`. */
+/** Options for `Store.save`. */
 export interface StoreSaveOptions extends SaveOptions {
   /**
-   * Only with `copies`: saves the shards that this process holds as they are, also without a majority. They can lack the
-   * last writes. It copies the other shards from their leaders, and leaves out those without a majority: see
-   * `missingShards` in the result. Such a file replaces no existing one: the call rejects with `NOT_EMPTY`. Default: false.
+   * Only with `copies`: save the shards this process hosts as they are, even without a majority, so the latest writes
+   * may be missing. Other shards are fetched from their leaders, or skipped if they have no majority: see
+   * `missingShards` in the result. A file with missing shards never overwrites an existing file; the call rejects with
+   * `NOT_EMPTY`. Default: false.
    */
   stale?: boolean | undefined;
 }
 
 /** The result of `Store.save`. */
 export interface StoreSaveResult extends SaveResult, Consistency {
-  /** With `copies` and the option `stale`: the greatest possible age of a shard in milliseconds, when it was saved. */
+  /** With `copies` and `stale`: an upper bound on how stale any shard was when it was saved, in milliseconds. */
   readonly stalenessMs?: number;
 }
 

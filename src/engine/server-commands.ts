@@ -15,25 +15,27 @@ import { refusalOf } from './refusals.js';
 
 const TIMEOUT_MS = 10_000;
 
-/** Options of `waitaof`. */
+/** Options for `waitaof`. */
 export interface WaitaofOptions {
-  /** Whether to wait for the disk of this peer. For a light client, that is the peer which serves it. Default: true. */
+  /**
+   * Whether to wait for this peer's disk. For a light client, this means the peer it is connected to. Default: true.
+   */
   local?: boolean | undefined;
   /** The number of other peers to wait for. Default: 0. */
   peers?: number | undefined;
-  /** Milliseconds after which the call returns the numbers that were reached, at least 1. Default: 10,000. */
+  /** Milliseconds to wait before returning the counts reached so far, at least 1. Default: 10,000. */
   timeoutMs?: number | undefined;
 }
 
-/** The disks that have synced the earlier writes. */
+/** The result of `waitaof`: which peers have synced the preceding writes to disk. */
 export interface SyncedCopies {
-  /** Whether the disk of this peer has. */
+  /** Whether this peer has synced the writes. */
   local: boolean;
-  /** The number of other peers that have. */
+  /** How many other peers have synced the writes. */
   peers: number;
 }
 
-/** The commands of a store that run outside of its log. Transactions and scripts cannot contain them. */
+/** Store commands that bypass the log. Transactions and scripts cannot contain them. */
 export abstract class ServerCommands extends AsyncCommands<string> {
   readonly #kind: Engine['kind'];
 
@@ -47,13 +49,13 @@ export abstract class ServerCommands extends AsyncCommands<string> {
   abstract connectClient(): Promise<Duplex>;
 
   /**
-   * Waits until disks have synced all acknowledged writes, and returns which have. After `timeoutMs`, these can be fewer
-   * than requested. Only peers with `dir` and the default `fsync: 'always'` count. If all members have these
+   * Waits until all acknowledged writes are synced to disk, and returns `{local, peers}`. On timeout, the counts may be
+   * lower than requested. Only peers with `dir` and the default `fsync: 'always'` count. If all members have these
    * options, a majority has already synced each acknowledged write. A restricted user also needs `DBSIZE`.
    *
    * Redis: `WAITAOF`.
    * @throws HoldfastError `ERR` on a peer with `fsync: 'everysec'`, and for `local` on a peer without `dir`;
-   * `NOT_SUPPORTED` on Redis; the errors of a read.
+   * `NOT_SUPPORTED` on Redis; any read error.
    * @example
    * const { local, peers } = await store.waitaof({ peers: 1 });
    * if (!local || peers < 1) throw new Error('the payment is not on two disks yet');

@@ -22,14 +22,14 @@ export interface ShardPosition
 /** The result of `store.upstream.status()`. */
 export interface UpstreamStatus {
   /**
-   * The work of this process. `receiving` and `loading` are the steps of a full copy. `detached`: this process
-   * has no connection. Either `peer` has it, or following has stopped.
+   * This process's replication state. `receiving` and `loading` are the phases of a full sync. `detached` means this
+   * process is not connected: either `peer` holds the connection, or following has stopped.
    */
   readonly state: 'connecting' | 'receiving' | 'loading' | 'streaming' | 'detached';
   /** Address of the server. */
   readonly host: string;
   readonly port: number;
-  /** Name of the peer that has applied the last commands. */
+  /** Name of the peer that applied the most recent commands. */
   readonly peer: string;
   /** Whether the store refuses writes. */
   readonly isReadOnly: boolean;
@@ -39,13 +39,13 @@ export interface UpstreamStatus {
   readonly offset: number;
   /** Unix time of the last batch in milliseconds, or 0. An idle server sends a `PING` every 10 seconds. */
   readonly appliedAtMs: number;
-  /** While streaming: bytes that are not committed yet. The offset of the server is read once a second. */
+  /** While streaming: bytes that are not committed yet. The server's offset is polled once a second. */
   readonly lagBytes?: number;
-  /** During a full copy: the received or loaded bytes of the RDB file, and its size if that is known. */
+  /** During a full sync: how many bytes of the RDB file have been received or loaded, and its size if known. */
   readonly progress?: { readonly bytes: number; readonly totalBytes: number | undefined };
-  /** Records of modules, such as search indexes, that the last full copy of this process has skipped. Absent if none. */
+  /** Number of module records, such as search indexes, skipped by this process's last full sync. Absent if none. */
   readonly moduleData?: number;
-  /** Why this process reconnects or has stopped. */
+  /** Why this process is reconnecting or has stopped. */
   readonly error?: { readonly code: string; readonly message: string };
 }
 
@@ -65,7 +65,7 @@ export function earliestOf(positions: readonly (ShardPosition | undefined)[]): S
   return first && { ...first, isComplete };
 }
 
-/** Returns the status in the memory of this process, or `undefined` if the keyspaces follow no server. */
+/** Returns the status in this process's memory, or `undefined` if the keyspaces follow no server. */
 export function storedStatus(keyspaces: readonly number[]): UpstreamStatus | undefined {
   const earliest = earliestOf(keyspaces.map((id) => decodePosition(native.upstreamPosition(id))));
   if (earliest === undefined) return undefined;

@@ -1,4 +1,4 @@
-/** `holdfast/console`: a page in the browser that shows the keys, the cluster and the activity of a store. */
+/** `holdfast/console`: a web UI for a store's keys, cluster state and activity. */
 import cluster from 'node:cluster';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { digestOf } from '../base/digest.js';
@@ -21,7 +21,7 @@ export type { ConsoleHandlerOptions, ConsoleOptions, ServeConsoleOptions } from 
 
 const VALID_TOKEN = /^[\w.~-]{16,}$/;
 
-/** A request listener of `node:http`, a middleware of Express, and a hook or a route handler of Fastify. */
+/** Works as a `node:http` request listener, Express middleware, or a Fastify hook or route handler. */
 export interface ConsoleHandler<Request = IncomingMessage> {
   (
     request: Request,
@@ -29,7 +29,7 @@ export interface ConsoleHandler<Request = IncomingMessage> {
     next?: () => unknown,
   ): void;
   /**
-   * Ends the requests of open pages, which would delay the `close()` of the HTTP server. Never rejects.
+   * Closes long-lived requests from open console pages, which would delay the HTTP server's `close()`. Never rejects.
    *
    * @example
    * const { consoleHandler } = await import('holdfast/console');
@@ -41,11 +41,11 @@ export interface ConsoleHandler<Request = IncomingMessage> {
 
 /** A console with its own port. */
 export interface ConsoleServer extends AsyncDisposable {
-  /** The address for the browser. It contains the token, so treat it like a password. */
+  /** The URL to open in a browser. It contains the token, so treat it like a password. */
   readonly url: string;
   readonly port: number;
   /**
-   * Closes the port and all connections. Never rejects. It does not close the store.
+   * Stops listening and closes all connections, leaving the store open. Never rejects.
    *
    * @example
    * const { serveConsole } = await import('holdfast/console');
@@ -63,11 +63,12 @@ function healthOf(store: Store | Health): Health {
 }
 
 /**
- * Returns a handler that serves the console in the HTTP server of an application. To see the cluster while `open()` still
- * waits for a majority, pass the `Health` of the option `health` instead of the store.
+ * Returns a handler that serves the console from your own HTTP server. To inspect the cluster while `open()` is still
+ * waiting for a majority, pass the `Health` object from the `health` option instead of the store.
  *
  * With Express, write `app.use('/admin/store', handler)`. With Fastify, set `basePath`, and write
- * `app.all('/admin/store*', handler)`. For other paths the handler calls `next`, and without `next` it replies with 404.
+ * `app.all('/admin/store*', handler)`. For other paths the handler calls `next`, and without `next` it replies with
+ * 404.
  *
  * @throws TypeError if `authorize` is missing, or for an unknown or invalid option.
  * @example
@@ -109,11 +110,11 @@ export function consoleHandler<Request = IncomingMessage>(
 /**
  * Serves the console on its own port, protected by a token. `store` can be a `Health`, as for `consoleHandler`.
  *
- * Processes that share a `dir`, such as the workers of PM2, can all call it with the same `port`. They get the same `url`.
- * One of them serves the console, and another one takes over when it exits.
+ * Processes that share a `dir`, such as the workers of PM2, can all call it with the same `port`. They get the same
+ * `url`. One of them serves the console, and another one takes over when it exits.
  *
- * @throws TypeError or RangeError at once, for an unknown or invalid option.
- * @throws HoldfastError `IO` if the port cannot be used. Its `cause` is the error of the system, such as `EADDRINUSE`.
+ * @throws TypeError or RangeError synchronously for an unknown or invalid option.
+ * @throws HoldfastError `IO` if the port cannot be used. Its `cause` is the system error, such as `EADDRINUSE`.
  * @example
  * const { serveConsole } = await import('holdfast/console');
  * const { url } = await serveConsole(store, { port: 7380 });

@@ -1,4 +1,4 @@
-/** The entry point `holdfast/ioredis`: ioredis clients that use a store of this process, without a port. */
+/** The `holdfast/ioredis` entry point: connects ioredis clients to an in-process store, with no TCP port. */
 import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { Redis, type RedisOptions } from 'ioredis';
@@ -13,7 +13,7 @@ import {
 } from '../store/clients/store-clients.js';
 import type { Store } from '../store/store.js';
 
-/** The options that connect an ioredis client to a store. Their types fit ioredis 5 and 6. */
+/** The options that connect an ioredis client to a store. Compatible with ioredis 5 and 6. */
 export interface StoreConnectionOptions {
   /** Opens the connections. With it, ioredis ignores `host`, `port` and `path`. */
   readonly Connector: new (
@@ -24,11 +24,12 @@ export interface StoreConnectionOptions {
 }
 
 /**
- * Returns a client of the installed ioredis, version 5 or 6, for a store. Its connection is a stream in memory, and
- * its commands run on this thread. For a light client, the connection is a socket to one of its addresses.
+ * Creates an ioredis client for a store, using your installed ioredis (version 5 or 6). The connection is an in-memory
+ * stream, and commands run on the calling thread. For a light client, it is a socket to one of the configured
+ * addresses.
  *
- * `duplicate()` opens another connection to the store. `store.close()` finishes the pending commands of all clients, and then
- * ends them.
+ * `duplicate()` opens another connection to the store. `store.close()` drains every client's pending commands and then
+ * disconnects the clients.
  *
  * @param options - Options of ioredis, such as `keyPrefix`. `host`, `port` and `path` are ignored.
  * @throws TypeError if `store` is not a store, or if `options` is not an object, for example a URL.
@@ -64,7 +65,8 @@ function yieldAfterEnd(client: Redis, store: Store): Redis {
 
 /**
  * Returns connection options for libraries that create their own ioredis clients, such as
- * `new Queue('mail', { connection: redisOptions(store) })`. The clients connect and end as those of {@link createRedis}.
+ * `new Queue('mail', { connection: redisOptions(store) })`. The clients connect and disconnect like those from
+ * {@link createRedis}.
  *
  * @throws TypeError if `store` is not a store.
  * @example

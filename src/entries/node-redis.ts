@@ -1,9 +1,9 @@
 /**
- * The entry point `holdfast/node-redis`: node-redis clients that use a store of this process, without a port.
+ * The entry point `holdfast/node-redis`: connects node-redis clients to an in-process store, with no TCP port.
  *
- * node-redis has no option for a custom connection, but passes its option `socket` to `net.connect`. That function hands
- * the options to the constructor of `stream.Duplex`, which calls `construct` with the new socket. So the options alone can
- * make one socket read from and write to a store, and neither `node:net` nor node-redis needs a patch.
+ * node-redis has no option for a custom connection, but passes its option `socket` to `net.connect`. That function
+ * hands the options to the constructor of `stream.Duplex`, which calls `construct` with the new socket. So the options
+ * alone can make one socket read from and write to a store, and neither `node:net` nor node-redis needs a patch.
  */
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -30,17 +30,17 @@ const MISPLACED = { toString: refuseMisplaced, startsWith: refuseMisplaced };
 
 function refuseMisplaced(): never {
   throw new TypeError(
-    'pass socketOptions(store) as the option socket: createClient({ socket: socketOptions(store) })',
+    'pass socketOptions(store) as the socket option: createClient({ socket: socketOptions(store) })',
   );
 }
 
-/** The option `socket` that connects a client of node-redis 4.7, 5 or 6 to a store. */
+/** The `socket` option that connects a node-redis 4.7, 5 or 6 client to a store. */
 export interface StoreSocketOptions {
   /** Always 0, on which no server can listen. */
   readonly port: number;
-  /** With it, node-redis 5 and 6 refuse a forgotten `rediss://` address. */
+  /** Makes node-redis 5 and 6 reject a leftover `rediss://` URL. */
   readonly tls: false;
-  /** Never finds an address, so that the socket does not use the network. */
+  /** Never resolves an address, which keeps the socket off the network. */
   readonly lookup: () => void;
   /** Connects a new socket to the store. */
   readonly construct: (done: () => void) => void;
@@ -49,12 +49,12 @@ export interface StoreSocketOptions {
 }
 
 /**
- * Returns the option `socket` for `createClient` of node-redis 4.7, 5 or 6. The connection is a
- * stream in memory, and its commands run on this thread. For a light client, the connection is a socket to one of its
- * addresses. Do not combine it with `url`, `socket.path` or `socket.tls`.
+ * Returns the `socket` option for `createClient` in node-redis 4.7, 5 or 6. The connection is an in-memory stream, and
+ * commands run on the calling thread. For a light client, the connection is a socket to one of its addresses. Do not
+ * combine it with `url`, `socket.path` or `socket.tls`.
  *
- * `duplicate()` opens another connection to the store. `store.close()` finishes the pending commands of all clients. Once
- * it has resolved, commands reject, and idle clients do not keep the process alive.
+ * `duplicate()` opens another connection to the store. `store.close()` drains every client's pending commands. Once it
+ * has resolved, commands reject, and idle clients do not keep the process alive.
  *
  * @throws TypeError if `store` is not a store.
  * @example

@@ -5,7 +5,7 @@
 
 import type { Shortage } from '../base/shortage.js';
 import type { NativeEntry } from '../raft/native-log.js';
-import type { HardState, SnapshotMark } from '../raft/types.js';
+import type { EntryId, HardState } from '../raft/types.js';
 
 /** Where the log of a shard is, and what its files must match. */
 export interface NativeLogLocation {
@@ -58,8 +58,8 @@ export interface NativeRecord<Entry = NativeNewEntry> {
 /** The content of a log. */
 export interface NativeLogContent {
   readonly hardState: HardState;
-  readonly mark: SnapshotMark;
-  /** The entries after the mark, each as `u64 term, u8 kind, u32 length, data`. */
+  readonly base: EntryId;
+  /** The entries after the base, each as `u64 term, u8 kind, u32 length, data`. */
   readonly packs: readonly Buffer[];
   readonly droppedBytes: number;
 }
@@ -87,7 +87,7 @@ export interface NativeLogFile {
   lastIndex(): number;
   start(hasSnapshot: boolean, device?: TestDevice): void;
   append(records: readonly NativeRecord[], device?: TestDevice): void;
-  setMark(mark: SnapshotMark, device?: TestDevice): void;
+  setBase(base: EntryId, device?: TestDevice): void;
   compact(index: number, device?: TestDevice): void;
   sync(device?: TestDevice): void;
   syncWatermark(device?: TestDevice): void;
@@ -100,7 +100,7 @@ export interface NativeLogFile {
 export interface NativeLogQueue {
   start(hasSnapshot: boolean): void;
   append(records: readonly NativeRecord[]): void;
-  setMark(mark: SnapshotMark): void;
+  setBase(base: EntryId): void;
   compact(index: number): void;
   /** Requests the event `finished`. */
   report(): void;
@@ -180,14 +180,14 @@ export interface NativeLogFiles {
   /** Returns the intact entries that continue `snapshot`. `closedAt` is the end of the log at the last clean shutdown. */
   logReadSalvage(
     location: NativeLogLocation,
-    snapshot: SnapshotMark,
+    snapshot: EntryId,
     closedAt: LogPosition | undefined,
   ): { readonly content: NativeLogContent; readonly missingBytes: number } | null;
   /** Replaces a log in one durable step. */
   logWriteSalvage(
     location: NativeLogLocation,
     hardState: HardState,
-    snapshot: SnapshotMark,
+    snapshot: EntryId,
     entries: readonly NativeNewEntry[],
   ): void;
 }

@@ -8,8 +8,8 @@ import type { NativeLogQueue } from './addon-disk.js';
 /** What does not change while a shard is open. */
 export interface NativeLogOptions extends Omit<Limits, 'replayBytesMax' | 'joinReplayBytesMin' | 'readsMax'> {
   readonly shard: number;
-  /** The state machine. Without one, entries may contain any bytes, and the host finishes each of them. */
-  readonly replica?: number;
+  /** The state machine. Without one, entries may contain any bytes, and the driver finishes each of them. */
+  readonly machine?: number;
   /** The id of this process. */
   readonly id: number;
   /** The newest snapshot. */
@@ -20,8 +20,8 @@ export interface NativeLogOptions extends Omit<Limits, 'replayBytesMax' | 'joinR
   readonly timeoutMs: number;
   /** P1: whether a power failure can remove acknowledged entries. */
   readonly isUnsynced: boolean;
-  /** H3: whether this process begins as a guest. */
-  readonly isGuest: boolean;
+  /** H3: whether this process begins as a non-host. */
+  readonly isNonHost: boolean;
   /** The cluster versions of this release. */
   readonly oldestVersion: number;
   readonly newestVersion: number;
@@ -46,7 +46,7 @@ export interface NativeExcerpt {
   readonly wallMs: number;
 }
 
-/** The log of one shard, with the commands of its host. Malformed bytes of a peer throw the code `PROTOCOL`. */
+/** The log of one shard, with the commands of its driver. Malformed bytes of a peer throw the code `PROTOCOL`. */
 export interface NativeShardLog extends NativeLog {
   /**
    * Copies the entries after `after` up to `until` for the archive, and ends early with the entry that reaches `bytesMax`.
@@ -57,7 +57,7 @@ export interface NativeShardLog extends NativeLog {
   recoverClock(now: number, stored: NativeGroupTime, isSameBoot: boolean): void;
   /** Reads the group clock of a leader, and returns a payload without requests. */
   emptyPayload(now: number, wallMs: number, isWallAccepted: boolean, isComparison: boolean): Buffer;
-  /** Queues or refuses the session runs in the body of a frame. Returns their session, or 0. */
+  /** Queues or refuses the session batches in the body of a frame. Returns their session, or 0. */
   proposal(from: number, body: Uint8Array): number;
   /** Asks another process to send its requests again. */
   refuse(sender: number): void;
@@ -77,16 +77,16 @@ export interface NativeShardLog extends NativeLog {
   withdraw(caller: number, ids: readonly number[]): void;
   takeAbandoned(): NativeAbandoned[];
   /** H3: changes the source of the outcomes, as soon as that is possible. Must be called between two entries. */
-  setGuest(now: number, isGuest: boolean): void;
+  setNonHost(now: number, isNonHost: boolean): void;
   /** H3: handles the outcomes of the entry at `index`, which a leader has sent. */
-  guestOutcomes(now: number, session: number, index: number, outcomes: Uint8Array): void;
+  nonHostOutcomes(now: number, session: number, index: number, outcomes: Uint8Array): void;
   /** X2: takes the outcomes of the requests in a loaded snapshot from its sessions, and follows its clocks. */
   snapshotLoaded(now: number, time: NativeGroupTime): void;
   /** The entry that was being executed is applied, with these outcomes. */
   finishEntry(now: number, outcomes: Uint8Array | undefined): void;
   /** D6: whether the last applied entry is a comparison. */
   isAtComparison(): boolean;
-  /** The host has seen the last applied entry, so its outcomes leave, and the next one can start. */
+  /** The driver has seen the last applied entry, so its outcomes leave, and the next one can start. */
   resume(now: number): void;
   setWriteRate(bytesPerMs: number): void;
   /** Returns the milliseconds from the proposal to the commit of each entry since the last call. */
@@ -95,7 +95,7 @@ export interface NativeShardLog extends NativeLog {
   evictNext(key: string): void;
 }
 
-/** The logs of all shards. After each {@link advance}, the host takes all frames, executing shards and reports. */
+/** The logs of all shards. After each {@link advance}, the driver takes all frames, executing shards and reports. */
 export interface NativeLogs {
   /** Returns a descriptor that becomes readable when a caller has requests, or when the disk has finished writes. Throws `IO`. */
   listen(): number;
@@ -113,7 +113,7 @@ export interface NativeLogs {
   continueSuspended(shard: number, now: number): void;
   /**
    * Handles the frames of `peer` from `start` on. Returns the position of the first one that is incomplete, malformed, of
-   * another kind, or that needs a decision of the host.
+   * another kind, or that needs a decision of the driver.
    */
   receive(now: number, peer: number, bytes: Uint8Array, start: number, end: number): number;
   /** Moves the requests of the callers into the sessions, as {@link advance} does first unless it `leavesRequests`. */
@@ -126,7 +126,7 @@ export interface NativeLogs {
   takeFrames(into: Buffer): number | Buffer;
   /** Returns the next shard that has left an entry to another thread, or -1. */
   nextExecuting(): number;
-  /** Returns the next shard at which the host has to look, or -1. */
+  /** Returns the next shard that needs the driver's attention, or -1. */
   nextReport(): number;
   /** Sends no entries or requests to these peers. */
   setCongested(peers: readonly number[]): void;
@@ -151,7 +151,7 @@ export interface NativeLogCaller {
     continues: boolean,
   ): void;
   /** F8: requests the outcome `reply` when reads from before the time `at` may run, or else `gone`. */
-  waitAsHolder(shard: number, id: number, at: number): void;
+  waitAsLeaseholder(shard: number, id: number, at: number): void;
   /** Wakes the shard worker, unless it has already taken the requests. */
   wake(): void;
   /** Copies blocks of replies to `into`, and returns their size. Returns a larger block itself. */
@@ -161,7 +161,7 @@ export interface NativeLogCaller {
 
 /** The functions that open them. `keyspace` is the first shard of the store. */
 export interface NativeReplicatedLog {
-  /** With `isStepped`, the log leaves each entry to the host and reads no real time, as a simulation needs it. */
+  /** With `isStepped`, the log leaves each entry to the driver and reads no real time, as a simulation needs it. */
   logsOpen(keyspace: number | undefined, isStepped: boolean): NativeLogs;
   logCallerOpen(keyspace: number, caller: number): NativeLogCaller;
 }

@@ -59,7 +59,7 @@ export interface UnsupportedKey {
 export interface UnsupportedKeys {
   /** Number of all such keys. */
   readonly count: number;
-  /** The first 100 of them, in the order of the file. */
+  /** The first 100 of them, in file order. */
   readonly keys: readonly UnsupportedKey[];
 }
 

@@ -13,13 +13,13 @@ export interface ReadCounts {
 /** `id` is that of a state machine. All of these functions also work while it executes an entry on another thread. */
 export interface NativeReadLease {
   /** Sets the end of the read lease in milliseconds of the lease clock, 0 for none. All threads see it at once. */
-  replicaSetReadLease(id: number, untilMs: number): void;
+  machineSetReadLease(id: number, untilMs: number): void;
   /** Marks the keys that the entry at `index` can change. */
-  replicaMark(id: number, index: number, payload: Uint8Array): void;
-  /** Marks all keys up to `index`, and drops the marks of later entries. */
-  replicaRestartMarks(id: number, index: number): void;
+  machineMarkDirty(id: number, index: number, payload: Uint8Array): void;
+  /** Marks all keys up to `index`, and drops the dirty keys of later entries. */
+  machineRestartDirtyKeys(id: number, index: number): void;
   /** Returns whether a read has needed a read lease since the last call. */
-  replicaTakeDemand(id: number): boolean;
+  machineTakeDemand(id: number): boolean;
   /** Returns the number of reads since the state machine was created. */
-  replicaReads(id: number): ReadCounts;
+  machineReads(id: number): ReadCounts;
 }

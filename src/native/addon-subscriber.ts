@@ -31,7 +31,7 @@ export interface NativeSubscriber {
   take(asPush: boolean, before?: number): Buffer | null;
   /**
    * Returns a RESP array with `[position, key]` for each change, and with the `[position]` of the next page. Without
-   * `after`, the page is empty. With spread data, the last position is followed by the numbers of the shards for which
+   * `after`, the page is empty. With partial replication, the last position is followed by the numbers of the shards for which
    * only `HOLDFAST.PAGE` on the leader returns further changes. Throws `POSITION_LOST`.
    */
   readChanges(pattern: Uint8Array, after: string | undefined): Buffer;

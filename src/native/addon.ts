@@ -12,6 +12,7 @@ import type { NativeBrowse } from './addon-browse.js';
 import type { CommandFact, KeyFlag } from './addon-commands.js';
 import type { NativeLogFiles } from './addon-disk.js';
 import type { NativeReplicatedLog } from './addon-log.js';
+import type { NativePartialMode } from './addon-partial.js';
 import type {
   NativeRdbCheck,
   NativeRdbCompose,
@@ -29,7 +30,6 @@ import type {
   UnsupportedKeys,
 } from './addon-rdb.js';
 import type { NativeReadLease } from './addon-read-lease.js';
-import type { NativeSpread } from './addon-spread.js';
 import type { NativeSubscribers } from './addon-subscriber.js';
 import type { CollectionLimits } from './collection-limits.js';
 import type { Joined } from './elements.js';
@@ -39,9 +39,9 @@ import { checkRuntime } from './runtime.js';
 
 export type * from './addon-rdb.js';
 
-/** A string stands for its UTF-8 bytes. */
+/** Binary-safe input. Strings are encoded as UTF-8. */
 export type Bytes = string | Uint8Array;
-/** An argument of a command. Numbers are converted to decimal text. */
+/** A command argument. Numbers are sent as decimal strings. */
 export type Argument = Bytes | number | bigint;
 
 /**
@@ -342,7 +342,7 @@ export interface Native
     NativeReadLease,
     NativeLogFiles,
     NativeReplicatedLog,
-    NativeSpread,
+    NativePartialMode,
     NativeSubscribers {
   /** Takes a snapshot for the attached Redis replicas. Returns `null` while another snapshot exists. */
   backlogSnapshot(ids: readonly number[]): NativeSnapshot | null;
@@ -355,7 +355,7 @@ export interface Native
   keyspaceCreate(limit?: NativeMemoryLimit, collections?: CollectionLimits): number;
   /**
    * Creates a handle for a keyspace, or for the keyspaces of a store in the order of its shards. Throws
-   * `CLOSED` if one of them does not exist. With `slots`, the reads of a `ReadHandle` throw `NOT_HELD` for other keys.
+   * `CLOSED` if one of them does not exist. With `slots`, the reads of a `ReadHandle` throw `NOT_LOCAL` for other keys.
    */
   attach(ids: readonly number[], mode: HandleMode, bytes: false, slots?: number[]): NativeHandle<string>;
   attach(ids: readonly number[], mode: HandleMode, bytes: true, slots?: number[]): NativeHandle<Buffer>;
@@ -412,26 +412,26 @@ export interface Native
   /** Returns the number of blocked clients of a keyspace, in all threads. */
   waiterCount(id: number): number;
   /**
-   * Creates a keyspace that only {@link Native.replicaApply} changes. `attach` accepts its id with all modes
+   * Creates a keyspace that only {@link Native.machineApply} changes. `attach` accepts its id with all modes
    * but `plain`. State machines with the same `sibling` share its memory limit.
    */
-  replicaCreate(limit?: NativeMemoryLimit, sibling?: number, collections?: CollectionLimits): number;
+  machineCreate(limit?: NativeMemoryLimit, sibling?: number, collections?: CollectionLimits): number;
   /**
    * Sets the seed of the hash function. All peers of a cluster use the same one. Must precede the first
    * entry.
    */
-  replicaHashBy(id: number, secret: string): void;
+  machineHashBy(id: number, secret: string): void;
   /** Sets the number of the shard, so that scripts refuse the keys of other shards. */
-  replicaSetShard(id: number, shard: number, shards: number): void;
+  machineSetShard(id: number, shard: number, shards: number): void;
   /** Closes a state machine and its keyspace. */
-  replicaClose(id: number): void;
+  machineClose(id: number): void;
   /** Frees the keys and the sessions of a state machine. */
-  replicaDrop(id: number): void;
+  machineDrop(id: number): void;
   /**
    * Applies the entry at `index`, `null` for one without requests. Returns the outcomes of the session `own`,
    * `null` for none. Returns `false` if another thread still executes the entry after `waitMs`.
    */
-  replicaApply(
+  machineApply(
     id: number,
     index: number,
     batch: Uint8Array | null,
@@ -439,28 +439,28 @@ export interface Native
     waitMs: number,
   ): Buffer | null | false;
   /** Wakes this thread through `socket` when the other thread has finished the entry. Returns the id of the waiter. */
-  replicaWakeAtEnd(id: number, socket: number, isRead?: boolean): number;
+  machineWakeAtEnd(id: number, socket: number, isRead?: boolean): number;
   /** Whether another thread still executes the entry. */
-  replicaIsExecuting(id: number, isRead?: boolean): boolean;
+  machineIsExecuting(id: number, isRead?: boolean): boolean;
   /** Returns the outcomes of an entry that another thread has executed, `null` for none. */
-  replicaCollect(id: number, isRead?: boolean): Buffer | null;
+  machineCollect(id: number, isRead?: boolean): Buffer | null;
   /** Returns the bytes of long requests of which parts are missing. */
-  replicaReceivedBytes(id: number): number;
+  machineReceivedBytes(id: number): number;
   /** What a snapshot contains besides the keys. */
-  replicaSave(id: number): NativeMachineState;
+  machineSave(id: number): NativeMachineState;
   /** The field `terms` of that state. Does not wait for an entry that another thread executes. */
-  replicaTerms(id: number): NativeMachineState['terms'];
+  machineTerms(id: number): NativeMachineState['terms'];
   /** Sets the state after the keys of a snapshot were loaded. */
-  replicaRestore(id: number, index: number, state: NativeMachineState): void;
+  machineRestore(id: number, index: number, state: NativeMachineState): void;
   /**
    * Sets the end of the lease in milliseconds of the lease clock, 0 for no lease. All threads see it at once.
    */
-  replicaSetLease(id: number, untilMs: number): void;
+  machineSetLease(id: number, untilMs: number): void;
   /** The digest of the last applied comparison (rule D6), as 16 hex digits. */
-  replicaComparedDigest(id: number): string;
+  machineComparedDigest(id: number): string;
   /** For the simulator: a digest of one of 64 slices of the keyspace of a state machine, as 32 hex digits. */
-  replicaDigestSlice(id: number, slice: number): string;
-  replicaSetReady(id: number, ready: boolean): void;
+  machineDigestSlice(id: number, slice: number): string;
+  machineSetReady(id: number, ready: boolean): void;
   /** The cluster versions that this release supports. See `native/src/version.rs`. */
   readonly clusterVersions: { readonly oldest: number; readonly newest: number };
   /** The lease clock in milliseconds, with a fraction. */
@@ -565,7 +565,7 @@ function loadAddon(): Native {
     const { message } = failure as Error;
     throw new HoldfastError(
       'NEEDS_PACKAGE',
-      `the addon of holdfast does not load: ${message}. ${HOW_TO_BUILD}`,
+      `the holdfast addon failed to load: ${message}. ${HOW_TO_BUILD}`,
       { cause: failure },
     );
   }

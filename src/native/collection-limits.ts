@@ -4,33 +4,34 @@
  */
 import { object, unknownNames, whole } from '../base/option-checks.js';
 
-/** Limits of compact encodings and of scripts, named like the options of Redis. All sizes are inclusive. */
+/** Limits for compact encodings and scripts, named after the Redis settings. All limits are inclusive. */
 export interface CollectionLimits {
-  /** Fields of a hash stored as a listpack, 0 to 32,767. Default: 512. */
+  /** Maximum fields in a listpack-encoded hash, 0 to 32,767. Default: 512. */
   readonly hashMaxListpackEntries: number;
-  /** Bytes of a field or value in such a hash, 0 to 16,384. Default: 64. */
+  /** Maximum bytes per field or value in a listpack-encoded hash, 0 to 16,384. Default: 64. */
   readonly hashMaxListpackValue: number;
-  /** Members of a set stored as an intset, 0 to 1,073,741,823. Default: 512. */
+  /** Maximum members in an intset-encoded set, 0 to 1,073,741,823. Default: 512. */
   readonly setMaxIntsetEntries: number;
-  /** Members of a set stored as a listpack, 0 to 32,767. Default: 128. */
+  /** Maximum members in a listpack-encoded set, 0 to 32,767. Default: 128. */
   readonly setMaxListpackEntries: number;
-  /** Bytes of a member of such a set, 0 to 16,384. Default: 64. */
+  /** Maximum bytes per member in a listpack-encoded set, 0 to 16,384. Default: 64. */
   readonly setMaxListpackValue: number;
-  /** Members of a sorted set stored as a listpack, 0 to 32,767. Default: 128. */
+  /** Maximum members in a listpack-encoded sorted set, 0 to 32,767. Default: 128. */
   readonly zsetMaxListpackEntries: number;
-  /** Bytes of a member of such a sorted set, 0 to 16,384. Default: 64. */
+  /** Maximum bytes per member in a listpack-encoded sorted set, 0 to 16,384. Default: 64. */
   readonly zsetMaxListpackValue: number;
   /** Size of a list node: -1 to -5 for 4, 8, 16, 32 or 64 KiB, or 1 to 32,767 elements. Default: -2. */
   readonly listMaxListpackSize: number;
-  /** Bytes of a HyperLogLog in the sparse encoding, 0 to 16,000. Default: 3,000. */
+  /** Maximum bytes in a sparse HyperLogLog, 0 to 16,000. Default: 3,000. */
   readonly hllSparseMaxBytes: number;
-  /** Bytes of a stream node, up to 1,048,576. 0 means 1,048,576. Default: 4,096. */
+  /** Maximum bytes per stream node, up to 1,048,576. 0 means 1,048,576. Default: 4,096. */
   readonly streamNodeMaxBytes: number;
-  /** Entries of a stream node, up to 32,767. 0 means no limit. Default: 100. */
+  /** Maximum entries per stream node, up to 32,767. 0 means no limit. Default: 100. */
   readonly streamNodeMaxEntries: number;
   /**
-   * The work after which a script fails with `SCRIPT_LIMIT`, in nominal milliseconds of 100,000 steps each. Its earlier
-   * writes remain. Values below 100 count as 100; 0 and values above the default count as the default. Default: 5,000.
+   * A script's execution budget, in nominal milliseconds of 100,000 steps each. A script that exceeds it fails with
+   * `SCRIPT_LIMIT`, and its earlier writes are not rolled back. Values below 100 count as 100; 0 and values above the
+   * default count as the default. Default: 5,000.
    */
   readonly luaTimeLimit: number;
 }
@@ -88,7 +89,9 @@ function checkLimit(name: Name, given: unknown): number {
   return whole(given, `limits.${name}`, min, max);
 }
 
-/** Checks the option `limits`, and adds the defaults. Throws a `TypeError` or `RangeError` with the name of the limit. */
+/**
+ * Checks the `limits` option, and adds the defaults. Throws a `TypeError` or `RangeError` with the name of the limit.
+ */
 export function checkLimits(given: unknown = {}): CollectionLimits {
   const limits = object(given, 'limits', "{ 'hash-max-listpack-entries': 512 }");
   unknownNames(limits, NAMES, 'limit');

@@ -73,7 +73,10 @@ export class ThreadLink<Own extends Functions<Own>, Other extends Functions<Othe
     try {
       if (this.#refusal !== undefined) throw copyError(this.#refusal);
       if (this.#pending.size >= this.#pendingMax)
-        throw new HoldfastError('BUSY', `${this.#pendingMax} calls wait for a busy thread; try again later`);
+        throw new HoldfastError(
+          'BUSY',
+          `${this.#pendingMax} calls are waiting for a busy thread; try again later`,
+        );
       this.#post({ id: ++this.#lastId, name, args }, ports);
       this.#pending.set(this.#lastId, reply);
     } catch (error) {

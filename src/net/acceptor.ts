@@ -195,7 +195,7 @@ function plainRefusalOf({ secret, tls }: PeerCredentials): Refusal | undefined {
     : ['FOREIGN', 'the port requires a secret, but the connection has none'];
 }
 
-/** Returns the reason for a failed TLS handshake on the port of the peers, if it shows that the two sides have different options. */
+/** Returns the reason for a failed TLS handshake on the peer port, if it shows that the two sides have different options. */
 function handshakeRefusal({ message }: Error, { secret, tls }: PeerCredentials): Refusal | undefined {
   if (secret !== undefined && WRONG_KEY.test(message)) return ['FOREIGN', SECRET_DIFFERS];
   if (tls === undefined && /unsupported.protocol/i.test(message))

@@ -34,16 +34,16 @@ export async function checkCanListen(address: string): Promise<void> {
 }
 
 /**
- * Calls `start`. If `isTakenOver`, calls it again for a while as long as the address is in use. The kernel closes the files of
+ * Calls `start`. If `isPromoted`, calls it again for a while as long as the address is in use. The kernel closes the files of
  * a killed process one after the other, so the lock of its directory can be free before its ports are.
  */
-export async function retryWhileInUse<T>(start: () => Promise<T>, isTakenOver: boolean): Promise<T> {
+export async function retryWhileInUse<T>(start: () => Promise<T>, isPromoted: boolean): Promise<T> {
   for (let attempt = 1; ; attempt++) {
     try {
       return await start();
     } catch (error) {
       const isInUse = isError(error) && codeOf(error.cause) === 'EADDRINUSE';
-      if (!isTakenOver || !isInUse || attempt === ATTEMPTS_MAX) throw error;
+      if (!isPromoted || !isInUse || attempt === ATTEMPTS_MAX) throw error;
     }
     await sleep(RETRY_MS);
   }

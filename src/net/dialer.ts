@@ -9,7 +9,7 @@ import { refuseForwarding } from './forwarding.js';
 import type { Hello } from './handshake.js';
 import { hostLookup } from './host-lookup.js';
 import { PathProbe } from './path-probe.js';
-import type { PeerConnection, PeerLinkHost } from './peer-link.js';
+import type { PeerConnection, PeerLinkDeps } from './peer-link.js';
 import { performHandshake } from './socket-handshake.js';
 import { sharedReading, withKeepAlive } from './socket-io.js';
 import { connectToPeer, fallbackAfter, type PeerCredentials } from './tls.js';
@@ -27,9 +27,9 @@ export interface DialerOwner {
   /** Whether another {@link PeerLink} is connected to this process, or about to be. */
   isTaken(claimed: Hello): boolean;
   /** Returns why a process that knows the secret is refused, or undefined if it is accepted. */
-  refusalFor(role: PeerConnection, hello: Hello): HoldfastError | undefined;
+  refusalFor(connectionKind: PeerConnection, hello: Hello): HoldfastError | undefined;
   /** The handshake succeeded. The callback must set another owner of the connection at once. */
-  onReady(role: PeerConnection, connection: Connection, hello: Hello): void;
+  onReady(connectionKind: PeerConnection, connection: Connection, hello: Hello): void;
   onFailed(error: HoldfastError): void;
 }
 
@@ -42,7 +42,7 @@ export class Dialer {
   /** See `LinkTarget.isLearned`. */
   isLearned = false;
   readonly #name: string;
-  readonly #host: PeerLinkHost;
+  readonly #host: PeerLinkDeps;
   readonly #owner: DialerOwner;
   readonly #probe = new PathProbe();
   readonly #lookup = hostLookup();
@@ -52,7 +52,7 @@ export class Dialer {
   #failures = 0;
 
   /** @param name - The name of the peer. A process with another name is refused, unless it runs on a copy of our directory. */
-  constructor(name: string, host: PeerLinkHost, owner: DialerOwner) {
+  constructor(name: string, host: PeerLinkDeps, owner: DialerOwner) {
     this.#name = name;
     this.#host = host;
     this.#owner = owner;
@@ -95,7 +95,7 @@ export class Dialer {
     attempt?.destroy();
   }
 
-  #connect(role: PeerConnection, address: Address, credentials: PeerCredentials): void {
+  #connect(connectionKind: PeerConnection, address: Address, credentials: PeerCredentials): void {
     const { limits } = this.#host;
     // See `Link.admitLocal`.
     const path = isSocketPath(address.host) ? address.host : undefined;
@@ -109,16 +109,16 @@ export class Dialer {
       credentials,
       checkForwarding: path === undefined && this.#host.refusesForwarding ? refuseForwarding : undefined,
       hello,
-      dial: role,
+      dial: connectionKind,
       label,
       timeoutMs: limits.linkHandshakeMs,
       leaveMs: limits.linkCloseMs,
       onHello: (claimed) => this.#receiveHello(hello, claimed, label),
-      accept: (_role, other) => this.#owner.refusalFor(role, other),
-      onReady: (connection, _role, other) => {
+      accept: (_connectionKind, other) => this.#owner.refusalFor(connectionKind, other),
+      onReady: (connection, _connectionKind, other) => {
         this.#attempt = undefined;
-        this.#owner.onReady(role, connection, other);
-        if (role === 'control') this.#connect('bulk', reached(), credentials);
+        this.#owner.onReady(connectionKind, connection, other);
+        if (connectionKind === 'control') this.#connect('bulk', reached(), credentials);
       },
       onLeaving: this.#host.onLeaving,
       onFailed: (error) => {
@@ -126,7 +126,7 @@ export class Dialer {
         this.#attempt = undefined;
         const fallback = fallbackAfter(error, credentials);
         if (fallback === undefined) this.#owner.onFailed(error);
-        else this.#connect(role, address, fallback);
+        else this.#connect(connectionKind, address, fallback);
       },
     });
     this.#attempt = attempt;
@@ -135,7 +135,7 @@ export class Dialer {
     this.#probe.start(address, isWaiting, () => {
       if (!isWaiting()) return;
       this.reset();
-      attempt.destroy(new HoldfastError('IO', `${label}: the network was cut`));
+      attempt.destroy(new HoldfastError('IO', `${label}: the network is partitioned`));
     });
   }
 
@@ -152,7 +152,7 @@ export class Dialer {
         return new HoldfastError(this.#host.isDiscovered ? REPLACED : 'FOREIGN', `expected ${label}`);
     }
     // After `auth`, the other side would replace its working connections by this one.
-    if (this.#owner.isTaken(claimed)) return new HoldfastError('IO', 'it is connected already');
+    if (this.#owner.isTaken(claimed)) return new HoldfastError('IO', 'it is already connected');
     this.#provedTo = claimed.incarnation;
     return undefined;
   }

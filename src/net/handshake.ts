@@ -1,8 +1,8 @@
 /**
  * Two processes exchange their identities. This module does no I/O.
  *
- *     dialer:   hello { role, hello }
- *     acceptor: hello { role, hello, reachedAt }
+ *     dialer:   hello { connectionKind, hello }
+ *     acceptor: hello { connectionKind, hello, reachedAt }
  *     dialer:   auth
  *     acceptor: auth
  *
@@ -36,9 +36,9 @@ import { SECRET_DIFFERS } from './tls.js';
 
 /** The identity and configuration of a process (rules I1 to I3). */
 export interface Hello {
-  /** 32 hexadecimal digits. All are zero before the cluster is founded. */
+  /** 32 hexadecimal digits. All are zero before the cluster is bootstrapped. */
   readonly clusterId: string;
-  /** See `FoundingRecord.historyId`. */
+  /** See `BootstrapRecord.historyId`. */
   readonly historyId?: string | undefined;
   readonly name: string;
   /** Where others can reach this process. Empty if it accepts no connections. */
@@ -55,14 +55,14 @@ export interface Hello {
   /** The option `copies`. Missing if each member holds all shards. */
   readonly copies?: number | undefined;
   readonly zone?: string | undefined;
-  readonly role: PeerRole;
+  readonly peerKind: PeerKind;
   /** Set if the process has `dir`. */
   readonly isDurable?: boolean | undefined;
   /** Set if the process has `dir` and `fsync: 'always'`. Only such a process counts for `WAITAOF`. */
   readonly syncsFirst?: boolean | undefined;
   /** Set if the process waits for the lock of a directory: the id of the process with the lock, and its own pid (rule W8). */
-  readonly waiting?: { readonly holder: number; readonly pid: number } | undefined;
-  /** Whether this process may have lost the data of a cluster. It never founds a new one. */
+  readonly waiting?: { readonly active: number; readonly pid: number } | undefined;
+  /** Whether this process may have lost the data of a cluster. It never bootstraps a new one. */
   readonly lostData: boolean;
   /** A digest of the option `peers`: the names and addresses, or the DNS name. All functions have the same digest. */
   readonly peersDigest: string;
@@ -87,8 +87,8 @@ export interface Served {
 
 /** What a process knows of its cluster. Two clusters that meet use it to decide which one continues (rule C16). */
 export interface ClusterFacts {
-  /** Unix time in milliseconds of the founding. */
-  readonly foundedAtMs: number;
+  /** When the cluster was bootstrapped, as Unix time in milliseconds. */
+  readonly bootstrappedAtMs: number;
   /** The ids of the last clusters that recoveries have replaced on the way to this one, the newest first. */
   readonly ancestors?: readonly string[];
   /** H13: set if the processes of ancestors can join this cluster with their data. */
@@ -104,15 +104,15 @@ export interface ClusterFacts {
 }
 
 /** `member`: may have a vote. `replica`: never has a vote. */
-export type PeerRole = (typeof PEER_ROLES)[number];
+export type PeerKind = (typeof PEER_KINDS)[number];
 
 /**
  * `control`: heartbeats, votes, reads and status. `bulk`: appends, requests and snapshots. `client`: the status, and
  * requests about members. `probe`: nothing, because the connection closes after the handshake.
  */
-export type ConnectionRole = (typeof ROLES)[number];
+export type ConnectionKind = (typeof CONNECTION_KINDS)[number];
 
-/** The cluster id before the cluster is founded, and the ids of a client. */
+/** The cluster id before the cluster is bootstrapped, and the ids of a client. */
 export const zeroId = '0'.repeat(32);
 
 /** Returns the identity of a client that is not a peer. */
@@ -126,7 +126,7 @@ export function clientHello(name: string): Hello {
     versions: { oldest: 0, newest: 0 },
     clusterVersion: 0,
     shards: 0,
-    role: 'replica',
+    peerKind: 'replica',
     lostData: false,
     peersDigest: '',
     limits: {},
@@ -142,8 +142,8 @@ export interface HandshakeOptions {
   /** Returns the bytes that identify the TLS connection. Called only with `secret`. */
   readonly channelBinding: () => Buffer;
   readonly hello: Hello;
-  /** The role of the connection, if this side dials. The acceptor receives it. */
-  readonly dial: ConnectionRole | undefined;
+  /** The kind of connection, if this side dials. The acceptor receives it. */
+  readonly dial: ConnectionKind | undefined;
   /** On the acceptor: the local IP address and port of its socket. */
   readonly reachedAt?: string | undefined;
 }
@@ -153,11 +153,11 @@ export interface HandshakeStep {
   /** The frame to send next. */
   readonly reply: Buffer | undefined;
   /** Set when the other side has proved its identity. */
-  readonly verified: { readonly role: ConnectionRole; readonly hello: Hello } | undefined;
+  readonly verified: { readonly connectionKind: ConnectionKind; readonly hello: Hello } | undefined;
 }
 
 interface HelloBody {
-  readonly role: ConnectionRole;
+  readonly connectionKind: ConnectionKind;
   /** Whether the sender has a secret to prove in `auth`. */
   readonly secret: boolean;
   readonly isSecretOptional?: boolean | undefined;
@@ -165,8 +165,8 @@ interface HelloBody {
   readonly hello: Hello;
 }
 
-const ROLES = ['control', 'bulk', 'client', 'probe'] as const;
-const PEER_ROLES = ['member', 'replica'] as const;
+const CONNECTION_KINDS = ['control', 'bulk', 'client', 'probe'] as const;
+const PEER_KINDS = ['member', 'replica'] as const;
 
 /** One side of a handshake. */
 export class Handshake {
@@ -211,7 +211,7 @@ export class Handshake {
     if (frame.body.length !== expected.length || !timingSafeEqual(frame.body, expected))
       throw new HoldfastError('FOREIGN', SECRET_DIFFERS);
     const reply = this.#isDialer ? undefined : this.#encodeAuth();
-    return { reply, verified: { role: this.#other.role, hello: this.#other.hello } };
+    return { reply, verified: { connectionKind: this.#other.connectionKind, hello: this.#other.hello } };
   }
 
   #receiveHello(frame: Frame): HandshakeStep {
@@ -219,8 +219,8 @@ export class Handshake {
       throw protocolError(`expected a hello frame, received a frame of kind ${frame.kind}`);
     const other = decodeJson(frame.body, HELLO_BODY, 'hello');
     const { dial, hello, isSecretOptional } = this.#options;
-    if (this.#isDialer && other.role !== dial)
-      throw protocolError(`a hello for the wrong role ${other.role}`);
+    if (this.#isDialer && other.connectionKind !== dial)
+      throw protocolError(`a hello for the wrong role ${other.connectionKind}`);
     this.#other = other;
     if (!other.secret && isSecretOptional) this.#secret = undefined;
     if (this.#secret === undefined ? other.secret && !other.isSecretOptional : !other.secret) {
@@ -229,16 +229,16 @@ export class Handshake {
       throw new HoldfastError('FOREIGN', `${has} has a secret, ${lacks} has none`);
     }
     return {
-      reply: this.#isDialer ? this.#encodeAuth() : this.#encodeHello(other.role),
+      reply: this.#isDialer ? this.#encodeAuth() : this.#encodeHello(other.connectionKind),
       verified: undefined,
     };
   }
 
-  #encodeHello(role: ConnectionRole): Buffer {
+  #encodeHello(connectionKind: ConnectionKind): Buffer {
     const { isSecretOptional, reachedAt, hello } = this.#options;
     const secret = this.#secret !== undefined;
     return encodeJson(FrameKind.hello, {
-      role,
+      connectionKind,
       secret,
       isSecretOptional,
       reachedAt,
@@ -270,7 +270,7 @@ const ID = shapeOf<string>((value) => typeof value === 'string' && /^[0-9a-f]{32
 const SHORT_STRING = shapeOf<string>((value) => typeof value === 'string' && value.length <= 255);
 
 const CLUSTER_FACTS = objectOf<ClusterFacts>({
-  foundedAtMs: count,
+  bootstrappedAtMs: count,
   ancestors: optional(listOf(string)),
   recovery: optional(FIRST_SHARD_RECOVERY),
   isServing: boolean,
@@ -292,10 +292,10 @@ const HELLO = objectOf<Hello>({
   shards: count,
   copies: optional(count),
   zone: optional(SHORT_STRING),
-  role: oneOf(...PEER_ROLES),
+  peerKind: oneOf(...PEER_KINDS),
   isDurable: optional(boolean),
   syncsFirst: optional(boolean),
-  waiting: optional(objectOf({ holder: count, pid: count })),
+  waiting: optional(objectOf({ active: count, pid: count })),
   lostData: boolean,
   peersDigest: SHORT_STRING,
   voters: optional(count),
@@ -306,7 +306,7 @@ const HELLO = objectOf<Hello>({
 });
 
 const HELLO_BODY = objectOf<HelloBody>({
-  role: oneOf(...ROLES),
+  connectionKind: oneOf(...CONNECTION_KINDS),
   secret: boolean,
   isSecretOptional: optional(boolean),
   reachedAt: optional(SHORT_STRING),

@@ -32,10 +32,10 @@ import { type Frame, FrameKind } from './codec/frame.js';
 import { encodeJson } from './codec/json-body.js';
 import type { Connection } from './connection.js';
 import { REACHED_ITSELF, REPLACED } from './dialer.js';
-import { type ConnectionRole, encodeRefusal, type Hello, zeroId } from './handshake.js';
+import { type ConnectionKind, encodeRefusal, type Hello, zeroId } from './handshake.js';
 import { type LinkLimits, linkPeersMax } from './limits.js';
 import { assignTargets, type LinkPeer, type LinkTarget, leadsTo } from './link-targets.js';
-import { type PeerConnection, PeerLink, type PeerLinkHost } from './peer-link.js';
+import { type PeerConnection, PeerLink, type PeerLinkDeps } from './peer-link.js';
 import { MutualRefusal, performHandshake } from './socket-handshake.js';
 import { withSharedReadBuffer } from './socket-io.js';
 import { StatusServer } from './status-server.js';
@@ -84,7 +84,7 @@ export interface LinkOptions {
    * Is offered the bytes of a bulk connection, from the start of a frame on. Returns the position of the first frame that it
    * has not handled, which then goes to `onFrame`.
    */
-  readonly onBytes?: PeerLinkHost['onBytes'];
+  readonly onBytes?: PeerLinkDeps['onBytes'];
   /** A frame from a peer. A thrown `PROTOCOL` error ends the connection. Other errors are not allowed. */
   readonly onFrame: (from: MemberId, frame: Frame) => void;
   /** Both connections to a peer are established. */
@@ -113,7 +113,7 @@ export class Link {
   readonly #peers = new Map<PeerLink, LinkTarget | undefined>();
   /** The peers that are up. */
   readonly #connected = new Map<MemberId, PeerLink>();
-  readonly #host: PeerLinkHost;
+  readonly #host: PeerLinkDeps;
   readonly #clients: StatusServer;
   readonly #handshakes = new Set<Connection>();
   readonly #acceptor: Acceptor;
@@ -139,11 +139,11 @@ export class Link {
     const { linkHandshakeMs: timeoutMs, linkHandshakesMax: pendingMax } = this.#limits;
     this.#acceptor = new Acceptor({ timeoutMs, pendingMax }, options);
     this.#tls = options.tls;
-    this.#host = this.#newHost(options);
+    this.#host = this.#newDriver(options);
     this.#clients = new StatusServer(this.#limits, options.status ?? (() => null));
   }
 
-  #newHost(options: LinkOptions): PeerLinkHost {
+  #newDriver(options: LinkOptions): PeerLinkDeps {
     return {
       ...options,
       onBytes: options.onBytes ?? ((_from, _bytes, start) => start),
@@ -390,12 +390,18 @@ export class Link {
       label,
       timeoutMs: this.#limits.linkHandshakeMs,
       leaveMs: this.#limits.linkCloseMs,
-      accept: (role, hello) => this.#accept(role, hello, number),
-      onReady: (connection, role, hello) => {
+      accept: (connectionKind, hello) => this.#accept(connectionKind, hello, number),
+      onReady: (connection, connectionKind, hello) => {
         this.#handshakes.delete(connection);
-        if (role === 'probe') this.#host.onLeaving(connection.closeWith(PROBED, this.#limits.linkCloseMs));
-        else if (role === 'client') this.#clients.add(connection);
-        else (this.#linkFor(hello) ?? this.#addPeer(hello.name)).addConnection(role, connection, hello);
+        if (connectionKind === 'probe')
+          this.#host.onLeaving(connection.closeWith(PROBED, this.#limits.linkCloseMs));
+        else if (connectionKind === 'client') this.#clients.add(connection);
+        else
+          (this.#linkFor(hello) ?? this.#addPeer(hello.name)).addConnection(
+            connectionKind,
+            connection,
+            hello,
+          );
       },
       onLeaving: this.#host.onLeaving,
       onFailed: (error, claimed) => {
@@ -419,9 +425,9 @@ export class Link {
     if (this.#handshakes.size >= this.#limits.linkHandshakesMax) oldest?.destroy();
   }
 
-  #accept(role: ConnectionRole, hello: Hello, number: number): HoldfastError | undefined {
-    if (role === 'probe') return undefined;
-    if (role === 'client') {
+  #accept(connectionKind: ConnectionKind, hello: Hello, number: number): HoldfastError | undefined {
+    if (connectionKind === 'probe') return undefined;
+    if (connectionKind === 'client') {
       return this.#clients.full ? new HoldfastError('BUSY', 'too many status clients') : undefined;
     }
     const refusal = this.#refusalFor(hello);
@@ -429,7 +435,7 @@ export class Link {
     const peer = this.#linkFor(hello);
     if (peer === undefined && this.#peers.size >= this.#limits.linkPeersMax)
       return new HoldfastError('BUSY', `at most ${this.#limits.linkPeersMax} processes can connect`);
-    return (peer ?? new PeerLink(hello.name, this.#host)).refusalFor(role, hello, number);
+    return (peer ?? new PeerLink(hello.name, this.#host)).refusalFor(connectionKind, hello, number);
   }
 
   /** Returns why a process is refused, whether it has connected or was dialed. */

@@ -7,7 +7,7 @@ import { type Frame, FrameKind, splitFrames } from './codec/frame.js';
 import { decodeBye } from './codec/json-body.js';
 import type { Connection } from './connection.js';
 import { Dialer, REPLACED } from './dialer.js';
-import type { ConnectionRole, Hello } from './handshake.js';
+import type { ConnectionKind, Hello } from './handshake.js';
 import { HeartbeatCollector } from './heartbeat-collector.js';
 import type { LinkLimits } from './limits.js';
 import type { LinkOptions } from './link.js';
@@ -15,11 +15,11 @@ import { PathProbe } from './path-probe.js';
 import { RoundRobinQueue } from './round-robin-queue.js';
 import type { TlsMaterial } from './tls.js';
 
-/** The roles of the two connections to a peer. */
-export type PeerConnection = Extract<ConnectionRole, 'control' | 'bulk'>;
+/** The two kinds of connection to a peer. */
+export type PeerConnection = Extract<ConnectionKind, 'control' | 'bulk'>;
 
 /** What a {@link PeerLink} needs from its {@link Link}. */
-export interface PeerLinkHost
+export interface PeerLinkDeps
   extends Pick<
     LinkOptions,
     | 'secret'
@@ -57,7 +57,7 @@ export class PeerLink {
   readonly name: string;
   /** Why the last connection or attempt failed. */
   lastError: string | undefined;
-  readonly #host: PeerLinkHost;
+  readonly #deps: PeerLinkDeps;
   readonly #dialer: Dialer;
   readonly #heartbeats = new HeartbeatCollector();
   #control: Connection | undefined;
@@ -76,13 +76,13 @@ export class PeerLink {
   /** Frames received on `control` before `bulk` was established. */
   #earlyFrames: Frame[] = [];
 
-  constructor(name: string, host: PeerLinkHost) {
+  constructor(name: string, deps: PeerLinkDeps) {
     this.name = name;
-    this.#host = host;
-    this.#dialer = new Dialer(name, host, {
-      isTaken: (claimed) => (host.holderOf(claimed) ?? this) !== this,
-      refusalFor: (role, hello) => this.#refusalForDialed(role, hello),
-      onReady: (role, connection, hello) => this.addConnection(role, connection, hello),
+    this.#deps = deps;
+    this.#dialer = new Dialer(name, deps, {
+      isTaken: (claimed) => (deps.holderOf(claimed) ?? this) !== this,
+      refusalFor: (connectionKind, hello) => this.#refusalForDialed(connectionKind, hello),
+      onReady: (connectionKind, connection, hello) => this.addConnection(connectionKind, connection, hello),
       onFailed: (error) => this.#fail(error),
     });
   }
@@ -108,8 +108,8 @@ export class PeerLink {
   }
 
   /** The bytes that wait in this process for one of the connections. */
-  queuedBytes(role: PeerConnection): number {
-    if (role === 'control') return this.#control?.queuedBytes ?? 0;
+  queuedBytes(connectionKind: PeerConnection): number {
+    if (connectionKind === 'control') return this.#control?.queuedBytes ?? 0;
     return (this.#bulk?.queuedBytes ?? 0) + this.#waiting.bytes;
   }
 
@@ -117,14 +117,14 @@ export class PeerLink {
    * Returns whether fewer than `bytesMax` bytes are queued. The size of the next frame does not count.
    * Otherwise a long frame might wait forever while short frames are accepted.
    */
-  hasCapacity(role: PeerConnection, bytesMax = this.#host.limits.linkQueueBytesMax): boolean {
-    return this.queuedBytes(role) < bytesMax;
+  hasCapacity(connectionKind: PeerConnection, bytesMax = this.#deps.limits.linkQueueBytesMax): boolean {
+    return this.queuedBytes(connectionKind) < bytesMax;
   }
 
   /** Queues a frame. Returns false if it is refused. */
-  send(role: PeerConnection, frame: Uint8Array): boolean {
-    if (!this.hasCapacity(role)) return false;
-    if (role === 'control') this.#control?.send(frame);
+  send(connectionKind: PeerConnection, frame: Uint8Array): boolean {
+    if (!this.hasCapacity(connectionKind)) return false;
+    if (connectionKind === 'control') this.#control?.send(frame);
     else if (this.#waiting.bytes === 0 && this.#isBulkFree) this.#bulk?.send(frame, this.#sendBulk);
     else {
       this.#waiting.add(frame);
@@ -135,7 +135,7 @@ export class PeerLink {
 
   /** See `Link.sendFrames`. If the connection is busy, the frames are queued one by one, so that the shards take turns. */
   sendFrames(bytes: Buffer, length: number): boolean {
-    if (this.#waiting.bytes === 0 && this.#isBulkFree && length <= this.#host.limits.linkTurnBytes)
+    if (this.#waiting.bytes === 0 && this.#isBulkFree && length <= this.#deps.limits.linkTurnBytes)
       return this.#bulk?.sendNow(bytes, length, this.#sendBulk) ?? false;
     for (const frame of splitFrames(Buffer.from(bytes.subarray(0, length)))) this.#waiting.add(frame);
     this.#sendBulk();
@@ -144,7 +144,7 @@ export class PeerLink {
 
   /** The socket receives few bytes at a time, because they cannot be reordered any more. */
   get #isBulkFree(): boolean {
-    return this.#bulk?.closed === false && this.#bulk.queuedBytes < this.#host.limits.linkTurnBytes;
+    return this.#bulk?.closed === false && this.#bulk.queuedBytes < this.#deps.limits.linkTurnBytes;
   }
 
   readonly #sendBulk = (): void => {
@@ -157,7 +157,7 @@ export class PeerLink {
 
   sendHeartbeat(shard: number, message: Heartbeat | HeartbeatReply): void {
     this.#heartbeats.add(shard, message);
-    const { linkStallMs } = this.#host.limits;
+    const { linkStallMs } = this.#deps.limits;
     this.#stallTimer =
       this.#stallTimer?.refresh() ?? setTimeout(() => this.#checkPath(linkStallMs / 2), linkStallMs);
     this.#checkPath(linkStallMs);
@@ -174,7 +174,7 @@ export class PeerLink {
     let attemptsLeft = 1;
     const isNeeded = () => control.bytesReceived === startedAtBytes || attemptsLeft-- > 0;
     this.#probe.start(address, isNeeded, (wasCut) => {
-      if (wasCut) control.destroy(new HoldfastError('IO', `${this.#label}: the network was cut`));
+      if (wasCut) control.destroy(new HoldfastError('IO', `${this.#label}: the network is partitioned`));
     });
   }
 
@@ -189,7 +189,7 @@ export class PeerLink {
     this.#dialer.address = address;
     if (this.#control !== undefined) return;
     this.#dialer.stop();
-    if (address === undefined) this.#host.onUnused(this);
+    if (address === undefined) this.#deps.onUnused(this);
     else this.#dialer.dial();
   }
 
@@ -197,29 +197,29 @@ export class PeerLink {
    * Returns why an incoming connection is refused, or undefined if it is accepted. `number` is its position
    * among all accepted connections. `IO` is not reported: the other side connects again if it still has to.
    */
-  refusalFor(role: PeerConnection, hello: Hello, number: number): HoldfastError | undefined {
+  refusalFor(connectionKind: PeerConnection, hello: Hello, number: number): HoldfastError | undefined {
     const current = this.process;
     const isOlder = current !== undefined && number <= this.#accepted;
-    if (role === 'bulk') {
+    if (connectionKind === 'bulk') {
       const fits = current?.runId === hello.runId && this.#bulk === undefined && !isOlder;
-      return fits ? undefined : new HoldfastError('IO', 'the control connection has ended');
+      return fits ? undefined : new HoldfastError('IO', 'the control connection was closed');
     }
-    const isDecided = current === undefined && this.holds(hello) && decides(this.#host.hello(), hello);
+    const isDecided = current === undefined && this.holds(hello) && decides(this.#deps.hello(), hello);
     return isOlder || isDecided ? new HoldfastError('IO', 'another connection was faster') : undefined;
   }
 
-  #refusalForDialed(role: PeerConnection, hello: Hello): HoldfastError | undefined {
-    if (role === 'bulk' && hello.runId !== this.#hello?.runId)
+  #refusalForDialed(connectionKind: PeerConnection, hello: Hello): HoldfastError | undefined {
+    if (connectionKind === 'bulk' && hello.runId !== this.#hello?.runId)
       return new HoldfastError('IO', 'the control connection leads to another process');
-    return this.#host.refusalFor(hello);
+    return this.#deps.refusalFor(hello);
   }
 
   /** Adds a connection after its handshake. A control connection replaces the current connections. */
-  addConnection(role: PeerConnection, connection: Connection, hello: Hello): void {
-    connection.setOwner(this.#owner(connection), this.#label, this.#host.limits.frameBytesMax);
-    if (role === 'control') {
+  addConnection(connectionKind: PeerConnection, connection: Connection, hello: Hello): void {
+    connection.setOwner(this.#owner(connection), this.#label, this.#deps.limits.frameBytesMax);
+    if (connectionKind === 'control') {
       this.#drop(undefined, connection);
-      this.#accepted = this.#host.accepted();
+      this.#accepted = this.#deps.accepted();
       this.#hello = hello;
       this.#id = memberIdOf(hello.incarnation);
     } else {
@@ -232,7 +232,7 @@ export class PeerLink {
     return {
       frame: (frame) => this.#receive(frame),
       take: (bytes, start, end) =>
-        this.#up && connection === this.#bulk ? this.#host.onBytes(this.#id, bytes, start, end) : start,
+        this.#up && connection === this.#bulk ? this.#deps.onBytes(this.#id, bytes, start, end) : start,
       closed: (error) => {
         if (connection === this.#control || connection === this.#bulk) this.#fail(error);
       },
@@ -243,10 +243,10 @@ export class PeerLink {
     this.#up = true;
     this.#dialer.reset();
     this.#heartbeats.attach(this.#control);
-    this.#host.onUp(this, hello);
+    this.#deps.onUp(this, hello);
     const early = this.#earlyFrames;
     this.#earlyFrames = [];
-    for (const frame of early) if (this.#up) this.#host.onFrame(this.id, frame);
+    for (const frame of early) if (this.#up) this.#deps.onFrame(this.id, frame);
   }
 
   #receive(frame: Frame): void {
@@ -258,8 +258,8 @@ export class PeerLink {
         code === 'CLOSING' ? undefined : new HoldfastError(code, `${this.#label} refuses: ${message}`),
       );
     } else if (this.#up) {
-      this.#host.onFrame(this.id, frame);
-    } else if (this.#earlyFrames.length < this.#host.limits.linkEarlyFramesMax) {
+      this.#deps.onFrame(this.id, frame);
+    } else if (this.#earlyFrames.length < this.#deps.limits.linkEarlyFramesMax) {
       this.#earlyFrames.push(frame);
     }
   }
@@ -267,20 +267,20 @@ export class PeerLink {
   /** A connection or an attempt has ended. */
   #fail(error: HoldfastError | undefined): void {
     if (error !== undefined && error.code !== 'IO' && error.code !== REPLACED)
-      this.#host.onRefused(this.name, error);
+      this.#deps.onRefused(this.name, error);
     this.lastError = error?.message ?? this.lastError;
     this.#drop(error);
     this.#retry(error);
   }
 
   #retry(reason: HoldfastError | undefined): void {
-    if (this.#dialer.address === undefined) this.#host.onUnused(this);
+    if (this.#dialer.address === undefined) this.#deps.onUnused(this);
     else this.#dialer.retry(reason);
   }
 
   /**
    * Closes both connections and cancels an attempt. `control` replaces the control connection. Informs the
-   * host if the peer was up.
+   * owning {@link Link} if the peer was connected.
    */
   #drop(reason: HoldfastError | undefined, control?: Connection): void {
     const connections = this.#connections();
@@ -296,7 +296,7 @@ export class PeerLink {
     for (const connection of connections) connection.destroy();
     if (!this.#up) return;
     this.#up = false;
-    this.#host.onDown(this.id, reason);
+    this.#deps.onDown(this.id, reason);
   }
 
   #connections(): Connection[] {
@@ -305,7 +305,7 @@ export class PeerLink {
 
   /** Called every `linkPingMs`. `late`: this process was stopped meanwhile, so silence proves nothing. */
   tick(late: boolean): void {
-    const { linkPingMs, linkSilenceMs } = this.#host.limits;
+    const { linkPingMs, linkSilenceMs } = this.#deps.limits;
     if (!late) this.#checkPath(1.5 * linkPingMs);
     for (const connection of this.#connections()) {
       connection.pingIfIdle(linkPingMs / 2);
@@ -315,12 +315,12 @@ export class PeerLink {
   }
 
   /**
-   * Sends a `bye` and closes both connections. `reason` is reported to the host and determines the next
+   * Sends a `bye` and closes both connections. `reason` is reported to the owning {@link Link} and determines the next
    * attempt.
    */
   disconnect(bye: Uint8Array, reason: HoldfastError | undefined): void {
     for (const connection of this.#connections())
-      this.#host.onLeaving(connection.closeWith(bye, this.#host.limits.linkCloseMs));
+      this.#deps.onLeaving(connection.closeWith(bye, this.#deps.limits.linkCloseMs));
     this.#drop(reason);
     this.#retry(reason);
   }

@@ -7,7 +7,7 @@ import { type Frame, FrameKind } from './codec/frame.js';
 import { Connection } from './connection.js';
 import type { ForwardingCheck } from './forwarding.js';
 import {
-  type ConnectionRole,
+  type ConnectionKind,
   encodeRefusal,
   Handshake,
   type HandshakeOptions,
@@ -35,9 +35,9 @@ export interface SocketHandshakeOptions extends Pick<HandshakeOptions, 'hello' |
    */
   readonly onHello?: (claimed: Hello) => HoldfastError | undefined;
   /** Called for an authenticated process. A returned error refuses it. */
-  readonly accept: (role: ConnectionRole, hello: Hello) => HoldfastError | undefined;
+  readonly accept: (connectionKind: ConnectionKind, hello: Hello) => HoldfastError | undefined;
   /** The handshake succeeded. The callback must set another owner of the connection at once. */
-  readonly onReady: (connection: Connection, role: ConnectionRole, hello: Hello) => void;
+  readonly onReady: (connection: Connection, connectionKind: ConnectionKind, hello: Hello) => void;
   /** The other side was refused. The promise resolves when the connection is closed. */
   readonly onLeaving?: (closed: Promise<void>) => void;
   /** `claimed` is the identity that the other side has sent, if any. It is not proved. */
@@ -79,7 +79,7 @@ export function performHandshake(socket: Socket, options: SocketHandshakeOptions
     timer.restart();
     const { reply, verified } = handshake.receive(frame);
     const refusal = verified
-      ? options.accept(verified.role, verified.hello)
+      ? options.accept(verified.connectionKind, verified.hello)
       : helloRefusal(socket, handshake, options);
     if (reply !== undefined && allowsReply(refusal)) connection.send(reply);
     if (refusal !== undefined) {
@@ -88,7 +88,7 @@ export function performHandshake(socket: Socket, options: SocketHandshakeOptions
     }
     if (verified === undefined) return;
     cleanUp();
-    onReady(connection, verified.role, verified.hello);
+    onReady(connection, verified.connectionKind, verified.hello);
   };
   const connection: Connection = new Connection(socket, label, limits.handshakeFrameBytesMax, {
     frame(frame) {

@@ -200,7 +200,7 @@ export class StatusClient {
   #onClosed(error: HoldfastError | undefined): void {
     clearInterval(this.#pinger);
     this.#pending?.reject(
-      error ?? new HoldfastError('IO', `${this.#label}: the connection ended before the reply`),
+      error ?? new HoldfastError('IO', `${this.#label}: the connection closed before the reply`),
     );
     this.#pending = undefined;
   }

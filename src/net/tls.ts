@@ -1,7 +1,7 @@
 /**
  * Outgoing connections with or without TLS, and the reasons for which a TLS handshake fails.
  *
- * On the port of the peers, the credentials of the dialer select the protection. A secret is never used on a plain connection.
+ * On the peer port, the credentials of the dialer select the protection. A secret is never used on a plain connection.
  *
  * | The dialer has | The connection uses                                                    |
  * |----------------|------------------------------------------------------------------------|
@@ -26,7 +26,7 @@ import type { Address } from './address.js';
 
 /** What a process requires of the other side of a connection. */
 export interface TlsRules {
-  /** Set on the port of the peers: both certificates must contain this name. It replaces the host name. */
+  /** Set on the peer port: both certificates must contain this name. It replaces the host name. */
   readonly peerName?: string | undefined;
   /** The name in the certificate of a server, if it is not the host of its address. */
   readonly serverName?: string | undefined;
@@ -41,7 +41,7 @@ export interface TlsMaterial extends TlsRules {
   readonly ca: string | undefined;
 }
 
-/** What a process needs for the port of the peers. */
+/** What a process needs for the peer port. */
 export interface PeerCredentials {
   readonly secret?: string | undefined;
   readonly tls?: TlsMaterial | undefined;
@@ -62,7 +62,7 @@ const UNKNOWN_ISSUER = /SELF_SIGNED|ISSUER|SIGNATURE/;
 const PROBLEMS: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: 'has expired; renew it, or check the clocks',
   CERT_NOT_YET_VALID: 'is not valid yet; check the clocks',
-  INVALID_PURPOSE: 'lacks the extended key usage serverAuth or clientAuth',
+  INVALID_PURPOSE: 'is missing the extended key usage serverAuth or clientAuth',
 };
 
 /**
@@ -186,7 +186,7 @@ export function serverNameOf(host: string): { servername?: string } {
 /** Returns why a certificate is not for a peer, or `undefined` if it is. */
 export function peerNameProblem(certificate: X509Certificate, peerName: string): string | undefined {
   if (certificate.checkHost(peerName, { subject: 'never', wildcards: false }) !== undefined) return undefined;
-  return `lacks the subject alternative name DNS:${peerName}, which the port of the peers requires`;
+  return `is missing the subject alternative name DNS:${peerName}, which the peer port requires`;
 }
 
 /** Returns why the verification of the other side's certificate has failed. */

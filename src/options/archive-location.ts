@@ -1,4 +1,4 @@
-/** Parses `backup.to`. The options table imports this file, so it must load neither the addon nor the SDK. */
+/** Parses `backup.archive`. The options table imports this file, so it must load neither the addon nor the SDK. */
 import { resolve } from 'node:path';
 import { unescape as unescapeUrl } from 'node:querystring';
 import { fileURLToPath } from 'node:url';
@@ -21,14 +21,14 @@ export interface BucketLocation {
  *
  * @throws TypeError for anything else. A mistyped URL such as `s3:/bucket` is never taken for a relative path.
  */
-export function parseLocation(to: string | URL): string {
-  const text = typeof to === 'string' ? to : to.href;
+export function parseLocation(archive: string | URL): string {
+  const text = typeof archive === 'string' ? archive : archive.href;
   const scheme = SCHEME.exec(text.trim())?.[1]?.toLowerCase();
   if (scheme === undefined && text.trim() !== '' && !text.includes('\0')) return resolve(text);
   if (scheme === 'file' && URL.canParse(text) && new URL(text).host === '')
     return resolve(fileURLToPath(text));
   // A `URL` has percent-encoded its path, but must name the same archive as the string that it was made from.
-  const location = bucketOf(typeof to === 'string' ? to : unescapeUrl(text));
+  const location = bucketOf(typeof archive === 'string' ? archive : unescapeUrl(text));
   if (location !== undefined) return `s3://${location.bucket}/${location.prefix}`.slice(0, -1);
   const shown = JSON.stringify(withoutCredentials(text).replace(/\?.*/s, '?...'));
   throw new TypeError(
@@ -37,9 +37,9 @@ export function parseLocation(to: string | URL): string {
   );
 }
 
-/** Parses an `s3://` location. Returns undefined if `to` is not a valid one. */
-export function bucketOf(to: string): BucketLocation | undefined {
-  const [, bucket, path = ''] = S3.exec(to) ?? [];
+/** Parses an `s3://` location. Returns undefined if `archive` is not a valid one. */
+export function bucketOf(archive: string): BucketLocation | undefined {
+  const [, bucket, path = ''] = S3.exec(archive) ?? [];
   const trimmed = path.replace(/\/+$/, '');
   const parts = trimmed === '' ? [] : trimmed.split('/');
   // Some servers and proxies normalize these segments, so listed names would differ from the stored names.

@@ -8,10 +8,10 @@ import * as kind from './value-kinds.js';
 const DAY_MS = 86_400_000;
 
 export const BACKUP_OPTIONS = {
-  to: {
+  archive: {
     kind: kind.archiveLocation,
     required: true,
-    flag: '--backup-to',
+    flag: '--backup-archive',
     help: 'the archive: `s3://bucket/prefix`, or an existing directory that all peers share',
   },
   endpoint: {
@@ -30,7 +30,7 @@ export const BACKUP_OPTIONS = {
     kind: kind.milliseconds(100, limits.backupIntervalMsMax),
     default: 10_000,
     flag: '--backup-interval-ms',
-    help: 'milliseconds between two uploads of the log; a disaster loses the writes of up to two intervals',
+    help: 'milliseconds between log uploads; a disaster loses up to two intervals of writes',
   },
   retentionMs: {
     kind: kind.milliseconds(1_000, 3_650 * DAY_MS),
@@ -48,6 +48,6 @@ export const BACKUP_OPTIONS = {
     kind: kind.boolean,
     default: false,
     flag: { name: '--backup-read-only', isSwitch: true },
-    help: 'restore from the archive but never write to it, even while its cluster runs; for a staging system',
+    help: 'restore from the archive but never write to it, even while its cluster is running; useful for staging',
   },
 } satisfies RowsOf<BackupOptions>;

@@ -8,9 +8,9 @@ import type { Duration } from '../base/option-checks.js';
 export interface BackupOptions {
   /**
    * The archive's location: `s3://bucket/prefix`, or an existing directory that all peers share. S3 requires the
-   * package `@aws-sdk/client-s3`, and uses its default credential chain.
+   * `@aws-sdk/client-s3` package, and uses its default credential chain.
    */
-  to: string | URL;
+  archive: string | URL;
   /** The URL of an S3 server other than Amazon's, such as R2 or SeaweedFS. Default: none. */
   endpoint?: string | undefined;
   /** The bucket's region. Default: the SDK's configuration, such as `AWS_REGION`. */
@@ -31,7 +31,7 @@ export interface BackupOptions {
 /** The options that select a storage. They contain no credentials, which the SDK finds by itself. */
 export interface StorageOptions {
   /** `s3://bucket/prefix`, or the absolute path of a directory. */
-  readonly to: string;
+  readonly archive: string;
   /** The URL of a server other than Amazon's, such as R2 or SeaweedFS. */
   readonly endpoint?: string | undefined;
   readonly region?: string | undefined;
@@ -46,6 +46,8 @@ export interface CheckedBackupOptions extends StorageOptions {
 }
 
 /** Returns the `holdfast backups` arguments that select this archive, for commands that an operator can paste. */
-export function archiveArguments({ to, endpoint, region }: StorageOptions): string {
-  return [to, endpoint && `--endpoint ${endpoint}`, region && `--region ${region}`].filter(Boolean).join(' ');
+export function archiveArguments({ archive, endpoint, region }: StorageOptions): string {
+  return [archive, endpoint && `--endpoint ${endpoint}`, region && `--region ${region}`]
+    .filter(Boolean)
+    .join(' ');
 }

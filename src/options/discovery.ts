@@ -1,19 +1,18 @@
-/** Peers without names: the forms of the option `peers` that have none, and the options that follow from them. */
+/** Peers without names: the forms of the `peers` option that have none, and the options that follow from them. */
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { formatAddress, parseAddress } from '../net/address.js';
-import type { PeerRole } from '../net/handshake.js';
+import type { PeerKind } from '../net/handshake.js';
 import { DISCOVERY_DEFAULTS } from './member-rows.js';
 import { isSrvName } from './syntax.js';
 
 /**
- * Returns the address of each running process as `host:port`, including this one and those that are not ready yet. It
- * must throw if it cannot tell, and never return a part of the list. `signal` is aborted when the answer is no longer
- * needed, because it has taken too long or the store closes.
+ * Returns the `host:port` of every running process, including this one and any that are not ready yet. It must throw
+ * rather than return a partial or uncertain list. `signal` aborts when the lookup times out or the store closes.
  */
 export type ListPeers = (signal: AbortSignal) => readonly string[] | Promise<readonly string[]>;
 
-/** The values of the option `peers`. */
+/** The values of the `peers` option. */
 export type PeersOption = Readonly<Record<string, string>> | string | readonly string[] | ListPeers;
 
 /** Where a process reads the addresses of peers without names. It can be copied to a worker. */
@@ -29,7 +28,7 @@ export type PeerSource =
 
 /** The options that discovery depends on, each checked by itself. */
 interface Values {
-  readonly role: PeerRole;
+  readonly peerKind: PeerKind;
   readonly listen: string | undefined;
   readonly copies: number | undefined;
   readonly voters: number | undefined;
@@ -57,7 +56,7 @@ export function peerSourceOf(peers: PeersOption | undefined): PeerSource | undef
 
 /** Returns the options that have another default with discovery. Throws a `TypeError` for those that contradict it. */
 export function checkDiscovery(source: PeerSource, values: Values) {
-  const { role, copies, voters = DISCOVERY_DEFAULTS.voters } = values;
+  const { peerKind, copies, voters = DISCOVERY_DEFAULTS.voters } = values;
   if (copies !== undefined)
     throw new TypeError(
       'copies needs peers with names, or statefulSet, because shards are placed on the names of members',
@@ -67,7 +66,7 @@ export function checkDiscovery(source: PeerSource, values: Values) {
       'replaceAfterMs needs peers with names; without names, a spare replaces a dead voter within seconds',
     );
   const isConstant = source.kind === 'addresses';
-  if (isConstant && role === 'member' && source.addresses.length < voters) {
+  if (isConstant && peerKind === 'member' && source.addresses.length < voters) {
     const reason = `a new or restored cluster waits for ${voters} voters, but peers lists only ${source.addresses.length}`;
     throw new TypeError(`${reason}; list the address of each process, or lower voters`);
   }
@@ -79,8 +78,8 @@ export function checkDiscovery(source: PeerSource, values: Values) {
 }
 
 /** A process does not know its own address before it has found itself in the list, so it listens on all. */
-function listenOf(source: PeerSource, { listen, role }: Values): string | undefined {
-  if (listen !== undefined || role === 'replica') return listen;
+function listenOf(source: PeerSource, { listen, peerKind }: Values): string | undefined {
+  if (listen !== undefined || peerKind === 'replica') return listen;
   return formatAddress({ host: hasIPv6() ? '::' : '0.0.0.0', port: portOf(source) });
 }
 

@@ -16,20 +16,20 @@ type Environment = Readonly<Record<string, string | undefined>>;
 const LINK_DETAIL = /^\w+_(SERVICE_HOST=|SERVICE_PORT|PORT_\d+_|ENV_|NAME=\/)/;
 
 /**
- * Returns the options of `open()` that the `HOLDFAST_` variables set, with the same names and values as for
- * `holdfast serve`: for example `HOLDFAST_PEERS`, `HOLDFAST_DIR` and `HOLDFAST_MAX_MEMORY`. The files in
- * `HOLDFAST_SECRET_FILE` and `HOLDFAST_RESP_PASSWORD_FILE` are read at once.
+ * Builds `open()` options from `HOLDFAST_` environment variables, using the same names and values as `holdfast serve`:
+ * for example `HOLDFAST_PEERS`, `HOLDFAST_DIR` and `HOLDFAST_MAX_MEMORY`. The files named by `HOLDFAST_SECRET_FILE` and
+ * `HOLDFAST_RESP_PASSWORD_FILE` are read immediately.
  *
- * Without any variable, the result equals `defaults`. So the same program can be a store in memory on a laptop, and a
- * peer in production.
+ * If no variables are set, the result equals `defaults`, so the same program can run an in-memory store on a laptop and
+ * a peer in production.
  *
- * @param defaults - The options that apply unless a variable sets them. Objects such as `resp` are merged part by part,
- * so the port can be here and its password in the environment.
+ * @param defaults - The options that apply unless a variable sets them. Objects such as `resp` are merged field by
+ * field, so the port can be here and its password in the environment.
  * @param env - The variables. Default: `process.env`.
- * @throws TypeError or RangeError for an invalid value, with the name of its variable. TypeError if a password, users or
- * TLS are set for Redis clients, but neither a port nor a path. TypeError for a misspelled variable, for a name and a
- * secret without peers, and for options of an archive without its location.
- * @throws HoldfastError `IO` if the file with a secret cannot be read, or is empty.
+ * @throws TypeError or RangeError for an invalid value, with the name of its variable. TypeError if a password, users
+ * or TLS are set for Redis clients, but neither a port nor a path. TypeError for a misspelled variable, for a name and
+ * a secret without peers, and for backup options without an archive.
+ * @throws HoldfastError `IO` if a secret file cannot be read, or is empty.
  * @example
  * const store = await open(optionsFromEnv({ maxMemory: '512mb', logger: console }));
  */
@@ -52,8 +52,8 @@ export function optionsFromEnv(
       'a password, users or TLS are set for Redis clients, but no address; set HOLDFAST_RESP_PORT, or call optionsFromEnv({ resp: { port } })',
     );
   }
-  if (options.backup !== undefined && options.backup.to === undefined)
-    throw new TypeError('options of an archive are set, but not its location; set HOLDFAST_BACKUP_TO');
+  if (options.backup !== undefined && options.backup.archive === undefined)
+    throw new TypeError('backup options are set, but not the archive location; set HOLDFAST_BACKUP_ARCHIVE');
   // Each process would open a store of its own and report that it is ready, and each would have a part of the writes.
   const isAlone = (options.peers ?? options.statefulSet ?? options.listen) === undefined;
   if (isAlone && options.name !== defaults.name && options.secret !== defaults.secret) {
@@ -66,7 +66,7 @@ export function optionsFromEnv(
 
 /**
  * Throws a `TypeError` for a variable that is one typing error away from a known one, lacks its unit, or adds words to the
- * name of an option. Without `HOLDFAST_PEERS`, `HOLDFAST_DIR` or `HOLDFAST_BACKUP_TO`, a store would open and seem to work.
+ * name of an option. Without `HOLDFAST_PEERS`, `HOLDFAST_DIR` or `HOLDFAST_BACKUP_ARCHIVE`, a store would open and seem to work.
  * Other unknown names are allowed, because platforms set them.
  */
 export function checkSpelling(env: Environment): void {
@@ -140,12 +140,12 @@ export function optionsWithSecrets(
 
 /**
  * Removes what an image or a unit file has set for all of its processes, but this one does not use. An empty
- * `HOLDFAST_DIR` or `HOLDFAST_BACKUP_TO` turns that option off. `HOLDFAST_RESP_HOST` also reaches a peer without Redis clients, and
+ * `HOLDFAST_DIR` or `HOLDFAST_BACKUP_ARCHIVE` turns that option off. `HOLDFAST_RESP_HOST` also reaches a peer without Redis clients, and
  * `open()` would refuse a part of `resp` without its port or path.
  */
 export function withoutUnusedParts(given: OpenOptions): OpenOptions {
   const { dir, backup, resp, ...others } = given;
-  const options = { ...others, ...(dir && { dir }), ...(backup && backup.to !== '' && { backup }) };
+  const options = { ...others, ...(dir && { dir }), ...(backup && backup.archive !== '' && { backup }) };
   if (resp?.port !== undefined) return { ...options, resp };
   if (resp?.path === undefined) return options;
   const { host: _, ...local } = resp;

@@ -12,18 +12,18 @@ const EVICTION_SAMPLES = 5;
 /** Limits the memory of keys and values. */
 export interface MemoryOptions {
   /**
-   * Limit in bytes or as a text such as `'512mb'`, compared with `memoryBytes` of `memory()`. Above it, {@link maxMemoryPolicy} applies.
-   * Default: no limit.
+   * Memory limit, in bytes or as a string such as `'512mb'`. {@link maxMemoryPolicy} applies once
+   * `memory().memoryBytes` exceeds it. Default: no limit.
    *
-   * An empty keyspace needs about 100,000 bytes, and keeps up to 180,000 for deleted keys. With a lower
-   * limit, writes may be refused although there are no keys.
+   * An empty keyspace uses about 100,000 bytes, and retains up to 180,000 for deleted keys. A lower limit may reject
+   * writes even when there are no keys.
    *
-   * As in Redis, a command evicts keys for about half a millisecond and then runs, even if memory is still
-   * above the limit. A background thread continues. A series of large writes can exceed the limit
-   * several times over for a while. In a store with a log (`dir` or `peers`), requests wait until enough keys
-   * are evicted.
+   * As in Redis, a command spends about half a millisecond evicting keys and then runs even if memory is still over the
+   * limit, while a background thread keeps evicting. A burst of large writes can temporarily reach several times the
+   * limit. With `dir` or `peers`, requests wait until enough keys have been evicted.
    *
-   * With `copies`, each shard has an equal part of the limit: the limit divided by the number of shards on the fullest member.
+   * With `copies`, each shard gets an equal budget: the limit divided by the number of shards on the member that hosts
+   * the most.
    *
    * Redis: `maxmemory`.
    */
@@ -49,9 +49,8 @@ export interface MemoryOptions {
 /** Enables keyspace notifications. */
 export interface NotificationOptions {
   /**
-   * The events that are published in the channels `__keyspace@0__:KEY` (`K`) and `__keyevent@0__:EVENT` (`E`).
-   * `'KEA'` selects all usual events, `'Ex'` expired keys. `docs/guides/pubsub.md` in the repository lists the
-   * letters. Default: none.
+   * Which events to publish on `__keyspace@0__:KEY` (`K`) and `__keyevent@0__:EVENT` (`E`). `'KEA'` selects all common
+   * events, `'Ex'` expired keys. `docs/guides/pubsub.md` in the repository lists the letters. Default: none.
    *
    * Redis: `notify-keyspace-events`.
    */
@@ -61,9 +60,9 @@ export interface NotificationOptions {
 /** Lets a test control the time. */
 export interface ClockOptions {
   /**
-   * A `TestClock` of `holdfast/testing`. Expiry, `TIME`, stream ids, idle times of keys and the timeouts of blocking
-   * commands then follow the `Date` of the test, including fake timers. Only for data in the memory of this process, so
-   * not with `dir`, `peers`, `connect` or `redis`. Default: the clock of the system.
+   * A `TestClock` from `holdfast/testing`. Expiry, `TIME`, stream ids, key idle times and blocking-command timeouts
+   * then follow the test's `Date`, including fake timers. Cannot be combined with `dir`, `peers`, `connect` or `redis`.
+   * Default: the system clock.
    */
   clock?: Clock | undefined;
 }

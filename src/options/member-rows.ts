@@ -32,18 +32,18 @@ export const DISCOVERY_OPTIONS = {
     scope: 'store',
     flag: '--list-lag-ms',
     help: 'milliseconds by which the list from `peers` can be out of date, including all DNS caches; the same on every peer',
-    details: 'It delays the first start and an automatic recovery. If it is too short, two clusters can form',
+    details: 'It delays the first start and auto-healing. If it is too short, two clusters can form',
   },
-  recovery: {
-    kind: kind.choice('mode', ['automatic', 'manual']),
-    default: 'automatic',
+  autoHeal: {
+    kind: kind.boolean,
+    default: true,
     stores: DATA,
     scope: 'store',
-    flag: '--recovery',
-    help: 'whether a cluster without `dir` continues by itself after a majority has died; the same on every peer',
-    details: "Set `'manual'` if the list in `peers` drops processes that are unreachable or not ready",
+    flag: '--auto-heal',
+    help: 'whether a cluster without `dir` heals itself after a majority has died; the same on every peer',
+    details: 'Set `false` if the list in `peers` drops processes that are unreachable or not ready',
   },
-} satisfies RowsOf<Pick<OpenOptions, 'voters' | 'listLagMs' | 'recovery'>, Scoped>;
+} satisfies RowsOf<Pick<OpenOptions, 'voters' | 'listLagMs' | 'autoHeal'>, Scoped>;
 
 /** The rows of the option `statefulSet`. */
 export const STATEFUL_SET_OPTIONS = {
@@ -57,13 +57,13 @@ export const STATEFUL_SET_OPTIONS = {
     kind: kind.dnsName,
     required: true,
     flag: '--stateful-set-service',
-    help: 'DNS name of the headless Service of the StatefulSet, such as `shop-peers.default.svc`',
+    help: "DNS name of the StatefulSet's headless Service, such as `shop-peers.default.svc`",
   },
   members: {
     kind: kind.integer(1, 99),
     default: 3,
     flag: '--stateful-set-members',
-    help: 'number of pods that create the cluster and vote; pods with higher ordinals are replicas',
+    help: 'number of pods that bootstrap the cluster and vote; pods with higher ordinals are replicas',
   },
   port: {
     kind: kind.port(1),

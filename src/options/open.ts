@@ -9,7 +9,7 @@ import type { NativeMemoryLimit } from '../native/addon.js';
 import { native } from '../native/addon.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
 import { isLoopback, parseAddress } from '../net/address.js';
-import type { PeerRole } from '../net/handshake.js';
+import type { PeerKind } from '../net/handshake.js';
 import type { LinkPeer } from '../net/link.js';
 import { checkPskSupport } from '../net/tls.js';
 import type { TlsSource } from '../net/tls-files.js';
@@ -42,100 +42,106 @@ import type { TimerOptions } from './timer-rows.js';
 import { type ClientTlsOptions, checkPeerTls, type PeerTlsOptions } from './tls.js';
 
 /**
- * Options of {@link open}. The memory options apply to all shards of a process together. They must be the
- * same on every peer, because the leader of a shard selects the keys to evict for all peers.
+ * Options for {@link open}. The memory options apply to the total across a process's shards. They must be the same on
+ * every peer, because each shard's leader picks the keys to evict for all peers.
  */
 export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOptions {
   /**
-   * Uses the data of a peer instead of a copy: `host:port` or the path of a Unix domain socket, as in the option `resp` of
-   * the peer. With a list, another address is used if one fails. Only `name`, `timeoutMs`, `openTimeoutMs`, `signal`,
-   * `username`, `password`, `tls`, `on`, `health` and `logger` can be combined with it. A URL,
-   * `redis[s]://[user:password@]host[:port]`, also sets the credentials and TLS. Default: none.
+   * Connects to a peer as a light client, which keeps no copy of the data. Takes the `host:port` or Unix domain socket
+   * path from the peer's `resp` option, or a list of addresses to fail over between. Only `name`, `timeoutMs`,
+   * `openTimeoutMs`, `signal`, `username`, `password`, `tls`, `on`, `health` and `logger` can be combined with it. A
+   * URL, `redis[s]://[user:password@]host[:port]`, also sets the credentials and TLS. Default: none.
    */
   connect?: string | readonly string[] | undefined;
-  /** With `connect`: a user of the peer's option `resp`. Needs `password`. Default: `'default'`. */
+  /** With `connect`: a user defined in the peer's `resp` option. Requires `password`. Default: `'default'`. */
   username?: string | undefined;
   /** With `connect`: the user's password. `open` rejects with `WRONGPASS` if all addresses refuse it. Default: none. */
   password?: string | undefined;
   /**
-   * Keeps the data in Redis, Valkey or a Redis Cluster: `redis[s]://[user:password@]host[:port][/database]`. A list
-   * names several servers of one cluster. Needs the package `ioredis`, and can be combined with the same options as
-   * `connect`. A failover of Redis can lose acknowledged writes. Default: none.
+   * Keeps the data in Redis, Valkey or a Redis Cluster: `redis[s]://[user:password@]host[:port][/database]`. Pass a
+   * list to name several nodes in one cluster. Requires the `ioredis` package, and can be combined with the same
+   * options as `connect`. A Redis failover can lose acknowledged writes. Default: none.
    */
   redis?: string | readonly string[] | undefined;
   /**
-   * Name of this peer, a key of `peers`. A process that starts with the name of a lost member takes its place.
-   * Default: `'main'`, and for a replica a random name. If `peers` has no names, the default is the host name with a
-   * random part, which `dir` keeps for later starts.
+   * This peer's name, which is its key in `peers`. A process started with a lost member's name replaces that member.
+   * Default: `'main'`, or a random name for a replica. If `peers` has no names, the default is the host name plus a
+   * random suffix, which persists in `dir` across restarts.
    */
   name?: string | undefined;
   /**
-   * Peers from name to `host:port`, including this one. All of them are needed to found the cluster, and must
-   * then have the same list. Later starts use it only to find the cluster, which knows its members: see
-   * {@link Store.members}. Also as the text of `--peers`: `'a=host:port,b=host:port'`. Default: this process alone.
+   * Maps each peer's name, including this one's, to its `host:port`. Bootstrapping a cluster requires all of them, with
+   * identical lists. Later starts only use the list to find the cluster, which tracks its own membership: see
+   * {@link Store.members}. Also accepts the `--peers` syntax, `'a=host:port,b=host:port'`. Default: this process alone.
    *
-   * In these forms, the peers have no names, and all processes can have the same options. Each address must lead to one
-   * process, never to a load balancer.
-   * - `'orders.internal:7600'`: the A and AAAA records of a DNS name, which is resolved again every few seconds.
+   * The following forms discover unnamed peers, so every process can use identical options. Each address must point to
+   * a single process, never to a load balancer.
+   * - `'orders.internal:7600'`: the A and AAAA records of a DNS name, re-resolved every few seconds.
    * - `'_holdfast._tcp.orders.internal'`: the targets of its SRV records.
-   * - A function that returns the addresses, and is called as often: see {@link ListPeers}.
-   * - `['10.0.0.1:7600', '10.0.0.2:7600', '10.0.0.3:7600']`, also as one text with commas: a list that never changes.
+   * - A function that returns the addresses, polled at the same rate: see {@link ListPeers}.
+   * - `['10.0.0.1:7600', '10.0.0.2:7600', '10.0.0.3:7600']`, or a comma-separated string: a static list.
    */
   peers?: PeersOption | undefined;
   /**
-   * If `peers` has no names: the number of processes that vote, 1 to 9. The first start waits for as many, and further
-   * processes have the data without a vote. The same on every peer. Default: 3.
+   * If `peers` has no names: the number of voters, 1 to 9. Bootstrap waits for this many processes; any extra processes
+   * hold the data but do not vote. Must match on every peer. Default: 3.
    */
   voters?: number | undefined;
   /**
-   * Time in milliseconds by which an answer for `peers` can be out of date, including all DNS caches. The first start and
-   * an automatic recovery wait this long for processes that are not listed yet. If it is too short, two clusters can form.
-   * The same on every peer. Default: 60,000, or 0 for a list that never changes.
+   * How stale the discovered peer list can be, in milliseconds, including all DNS caching. Bootstrap and automatic
+   * healing wait this long for processes that are not listed yet. Too low a value can let two clusters form. Must match
+   * on every peer. Default: 60,000, or 0 for a static list.
    */
   listLagMs?: Duration | undefined;
   /**
-   * What a cluster without `dir` does after a majority of its voters has died. `'automatic'`: it continues as soon as all
-   * processes in `peers` answer, and can lose the last writes of the dead. `'manual'`: it waits for `holdfast recover`. Set
-   * that if the list drops processes that are unreachable or not ready. The same on every peer. Default: `'automatic'`.
+   * Whether a cluster without `dir` heals itself after losing a majority of its voters. It resumes as soon as every
+   * process in `peers` responds, and may lose writes that only the dead voters had. With `false`, it waits for
+   * `holdfast recover`; use that if the peer list omits unreachable or unready processes. Must be the same on every
+   * peer. Default: true.
    */
-  recovery?: 'automatic' | 'manual' | undefined;
+  autoHeal?: boolean | undefined;
   /**
-   * Takes the peers from a StatefulSet of Kubernetes, instead of `peers`. The default of `name` is then the host name.
-   * Members listen on all IPv4 addresses, and further pods of the StatefulSet are replicas. Default: none.
+   * Derives the peers from a Kubernetes StatefulSet, instead of `peers`. `name` then defaults to the host name. Members
+   * listen on all IPv4 addresses, and any additional pods are replicas. Default: none.
    */
   statefulSet?: StatefulSetOptions | undefined;
   /**
-   * Makes this process a replica, which never has a vote. A replica has a full copy of the data with synchronous reads,
-   * sends writes to the leaders, and can start and stop at any time. It needs `peers`, but need not be among them.
+   * Makes this process a non-voting replica. A replica has a full copy of the data with synchronous reads, forwards
+   * writes to the leaders, and can start and stop at any time. It needs `peers`, but does not have to be listed there.
    * Default: false.
    */
   replica?: boolean | undefined;
   /**
-   * Directory for the log and for snapshots. It is created if missing, with a `.gitignore`. Each member needs its own.
-   * In production, pass an absolute path or a `URL`. Processes of one user on one machine that open the same directory share its
-   * member, and each has all data in its memory. Default: memory only. A restarted peer then copies the data from the others. If a majority ends without `close`, the
-   * cluster accepts no more writes. If all peers end, the data is lost.
+   * Data directory for the log and snapshots, created (with a `.gitignore`) if missing. Each member needs its own. In
+   * production, pass an absolute path or a `URL`. Processes that open the same directory, as the same user on the same
+   * machine, act as one member, and each keeps all data in memory.
+   *
+   * Default: memory only. A restarted peer then copies the data from the other peers. If a majority exits without
+   * `close`, the cluster stops accepting writes until it heals (see {@link autoHeal}) or is recovered. If all peers
+   * exit, any data that is not backed up is lost.
    */
   dir?: string | URL | undefined;
   /**
-   * Shared secret of the peers. It authenticates them and encrypts their connections, with TLS and a pre-shared key. Use a
-   * random one for each application, such as the output of `openssl rand -hex 32`. It needs at least 16 characters,
-   * unless `listen` and `peers` are fixed loopback addresses, or `tls` is set without `optional`. Default: none.
+   * Shared secret that authenticates peers and encrypts their connections, using TLS with a pre-shared key. Use a
+   * different random secret for each application, such as the output of `openssl rand -hex 32`. It needs at least 16
+   * characters, unless `listen` and `peers` are fixed loopback addresses, or `tls` is set without `optional`. Default:
+   * none.
    */
   secret?: string | undefined;
   /**
-   * Mutual TLS between the peers. With `secret`, a process needs both. With `connect` or `redis`: TLS for the connections
-   * of this client. `open` rejects with `TLS` if the files cannot be used. Default: none.
+   * Mutual TLS between the peers. If `secret` is also set, a process needs both the certificate and the secret. With
+   * `connect` or `redis`: TLS for this client's connections. `open` rejects with `TLS` if the files cannot be used.
+   * Default: none.
    */
   tls?: PeerTlsOptions | ClientTlsOptions | undefined;
   /**
-   * Allows listening beyond loopback without authentication. Every process that reaches such a port can read and change
-   * all data. It never weakens `secret`. Default: false.
+   * Allows listening beyond loopback without authentication. Anyone who can reach the port can read and change all
+   * data. It never weakens `secret`. Default: false.
    */
   insecure?: boolean | undefined;
   /**
-   * Time in milliseconds after which a spare takes the vote of a member that is away. A spare is a running process
-   * that is neither a member nor a replica. The same on every peer. Needs `peers` with names. Default: never.
+   * Milliseconds that a member may be unreachable before a spare replaces it as a voter. A spare is a running process
+   * that is neither a member nor a replica. Must match on every peer. Requires named `peers`. Default: never.
    */
   replaceAfterMs?: Duration | undefined;
   /**
@@ -143,45 +149,42 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
    * by default: at the port in `peers`, or at 7600 with an SRV name or a function.
    */
   listen?: string | undefined;
-  /**
-   * Number of shards, 1 to 64. Each has its own log and leader. Fixed at the first start of the cluster.
-   * Default: 1.
-   */
+  /** Number of shards, 1 to 64. Each has its own log and leader. Fixed when the cluster is bootstrapped. Default: 1. */
   shards?: number;
   /**
-   * Spreads the data: each shard is kept on this number of members, so that further members add memory and write capacity.
-   * Needs `dir` (except on a replica) and several `shards`. Fixed at the first start of the cluster. Each shard then
-   * has its own part of `maxMemory`, and `store.local` only reads the keys of {@link hold}. A store without `peers` applies
-   * the same rules, so that tests can use the options of production. Default: each peer has all data.
+   * Enables partial replication: each shard is hosted by this many members, so adding members adds memory and write
+   * capacity. Requires `dir` (except on a replica) and multiple `shards`. Fixed when the cluster is bootstrapped. Each
+   * shard gets its own share of `maxMemory`, and `store.local` can only read keys covered by {@link localKeys}. A store
+   * without `peers` enforces the same rules, so tests can use production options. Default: every peer has all data.
    */
   copies?: number | undefined;
   /**
-   * The name of the rack or availability zone of this member. Where possible, the copies of a shard (with `copies`) or the
-   * votes (if `peers` has no names) are placed in different zones. Default: none.
+   * This member's rack or availability zone. Where possible, a shard's copies (with `copies`) or the voters (if `peers`
+   * has no names) are placed in different zones. Default: none.
    */
   zone?: string | undefined;
   /**
-   * With `copies`: hash tags such as `'{config}'`. This process keeps the shards of these tags in its memory, and
-   * `store.local` reads the keys that contain one of them. For other keys it throws `NOT_HELD`. Each process can have its
-   * own list. Without `copies`, it has no effect, because `store.local` reads all keys. Default: none.
+   * With `copies`: hash tags, such as `'{config}'`, whose shards this process keeps in memory. `store.local` can read
+   * keys with these tags, and throws `NOT_LOCAL` for any other key. The list may differ between processes. Has no
+   * effect without `copies`, where every key is local. Default: none.
    */
-  hold?: string | readonly string[] | undefined;
+  localKeys?: string | readonly string[] | undefined;
   /**
-   * When a write is synced to disk: before it is acknowledged (`'always'`), or within a second
-   * (`'everysec'`). Needs `dir`. Default: `'always'`.
+   * When a write is synced to disk: before it is acknowledged (`'always'`), or within a second (`'everysec'`). Requires
+   * `dir`. Default: `'always'`.
    */
   fsync?: FsyncMode;
   /** Time in milliseconds after which a call rejects with `NO_QUORUM` or `TIMEOUT`. Default: 10,000. */
   timeoutMs?: Duration;
   /**
-   * Rejects calls with `NO_QUORUM` as soon as this peer knows that it reaches neither a leader nor a majority,
-   * instead of after `timeoutMs`. Calls still wait during a failover. Default: false.
+   * Rejects calls with `NO_QUORUM` as soon as this peer knows it can reach neither a leader nor a majority, instead of
+   * waiting for `timeoutMs`. Calls still wait during a failover. Default: false.
    */
   failFast?: boolean | undefined;
   /**
-   * Whether this process serves linearizable reads from its own memory while it is not the leader. It then holds a read
-   * lease while it reads, and each write waits for it. If it crashes, writes pause once for about 0.1 s. With `false`, each
-   * read asks the leader first. Default: true, but false for a replica.
+   * Lets this process serve linearizable reads from local memory while it is a follower. It holds a read lease while it
+   * is reading, and every write waits for the leaseholder. If the leaseholder crashes, writes pause once for about 0.1
+   * s. If false, every read checks with the leader first. Default: true, or false for a replica.
    */
   readLeases?: boolean | undefined;
   /**
@@ -190,48 +193,47 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
    */
   openTimeoutMs?: Duration;
   /**
-   * Time in milliseconds that `close` may take to pass on the vote of this peer. Then it closes anyway, and emits
-   * `unsafeClose`. If `peers` has no names and there is no `dir`, the last voter waits this long for a new process to take
-   * over the data. With `backup` or on a loopback address, it does so only if you set this option. Default: 10,000.
+   * Milliseconds that `close` may spend handing off this peer's vote before it emits `unsafeClose` and closes anyway.
+   * With unnamed peers and no `dir`, the last voter also waits this long for a successor to copy the data; with
+   * `backup` or on a loopback address, it waits only if you set this option explicitly. Default: 10,000.
    */
   closeTimeoutMs?: Duration | undefined;
   /**
-   * Limits for compact encodings and for scripts. The same on every peer, and fixed at the first start of the cluster.
-   * Also as the text of `--limits`. Default: those of Redis.
+   * Limits for compact encodings and for scripts. Must match on every peer, and is fixed when the cluster is
+   * bootstrapped. Also accepts a string in `--limits` syntax. Default: the Redis defaults.
    */
   limits?: Partial<CollectionLimits> | string | undefined;
-  /**
-   * Timers of elections and leases, fixed at the first start of the cluster. Only for connections slower than a
-   * local network.
-   */
+  /** Election and lease timers, fixed when the cluster is bootstrapped. Only needed on networks slower than a LAN. */
   timers?: TimerOptions;
   /**
-   * Size of the logs of all shards together at which the longest one is replaced by a snapshot. Default: 64 MiB. With
-   * `dir`, the default grows to a quarter of the data, but at most to 64 MiB for each shard.
+   * Combined size of all shard logs at which the longest log is compacted into a snapshot. Default: 64 MiB. With `dir`,
+   * the default grows to a quarter of the data size, capped at 64 MiB per shard.
    */
   snapshotLogBytes?: Size;
   /**
-   * Time in milliseconds for which you can return to the previous release of holdfast, after all peers run a new
-   * one. Then the cluster version rises: see {@link Store.upgrade}. Set the same value on every peer. Default: 24 hours.
+   * How long you can still roll back to the previous holdfast release once all peers run a new one, in milliseconds.
+   * After that, the cluster version is raised: see {@link Store.upgrade}. Set the same value on every peer. Default: 24
+   * hours.
    */
   rollbackWindowMs?: Duration | undefined;
-  /** Port and users for Redis clients. Default: none. */
+  /** Configures the RESP server for Redis clients: its address and users. Default: none. */
   resp?: RespOptions;
   /**
-   * Sends snapshots and the log to an archive all the time. A cluster that starts without data restores itself from there,
-   * before `open` resolves. An archive that is away never stops a running store; see the event `backupFailed`. Default: none.
+   * Continuously backs up snapshots and the log to an archive. A cluster that starts without data restores itself from
+   * the archive before `open` resolves. An unreachable archive never stops a running store; see the `backupFailed`
+   * event. Default: none.
    */
   backup?: BackupOptions;
   /**
-   * Receives the state of the store from the start of `open`, and becomes {@link Store.health}. So an application can
-   * reply to probes while `open` waits. Default: a new one.
+   * Tracks the store's state from the moment `open` is called, so you can answer probes while `open` is pending.
+   * Becomes {@link Store.health}. Default: a new `Health`.
    */
   health?: Health | undefined;
   /** Aborts `open`. */
   signal?: AbortSignal;
-  /** Listeners for events, including those during `open`. */
+  /** Event listeners. These also receive events emitted during `open`. */
   on?: StoreListeners;
-  /** Logs every event, such as `console` or a logger of pino. Its exceptions are ignored. Default: none. */
+  /** A logger for all events, such as `console` or a pino instance. Exceptions it throws are ignored. Default: none. */
   logger?: Logger | undefined;
 }
 
@@ -240,7 +242,7 @@ export type StoreListeners = { [E in keyof StoreEvents]?: (...args: StoreEvents[
 
 /** The options of a store in this process with their defaults, each checked by itself. */
 type Values = Omit<Checked<typeof OPTIONS, 'data'>, 'replica' | 'timers'> & {
-  readonly role: PeerRole;
+  readonly peerKind: PeerKind;
   readonly timers: Timers;
 };
 
@@ -248,14 +250,14 @@ type Values = Omit<Checked<typeof OPTIONS, 'data'>, 'replica' | 'timers'> & {
 export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'statefulSet' | 'tls' | 'resp'> {
   /** This process. Its address is empty if it is alone, discovered, or a replica that `peers` lacks. */
   readonly self: LinkPeer;
-  /** Whether the name of `self` is a default, because the option `name` is not set. */
+  /** Whether the name of `self` is a default, because the `name` option is not set. */
   readonly isUnnamed: boolean;
   /** The peers that found the cluster, or through which this process finds it. Ordered by name. With discovery, only `self`. */
   readonly peers: readonly LinkPeer[];
-  /** Whether the option `peers` has no names, so that the processes are discovered at the addresses of `peerSource`. */
+  /** Whether the `peers` option has no names, so that the processes are discovered at the addresses of `peerSource`. */
   readonly isDiscovered: boolean;
   readonly peerSource: PeerSource | undefined;
-  /** The option `peers`, if it is a function. */
+  /** The `peers` option, if it is a function. */
   readonly listPeers: ListPeers | undefined;
   /** The wanted number of votes. Undefined unless `isDiscovered`. */
   readonly voters: number | undefined;
@@ -280,7 +282,7 @@ export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'statefu
   /** The timers that the application has set. They must equal those of the cluster, while the defaults need not. */
   readonly givenTimers: Partial<Timers>;
   readonly memoryLimit: NativeMemoryLimit | undefined;
-  /** The hash slots that `store.local` may read, or undefined for all. With `copies`, these are the slots of `hold`. */
+  /** The hash slots that `store.local` may read, or undefined for all. With `copies`, these are the slots of `localKeys`. */
   readonly localSlots: number[] | undefined;
   readonly resp: CheckedRespOptions | undefined;
   /** With `dir`: what the processes of the directory compare. */
@@ -333,7 +335,7 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
   const listen = discovered?.listen ?? values.listen ?? (self.address === '' ? undefined : self.address);
   const replicated = values.peers !== undefined || values.dir !== undefined || values.backup !== undefined;
   checkCopies(values, replicated);
-  checkArchiveApart(values.dir, values.backup?.to);
+  checkArchiveApart(values.dir, values.backup?.archive);
   if (isSet(options.fsync) && values.dir === undefined) throw new TypeError('fsync needs dir');
   if (values.shards > 1 && !replicated) throw new TypeError('shards need peers, dir or backup');
   if (values.clock !== undefined && replicated) {
@@ -355,7 +357,7 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
     peerSource,
     listPeers: typeof values.peers === 'function' ? values.peers : undefined,
     self,
-    readLeases: values.readLeases ?? values.role === 'member',
+    readLeases: values.readLeases ?? values.peerKind === 'member',
     isUnnamed: values.name === undefined,
     peers: peers.length === 0 ? [self] : peers,
     replicated,
@@ -364,7 +366,7 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
     givenTimers: Object.fromEntries(Object.entries(options.timers ?? {}).filter(([, ms]) => isSet(ms))),
     memoryLimit: memoryLimitOf(options, values),
     localSlots:
-      values.copies === undefined ? undefined : (values.hold ?? []).map((tag) => native.slotOf(tag)),
+      values.copies === undefined ? undefined : (values.localKeys ?? []).map((tag) => native.slotOf(tag)),
     resp: values.resp && checkResp(values.resp, options.resp ?? {}, surroundings),
     storeOptions: values.dir === undefined ? {} : storeOptionsOf(checked),
     storeSecrets: values.dir === undefined ? {} : storeSecretsOf(checked),
@@ -372,7 +374,7 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
 }
 
 function valuesOf({ replica, timers, ...values }: Checked<typeof OPTIONS, 'data'>): Values {
-  return { ...values, role: replica ? 'replica' : 'member', timers: { ...TIMERS, ...timers } };
+  return { ...values, peerKind: replica ? 'replica' : 'member', timers: { ...TIMERS, ...timers } };
 }
 
 /** Replaces a made-up name with the one that `dir` keeps. Throws `IO` if the directory cannot be used. */
@@ -393,7 +395,7 @@ function checkNames(options: OpenOptions): void {
   if (foreign !== undefined) throw new TypeError(`${foreign} needs connect or redis`);
 }
 
-/** Checks how the port of the peers is protected. Returns the source of its certificates, if it uses TLS. */
+/** Checks how the peer port is protected. Returns the source of its certificates, if it uses TLS. */
 function checkSecurity(values: Values, listen: string | undefined): TlsSource | undefined {
   if (values.tls !== undefined && (values.peers ?? listen) === undefined)
     throw new TypeError('tls needs peers; for Redis clients, set resp.tls');
@@ -431,14 +433,14 @@ function isExposed(listen: string | undefined): boolean {
   return listen !== undefined && !isLoopback(parseAddress(listen).host);
 }
 
-/** Refuses the options with which spread data cannot work. `isClustered`: whether `peers` or `dir` is set. */
-function checkCopies({ copies, shards, dir, role, clock }: Values, isClustered: boolean): void {
+/** Rejects options that conflict with partial replication. `isClustered`: whether `peers` or `dir` is set. */
+function checkCopies({ copies, shards, dir, peerKind, clock }: Values, isClustered: boolean): void {
   if (copies === undefined) return;
   // A store with a test clock, such as that of `testRedis`, has no log. There, `copies` only restricts `store.local`.
   if (!isClustered && clock !== undefined) {
     if (shards === 1) return;
     throw new TypeError(
-      'clock cannot be combined with shards, which need a log; omit shards, and keep copies and hold',
+      'clock cannot be combined with shards, which need a log; omit shards, and keep copies and localKeys',
     );
   }
   // A store without peers gets the same refusals, so that a test does not pass with options that fail in production.
@@ -447,19 +449,20 @@ function checkCopies({ copies, shards, dir, role, clock }: Values, isClustered: 
       'copies needs several shards, such as shards: 16, because shard 0 is always on every peer',
     );
   // A replica never votes, so no shard depends on its data.
-  if (dir === undefined && role !== 'replica') {
-    const reason = 'a shard would be lost if the few processes that hold it stopped';
+  if (dir === undefined && peerKind !== 'replica') {
+    const reason = 'a shard would be lost if the few processes that host it stopped';
     const remedy = "Set dir (--dir). A cache or a test can use a temporary directory with fsync: 'everysec'";
     throw new TypeError(`copies needs dir, because ${reason}. ${remedy}`);
   }
 }
 
 /** Returns this process as the others see it. `peers` is empty for a process alone. */
-function checkSelf({ name: given, role }: Values, peers: readonly LinkPeer[]): LinkPeer {
-  const name = given ?? (role === 'replica' ? `replica-${randomBytes(4).toString('hex')}` : DEFAULT_NAME);
+function checkSelf({ name: given, peerKind }: Values, peers: readonly LinkPeer[]): LinkPeer {
+  const name = given ?? (peerKind === 'replica' ? `replica-${randomBytes(4).toString('hex')}` : DEFAULT_NAME);
   const self = peers.find((peer) => peer.name === name);
-  if (role === 'replica' && peers.length === 0) throw new TypeError('replica: true needs peers');
-  if (self !== undefined || role === 'replica' || peers.length === 0) return self ?? { name, address: '' };
+  if (peerKind === 'replica' && peers.length === 0) throw new TypeError('replica: true needs peers');
+  if (self !== undefined || peerKind === 'replica' || peers.length === 0)
+    return self ?? { name, address: '' };
   const names = peers.map((peer) => peer.name).join(', ');
   if (given === undefined)
     throw new TypeError(`peers needs name; set it to the name of this peer, one of ${names}`);
@@ -474,7 +477,7 @@ function checkTimers({ heartbeatMs, leaseMs, electionTimeoutMs }: Timers): void 
 }
 
 /** Both paths are absolute. The way back from several disasters begins with emptying `dir`, which would delete the archive. */
-function checkArchiveApart(dir: string | undefined, to: string | undefined): void {
-  if (dir !== undefined && to !== undefined && join(to, sep).startsWith(join(dir, sep)))
-    throw new TypeError('backup.to must be outside of dir, or it would be lost together with it');
+function checkArchiveApart(dir: string | undefined, archive: string | undefined): void {
+  if (dir !== undefined && archive !== undefined && join(archive, sep).startsWith(join(dir, sep)))
+    throw new TypeError('backup.archive must be outside of dir, or it would be lost together with it');
 }

@@ -8,54 +8,57 @@ import { type Checked, isSet } from './rows.js';
 import type { RESP_OPTIONS } from './table.js';
 import type { RespTlsOptions } from './tls.js';
 
-/** Addresses for Redis clients: a port, a Unix domain socket, or both. */
+/** RESP server options. Redis clients can connect over a TCP port, a Unix domain socket, or both. */
 export interface RespOptions {
-  /** Port, 0 to 65535. With 0 the system selects a free one, see `store.respAddress`. Default: none. */
+  /** TCP port, 0 to 65535. Pass 0 to pick a free port, then read it from `store.respAddress`. Default: none. */
   port?: number | undefined;
-  /** Host name or address to listen on. Needs `port`. Default: `'127.0.0.1'`. */
+  /** Host name or address to listen on. Requires `port`. Default: `'127.0.0.1'`. */
   host?: string | undefined;
-  /** Makes the port accept only TLS. Needs `port`, and does not apply to `path`. Default: none. */
+  /** Accept only TLS connections. Requires `port`, and does not apply to `path`. Default: none. */
   tls?: RespTlsOptions | undefined;
   /**
-   * Path of a Unix domain socket. It is removed by `close`. A socket that a dead process has left is replaced. On
+   * Path of a Unix domain socket. It is removed by `close`. A stale socket left by a dead process is replaced. On
    * Windows, it must be a named pipe, such as `\\.\pipe\orders`. Default: none.
    */
   path?: string | URL | undefined;
-  /** The only password of the user `default`, like `requirepass` in Redis. Default: none. */
+  /** The `default` user's sole password, like `requirepass` in Redis. Default: none. */
   password?: string | undefined;
   /**
-   * Users from name to rules of `ACL SETUSER`, such as `'on >password ~cart:* +@read'`. The user `default` is then off,
-   * unless it has rules or `password` is set. Default: only `default`, with all permissions.
+   * Maps user names to `ACL SETUSER` rules, such as `'on >password ~cart:* +@read'`. The `default` user is then
+   * disabled, unless it has rules or `password` is set. Default: only `default`, with all permissions.
    */
   users?: Readonly<Record<string, string>> | undefined;
   /**
-   * Path of an ACL file of Redis, instead of `users`. `ACL LOAD` and `ACL SAVE` use it, too. `open` rejects with `IO` if
-   * it cannot be read, and with a `TypeError` for an invalid line. Default: none.
+   * Path to a Redis ACL file, instead of `users`. `ACL LOAD` and `ACL SAVE` use it, too. `open` rejects with `IO` if it
+   * cannot be read, and with a `TypeError` for an invalid line. Default: none.
    */
   aclFile?: string | URL | undefined;
   /**
-   * The host that `SENTINEL`, `CLUSTER` and `INFO` name for this port on all peers. Needs `port`. Default: `host`, or
-   * the host of this peer in `peers` if the port listens on all addresses.
+   * The host that `SENTINEL`, `CLUSTER` and `INFO` on every peer advertise for this RESP server. Requires `port`.
+   * Default: `host`, or this peer's host in `peers` if the server listens on all addresses.
    */
   announceHost?: string | undefined;
-  /** The port that these commands name, for NAT and containers. Needs `port`. Default: the port that is open. */
+  /**
+   * The port that `SENTINEL`, `CLUSTER` and `INFO` advertise, for NAT and containers. Requires `port`. Default: the
+   * listening port.
+   */
   announcePort?: number | undefined;
-  /** The name of the master for Sentinel clients. The same on every peer. Default: `'mymaster'`. */
+  /** The master name reported to Sentinel clients. Must match on every peer. Default: `'mymaster'`. */
   masterName?: string | undefined;
   /**
-   * Makes the port a node of a Redis Cluster, which replies with `MOVED` for keys of other leaders. The same on every
-   * peer. Needs `port`. Default: false, so the port serves all keys.
+   * Act as a Redis Cluster node, replying with `MOVED` for keys whose shard another peer leads. Must match on every
+   * peer. Requires `port`. Default: false, so the RESP server serves all keys.
    */
   cluster?: boolean | undefined;
   /**
-   * Number of clients above which further ones are refused, like `maxclients` in Redis. Clients are also refused if
-   * they would take one of the last 25 % of the file descriptors of the process. Default: 10,000.
+   * Maximum number of clients, like `maxclients` in Redis. New clients are also refused if they would use any of the
+   * last 25% of the process's file descriptors. Default: 10,000.
    */
   maxClients?: number | undefined;
   /**
-   * Bytes of requests that a client can send in advance, like `client-query-buffer-limit` in Redis. Above this, the
-   * store closes the connection and emits `clientDropped`. It also limits a transaction. All clients together can send
-   * twice as much, or 256 MiB if that is more. At least 1 MiB. Default: 1 GiB.
+   * Maximum buffered request bytes per client, like `client-query-buffer-limit` in Redis. Above this, the store closes
+   * the connection and emits `clientDropped`. It also caps the size of a transaction. The limit across all clients is
+   * twice this value or 256 MiB, whichever is greater. At least 1 MiB. Default: 1 GiB.
    */
   maxInputBytes?: Size | undefined;
 }
@@ -63,7 +66,7 @@ export interface RespOptions {
 /** The parts of `resp` with their defaults, each checked by itself. */
 type RespValues = Checked<typeof RESP_OPTIONS>;
 
-/** The option `resp` with all defaults, and with what follows from its parts together. */
+/** The `resp` option with all defaults, and with what follows from its parts together. */
 export interface CheckedRespOptions<Tls = TlsSource> extends Omit<RespValues, 'tls'> {
   readonly tls: Tls | undefined;
   /** `undefined` if there is only a Unix domain socket. */
@@ -72,7 +75,7 @@ export interface CheckedRespOptions<Tls = TlsSource> extends Omit<RespValues, 't
   readonly discovery: Discovery;
 }
 
-/** How Sentinel and cluster clients find the port. */
+/** How Sentinel and cluster clients find the RESP server. */
 export interface Discovery {
   /**
    * The announced host. It is empty if it is not a valid host, or if a store without peers listens on all addresses.
@@ -88,7 +91,7 @@ export interface Discovery {
   readonly isCluster: boolean;
 }
 
-/** What the option `resp` depends on outside of itself. */
+/** What the `resp` option depends on outside of itself. */
 interface Surroundings {
   readonly self: LinkPeer;
   /** Empty for a process alone, and with discovery. */
@@ -130,7 +133,7 @@ function discoveryOf(resp: RespValues, store: Surroundings): Discovery {
   };
 }
 
-/** No client can connect to `0.0.0.0`. So a port that listens there is announced with the host that the peers use. */
+/** Clients cannot connect to `0.0.0.0`, so a server listening there advertises the host that its peers use. */
 function reachableHostOf(host: string, { self, peers, isDiscovered, listen }: Surroundings): string {
   if (!isAnyAddress(host)) return host;
   if (self.address !== '') return parseAddress(self.address).host;
@@ -138,7 +141,7 @@ function reachableHostOf(host: string, { self, peers, isDiscovered, listen }: Su
   return peers.length === 0 ? '' : hostname();
 }
 
-/** Checks how the port for Redis clients is protected. `resp/users/setup.ts` checks the rules of the users. */
+/** Checks how the RESP server is secured. `resp-server/users/setup.ts` validates the ACL rules. */
 function checkAccess(resp: RespValues, insecure: boolean) {
   const { host, password, users, aclFile, tls } = resp;
   const protectedMode = !insecure && tls?.caFile === undefined;

@@ -7,27 +7,26 @@ import type { OpenOptions } from './open.js';
 import { OPTIONS } from './table.js';
 
 /**
- * A StatefulSet of Kubernetes with a peer in each pod. Pod `n` has the name `NAME-n`, and the address
- * `NAME-n.SERVICE:PORT`.
+ * A Kubernetes StatefulSet with one peer per pod. Pod `n` is named `NAME-n` and has the address `NAME-n.SERVICE:PORT`.
  */
 export interface StatefulSetOptions {
   /** `metadata.name` of the StatefulSet, such as `'shop'`. */
   name: string;
-  /** DNS name of its headless Service, such as `'shop-peers.default.svc'`. The same on every peer. */
+  /** DNS name of its headless Service, such as `'shop-peers.default.svc'`. Must match on every peer. */
   service: string;
   /**
-   * Number of pods, from ordinal 0, that create the cluster and vote. Further pods are replicas, so the StatefulSet can
-   * be scaled to any size from this number upwards. Like `peers`, it does not change the members of an existing
-   * cluster: see {@link Store.members}. Default: 3.
+   * Number of pods, from ordinal 0, that bootstrap the cluster and vote. Additional pods are replicas, so the
+   * StatefulSet can be scaled to any size from this number upwards. Like `peers`, it does not change the members of an
+   * existing cluster: see {@link Store.members}. Default: 3.
    */
   members?: number | undefined;
-  /** Port of the members for other peers. Default: 7600. */
+  /** The port that members listen on for peer connections. Default: 7600. */
   port?: number | undefined;
 }
 
 /**
- * Replaces the option `statefulSet` with `name`, `peers`, `replica` and `listen`. Throws a `TypeError` if this process is
- * neither a pod of the StatefulSet nor a replica.
+ * Replaces the `statefulSet` option with `name`, `peers`, `replica` and `listen`. Throws a `TypeError` if this process
+ * is neither a pod of the StatefulSet nor a replica.
  */
 export function expandStatefulSet(given: OpenOptions): OpenOptions {
   if (given.statefulSet === undefined) return given;
@@ -76,7 +75,7 @@ function listenOf({ listen }: OpenOptions, port: number): string {
 }
 
 /**
- * Makes `host` the default of `resp.announceHost` for a port on all addresses. A replica has no address in `peers`, so it
+ * Makes `host` the default `resp.announceHost` for a server on all addresses. A replica has no address in `peers`, so it
  * would announce its bare host name, which other pods cannot resolve.
  */
 function announcing(options: OpenOptions, host: string): OpenOptions {

@@ -52,7 +52,7 @@ export const TLS_OPTIONS = {
     kind: kind.pemFile,
     defaultText: 'no TLS',
     flag: '--tls-cert',
-    help: 'certificate (PEM) that this process presents, followed by those of intermediate authorities',
+    help: 'certificate (PEM) that this process presents, followed by any intermediate certificates',
   },
   keyFile: {
     kind: kind.pemFile,
@@ -64,7 +64,7 @@ export const TLS_OPTIONS = {
     kind: kind.pemFile,
     defaultText: 'none',
     flag: '--tls-ca',
-    help: 'root authorities (PEM) against which the certificate of the other side is checked',
+    help: "CA certificates (PEM) used to verify the other side's certificate",
     details: 'A peer needs all three files. With `connect` or `redis`, the default is what Node.js trusts',
   },
   peerName: {
@@ -72,7 +72,7 @@ export const TLS_OPTIONS = {
     default: 'holdfast-peer',
     stores: DATA,
     flag: '--tls-peer-name',
-    help: 'DNS name that a certificate must contain to count as that of a peer',
+    help: 'DNS name that a certificate must contain to be accepted as a peer certificate',
   },
   optional: {
     kind: kind.boolean,
@@ -86,7 +86,7 @@ export const TLS_OPTIONS = {
     defaultText: 'the host of the address',
     stores: REMOTE,
     flag: false,
-    help: 'DNS name that the certificate of the server must contain',
+    help: "DNS name that the server's certificate must contain",
   },
 } satisfies RowsOf<PeerTlsOptions & ClientTlsOptions>;
 
@@ -95,7 +95,7 @@ const RESP_TLS_OPTIONS = {
     kind: kind.pemFile,
     required: true,
     flag: '--resp-tls-cert',
-    help: 'certificate (PEM) of the port for Redis clients, which then accepts only TLS',
+    help: 'certificate (PEM) of the RESP server, which then accepts only TLS',
   },
   keyFile: {
     kind: kind.pemFile,
@@ -107,7 +107,7 @@ const RESP_TLS_OPTIONS = {
     kind: kind.pemFile,
     defaultText: 'clients need no certificate',
     flag: '--resp-tls-ca',
-    help: 'root authorities (PEM) from which each Redis client needs a certificate',
+    help: 'CA certificates (PEM) used to verify Redis clients, which must then present a certificate',
   },
 } satisfies RowsOf<RespTlsOptions>;
 
@@ -152,52 +152,52 @@ export const RESP_OPTIONS = {
     kind: kind.userRules,
     defaultText: 'only `default`',
     flag: false,
-    help: 'users with their rules of `ACL SETUSER`',
+    help: 'users with their `ACL SETUSER` rules',
     details: 'See [Users](../operations/security.md#users-and-passwords)',
   },
   aclFile: {
     kind: kind.path('file'),
     defaultText: 'none',
     flag: '--acl-file',
-    help: 'file with the users of Redis clients and their permissions, in the ACL format of Redis',
+    help: 'file with RESP users and their permissions, in the Redis ACL format',
   },
   announceHost: {
     kind: kind.reachableHost,
     defaultText: '`resp.host`, or the host in `peers`',
     flag: '--resp-announce-host',
-    help: 'host to which Sentinel and cluster clients are sent for this peer',
+    help: 'host that this peer announces to Sentinel and cluster clients',
     details: 'See [Sentinel and cluster clients](../guides/redis-clients.md#announced-addresses)',
   },
   announcePort: {
     kind: kind.port(1),
     defaultText: 'the open port',
     flag: '--resp-announce-port',
-    help: 'port to which Sentinel and cluster clients are sent, if NAT or a container changes it',
+    help: 'port announced to Sentinel and cluster clients, if NAT or a container changes it',
   },
   masterName: {
     kind: kind.asciiName,
     default: 'mymaster',
     flag: '--resp-master-name',
-    help: 'name under which Sentinel clients ask for the master; the same on every peer',
+    help: 'master name that Sentinel clients ask for; the same on every peer',
   },
   cluster: {
     kind: kind.boolean,
     default: false,
     flag: '--resp-cluster',
-    help: 'act as a node of a Redis Cluster, which replies with `MOVED` for the keys of other leaders',
+    help: 'act as a Redis Cluster node, which replies with `MOVED` for the keys of other leaders',
   },
   maxClients: {
     kind: kind.integer(1, 2 ** 31 - 1),
     default: limits.respConnectionsMax,
     flag: '--resp-max-clients',
-    help: 'number of connected Redis clients at which further ones are refused',
+    help: 'maximum number of connected Redis clients',
     details: 'See [Limits](../guides/redis-clients.md#limits)',
   },
   maxInputBytes: {
     kind: kind.bytes(limits.respInputBytesMin),
     default: limits.respInputBytesMax,
     flag: '--resp-max-input',
-    help: 'size of the waiting requests of one Redis client above which it is disconnected',
+    help: "maximum size of one Redis client's pending requests; a client that exceeds it is disconnected",
   },
 } satisfies RowsOf<RespOptions>;
 
@@ -224,7 +224,7 @@ export const OPTIONS = {
     mayLoseData: true,
     isRoutineChange: true,
     flag: '--peers',
-    help: 'names and addresses of the peers that create the cluster, including this one; or a DNS name with the addresses of all processes',
+    help: 'names and addresses of the peers that bootstrap the cluster, including this one; or a DNS name with the addresses of all processes',
     details: 'A function returns these addresses, and is called again every few seconds',
   },
   ...DISCOVERY_OPTIONS,
@@ -236,7 +236,7 @@ export const OPTIONS = {
     scope: 'process',
     flag: false,
     help: 'derives `name`, `peers`, `replica` and `listen` from a StatefulSet and the host name',
-    details: 'See [Deploy an application](../operations/applications.md#members-from-a-statefulset)',
+    details: 'See [Deployment reference](deployment.md#members-from-a-statefulset)',
   },
   replica: {
     kind: kind.boolean,
@@ -254,7 +254,7 @@ export const OPTIONS = {
     stores: DATA,
     scope: 'process',
     flag: '--dir',
-    help: 'directory for the log and for snapshots; the processes of one machine can share it',
+    help: 'directory for the log and for snapshots; processes on one machine can share it',
   },
   listen: {
     kind: kind.address,
@@ -270,7 +270,7 @@ export const OPTIONS = {
     stores: DATA,
     scope: 'fixed',
     flag: '--shards',
-    help: 'number of shards, each with its own log and leader; fixed at the first start of the cluster',
+    help: 'number of shards, each with its own log and leader; fixed when the cluster first starts',
   },
   copies: {
     kind: kind.integer(1, limits.copiesMax),
@@ -278,9 +278,9 @@ export const OPTIONS = {
     stores: DATA,
     scope: 'fixed',
     flag: '--copies',
-    help: 'number of members that hold each shard, so that more members hold more data; fixed at the first start of the cluster',
+    help: 'number of members that host each shard, so that adding members adds capacity; fixed when the cluster first starts',
     details:
-      'Needs `shards`, and `dir` except on a replica. Each shard then has its [own part of `maxMemory`](../guides/memory.md#spread-data)',
+      'Needs `shards`, and `dir` except on a replica. Each shard then has its [own part of `maxMemory`](../guides/memory.md#partial-replication)',
   },
   zone: {
     kind: kind.asciiName,
@@ -290,14 +290,15 @@ export const OPTIONS = {
     flag: '--zone',
     help: 'the rack or availability zone of this member; the `copies` of a shard, or the `voters`, are kept in different zones',
   },
-  hold: {
+  localKeys: {
     kind: kind.hashTags,
     defaultText: 'none',
     stores: DATA,
     scope: 'process',
-    flag: '--hold',
+    flag: '--local-keys',
     help: 'with `copies`: hash tags such as `{config}` whose shards this process keeps in its memory',
-    details: '`store.local` reads [only keys with these tags](../guides/spread-data.md#synchronous-reads)',
+    details:
+      '`store.local` reads [only keys with these tags](../guides/partial-replication.md#synchronous-reads)',
   },
   fsync: {
     kind: kind.choice('mode', ['always', 'everysec']),
@@ -358,7 +359,7 @@ export const OPTIONS = {
     keeps: ({ maxMemory, maxMemoryPolicy }) =>
       maxMemory === undefined ? Infinity : maxMemoryPolicy === 'noeviction' ? Number.MAX_VALUE : maxMemory,
     flag: '--max-memory',
-    help: 'limit for the memory of the keys and values of all shards; the same on every peer',
+    help: 'memory limit for the keys and values of all shards; the same on every peer',
     details: 'See [Memory](../guides/memory.md#limit)',
   },
   maxMemoryPolicy: {
@@ -398,13 +399,13 @@ export const OPTIONS = {
     scope: 'fixed',
     flag: {
       name: '--limits',
-      help: 'limits of compact encodings and of scripts, such as hash-max-listpack-entries=512,lua-time-limit=500',
+      help: 'compact-encoding and script limits, such as hash-max-listpack-entries=512,lua-time-limit=500',
     },
-    help: 'limits of compact encodings and of scripts; the same on every peer',
+    help: 'compact-encoding and script limits; the same on every peer',
     details: 'See [Collection limits](#collection-limits)',
   },
   backup: {
-    kind: kind.group(BACKUP_OPTIONS, { example: "{ to: 's3://bucket/prefix' }" }),
+    kind: kind.group(BACKUP_OPTIONS, { example: "{ archive: 's3://bucket/prefix' }" }),
     defaultText: 'none',
     stores: DATA,
     scope: 'store',
@@ -427,7 +428,7 @@ export const OPTIONS = {
     stores: DATA,
     scope: 'process',
     flag: { name: '--fail-fast', isSwitch: true },
-    help: 'reject calls with `NO_QUORUM` at once while this peer reaches neither a leader nor a majority',
+    help: 'reject calls with `NO_QUORUM` immediately while this peer can reach neither a leader nor a majority',
     details: 'See [Isolated peers](../operations/failures.md#isolated-peers)',
   },
   readLeases: {
@@ -445,7 +446,7 @@ export const OPTIONS = {
     stores: ALL_STORES,
     scope: 'process',
     flag: '--open-timeout-ms',
-    help: 'milliseconds that the start may wait for the other peers and their data',
+    help: 'milliseconds that startup may wait for the other peers and their data',
     details:
       'Then `open()` rejects with `NO_QUORUM` if they cannot be reached, or with `TIMEOUT` if this peer is too slow',
   },
@@ -464,8 +465,8 @@ export const OPTIONS = {
     stores: DATA,
     scope: 'store',
     flag: '--replace-after-ms',
-    help: 'milliseconds that a named member may be away before a spare process takes its vote',
-    details: 'See [Change the members](../operations/members.md#change-the-members)',
+    help: 'milliseconds that a named member may be down before a spare process takes its vote',
+    details: 'See [Change the membership](../operations/members.md#change-the-membership)',
   },
   rollbackWindowMs: {
     kind: kind.milliseconds(0, HUGE),
@@ -474,7 +475,7 @@ export const OPTIONS = {
     scope: 'store',
     keeps: ({ rollbackWindowMs = ROLLBACK_WINDOW_MS }) => rollbackWindowMs,
     flag: '--rollback-window-ms',
-    help: 'milliseconds after a deployment in which you can return to the previous release; the same on every peer',
+    help: 'milliseconds after a rollout during which you can roll back to the previous release; the same on every peer',
     details: 'See [Upgrades](../operations/members.md#upgrades)',
   },
   snapshotLogBytes: {
@@ -493,7 +494,7 @@ export const OPTIONS = {
     stores: DATA,
     scope: 'fixed',
     flag: false,
-    help: 'timers of leases and elections; fixed at the first start of the cluster',
+    help: 'lease and election timers; fixed when the cluster first starts',
   },
   connect: {
     kind: kind.respAddresses,
@@ -547,11 +548,11 @@ export const OPTIONS = {
     scope: 'process',
     flag: false,
     help: 'becomes `store.health`, so that probes work while `open()` waits',
-    details: 'See [Deploy an application](../operations/applications.md#probes)',
+    details: 'See [Deployment reference](deployment.md#probes)',
   },
   clock: {
     kind: kind.clock,
-    defaultText: 'the clock of the system',
+    defaultText: 'the system clock',
     stores: DATA_AND_KEYSPACE,
     scope: 'process',
     flag: false,

@@ -3,7 +3,7 @@ import type { Timers } from '../raft/types.js';
 import type { RowsOf } from './rows.js';
 import * as kind from './value-kinds.js';
 
-/** The timers of elections and leases that an application can set, in milliseconds. */
+/** Configurable election and lease timers, in milliseconds. */
 export interface TimerOptions
   extends Partial<Pick<Timers, 'heartbeatMs' | 'leaseMs' | 'electionTimeoutMs'>> {}
 
@@ -13,10 +13,10 @@ const timer = (name: keyof TimerOptions, help: string) =>
 
 /** The rows of the table of options for `timers`. */
 export const TIMER_OPTIONS = {
-  heartbeatMs: timer('heartbeatMs', "interval of the leader's heartbeats"),
+  heartbeatMs: timer('heartbeatMs', "interval between the leader's heartbeats"),
   leaseMs: timer(
     'leaseMs',
-    'duration of a lease; a new leader waits until earlier leases have ended. At least three times `heartbeatMs`',
+    'lease duration; a new leader waits until earlier leases have expired. At least three times `heartbeatMs`',
   ),
   electionTimeoutMs: timer(
     'electionTimeoutMs',

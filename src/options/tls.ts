@@ -1,26 +1,26 @@
-/** The TLS options of peers, of the port for Redis clients, and of clients. */
+/** TLS options for peers, the RESP server and clients. */
 import { TlsSource, type Usage } from '../net/tls-files.js';
 import { checkGroup } from './rows.js';
 import { TLS_OPTIONS, TLS_WORDING } from './table.js';
 import { pemFile } from './value-kinds.js';
 
-/** TLS on the port for Redis clients. The files are in PEM format. Changed files are loaded within 2 seconds. */
+/** TLS for the RESP server. Files are PEM-encoded, and are reloaded within 2 seconds of a change. */
 export interface RespTlsOptions {
-  /** Path of the certificate, followed by those of intermediate authorities. */
+  /** Path to the certificate chain: the certificate first, then any intermediate CAs. */
   certFile: string | URL;
-  /** Path of its private key, without a passphrase. */
+  /** Path to the private key, which must not have a passphrase. */
   keyFile: string | URL;
-  /** Path of the root authorities. Each client needs a certificate from them. Default: clients need none. */
+  /** Path to the root CAs. If set, clients must present a certificate they issued. Default: no client certificates. */
   caFile?: string | URL | undefined;
 }
 
-/** Mutual TLS on the port of the peers. The files are in PEM format. Changed files are loaded within 2 seconds. */
+/** Mutual TLS between peers. Files are PEM-encoded, and are reloaded within 2 seconds of a change. */
 export interface PeerTlsOptions extends RespTlsOptions {
-  /** Path of the root authorities of the peers' certificates. No other authority is trusted. */
+  /** Path to the root CAs for peer certificates. No other CA is trusted. */
   caFile: string | URL;
   /**
-   * The DNS name among the subject alternative names that marks a certificate as a peer's. Host names are not checked.
-   * The same on every peer. Default: `'holdfast-peer'`.
+   * The DNS subject alternative name that identifies a peer certificate. Host names are not checked. Must match on
+   * every peer. Default: `'holdfast-peer'`.
    */
   peerName?: string | undefined;
   /**
@@ -30,19 +30,19 @@ export interface PeerTlsOptions extends RespTlsOptions {
   optional?: boolean | undefined;
 }
 
-/** TLS for a connection to Redis, or to the port for Redis clients. The files are in PEM format. */
+/** TLS for a client connection to Redis or to a store's RESP server. Files are PEM-encoded. */
 export interface ClientTlsOptions {
-  /** Path of the root authorities of the server's certificate. Default: those that Node.js trusts. */
+  /** Path to the root CAs that verify the server's certificate. Default: the CAs that Node.js trusts. */
   caFile?: string | URL | undefined;
-  /** Path of a client certificate. Needs `keyFile`. Default: none. */
+  /** Path of a client certificate. Requires `keyFile`. Default: none. */
   certFile?: string | URL | undefined;
-  /** Path of its private key, without a passphrase. */
+  /** Path to the private key, which must not have a passphrase. */
   keyFile?: string | URL | undefined;
   /** The DNS name that the server's certificate must contain. Default: the host of the address. */
   serverName?: string | undefined;
 }
 
-/** Checks the option `tls` of a process that uses the port of the peers. Throws a `TypeError`. */
+/** Checks the option `tls` of a process that uses the peer port. Throws a `TypeError`. */
 export function checkPeerTls(tls: object | undefined, listens: boolean): TlsSource | undefined {
   if (tls === undefined) return undefined;
   const { peerName, optional, ...files } = checkGroup(TLS_OPTIONS, tls, 'tls', 'data', TLS_WORDING);

@@ -71,7 +71,7 @@ export function milliseconds(min: number, max: number = limits.timerMsMax): Kind
       min,
       max,
       checks.parseDuration,
-      "milliseconds, or a text such as '30s' (ms, s, m, h, d, w)",
+      "milliseconds, or a string such as '30s' (ms, s, m, h, d, w)",
     ),
     description: min > 1 ? `duration, at least ${withCommas(min)} ms` : 'duration',
     syntax: { ...syntax.duration(min, max), format: (ms) => `${ms}${inHours(ms)}` },
@@ -82,7 +82,12 @@ export function milliseconds(min: number, max: number = limits.timerMsMax): Kind
 /** A size in bytes, or with a unit, as in `512mb`. */
 export function bytes(min: number, max = Number.MAX_SAFE_INTEGER): Kind<number> {
   return {
-    check: withUnit(min, max, checks.parseSize, "bytes, or a text such as '512mb' (b, k, kb, m, mb, g, gb)"),
+    check: withUnit(
+      min,
+      max,
+      checks.parseSize,
+      "bytes, or a string such as '512mb' (b, k, kb, m, mb, g, gb)",
+    ),
     description: min > 1 ? `size, at least ${withByteUnit(min)}` : 'size',
     syntax: syntax.size(min, max),
     format: withByteUnit,
@@ -306,7 +311,7 @@ export const hashTags: Kind<readonly string[]> = {
   },
 };
 
-/** Users with rules of `ACL SETUSER`. `resp/users/setup.ts` checks the rules. */
+/** Users with rules of `ACL SETUSER`. `resp-server/users/setup.ts` checks the rules. */
 export const userRules: Kind<Readonly<Record<string, string>>> = {
   description: 'name to rules',
   check(value, name) {
@@ -319,7 +324,7 @@ export const userRules: Kind<Readonly<Record<string, string>>> = {
   },
 };
 
-/** Limits of compact encodings. They have their own table, which the founding record of a cluster uses too. */
+/** Limits of compact encodings. They have their own table, which the bootstrap record of a cluster uses too. */
 export const collectionLimits: Kind<CollectionLimits> = {
   description: 'object',
   check: (value, name) => checkLimits(fromText(value, name, syntax.limitList)),
@@ -354,7 +359,7 @@ export const clock: Kind<Clock> = {
   description: '`TestClock`',
   check(value, name) {
     if (typeof (value as Clock | null)?.addFollower === 'function') return value as Clock;
-    throw new TypeError(`${name} must be a TestClock of holdfast/testing`);
+    throw new TypeError(`${name} must be a TestClock from holdfast/testing`);
   },
 };
 

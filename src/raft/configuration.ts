@@ -30,7 +30,10 @@ export function memberOf(
   return { name, address, id, ...(zone !== undefined && { zone }) };
 }
 
-/** I2: returns the id of a process, the first 48 bits of its incarnation. 0 means no member, so 0 becomes 1. */
+/**
+ * I2: returns the id of a process, the first 48 bits of its incarnation (the random id of its data directory, or of
+ * the process if it has none). 0 means no member, so 0 becomes 1.
+ */
 export function memberIdOf(incarnation: string): MemberId {
   return Number.parseInt(incarnation.slice(0, 12), 16) || 1;
 }
@@ -46,7 +49,7 @@ export function withoutVote(member: Member): Member {
 }
 
 /**
- * Returns the members after a recovery, in which only `survivor` votes. If it was a replica or a spare, it becomes a
+ * Returns the members after a forced recovery from a lost majority: only `survivor` votes. It is added if it was not a
  * member.
  */
 export function withOnlyVoter(previous: readonly Member[], survivor: Member): Member[] {
@@ -54,21 +57,28 @@ export function withOnlyVoter(previous: readonly Member[], survivor: Member): Me
   return members.includes(survivor) ? members : [...members, survivor];
 }
 
-/** The cluster version of a Raft group (rules V1 and V4). */
+/** The version of the command semantics with which all peers execute the log (rules V1 and V4). */
 export interface ClusterVersion {
   /** The version that applies to the entries after this configuration. */
   readonly current: number;
-  /** A higher version that all processes support, with the clocks at the start of its rollback window. */
+  /**
+   * A pending upgrade to a version that all processes support. It waits out a rollback window, which began at `groupMs`
+   * on the log's monotonic clock and at `wallMs` in Unix time.
+   */
   readonly next?: { readonly version: number; readonly groupMs: number; readonly wallMs: number };
 }
 
 /** A process that has begun shutting down, and so must not be made a voter (rule C12). */
 export interface Departure {
   readonly id: MemberId;
-  /** The run that is shutting down. A restart from the same directory has the same `id`, and may vote again. */
+  /**
+   * The random id that the departing process drew at startup. A restart from the same data directory keeps `id` but
+   * gets a new `runId`, so the restarted process may become a voter again.
+   */
   readonly runId: string;
   /**
-   * Whether the process has a data directory. If so, its vote survives a restart and is only ever given to a successor.
+   * Whether the process has a data directory. If so, its vote survives a restart and is only ever given to a
+   * replacement: a process with the same member name, or a spare.
    */
   readonly isDurable: boolean;
 }
@@ -85,7 +95,7 @@ export interface Configuration {
   readonly version?: ClusterVersion;
   /**
    * Counts the changes to `members` and `departures` that shard 0 has decided (rule C7). Absent before the first
-   * change. A roll call (the election that follows the loss of a majority) raises the revision to its term.
+   * change. A roll call (the unanimous election that follows the loss of a majority) raises the revision to its term.
    */
   readonly revision?: number;
   /** The processes that are shutting down, and some that shut down recently. */
@@ -103,11 +113,16 @@ export interface Configuration {
  * is stored in the cluster's bootstrap record, because no log is able to commit it.
  */
 export interface FirstShardRecovery extends Pick<ShardRecovery, 'generation' | 'id'> {
-  /** For each shard, the highest generation that the survivors had reached. A process beyond it must not join. */
+  /**
+   * For each shard, the highest generation (range of terms, one per recovery) that the processes reachable during this
+   * recovery had reached. A process in a higher generation must not join, because its higher term would let its log
+   * overwrite their writes.
+   */
   readonly surveyed: readonly number[];
   /**
-   * How many of this cluster's most recent predecessors may have their processes join without discarding their data. A
-   * recovery under full replication (section 2.17) excludes every predecessor before it.
+   * How many of the most recent earlier cluster ids are still accepted: a process with one of them may join and keep
+   * its data. Each recovery of shard 0 creates a new cluster id. A recovery under full replication (section 2.17)
+   * resets the count.
    */
   readonly joinable: number;
 }
@@ -115,19 +130,24 @@ export interface FirstShardRecovery extends Pick<ShardRecovery, 'generation' | '
 /** Shard 0's decision that a surviving process takes over a shard as its only voter (rule H11). */
 export interface ShardRecovery {
   readonly shard: number;
-  /** The generation that the survivor starts. No other process is ever assigned the same generation. */
+  /**
+   * Numbers the range of terms and log indexes in which the shard restarts after quorum loss. No two processes are ever
+   * assigned the same range for a shard.
+   */
   readonly generation: number;
-  /** The survivor. */
+  /** The process chosen to restart the shard as its only voter after quorum loss. */
   readonly id: MemberId;
   readonly name: string;
-  /** Whether the operator has accepted the loss of the shard's keys, so that the survivor needs no copy of them. */
+  /** Whether the operator has accepted losing the shard's keys, so a process with no copy may restart the shard. */
   readonly isEmpty: boolean;
 }
 
-/** For each shard, the names of the members that should host it. Row 0 is empty: every member hosts shard 0. */
+/**
+ * For each shard, the names of the members that should host it. Shard 0's list is empty: every member hosts shard 0.
+ */
 export type PlacementTable = readonly (readonly string[])[];
 
-/** The parts of a configuration of shard 0 that determine the placement. */
+/** The fields of shard 0's configuration that determine which members host each shard. */
 export type Placed = Pick<Configuration, 'members' | 'placement' | 'copies'>;
 
 /** Returns the names of the members that should host a shard: all of them for shard 0 or under full replication. */
@@ -136,8 +156,8 @@ export function rowOf({ members, placement }: Placed, shard: number): readonly s
 }
 
 /**
- * Returns the members that should host a shard. Skips names in the row that are no longer members, as happens when a
- * spare has replaced one.
+ * Returns the members that should host a shard. Skips names in the placement table that are no longer members, as
+ * happens when another process has replaced one.
  */
 export function membersOfRow(placed: Placed, shard: number): Member[] {
   const row = rowOf(placed, shard);
@@ -150,24 +170,24 @@ export const inPlaceOf = ({ isLeaving }: Member, voter: Member): Member => ({
   ...(isLeaving && { isLeaving }),
 });
 
-/** Returns the initial configuration of a shard, derived from the cluster's bootstrap record `founding`. */
+/** Returns the initial configuration of a shard, derived from the cluster's bootstrap record. */
 export function firstConfiguration(
-  founding: Placed & { readonly version: number },
+  bootstrap: Placed & { readonly version: number },
   shard = 0,
 ): Configuration {
-  const { version, copies, placement } = founding;
-  const first = { members: membersOfRow(founding, shard), outgoing: [], version: { current: version } };
+  const { version, copies, placement } = bootstrap;
+  const first = { members: membersOfRow(bootstrap, shard), outgoing: [], version: { current: version } };
   return shard === 0 && copies !== undefined && placement !== undefined
     ? { ...first, copies, placement }
     : first;
 }
 
-/** Returns which of shard 0's membership decisions a configuration reflects, or 0 before the first (rule C7). */
+/** Returns the membership revision, a counter that shard 0 raises with each change. Initially 0 (rule C7). */
 export function revisionOf({ revision = 0 }: Configuration): number {
   return revision;
 }
 
-/** Returns the cluster version of the entries that follow a configuration. */
+/** Returns the version of the command semantics for the entries that follow a configuration. */
 export function versionOf({ version }: Configuration): number {
   return version?.current ?? 1;
 }
@@ -182,7 +202,7 @@ export function electorateOf(configuration: Configuration): MemberId[] {
   return [...new Set([...votersOf(configuration), ...configuration.outgoing])];
 }
 
-/** Whether {@link electorateOf} contains `id`. */
+/** Whether `id` is a voter, counting the old voters during a joint-consensus membership change. */
 export function hasVote({ members, outgoing }: Configuration, id: MemberId): boolean {
   return members.some((member) => member.id === id) || outgoing.includes(id);
 }

@@ -56,7 +56,7 @@ export class Contacts {
 
   /**
    * Marks peers with overdue replies as unreachable. This happens here and not in `isolated`, because after a pause of
-   * this thread an overdue reply may be sitting unread in the socket. The host drains the sockets before it calls
+   * this thread an overdue reply may be sitting unread in the socket. The driver drains the sockets before it calls
    * `tick` (rule G4).
    */
   tick(): void {

@@ -2,7 +2,7 @@ import { type Configuration, electorateOf, hasVote } from './configuration.js';
 import { Contacts } from './contacts.js';
 import { Delay } from './delay.js';
 import { rollCallGenerationOf } from './generation.js';
-import { Holding } from './holding.js';
+import { Hosting } from './hosting.js';
 import { invariant } from './invariant.js';
 import { LIMITS } from './limits.js';
 import type { Log } from './log.js';
@@ -10,13 +10,13 @@ import { Condition, Field } from './native-log.js';
 import { Output } from './output.js';
 import type { Rules } from './rules.js';
 import type {
+  EntryId,
   Limits,
   LogIndex,
   MemberId,
   Milliseconds,
   RaftOptions,
   Role,
-  SnapshotMark,
   Term,
   Timers,
 } from './types.js';
@@ -34,7 +34,7 @@ export class Core {
   readonly leaseReads: boolean;
   readonly log: Log;
   readonly output: Output;
-  /** The latest time passed by the host. Never decreases. */
+  /** The latest time passed by the driver. Never decreases. */
   now: Milliseconds;
   term: Term;
   vote: MemberId;
@@ -45,10 +45,10 @@ export class Core {
   readonly connected: Set<MemberId>;
   readonly contacts: Contacts = new Contacts(this);
   readonly delay: Delay = new Delay(this);
-  readonly holding: Holding;
-  #installing: SnapshotMark | undefined;
+  readonly hosting: Hosting;
+  #installing: EntryId | undefined;
 
-  constructor(options: RaftOptions, rules: Rules, newHolding = (core: Core) => new Holding(core)) {
+  constructor(options: RaftOptions, rules: Rules, newHosting = (core: Core) => new Hosting(core)) {
     this.id = options.id;
     this.timers = options.timers;
     this.limits = { ...LIMITS, ...options.limits };
@@ -63,7 +63,7 @@ export class Core {
     this.term = options.hardState.term;
     this.vote = options.hardState.vote;
     this.log.native.follow(this.term, 0);
-    this.holding = newHolding(this);
+    this.hosting = newHosting(this);
     invariant(
       this.log.last.term <= this.term,
       'storage: no log entry has a higher term than the stored term',
@@ -80,21 +80,21 @@ export class Core {
   }
 
   /**
-   * The highest commit index that a leader has reported. The log of this peer may still be shorter. A log
-   * that ends before this index lacks committed entries, so it must not win an election (rule I4).
+   * The highest commit index that a leader has reported. The log of this peer may still be shorter. A log that ends
+   * before this index is missing committed entries, so it must not win an election (rule I4).
    */
   get reportedCommit(): LogIndex {
     return this.log.get(Field.reportedCommit);
   }
 
-  /** The snapshot that the host is loading. While this is set, the log neither accepts nor applies entries. */
-  get installing(): SnapshotMark | undefined {
+  /** The snapshot that the driver is loading. While this is set, the log neither accepts nor applies entries. */
+  get installing(): EntryId | undefined {
     return this.#installing;
   }
 
-  set installing(mark: SnapshotMark | undefined) {
-    this.#installing = mark;
-    this.log.set(Condition.installing, mark !== undefined);
+  set installing(entryId: EntryId | undefined) {
+    this.#installing = entryId;
+    this.log.set(Condition.installing, entryId !== undefined);
   }
 
   /** The configuration in effect: the newest one in the log, committed or not (rule C1). */
@@ -102,7 +102,7 @@ export class Core {
     return this.log.configurations.newest.configuration;
   }
 
-  /** Whether this process is a voter in the current configuration, rather than a replica or spare (rule C9). */
+  /** Whether this process is a voter in the current configuration (rule C9). */
   get votes(): boolean {
     return hasVote(this.configuration, this.id);
   }
@@ -129,10 +129,10 @@ export class Core {
   /**
    * Adopts a higher term and clears the vote.
    *
-   * A new generation of terms starts after the loss of a majority, so committed entries that never reached this peer
-   * may be gone. If the peer kept `reportedCommit`, it would reject every candidate until the log had grown to that
-   * index again (rule I4). The same goes for a replica that took no part in the roll call, because it can become a
-   * voter later.
+   * After the loss of a majority, a unanimous election (roll call) jumps to a higher range of terms (generation).
+   * Committed entries that never reached this peer may be gone. If the peer kept `reportedCommit`, it would reject
+   * every candidate until the log had grown to that index again (rule I4). The same goes for a replica that took no
+   * part in the roll call, because it can become a voter later.
    */
   enterTerm(term: Term): void {
     if (rollCallGenerationOf(term) > rollCallGenerationOf(this.term)) this.log.native.forgetReportedCommit();

@@ -2,15 +2,7 @@ import type { Core } from './core.js';
 import type { Promises } from './lease.js';
 import { CAMPAIGN_DELAY_MS, LATE_MS } from './limits.js';
 import type { Recovery } from './recovery.js';
-import type {
-  MemberId,
-  Milliseconds,
-  PreVote,
-  PreVoteReply,
-  SnapshotMark,
-  Vote,
-  VoteReply,
-} from './types.js';
+import type { EntryId, MemberId, Milliseconds, PreVote, PreVoteReply, Vote, VoteReply } from './types.js';
 
 /** The result of a round of votes or pre-votes. `won` and `lost` are final. */
 export type VoteResult = 'pending' | 'won' | 'lost';
@@ -68,8 +60,8 @@ export class Election {
 
   /**
    * The time before which the winner of this election must not commit (rule E6). There is no such barrier after a
-   * leadership transfer: the previous leader has waited out its own barrier and given up its lease, so the voters'
-   * promises no longer protect any reads (rule E9).
+   * leadership transfer: the previous leader has waited out its own barrier and given up its lease, so no earlier
+   * leader can still be serving reads (rule E9).
    */
   get barrierUntil(): Milliseconds {
     return this.#transfer ? Number.NEGATIVE_INFINITY : this.#barrierUntil;
@@ -77,8 +69,8 @@ export class Election {
 
   /** E11: whether this peer may campaign. */
   get electable(): boolean {
-    const { votes, mayBeNeeded, log, holding, term } = this.#core;
-    if ((!votes && !mayBeNeeded) || !holding.hasState) return false;
+    const { votes, mayBeNeeded, log, hosting, term } = this.#core;
+    if ((!votes && !mayBeNeeded) || !hosting.hasState) return false;
     if (this.#core.rules.isFenced(log.last, term)) return false;
     return this.#recovery.mayCampaign && this.#isComplete(log.last);
   }
@@ -91,7 +83,7 @@ export class Election {
    * index that a leader has reported (rule I4). After a power failure, the voter initially accepts no log at all
    * (rule P2).
    */
-  #isComplete(last: SnapshotMark): boolean {
+  #isComplete(last: EntryId): boolean {
     const { rules, log, reportedCommit } = this.#core;
     return this.#recovery.mayVote && rules.upToDate(last, log.last) && last.index >= reportedCommit;
   }
@@ -106,7 +98,7 @@ export class Election {
 
   /**
    * Records that the current leader was heard from at time `at`, as when the native log has accepted an `append`. The
-   * timeout is not re-randomized, so the deadline never becomes earlier than the timer that the host has already set.
+   * timeout is not re-randomized, so the deadline never becomes earlier than the timer that the driver has already set.
    */
   leaderHeardAt(at: Milliseconds): void {
     this.#heardAt = Math.max(this.#heardAt, at);
@@ -127,7 +119,10 @@ export class Election {
     this.#silentLeader = leader;
   }
 
-  /** Called for every incoming message. If it is from the leader that timed out, that peer may still vote. */
+  /**
+   * Called for every incoming message. If the sender is the leader that timed out, it is evidently alive, so campaigns
+   * stop counting it as a rejection.
+   */
   heard(from: MemberId): void {
     if (from === this.#silentLeader) this.#silentLeader = 0;
   }
@@ -355,7 +350,10 @@ export class Election {
     return this.#granted(message.from, message.promiseRemaining);
   }
 
-  /** Counts a granted vote, and moves the commit barrier past the promise that the vote reports (rule E6). */
+  /**
+   * Counts a granted vote, and delays this peer's first commit as leader until `remaining` has passed. For that long,
+   * an earlier leader may still serve reads under a lease that the voter supported (rule E6).
+   */
   #granted(from: number, remaining: Milliseconds): VoteResult {
     const { rules, now, timers } = this.#core;
     this.#barrierUntil = Math.max(this.#barrierUntil, rules.barrierEnd(now, remaining, timers));

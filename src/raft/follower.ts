@@ -3,12 +3,12 @@ import type { Core } from './core.js';
 import { Field } from './native-log.js';
 import { ReadLease } from './read-lease.js';
 import type {
+  EntryId,
   Heartbeat,
   LeaseGrant,
   LogIndex,
   MemberId,
   Milliseconds,
-  SnapshotMark,
   SnapshotVerdict,
 } from './types.js';
 
@@ -23,7 +23,9 @@ export class Follower {
    * once that index is applied and `freshAt` has advanced.
    */
   #confirmedCommit: { readonly commit: LogIndex; readonly at: Milliseconds } | undefined;
-  /** The newest `echoAt` of this term's leader, and when it arrived. */
+  /**
+   * The newest of this follower's timestamps that the current leader has echoed in a heartbeat, and when it arrived.
+   */
   #echo: { readonly at: Milliseconds; readonly arrivedAt: Milliseconds } | undefined;
   /** This peer has applied every write acknowledged before this time. */
   #freshAt: Milliseconds = Number.NEGATIVE_INFINITY;
@@ -55,8 +57,9 @@ export class Follower {
 
   onHeartbeat(message: Heartbeat): void {
     this.#leaderSentAt = Math.max(this.#leaderSentAt, message.sentAt);
-    const { output, id, term, now, holding, log } = this.#core;
-    // Only `leased` or a nonzero `echoAt` proves that the leader has committed its no-op entry, as the check requires.
+    const { output, id, term, now, hosting, log } = this.#core;
+    // Comparing the leader's commit index with this log is only valid once the leader has committed an entry of its own
+    // term. `leased` or a nonzero `echoAt` proves that it has.
     if (message.leased || message.echoAt > 0) this.#core.checkLeaderIndex(message.commit);
     log.native.heartbeat(now, message.commit, message.time);
     if (message.echoAt > 0 && message.echoAt <= now) {
@@ -75,7 +78,7 @@ export class Follower {
       readRound: message.readRound,
       repliedAt: now,
       wantsLease: this.readLease.request(),
-      ...holding.request(),
+      ...hosting.request(),
       isReplaying: this.#isReplaying,
     });
   }
@@ -92,10 +95,10 @@ export class Follower {
   }
 
   /**
-   * Measures the delay of the rounds from the heartbeats (rule E13). On a fast network, each heartbeat has a
-   * new `echoAt`, which is one heartbeat old. While the leader has a lease, the additional age of `echoAt` is
-   * the round trip. Without a lease, the leader needs a round trip to confirm each new value, so the time
-   * between two values is used. That time also contains each stall of either process.
+   * Measures the delay of the rounds from the heartbeats (rule E13). On a fast network, each heartbeat has a new
+   * `echoAt` (this follower's timestamp from an earlier reply), which is one heartbeat old. While the leader has a
+   * lease, the additional age of `echoAt` is the round trip. Without a lease, the leader needs a round trip to confirm
+   * each new value, so the time between two values is used. That time also contains each stall of either process.
    */
   #measureDelay({ echoAt, leased }: Heartbeat): void {
     const { now, timers, delay } = this.#core;
@@ -106,59 +109,60 @@ export class Follower {
   }
 
   /**
-   * Restarts the delay measurement after a disconnect, because the gap until the next `echoAt` is an outage rather than
-   * latency (rule E13). Otherwise every partition would inflate the follower's timeouts, and it would reject pre-votes
-   * for seconds when the leader fails.
+   * Restarts the round-trip measurement after a disconnect, because the gap between heartbeats is then an outage rather
+   * than latency (rule E13). Otherwise every partition would inflate the follower's timeouts, and it would reject
+   * pre-votes for seconds when the leader fails.
    */
   peerDown(): void {
     this.#echo = undefined;
   }
 
-  /** Updates `freshAt` if the commit index of `#confirmedCommit` has been applied. */
+  /** Once a commit index from the leader is applied, marks the local data as current as of that index's timestamp. */
   updateFreshAt(): void {
     if (this.#confirmedCommit === undefined || this.#core.applied < this.#confirmedCommit.commit) return;
     this.#freshAt = Math.max(this.#freshAt, this.#confirmedCommit.at);
     this.#confirmedCommit = undefined;
   }
 
-  /** Whether `freshAt` advances when further entries are applied. */
+  /** Whether this follower must apply more entries before `freshAt`, the time its data is current as of, advances. */
   get awaitsApplied(): boolean {
     return this.#confirmedCommit !== undefined;
   }
 
   /** Records that entries or a snapshot chunk arrived at time `at`. `sentAt` is on the leader's clock. */
   onData(sentAt: Milliseconds, at: Milliseconds): void {
-    this.#core.holding.noteUse(at);
+    this.#core.hosting.noteUse(at);
     this.#leaderSentAt = Math.max(this.#leaderSentAt, sentAt);
   }
 
-  /** S3: decides whether the host may install a complete snapshot. */
-  acceptSnapshot(mark: SnapshotMark): SnapshotVerdict {
+  /** S3: decides whether the driver may install a complete snapshot. */
+  acceptSnapshot(entryId: EntryId): SnapshotVerdict {
     const core = this.#core;
     if (core.role === 'leader' || core.installing !== undefined) return 'refused';
-    if (!core.holding.needs(mark)) {
-      // A reply would make the leader resume sending entries, which this peer has no data to apply to.
-      if (!core.holding.hasState) return 'refused';
-      core.log.native.checkCommitted(mark.index, mark.term);
+    if (!core.hosting.needs(entryId)) {
+      // This peer has dropped its copy of the shard, so it sends no reply: the leader would resume sending entries that
+      // this peer cannot apply.
+      if (!core.hosting.hasState) return 'refused';
+      core.log.native.checkCommitted(entryId.index, entryId.term);
       // The snapshot is not ahead of this peer's commit index, so loading it could roll the state back. The rejection
       // still reports how far the log matches, so that the leader resumes sending entries. Only durable entries are
-      // acknowledged (rule R7). Entries after `mark` count only if this peer has committed an entry of the current
+      // acknowledged (rule R7). Entries after `entryId` count only if this peer has committed an entry of the current
       // term, because otherwise a majority may have lost them (rule P4).
       const isCompared = core.log.get(Field.commitTerm) === core.term;
-      this.#replySnapshot(false, Math.min(isCompared ? core.commit : mark.index, core.log.durable));
+      this.#replySnapshot(false, Math.min(isCompared ? core.commit : entryId.index, core.log.durable));
       return 'refused';
     }
-    core.installing = mark;
-    return core.log.matchTerm(mark) ? 'keepLog' : 'dropLog';
+    core.installing = entryId;
+    return core.log.matchTerm(entryId) ? 'keepLog' : 'dropLog';
   }
 
-  /** Called once the accepted snapshot is durable and loaded (rule S3). `configuration` is the one at `mark`. */
-  snapshotInstalled(mark: SnapshotMark, configuration: Configuration): void {
+  /** Called once the accepted snapshot is durable and loaded (rule S3). `configuration` is the one at `entryId`. */
+  snapshotInstalled(entryId: EntryId, configuration: Configuration): void {
     const core = this.#core;
     core.installing = undefined;
-    core.holding.restore();
-    core.log.restore(mark, configuration);
-    this.#replySnapshot(true, mark.index);
+    core.hosting.restore();
+    core.log.restore(entryId, configuration);
+    this.#replySnapshot(true, entryId.index);
   }
 
   #replySnapshot(ok: boolean, index: LogIndex): void {

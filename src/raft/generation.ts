@@ -6,12 +6,12 @@ import type { Term } from './types.js';
  */
 const ROLL_CALL_SPAN = 1_000_000_000;
 
-/** Returns the generation of a term. It is 0 in a shard that has never lost its majority. */
+/** Returns which range of terms `term` is in: 0 at first, and higher after each loss of the shard's majority. */
 export function rollCallGenerationOf(term: Term): number {
   return Math.floor(term / ROLL_CALL_SPAN);
 }
 
-/** Returns the first term of the generation after the one that `term` belongs to. */
+/** Returns the term to jump to after quorum loss, which is above any term that the lost voters can have used. */
 export function nextRollCallTerm(term: Term): Term {
   return (rollCallGenerationOf(term) + 1) * ROLL_CALL_SPAN;
 }

@@ -8,7 +8,7 @@ import type { HeartbeatReply, LeaseReturn, LogIndex, MemberId, Milliseconds } fr
 interface Grant {
   /** When the longest of the leases expires, on the leader's clock. */
   readonly until: Milliseconds;
-  /** The follower's clock in the newest request that was granted. */
+  /** When the follower sent the newest lease request that was granted, on the follower's clock. */
   readonly repliedAt: Milliseconds;
 }
 
@@ -22,7 +22,7 @@ interface Pause {
  * The leader's side of follower read leases, for one term (rules F1, F2 and F5 to F7).
  *
  * Grants are stored separately from `Progress`, which is dropped when a replica disconnects or a member is removed. The
- * lease holder does not notice that immediately, and keeps serving reads until its lease expires.
+ * leaseholder does not notice that immediately, and keeps serving reads until its lease expires.
  */
 export class Grants {
   readonly #core: Core;
@@ -36,7 +36,7 @@ export class Grants {
   /** The index that a quorum had at the last heartbeat, and the time of that heartbeat. */
   #sample: { readonly index: LogIndex; readonly at: Milliseconds };
   /**
-   * The index that a quorum had one heartbeat before `#sample`. A lease holder behind this index is delaying writes.
+   * The index that a quorum had one heartbeat before `#sample`. A leaseholder behind this index is delaying writes.
    */
   #dueIndex: LogIndex;
 
@@ -61,8 +61,8 @@ export class Grants {
     return this.#grants.size === 0;
   }
 
-  /** The lease holders. An entry cannot commit until all of them have acknowledged it (rule F2). */
-  get holders(): MemberId[] {
+  /** The followers with a read lease. An entry cannot commit until all of them have acknowledged it (rule F2). */
+  get leaseholders(): MemberId[] {
     return [...this.#grants.keys()];
   }
 
@@ -70,7 +70,7 @@ export class Grants {
     const { size } = this.#grants;
     if (grant === undefined) this.#grants.delete(id);
     else this.#grants.set(id, grant);
-    if (this.#grants.size !== size) this.#core.log.native.setHolders(this.holders);
+    if (this.#grants.size !== size) this.#core.log.native.setLeaseholders(this.leaseholders);
   }
 
   #matchOf(id: MemberId): LogIndex {
@@ -89,8 +89,8 @@ export class Grants {
   }
 
   /**
-   * Handles a returned lease. Only grants and requests from before the return are cancelled, because a newer request
-   * may have overtaken the return (rule F6).
+   * Handles a follower giving up its read lease. Cancels only what the follower requested up to `returnedAt`, because a
+   * newer lease request may have overtaken this message (rule F6).
    */
   onReturn({ from, returnedAt }: LeaseReturn): void {
     const isReturned = (repliedAt: Milliseconds | undefined) =>
@@ -106,7 +106,7 @@ export class Grants {
 
   /**
    * Answers each lease request once its heartbeat has extended the leader's own lease (rule F1). A grant made any
-   * earlier would expire a whole heartbeat sooner, leaving the holder without a lease until the next grant.
+   * earlier would expire a whole heartbeat sooner, leaving the leaseholder without a lease until the next grant.
    */
   grant(): void {
     if (this.#requests.size === 0) return;
@@ -119,8 +119,8 @@ export class Grants {
   }
 
   /**
-   * Whether writes would wait for this follower only briefly (rule F2). Its heartbeat reply proves nothing about that,
-   * because heartbeats need no disk and have their own connection.
+   * Whether this follower acknowledges entries fast enough to get a read lease, which makes every commit wait for it
+   * (rule F2). A prompt heartbeat reply is no proof, because heartbeats need no disk and have their own connection.
    */
   #keepsUp(id: MemberId): boolean {
     const progress = this.#replication.progress(id);
@@ -139,16 +139,17 @@ export class Grants {
     const previous = this.#grants.get(to);
     this.#set(to, { until, repliedAt: Math.max(repliedAt, previous?.repliedAt ?? repliedAt) });
     this.#promises.cover(until);
-    // Entries up to `match` can commit without another acknowledgement from the holder. The holder normally has them
-    // already, but it may have restarted from an older copy of its disk without the leader knowing yet (rule I4). So
-    // the grant's index covers them too.
+    // Entries up to `match` can commit without another acknowledgement from the leaseholder. The leaseholder normally
+    // has them already, but it may have restarted from an older copy of its disk without the leader knowing yet (rule
+    // I4). So the grant's index covers them too.
     const index = Math.max(commit, this.#matchOf(to));
     output.send({ type: 'leaseGrant', from: id, to, term, repliedAt, durationMs, index });
   }
 
   /**
-   * Called on every heartbeat. Recalls the lease of any holder that is missing an entry which a quorum had a heartbeat
-   * ago (rule F7). If all disks are slow, no holder counts as lagging, because writes would be no faster without it.
+   * Called on every heartbeat. Recalls the lease of any leaseholder that is missing an entry which a quorum had a
+   * heartbeat ago (rule F7). If all disks are slow, no leaseholder counts as lagging, because writes would be no faster
+   * without it.
    */
   onHeartbeat(): void {
     const { now, timers } = this.#core;
@@ -171,7 +172,7 @@ export class Grants {
     this.#pauses.set(id, { until: now + ms, ms });
   }
 
-  /** Asks all holders to return their leases (rule F6). If a message is lost, that lease simply expires. */
+  /** Asks all leaseholders to return their leases (rule F6). If a message is lost, that lease simply expires. */
   recall(): void {
     for (const id of this.#grants.keys()) this.#recallFrom(id);
   }

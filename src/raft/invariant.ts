@@ -1,4 +1,4 @@
-/** A protocol invariant was violated, by a bug or by storage that lost data. The host faults the store. */
+/** A protocol invariant was violated, by a bug or by storage that lost data. The driver faults the store. */
 export class InvariantError extends Error {
   override readonly name = 'InvariantError';
 }

@@ -59,7 +59,7 @@ export class Leadership {
     this.#grants = new Grants(core, this.lease, this.replication, promises);
     this.#tickedAt = core.now;
     core.log.append(core.now, 'noop', core.time());
-    this.#heartbeatAt = core.holding.firstHeartbeatAt(() => this.#nextHeartbeat());
+    this.#heartbeatAt = core.hosting.firstHeartbeatAt(() => this.#nextHeartbeat());
   }
 
   get #isTransferring(): boolean {
@@ -116,16 +116,17 @@ export class Leadership {
     return !votes && commit >= log.configurations.newest.index;
   }
 
-  /** After new acknowledgements: extends the lease and confirms read rounds. */
+  /** Extends the leader's lease from new acknowledgements, and completes the ReadIndex reads that they confirm. */
   extendLease(): void {
     this.lease.extend((id) => this.replication.ackedAt(id));
     if (this.#reads.roundOpen) this.#reads.confirm(this.replication.quorumRound);
   }
 
-  /** The time of the next tick. Timeouts of several heartbeats are checked with each heartbeat. */
+  /** When the next tick is due. Timeouts that span several heartbeats need no timer: each heartbeat checks them. */
   get wakeAt(): Milliseconds {
     const { barrierUntil } = this.lease;
-    // When the barrier ends, the waiting entries can commit, but no message arrives to trigger that.
+    // When the earlier leaders' leases expire (`barrierUntil`), the waiting entries can commit, but no message arrives
+    // to trigger that.
     const barrierAt = barrierUntil > this.#tickedAt ? barrierUntil : Number.POSITIVE_INFINITY;
     return Math.min(this.#heartbeatDueAt, barrierAt, this.#grants.wakeAt, this.#transferEndsAt);
   }
@@ -188,7 +189,8 @@ export class Leadership {
   get #commitMs(): Milliseconds {
     const { delay, output, now, log } = this.#core;
     return (
-      // An idle lone leader resets the timeout only at its rare ticks, so a new write can look that much older.
+      // An idle leader without followers restarts this timeout only once per `ALONE_MS.tick`, so that much of it may
+      // have elapsed before an entry is even appended.
       (this.lease.isAlone ? ALONE_MS.tick : 0) +
       8 * delay.electionTimeoutMs +
       4 * output.syncMs(now) +
@@ -271,8 +273,8 @@ export class Leadership {
   }
 
   /**
-   * Starts a leadership transfer (rule E9). Returns false if one is already in progress, the commit barrier has not
-   * passed, or `to` is not a connected voter.
+   * Starts a leadership transfer (rule E9). Returns false if one is already in progress, an earlier leader's lease may
+   * still be valid, or `to` is not a connected voter.
    */
   transfer(to: MemberId): boolean {
     const { configuration, connected, now, rules, delay } = this.#core;
@@ -288,12 +290,13 @@ export class Leadership {
 
   /**
    * Advances a leadership transfer (rule E9): waits until the target has the whole log, gives up the lease, and sends
-   * `timeoutNow`. The target will commit without a barrier, so all read leases must be returned or expired first
-   * (rule F6).
+   * `timeoutNow`. The target will commit without waiting for this leader's lease to expire, so all read leases must be
+   * returned or expired first (rule F6).
    *
    * Until `timeoutNow` is sent, a transfer that takes too long is simply abandoned. Afterwards, the lease must not
    * resume in this term: the message may merely be delayed, and the target would then commit while this peer serves
-   * reads. So if the target does not win in time, this peer campaigns for a new term, also without a barrier.
+   * reads. So if the target does not win in time, this peer campaigns for a new term, in which it also commits without
+   * that wait.
    */
   #tickTransfer(): TickResult {
     const { log, now, output, id, term } = this.#core;
@@ -323,7 +326,8 @@ export class Leadership {
     if (message.type === 'leaseReturn') this.#grants.onReturn(message);
     else if (progress === undefined) return;
     else if (message.type === 'appendReply') this.#core.log.native.receive(this.#core.now, message.body);
-    // A `sentAt` in the future is bogus, and would extend the lease past the voters' promises (rule E8).
+    // A `sentAt` in the future is bogus, and would extend the lease past the time for which the voters hold off a new
+    // leader's commits (rule E8).
     else if (message.sentAt > this.#core.now) return;
     else if (message.type === 'snapshotReply') replication.onSnapshotReply(progress, message);
     else {

@@ -12,8 +12,9 @@ export class Promises {
   readonly #core: Core;
   #until: Milliseconds = Number.NEGATIVE_INFINITY;
   /**
-   * The latest time at which a promise made before a restart can expire (rule E5). Promises are not persisted, so a
-   * voter that restarted quickly and reported none would let a new leader commit while the old one still serves reads.
+   * Until this time, a leader's lease may rely on an acknowledgement that this voter sent before it restarted
+   * (rule E5). These promises are not persisted, so a voter that restarted quickly and reported none would let a new
+   * leader commit while the old one still serves reads.
    */
   readonly #forgottenUntil: Milliseconds;
 
@@ -24,22 +25,25 @@ export class Promises {
       restarted && !isSettled ? startedAt + core.timers.leaseMs : Number.NEGATIVE_INFINITY;
   }
 
-  /** Extends the promise to `leaseMs` after `at`, when a message from the leader was accepted (rule E4). */
+  /**
+   * Promises the leader that no successor commits until `leaseMs` after `at`, when a message from the leader was
+   * accepted (rule E4).
+   */
   renew(at: Milliseconds): void {
     this.#until = Math.max(this.#until, at + this.#core.timers.leaseMs);
   }
 
   /**
-   * Extends the promise to cover a read lease that this peer has granted as leader (rule F5). The leader's own lease
-   * ends when it adopts a new term, but the follower's read lease does not. Suppose this peer is the only voter in both
-   * the old and the new leader's quorum. If its vote reported no promise, the new leader would commit while the
-   * follower still serves reads.
+   * Makes this peer's votes tell the next leader not to commit before `until`, when a read lease that this peer granted
+   * as leader expires (rule F5). The leader's own lease ends when it adopts a new term, but the follower's read lease
+   * does not. Suppose this peer is the only voter in both the old and the new leader's quorum. If its vote reported no
+   * wait, the new leader would commit while the follower still serves reads.
    */
   cover(until: Milliseconds): void {
     this.#until = Math.max(this.#until, until);
   }
 
-  /** E5: how long the promise still lasts. */
+  /** How long a new leader elected with this peer's vote must wait for earlier leases to expire (rule E5). */
   get remaining(): Milliseconds {
     return this.#core.rules.promiseRemaining(this.#until, this.#forgottenUntil, this.#core.now);
   }
@@ -56,7 +60,10 @@ export class Lease {
   #base: Milliseconds;
   /** Whether a majority has acknowledged any message. Before that, there is no lease. */
   #supported = false;
-  /** Like `#base`, but shifted by the pauses of this thread, during which it could not send heartbeats (rule G4). */
+  /**
+   * When the wait for a lease renewal began: the lease's start, moved forward by any time in which this thread was
+   * paused and could not send heartbeats (rule G4).
+   */
   #waitingSince: Milliseconds;
   #isAlone = false;
 
@@ -76,7 +83,10 @@ export class Lease {
     return this.#isAlone;
   }
 
-  /** Called with the number of followers. The first one turns the long lease into an ordinary one that starts now. */
+  /**
+   * Sets the follower count. A leader without followers has an extra-long lease. When the first follower appears, that
+   * lease is replaced with one of normal length that starts now.
+   */
   setFollowers(count: number): void {
     if (this.#isAlone) this.#renewAlone();
     this.#isAlone = count === 0;
@@ -91,11 +101,11 @@ export class Lease {
    * Moves the start of the lease to the latest send time that a quorum has acknowledged (rule E8). `ackedAt`
    * returns this time for one voter. The leader itself counts with the current time, if it is a voter.
    *
-   * The lease counts from the sending of a message, not from the arrival of its reply. A promise begins
-   * somewhere between the two, so a lease that counted from a late reply could outlast the promise.
+   * The lease counts from the sending of a message, not from the arrival of its reply. The voter's promise to hold off
+   * a successor begins somewhere between the two, so a lease that counted from a late reply could outlast the promise.
    */
   extend(ackedAt: (id: MemberId) => Milliseconds): void {
-    // The long time between the ticks of a lone leader must not count as the delay of a round (rule E13).
+    // A leader without followers ticks rarely. That interval must not be measured as network delay (rule E13).
     if (this.#isAlone) {
       this.#renewAlone();
       return;
@@ -106,7 +116,7 @@ export class Lease {
     if (base === Number.NEGATIVE_INFINITY) return;
     this.#supported = true;
     if (base <= this.#base) return;
-    // E13: on a fast network, the previous support is one heartbeat old when the next one arrives.
+    // Even on a fast network, quorum acknowledgements are one heartbeat apart, so only the excess is delay (rule E13).
     delay.observe(now - this.#base - timers.heartbeatMs);
     this.#base = base;
     this.#waitingSince = Math.max(this.#waitingSince, base);
@@ -114,7 +124,7 @@ export class Lease {
 
   /**
    * Records that this thread was paused for `ms`, which is not the followers' fault (rule G4). This only reduces
-   * `overdueMs`. The lease is not extended, because the voters' promises kept running out during the pause.
+   * `overdueMs`. The lease is not extended, because the voters' lease timers kept running during the pause.
    */
   paused(ms: Milliseconds): void {
     this.#waitingSince = Math.min(this.#core.now, this.#waitingSince + ms);

@@ -25,8 +25,8 @@ export const TIMERS: Timers = {
 };
 
 /**
- * The lowest expected throughput of disks and networks, in bytes per millisecond. Timeouts grow with the
- * uncommitted bytes, so a large value is not interrupted again and again.
+ * The lowest expected throughput of disks and networks, in bytes per millisecond. Timeouts grow with the uncommitted
+ * bytes at this rate, so that replicating a large value does not time out on every attempt.
  */
 export const MIN_BYTES_PER_MS = 16 * 1024;
 
@@ -48,8 +48,8 @@ export const LATE_MS = 10;
 
 /**
  * How long a follower is denied a read lease after delaying a write (rule F7). The backoff doubles if the follower
- * delays another write within `forgotten` of the backoff's end, so one that keeps stalling only delays writes for a
- * small fraction of the time.
+ * delays another write within `forgotten` milliseconds of the backoff's end, so one that keeps stalling only delays
+ * writes for a small fraction of the time.
  */
 export const GRANT_PAUSE_MS = { first: 1_000, max: 32_000, forgotten: 5_000 } as const;
 

@@ -1,7 +1,7 @@
 import { type Configuration, ConfigurationHistory, decodeConfiguration } from './configuration.js';
 import { invariant } from './invariant.js';
 import { entryKindCode, entryKindOf, Field, type NativeEntry, type NativeLog } from './native-log.js';
-import type { Entry, EntryKind, LogIndex, Milliseconds, SnapshotMark, Term } from './types.js';
+import type { Entry, EntryId, EntryKind, LogIndex, Milliseconds, Term } from './types.js';
 
 /**
  * Wraps a shard's native log and tracks the configurations in it. Native code appends, commits and applies entries
@@ -44,11 +44,11 @@ export class Log<Native extends NativeLog = NativeLog> {
   }
 
   /** The log starts after this entry. All entries up to it are committed and covered by a snapshot. */
-  get base(): SnapshotMark {
+  get base(): EntryId {
     return { index: this.get(Field.baseIndex), term: this.get(Field.baseTerm) };
   }
 
-  get last(): SnapshotMark {
+  get last(): EntryId {
     return { index: this.lastIndex, term: this.get(Field.lastTerm) };
   }
 
@@ -106,16 +106,16 @@ export class Log<Native extends NativeLog = NativeLog> {
   }
 
   /** S3: whether the log contains the last entry of the snapshot. */
-  matchTerm(mark: SnapshotMark): boolean {
-    return this.term(mark.index) === mark.term;
+  matchTerm(entryId: EntryId): boolean {
+    return this.term(entryId.index) === entryId.term;
   }
 
-  /** S3: starts the log after an installed snapshot. `configuration` is the one at `mark`. */
-  restore(mark: SnapshotMark, configuration: Configuration): void {
+  /** S3: starts the log after an installed snapshot. `configuration` is the one at `entryId`. */
+  restore(entryId: EntryId, configuration: Configuration): void {
     const { configurations } = this;
-    if (this.matchTerm(mark)) configurations.compact(mark.index);
-    else this.#configurations = new ConfigurationHistory(mark.index, configuration);
-    this.native.restore(mark.index, mark.term);
+    if (this.matchTerm(entryId)) configurations.compact(entryId.index);
+    else this.#configurations = new ConfigurationHistory(entryId.index, configuration);
+    this.native.restore(entryId.index, entryId.term);
   }
 }
 

@@ -34,18 +34,18 @@ export const Field = {
    */
   committedAt: 17,
   snapshots: 18,
-  /** How many commit latency samples the host has yet to collect. */
+  /** How many commit latency samples the driver has yet to collect. */
   durations: 19,
-  /** While an entry is executing, the session whose outcomes are collected, or 0 for none. Otherwise -1. */
+  /** While another thread executes an entry, the session that needs its results, or 0 for none. Otherwise -1. */
   executing: 20,
-  /** 1 if the host has to see the last applied entry before the next one starts. */
+  /** 1 if applying is paused until the shard driver has inspected the state after the last applied entry. */
   isPaused: 21,
-  /** How many of this process's requests have no outcome yet, and when the first of them times out. */
+  /** How many of this process's requests have no result yet, and when the first of them times out. */
   pending: 22,
   deadline: 23,
-  /** The number of ranges of requests that the host has to reject. */
+  /** How many runs of consecutive client requests will get no reply, as after a timeout, and must be rejected. */
   abandoned: 24,
-  /** 1 if new requests wait for the host, because of the condition `reportsRequests`. */
+  /** 1 if new client requests are held back, because the shard driver asked to be called before they are sent. */
   hasNewRequests: 25,
 } as const;
 export type Field = (typeof Field)[keyof typeof Field];
@@ -53,7 +53,7 @@ export type Field = (typeof Field)[keyof typeof Field];
 /** Like {@link Field}, for the state that a leader keeps for each follower. */
 export const FollowerField = { match: 0, state: 1, lostState: 2, ackedAt: 3, replies: 4 } as const;
 
-/** Flags by which the host reports its state or asks to be notified. Documented in `native/src/log/conditions.rs`. */
+/** Flags by which the driver reports its state or asks to be notified. Documented in `native/src/log/conditions.rs`. */
 export const Condition = {
   termUnsynced: 1 << 0,
   transferring: 1 << 1,
@@ -82,7 +82,7 @@ export interface NativeEntry {
 }
 
 /**
- * The log of one shard. No method sends or applies anything: that happens when the host next advances the logs. An
+ * The log of one shard. No method sends or applies anything: that happens when the driver next advances the logs. An
  * invariant violation throws an error with the code `FAULTED`, or `LOST_STATE` if a majority has lost a committed entry
  * (rule P4).
  */
@@ -101,22 +101,22 @@ export interface NativeLog {
   entry(index: LogIndex): NativeEntry | null;
   termAt(index: LogIndex): Term | null;
   bytesAfter(index: LogIndex): number;
-  /** Returns the lowest index after which the entries up to `index` hold at most `bytes`. */
+  /** Returns how far to compact the log so that the remaining entries up to `index` total at most `bytes`. */
   lowestIndexWithin(index: LogIndex, bytes: number): LogIndex;
   /** Returns the configurations appended since the last call. An item without `data` is a truncation (rule C1). */
   takeConfigurations(): { readonly index: LogIndex; readonly data?: Buffer }[];
   /**
    * Queues the term and vote for the disk, after all existing entries and before all later ones. They are durable once
-   * `Field.finishedWrite` reaches the returned sequence number, and the log then notifies the host.
+   * `Field.finishedWrite` reaches the returned sequence number, and the log then notifies the driver.
    */
   storeHardState(term: Term, vote: MemberId): number;
-  /** Returns the slowest recent write latency, or how long the oldest in-flight write has taken if that is longer. */
+  /** Returns the slowest recent disk write latency, or the age of the oldest in-flight write if that is longer. */
   writeLatencyMs(now: Milliseconds): Milliseconds;
   commitAll(): void;
   /** P4: throws if this entry of the leader contradicts the committed part of the log. */
   checkCommitted(index: LogIndex, term: Term): void;
   compact(index: LogIndex): void;
-  /** S3: continues after an installed snapshot. Later entries stay if the log contains its last one. */
+  /** Restarts the log after an installed snapshot (rule S3). Keeps later entries if the one at `index` has `term`. */
   restore(index: LogIndex, term: Term): void;
   /**
    * Checks an `append` or `appendReply`, and changes nothing. Returns its configurations, and its entries of an unknown
@@ -128,7 +128,7 @@ export interface NativeLog {
   /** Follows the commit index and the clocks in a heartbeat of the current leader. */
   heartbeat(now: Milliseconds, commit: LogIndex, time: Uint8Array): void;
   forgetReportedCommit(): void;
-  /** V1: sets the cluster version of the next entries. */
+  /** Sets the version of the command semantics to stamp on new entries (rule V1). */
   setVersion(version: number): void;
   /** Sets the voters and the followers of a leader. `fields` receives each {@link FollowerField} of each follower. */
   setMembers(
@@ -139,12 +139,12 @@ export interface NativeLog {
     fields: Float64Array,
   ): void;
   /** F2: nothing commits until these processes have acknowledged it. */
-  setHolders(holders: readonly MemberId[]): void;
+  setLeaseholders(leaseholders: readonly MemberId[]): void;
   /** R5: returns the index that a quorum has on disk. */
   quorumIndex(): LogIndex;
   /**
-   * Retries a commit that was waiting for a deadline, and probes followers whose acknowledgements are more than
-   * `timeoutMs` overdue (rule R3).
+   * Retries a commit that was waiting for a lease to expire, and probes followers that have left entries unacknowledged
+   * for more than `timeoutMs` (rule R3).
    */
   tick(now: Milliseconds, timeoutMs: Milliseconds): void;
   /** Returns the followers that have come to need a snapshot since the last call. */

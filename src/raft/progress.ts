@@ -3,8 +3,9 @@ import type { FollowerStatus, LogIndex, MemberId, Milliseconds } from './types.j
 
 const STATES = ['probe', 'replicate', 'snapshot'] as const;
 /**
- * Consecutive snapshot failures that `isCopying` tolerates. A closed connection or the end of an earlier term's
- * transfer also counts as a failure, and says nothing about the next attempt.
+ * After more consecutive failed snapshot transfers than this, the leader stops expecting the follower to catch up. A
+ * few are tolerated, because a closed connection or the end of an earlier term's transfer also counts as a failure, and
+ * says nothing about the next attempt.
  */
 const FAILED_SNAPSHOTS_MAX = 2;
 
@@ -15,19 +16,22 @@ const FAILED_SNAPSHOTS_MAX = 2;
 export class Progress {
   readonly id: MemberId;
   fields: Float64Array = new Float64Array(0);
-  /** The `Supply` value last passed to the native log. */
+  /** What the native log was last told it may send to this follower: nothing, entries or only a snapshot. */
   supply: number = Supply.nothing;
   /** The number of replies to entries at the last {@link takeReplies}. */
   #replies = 0;
   /** The newest `sentAt` in a reply to a heartbeat or snapshot. */
   #ackedAt: Milliseconds = Number.NEGATIVE_INFINITY;
-  /** The newest read round that the follower has acknowledged. */
+  /** The newest ReadIndex heartbeat round that the follower has acknowledged. */
   round = 0;
   /** The follower's clock in its newest heartbeat reply. */
   repliedAt: Milliseconds = 0;
   /** How long the newest heartbeat reply took. */
   roundTripMs: Milliseconds = 0;
-  /** The oldest heartbeat reply that {@link echo} could not return yet, and when it arrived on the leader's clock. */
+  /**
+   * The oldest heartbeat reply since which this leader has not proved that it still leads. Its `repliedAt` is only
+   * echoed to the follower after that proof. `arrivedAt` is on the leader's clock.
+   */
   #unconfirmed: { readonly repliedAt: Milliseconds; readonly arrivedAt: Milliseconds } | undefined;
   #echoAt: Milliseconds = 0;
   /** Whether the follower's latest heartbeat reply reported a large backlog of unapplied entries (rule G9). */
@@ -77,9 +81,9 @@ export class Progress {
   }
 
   /**
-   * Records a heartbeat reply with the time `repliedAt` of the follower's clock. The oldest unconfirmed reply
-   * is kept. On a slow network, a newer one always arrives before the confirmation, so the newest would never
-   * be confirmed.
+   * Records a heartbeat reply sent at `repliedAt` on the follower's clock. The leader echoes that timestamp once it has
+   * confirmed that it still leads, which tells the follower how fresh its data is. The oldest waiting timestamp is
+   * kept: on a slow network, a newer reply always arrives before the confirmation, so none would ever be echoed.
    */
   replied(repliedAt: Milliseconds, now: Milliseconds): void {
     this.repliedAt = Math.max(this.repliedAt, repliedAt);

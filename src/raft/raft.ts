@@ -2,7 +2,7 @@ import { type Configuration, encodeConfiguration, versionOf } from './configurat
 import { Core } from './core.js';
 import { Election, type VoteResult } from './election.js';
 import { Follower } from './follower.js';
-import type { Holding } from './holding.js';
+import type { Hosting } from './hosting.js';
 import { invariant } from './invariant.js';
 import { type FollowerReply, Leadership } from './leadership.js';
 import { Promises } from './lease.js';
@@ -12,6 +12,7 @@ import { Reads } from './reads.js';
 import { Recovery } from './recovery.js';
 import { Rules } from './rules.js';
 import type {
+  EntryId,
   FollowerStatus,
   LeaseGrant,
   LeaseRecall,
@@ -25,7 +26,6 @@ import type {
   RaftStatus,
   Ready,
   SnapshotChunk,
-  SnapshotMark,
   SnapshotVerdict,
   Term,
   TimeoutNow,
@@ -48,7 +48,7 @@ function adoptsTerm(message: Message): boolean {
  * They share the state in `Core` and write to `Output`. `Rules` contains the decisions about votes, leases and members.
  * Only this class changes roles and terms. The entries, their replication and their commit belong to the native `Log`.
  *
- * The class is a state machine without I/O or clock. Each input contains the time. After each input, the host
+ * The class is a state machine without I/O or clock. Each input contains the time. After each input, the driver
  * calls `ready()` until it returns undefined, and then advances the log. The log also writes term and vote to the disk.
  *
  * After an `InvariantError` the object must not be used again.
@@ -69,9 +69,9 @@ export class Raft {
   #appends = 0;
 
   /** @param rules - The safety rules. Only tests replace them, to check that violations are found. */
-  constructor(options: RaftOptions, rules: Rules = new Rules(), newHolding?: (core: Core) => Holding) {
+  constructor(options: RaftOptions, rules: Rules = new Rules(), newHosting?: (core: Core) => Hosting) {
     checkTimers(options.timers);
-    this.#core = new Core(options, rules, newHolding);
+    this.#core = new Core(options, rules, newHosting);
     this.#promises = new Promises(this.#core, options);
     this.#recovery = new Recovery(this.#core, options);
     this.#election = new Election(this.#core, this.#promises, this.#recovery);
@@ -100,8 +100,8 @@ export class Raft {
   }
 
   /**
-   * Runs the timers, and does nothing before `wakeAt`. The host must first drain its sockets into `step`, or a follower
-   * that was paused would campaign with the leader's heartbeats still unread (rule G4).
+   * Runs the timers, and does nothing before `wakeAt`. The driver must first drain its sockets into `step`, or a
+   * follower that was paused would campaign with the leader's heartbeats still unread (rule G4).
    *
    * @param waitsForDisk - Whether a write waits for disk space or another resource.
    */
@@ -146,16 +146,17 @@ export class Raft {
   }
 
   /**
-   * Forces a new configuration without a majority, and campaigns (section 2.17). This is safe only if the host has
+   * Forces a new configuration without a majority, and campaigns (section 2.17). This is safe only if the driver has
    * disconnected from the previous voters and rejects them from now on. Entries that only they have are lost. Returns
    * false if the data was dropped, or while a snapshot is loading, which would replace the new entry.
    */
   recover(now: Milliseconds, configuration: Configuration): boolean {
     this.#advance(now);
     const core = this.#core;
-    if (!core.holding.hasState) return false;
+    if (!core.hosting.hasState) return false;
     this.#becomeFollower(core.term + 1, 0);
-    // No voter reports its promise here, so commits must wait out the longest possible lease (rule L5).
+    // No other voter reports how long the old leader's lease may last, so commits must wait out the longest possible
+    // lease (rule L5).
     this.#promises.renew(core.now);
     core.log.append(core.now, 'configuration', encodeConfiguration(configuration));
     // The previous leader may have reported commits that never reached this log. Rule I4 would keep this peer
@@ -165,13 +166,19 @@ export class Raft {
     return true;
   }
 
-  /** The term and last entry to report in a roll call (rule L1). Undefined if a leader is known or a snapshot loads. */
+  /**
+   * The term and last entry to report in a roll call, the unanimous election that bootstraps a cluster or replaces a
+   * lost majority (rule L1). Undefined if a leader is known or a snapshot loads.
+   */
   get position(): Position | undefined {
     const { leader, installing, term, log } = this.#core;
     return leader === 0 && installing === undefined ? { term, last: log.last } : undefined;
   }
 
-  /** Adopts `term` if it is higher, which fences off earlier generations and forgets their lost commits (rule L4). */
+  /**
+   * Adopts `term` if it is higher, after the loss of a majority. That fences off the earlier leaders, and forgets the
+   * commit indexes that they reported, whose entries may be lost (rule L4).
+   */
   endGenerations(now: Milliseconds, term: Term): void {
     this.#advance(now);
     if (term > this.#core.term) this.#becomeFollower(term, 0);
@@ -183,7 +190,7 @@ export class Raft {
     return { configuration, committed: index <= this.#core.commit };
   }
 
-  /** V1: the cluster version of the next entry. */
+  /** The version of the command semantics with which the next entry will be executed (rule V1). */
   get version(): number {
     return versionOf(this.#core.log.configurations.newest.configuration);
   }
@@ -216,13 +223,13 @@ export class Raft {
     return this.#leadership?.transfer(to) ?? false;
   }
 
-  /** Campaigns without a pre-vote, for a host that knows that the group has no leader. */
+  /** Campaigns without a pre-vote, for a driver that knows that the group has no leader. */
   campaign(now: Milliseconds): void {
     this.#advance(now);
     if (this.#leadership === undefined && this.#election.electable) this.#campaign(false);
   }
 
-  /** Whether the host must call `ready()` after any applied entry, and not only after a new term or configuration. */
+  /** Whether the driver must call `ready()` after any applied entry, and not only after a new term or configuration. */
   get awaitsApplied(): boolean {
     return this.#follower.awaitsApplied;
   }
@@ -260,17 +267,17 @@ export class Raft {
    * E4: returns the message that accompanies each chunk of a snapshot, or undefined if this peer is no longer
    * the leader and must stop sending.
    */
-  snapshotChunk(now: Milliseconds, to: MemberId, mark: SnapshotMark): SnapshotChunk | undefined {
+  snapshotChunk(now: Milliseconds, to: MemberId, entryId: EntryId): SnapshotChunk | undefined {
     this.#advance(now);
     if (this.#leadership === undefined) return undefined;
     const { id, term } = this.#core;
-    return { type: 'snapshotChunk', from: id, to, term, mark, sentAt: this.#core.now };
+    return { type: 'snapshotChunk', from: id, to, term, entryId, sentAt: this.#core.now };
   }
 
   /** The whole snapshot was sent to `peer`, which has loaded it. */
-  snapshotSent(now: Milliseconds, peer: MemberId, mark: SnapshotMark): void {
+  snapshotSent(now: Milliseconds, peer: MemberId, entryId: EntryId): void {
     this.#advance(now);
-    this.#leadership?.replication.snapshotSent(peer, mark);
+    this.#leadership?.replication.snapshotSent(peer, entryId);
   }
 
   /** The snapshot could not be sent. It is requested again later. */
@@ -280,23 +287,23 @@ export class Raft {
   }
 
   /**
-   * S3: a complete snapshot arrived. If it is accepted, the host waits for its unfinished writes, then
+   * S3: a complete snapshot arrived. If it is accepted, the driver waits for its unfinished writes, then
    * publishes and loads the snapshot. With `dropLog`, it removes the log in the same durable step. At the end
    * it calls `snapshotInstalled` or `snapshotAbandoned`. Until then, no entry is applied.
    */
-  installSnapshot(now: Milliseconds, mark: SnapshotMark): SnapshotVerdict {
+  installSnapshot(now: Milliseconds, entryId: EntryId): SnapshotVerdict {
     this.#advance(now);
-    return this.#follower.acceptSnapshot(mark);
+    return this.#follower.acceptSnapshot(entryId);
   }
 
-  /** The snapshot accepted by `installSnapshot` is durable and loaded. `configuration`: the one at `mark`. */
-  snapshotInstalled(now: Milliseconds, mark: SnapshotMark, configuration: Configuration): void {
+  /** The snapshot accepted by `installSnapshot` is durable and loaded. `configuration`: the one at `entryId`. */
+  snapshotInstalled(now: Milliseconds, entryId: EntryId, configuration: Configuration): void {
     this.#advance(now);
-    invariant(this.#core.installing?.index === mark.index, 'S3: only an accepted snapshot is installed');
-    this.#follower.snapshotInstalled(mark, configuration);
+    invariant(this.#core.installing?.index === entryId.index, 'S3: only an accepted snapshot is installed');
+    this.#follower.snapshotInstalled(entryId, configuration);
   }
 
-  /** The snapshot accepted by `installSnapshot` was neither published nor loaded. */
+  /** Cancels the installation that `installSnapshot` accepted, because the snapshot was neither stored nor loaded. */
   snapshotAbandoned(now: Milliseconds): void {
     this.#advance(now);
     this.#core.installing = undefined;
@@ -307,7 +314,7 @@ export class Raft {
     this.#core.log.compact(index);
   }
 
-  /** Returns the lowest index after which the entries up to `index` total at most `bytes`. Used to cap the log size. */
+  /** Returns how far to compact the log so that the remaining entries up to `index` total at most `bytes`. */
   lowestIndexWithin(index: LogIndex, bytes: number): LogIndex {
     return this.#core.log.native.lowestIndexWithin(index, bytes);
   }
@@ -318,18 +325,18 @@ export class Raft {
   }
 
   /** The log starts after this entry. */
-  get base(): SnapshotMark {
+  get base(): EntryId {
     return this.#core.log.base;
   }
 
   /** Tracks whether this process hosts the shard's data. */
-  get holding(): Holding {
-    return this.#core.holding;
+  get hosting(): Hosting {
+    return this.#core.hosting;
   }
 
   /** Whether this process is a voter, or may still be one. */
   get mayVote(): boolean {
-    return this.#core.holding.mayVote;
+    return this.#core.hosting.mayVote;
   }
 
   /** Returns the size of all entries after `index`. */
@@ -358,8 +365,8 @@ export class Raft {
   }
 
   /**
-   * Returns the term if this peer leads it and has no unexpired promise, so that a restart can skip the commit barrier
-   * (rule E15). The host must have stopped for good.
+   * Returns the term if this peer leads it and no other process's lease relies on it, so that after a restart it can
+   * commit without waiting for leases to expire (rule E15). The driver must have stopped for good.
    */
   settledTerm(now: Milliseconds): Term | undefined {
     this.#advance(now);
@@ -424,9 +431,10 @@ export class Raft {
   }
 
   /**
-   * Renews the promise for `append` messages that the native log has accepted on its own. The leader extends its lease
-   * from those acknowledgements, so a vote that omitted the promise would let the next leader commit too early
-   * (rule E4). Term and leader are still those of the messages, because only an input changes them.
+   * Renews this voter's promise to honor the leader's lease, for `append` messages that the native log has accepted on
+   * its own. The leader extends its lease from those acknowledgements, so a vote that omitted the promise would let
+   * the next leader commit too early (rule E4). Term and leader are still those of the messages, because only an input
+   * changes them.
    */
   #noteAppends(): void {
     const { log, contacts, leader } = this.#core;
@@ -572,7 +580,10 @@ export class Raft {
     this.#leadership.extendLease();
   }
 
-  /** Returns the lease expiry if it has changed since the last call. On a leader, also advances `freshAt`. */
+  /**
+   * Returns the lease expiry if it has changed since the last call. On a leader, also advances `freshAt`, the time as
+   * of which the local data is known to be current.
+   */
   #leaseChange(): Milliseconds | undefined {
     const lease = this.#leadership?.lease;
     const until = lease?.until ?? 0;

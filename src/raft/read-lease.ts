@@ -4,24 +4,27 @@ import type { LeaseGrant, LogIndex, Milliseconds, ReadLeaseChange } from './type
 /**
  * The follower's side of a read lease: requests it, accepts grants, and returns it (rules F1, F4 and F6).
  *
- * While the lease lasts, the leader commits nothing that this peer has not acknowledged. The host marks the keys of
- * each entry before the acknowledgement leaves, so a read of an unmarked key misses no committed write.
+ * While the lease lasts, the leader commits nothing that this peer has not acknowledged. The driver marks each entry's
+ * keys dirty before the acknowledgement leaves, so a local read of a clean key misses no committed write.
  */
 export class ReadLease {
   readonly #core: Core;
-  /** F7: whether the host wants a lease. */
+  /** F7: whether the driver wants a lease. */
   #isWanted = false;
-  /** `repliedAt` of the requests for which a grant may still arrive, ascending. */
+  /** The send times of this follower's lease requests that the leader may still grant, ascending. */
   #requests: Milliseconds[] = [];
-  /** When the lease was last returned. */
+  /** When this follower last gave its read lease back to the leader. */
   #returnedAt: Milliseconds = Number.NEGATIVE_INFINITY;
-  /** When the lease expires, or 0. While nonzero, the host marks the keys that each new entry can change. */
+  /**
+   * When the lease expires, or 0. While nonzero, the keys that a new entry can change are marked dirty, which blocks
+   * local reads of them until the entry is applied.
+   */
   #until: Milliseconds = 0;
-  /** The host must apply the log up to this index before any read. Never decreases within a term. */
+  /** The driver must apply the log up to this index before any read. Never decreases within a term. */
   #boundIndex: LogIndex = 0;
-  /** What the next {@link takeChange} has to report. */
+  /** Whether the read lease has changed since the last {@link takeChange}. */
   #hasChanged = false;
-  #restartsMarks = false;
+  #restartsDirtyKeys = false;
 
   constructor(core: Core) {
     this.#core = core;
@@ -36,20 +39,21 @@ export class ReadLease {
   /** Called for each heartbeat. Returns whether its reply requests a lease. */
   request(): boolean {
     const { now, timers, installing } = this.#core;
-    // The leader has let the lease expire, so stop marking the keys of new entries.
+    // The leader has let the lease expire, so stop tracking which keys new entries change.
     if (this.#until <= now) this.#setUntil(0);
-    // A return cancels the grants for all requests up to its time. If a new request had the same time, a delayed
-    // return could cancel a lease that this peer uses.
+    // Giving a lease back makes the leader cancel everything requested up to `#returnedAt`. A new request must have a
+    // later timestamp, or a delayed `leaseReturn` message could cancel the new lease while this peer reads under it.
     if (!this.#isWanted || installing !== undefined || now <= this.#returnedAt) return false;
     this.#requests = [...this.#requests.filter((at) => at > now - timers.leaseMs), now];
     return true;
   }
 
   /**
-   * Accepts a grant from the current leader. `matched` is the highest index known to match the leader's log.
+   * Accepts a read lease from the current leader. `matched` is the highest index known to match the leader's log.
    *
    * The lease runs from the request, because the grant may have been in flight for any length of time (rule F1). A
-   * grant for an unknown request is ignored: it was superseded by a newer grant or a return, or predates a restart.
+   * grant for an unknown request is ignored: since that request, this peer has accepted a newer grant, given its lease
+   * back, or restarted.
    */
   onGrant({ repliedAt, durationMs, index }: LeaseGrant, matched: LogIndex): void {
     const { rules, now, log } = this.#core;
@@ -58,18 +62,18 @@ export class ReadLease {
     this.#requests.splice(0, position + 1);
     const until = rules.readLeaseEnd(repliedAt, durationMs, now);
     if (until <= now) return;
-    // Two kinds of entries do not have their keys marked: those that arrived while this peer had no lease, and those
-    // that the leader committed without this peer. Reads wait until both are applied (rule F4). A renewal usually
-    // involves neither, so it delays no read.
+    // Local reads wait on keys that unapplied entries change, but those keys are unknown for two kinds of entries:
+    // those that arrived while this peer had no lease, and those that the leader committed without this peer. Reads
+    // wait until both are applied (rule F4). A renewal usually involves neither, so it delays no read.
     if (this.#until === 0 || index > matched) {
       this.#boundIndex = Math.max(this.#boundIndex, rules.readLeaseBound(index, log.lastIndex));
-      this.#restartsMarks = true;
+      this.#restartsDirtyKeys = true;
     }
     this.#setUntil(Math.max(this.#until, until));
   }
 
   /**
-   * Gives the lease back to the leader (rule F6). The host stops serving reads before it sends the message, because
+   * Gives the lease back to the leader (rule F6). The driver stops serving reads before it sends the message, because
    * `Ready.readLease` precedes `Ready.messages`. Grants still in flight match no request, and are ignored.
    */
   giveBack(): void {
@@ -87,26 +91,26 @@ export class ReadLease {
   }
 
   /**
-   * Drops the lease and `#boundIndex` on a new term. The new leader may replace entries, so the log may never reach the
-   * old bound.
+   * On a new term, drops the read lease and the index that local reads wait for (`#boundIndex`). The new leader may
+   * truncate the log, so that index might never be reached.
    */
   reset(): void {
     this.end();
     this.#boundIndex = 0;
-    this.#restartsMarks = false;
+    this.#restartsDirtyKeys = false;
   }
 
-  /** Returns what the host has to publish, or undefined if nothing has changed since the last call. */
+  /** Returns the read lease's new state, or undefined if it has not changed since the last call. */
   takeChange(): ReadLeaseChange | undefined {
     if (!this.#hasChanged) return undefined;
-    const change = { until: this.#until, boundIndex: this.#restartsMarks ? this.#boundIndex : undefined };
+    const change = { until: this.#until, boundIndex: this.#restartsDirtyKeys ? this.#boundIndex : undefined };
     this.#hasChanged = false;
-    this.#restartsMarks = false;
+    this.#restartsDirtyKeys = false;
     return change;
   }
 
   #setUntil(until: Milliseconds): void {
-    this.#hasChanged ||= until !== this.#until || this.#restartsMarks;
+    this.#hasChanged ||= until !== this.#until || this.#restartsDirtyKeys;
     this.#until = until;
   }
 }

@@ -7,7 +7,7 @@ interface PendingRead {
   readonly from: MemberId;
   /** The commit index when the read arrived, or -1 if the leader does not know it yet. */
   index: LogIndex;
-  /** The round that confirms this read, or 0 if none has started. */
+  /** The heartbeat round that confirms this read, or 0 if none has started. */
   round: number;
 }
 
@@ -20,11 +20,11 @@ interface PendingRead {
  */
 export class Reads {
   readonly #core: Core;
-  /** On the leader: reads of all peers that wait for a round. */
+  /** On the leader: reads of all peers that wait for a heartbeat round. */
   #pending: PendingRead[] = [];
   /** On a follower: ids of the reads sent to the leader. */
   readonly #forwarded = new Set<number>();
-  /** The newest round. Never reused by this process. */
+  /** The number of the latest ReadIndex heartbeat round. Never reused by this process. */
   #round = 0;
   #confirmed = 0;
 
@@ -88,8 +88,8 @@ export class Reads {
   }
 
   /**
-   * Whether a round is in progress. The next one waits, so there is at most one extra heartbeat in each round
-   * trip.
+   * Whether a ReadIndex heartbeat round awaits a quorum. The next round waits for it, so reads cost at most one extra
+   * heartbeat per round trip.
    */
   get roundOpen(): boolean {
     return this.#confirmed < this.#round && this.#pending.some((read) => read.round !== 0);

@@ -28,22 +28,25 @@ export class Recovery {
   }
 
   /**
-   * Whether this peer may vote. Peers with complete logs first get time to elect a leader among themselves
-   * (rule P2).
+   * Whether this peer may vote. If a power failure may have cost it entries, it first gives the peers with intact logs
+   * time to elect a leader among themselves (rule P2).
    */
   get mayVote(): boolean {
     return !this.#incomplete || this.#waited(RECOVERY_TIMEOUTS.vote);
   }
 
   /**
-   * Whether this peer may campaign, which it waits longer for than for voting (rule P3). That lets a single peer with a
-   * complete log win with the votes of the incomplete ones, and keep its entries.
+   * Whether this peer may campaign. If a power failure may have cost it entries, it waits longer to campaign than to
+   * vote (rule P3). That lets a single peer with an intact log win with the votes of such peers, and keep its entries.
    */
   get mayCampaign(): boolean {
     return !this.#incomplete || this.#waited(RECOVERY_TIMEOUTS.campaign);
   }
 
-  /** Updates the state from `Core`. Called for each tick and each `ready()`. */
+  /**
+   * Tracks whether the log has caught up after a power failure, and how long a connected quorum has had no leader.
+   * Called for each tick and each `ready()`.
+   */
   update(): void {
     const core = this.#core;
     if (!this.#unsynced) return;

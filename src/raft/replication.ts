@@ -4,11 +4,11 @@ import type { Lease } from './lease.js';
 import { Field, FollowerField, Supply } from './native-log.js';
 import { Progress } from './progress.js';
 import type {
+  EntryId,
   FollowerStatus,
   HeartbeatReply,
   MemberId,
   Milliseconds,
-  SnapshotMark,
   SnapshotReply,
 } from './types.js';
 
@@ -81,7 +81,7 @@ export class Replication {
     return this.#counted(id)?.ackedAt ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** Section 2.10: the read round that a quorum has acknowledged. */
+  /** Section 2.10: the latest ReadIndex heartbeat round that a quorum has acknowledged. */
   get quorumRound(): number {
     const { rules, configuration, id: self } = this.#core;
     return rules.quorum(configuration, (id) =>
@@ -103,7 +103,7 @@ export class Replication {
   }
 
   status(): FollowerStatus[] {
-    return [...this.all].flatMap((one) => this.#core.holding.statusOf(one, this.#votes(one)) ?? []);
+    return [...this.all].flatMap((one) => this.#core.hosting.statusOf(one, this.#votes(one)) ?? []);
   }
 
   takeSnapshots(): MemberId[] {
@@ -122,12 +122,12 @@ export class Replication {
     return hasReplies;
   }
 
-  /** Tells the log what each follower may receive now. */
+  /** Tells the native log what it may send to each follower now: nothing, entries or only a snapshot. */
   supply(): void {
-    const { holding, log } = this.#core;
+    const { hosting, log } = this.#core;
     for (const progress of this.all) {
       const supply = this.maySendTo(progress.id)
-        ? holding.supplyOf(progress, this.#votes(progress))
+        ? hosting.supplyOf(progress, this.#votes(progress))
         : Supply.nothing;
       if (supply !== progress.supply) log.native.setSupply(progress.id, supply);
       progress.supply = supply;
@@ -135,7 +135,7 @@ export class Replication {
   }
 
   onHeartbeatReply(progress: Progress, message: HeartbeatReply): void {
-    const { holding, now } = this.#core;
+    const { hosting, now } = this.#core;
     progress.acknowledged(message.sentAt);
     progress.round = Math.max(progress.round, message.readRound);
     progress.roundTripMs = now - progress.ackedAt;
@@ -143,7 +143,7 @@ export class Replication {
     if (message.sentAt <= progress.reportedAt) return;
     progress.reportedAt = message.sentAt;
     progress.isReplaying = message.isReplaying;
-    holding.requested(progress, this.#votes(progress), message);
+    hosting.requested(progress, this.#votes(progress), message);
   }
 
   /**
@@ -153,14 +153,19 @@ export class Replication {
     const { log, now } = this.#core;
     progress.acknowledged(message.sentAt);
     progress.failedSnapshots = 0;
-    this.#core.holding.loaded(progress);
+    this.#core.hosting.loaded(progress);
     log.native.snapshotReplied(now, progress.id, message.index);
   }
 
   /** The follower has loaded the snapshot. Allows an election timeout for its `snapshotReply` to arrive. */
-  snapshotSent(id: MemberId, mark: SnapshotMark): void {
+  snapshotSent(id: MemberId, entryId: EntryId): void {
     const { log, now, delay } = this.#core;
-    log.native.snapshotSent(now, id, mark.index, now + delay.timeoutFor(this.progress(id)?.roundTripMs ?? 0));
+    log.native.snapshotSent(
+      now,
+      id,
+      entryId.index,
+      now + delay.timeoutFor(this.progress(id)?.roundTripMs ?? 0),
+    );
   }
 
   /** Schedules a retry after four heartbeats, if the follower still needs a snapshot then. */

@@ -1,7 +1,7 @@
 import { type Configuration, quorumOf } from './configuration.js';
 import { rollCallGenerationOf } from './generation.js';
 import { quorumValue } from './quorum.js';
-import type { LogIndex, MemberId, Milliseconds, SnapshotMark, Term, Timers } from './types.js';
+import type { EntryId, LogIndex, MemberId, Milliseconds, Term, Timers } from './types.js';
 
 /** The state that decides whether a lease serves reads. */
 export interface LeaseState {
@@ -18,17 +18,17 @@ export interface LeaseState {
  */
 export class Rules {
   /** E2: a log is up to date if its last term is higher, or equal and the log is not shorter. */
-  upToDate(candidate: SnapshotMark, own: SnapshotMark): boolean {
+  upToDate(candidate: EntryId, own: EntryId): boolean {
     if (candidate.term !== own.term) return candidate.term > own.term;
     return candidate.index >= own.index;
   }
 
   /**
-   * Whether a process must not campaign, because its log is from an earlier generation than its term (rule L4). The
-   * voters in that log were presumed dead. If a majority of them were alive after all, they could elect a second leader
-   * in the new generation.
+   * Whether a process must not campaign (rule L4). After quorum loss, a shard jumps to a higher range of terms. A
+   * process whose term is in that range but whose log is not still lists the old voters, which were presumed dead. If a
+   * majority of them were alive after all, they could elect a second leader in the new range.
    */
-  isFenced(last: SnapshotMark, term: Term): boolean {
+  isFenced(last: EntryId, term: Term): boolean {
     return rollCallGenerationOf(last.term) < rollCallGenerationOf(term);
   }
 
@@ -38,18 +38,18 @@ export class Rules {
   }
 
   /**
-   * Whether a restarted voter certainly has no outstanding promise (rule E15). An earlier run shut down as the leader
-   * of `settledTerm` without one. No later run can lead that term or follow a leader in it, so any run that promised
-   * something has stored a higher term.
+   * Whether a restarted voter can be sure that no lease still relies on it (rule E15). That was true when it
+   * shut down as the leader of `settledTerm`. After a restart it can neither lead that term nor follow a leader in it,
+   * so if it had supported a lease since, it would have stored a higher term.
    */
   isSettled(storedTerm: Term, settledTerm: Term): boolean {
     return storedTerm === settledTerm;
   }
 
   /**
-   * Returns the end of the commit barrier that results from one vote (rule E6). The voter has measured
-   * `remaining` with its own clock, which may run slow while that of the candidate runs fast. The factor
-   * covers both.
+   * Returns when a new leader may start committing, given one voter's report that an earlier leader's lease may last
+   * for `remaining` (rule E6). The voter has measured `remaining` with its own clock, which may run slow while that of
+   * the candidate runs fast. The factor covers both.
    */
   barrierEnd(receivedAt: Milliseconds, remaining: Milliseconds, timers: Timers): Milliseconds {
     return receivedAt + (remaining * (1 + timers.drift)) / (1 - timers.drift);
@@ -74,7 +74,10 @@ export class Rules {
     return quorumValue(sendTimes);
   }
 
-  /** The lease duration, chosen to expire before the voters' promises at any clock rate within `drift` (rule E8). */
+  /**
+   * The lease duration, chosen to expire before the voters let a new leader commit, at any clock rate within `drift`
+   * (rule E8).
+   */
   leaseLength(timers: Timers): Milliseconds {
     return (timers.leaseMs * (1 - timers.drift)) / (1 + timers.drift) - 1;
   }
@@ -85,8 +88,9 @@ export class Rules {
   }
 
   /**
-   * Whether a leader may transfer leadership (rule E9). The target will not wait for a commit barrier. If this leader
-   * had not waited out its own, the target could commit while this leader's predecessor still serves reads.
+   * Whether a leader may transfer leadership (rule E9). The target will not wait for earlier leases to expire. If this
+   * leader had not waited for them either (`barrierUntil`), the target could commit while this leader's predecessor
+   * still serves reads.
    */
   mayTransfer(barrierUntil: Milliseconds, now: Milliseconds): boolean {
     return now >= barrierUntil;
@@ -94,7 +98,7 @@ export class Rules {
 
   /**
    * The duration of a read lease when the leader's own lease has `restMs` left (rule F1). The read lease must expire
-   * first, even if the holder's clock runs slow and the leader's runs fast.
+   * first, even if the leaseholder's clock runs slow and the leader's runs fast.
    */
   grantDuration(restMs: Milliseconds, timers: Timers): Milliseconds {
     return (restMs * (1 - timers.drift)) / (1 + timers.drift);
@@ -105,7 +109,10 @@ export class Rules {
     return repliedAt + durationMs;
   }
 
-  /** F4: the index up to which entries may be committed although the holder has not marked their keys. */
+  /**
+   * The index that a follower must apply before it reads under a new lease (rule F4). Entries up to it may be
+   * committed, but the follower has not tracked which keys they change.
+   */
   readLeaseBound(grantIndex: LogIndex, lastIndex: LogIndex): LogIndex {
     return Math.max(grantIndex, lastIndex);
   }

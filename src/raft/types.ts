@@ -2,7 +2,7 @@
  * Types of the Raft core: its inputs, outputs and messages.
  *
  * The core is a function of its inputs. It reads no clock and does no I/O, and randomness comes from a
- * generator that the host passes. Times are milliseconds of the local lease clock (CLOCK_BOOTTIME), with
+ * generator that the driver passes. Times are milliseconds of the local lease clock (CLOCK_BOOTTIME), with
  * fractions.
  */
 
@@ -12,9 +12,9 @@ import type { Log } from './log.js';
 export type Term = number;
 /** The index of a log entry. The first entry has index 1. */
 export type LogIndex = number;
-/** I2: identifies one incarnation of a process, so it is never reused. Less than 2^48. 0: none. */
+/** I2: identifies a data directory, or a process without one, and is never reused. Less than 2^48. 0: none. */
 export type MemberId = number;
-/** Milliseconds of the lease clock. */
+/** Milliseconds on the local monotonic clock, which counts from boot. */
 export type Milliseconds = number;
 
 /**
@@ -38,16 +38,19 @@ export interface HardState {
   readonly vote: MemberId;
 }
 
-/** The last log entry that a snapshot contains. */
-export interface SnapshotMark {
+/** The index and term that identify a log entry, such as the last one in a snapshot. */
+export interface EntryId {
   readonly index: LogIndex;
   readonly term: Term;
 }
 
-/** What a process reports for one shard in a roll call (rule L1): its term and its last log entry. */
+/**
+ * A process's term and last log entry in one shard. It reports them in a roll call, the unanimous election that
+ * bootstraps a cluster or replaces a lost majority (rule L1).
+ */
 export interface Position {
   readonly term: Term;
-  readonly last: SnapshotMark;
+  readonly last: EntryId;
 }
 
 interface Envelope {
@@ -78,7 +81,7 @@ export interface Vote extends Envelope {
   readonly type: 'vote';
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
-  /** E9: the leader of `term - 1` has transferred leadership, so there is no commit barrier. */
+  /** E9: the leader of `term - 1` has transferred leadership, so the winner need not wait for its lease to expire. */
   readonly transfer: boolean;
 }
 /** The reply to a {@link Vote}. A grant is sent only when it is durable. */
@@ -104,7 +107,7 @@ export interface Heartbeat extends Envelope {
    * was acknowledged before this time. With a lease it is the newest reply, otherwise an older one.
    */
   readonly echoAt: Milliseconds;
-  /** D3: the leader's clocks, which the core does not read. */
+  /** The leader's encoded timestamps, by which keys expire (rule D3). Opaque to the Raft core. */
   readonly time: Uint8Array;
 }
 /**
@@ -121,7 +124,7 @@ export interface HeartbeatReply extends Envelope {
   readonly wantsLease: boolean;
   /** H1: whether the follower requests the log. A voter receives it in any case. */
   readonly wantsLog: boolean;
-  /** H7: whether the follower has dropped its data, so that only a snapshot can continue its log. */
+  /** Whether the follower has dropped its copy of the shard, and needs a snapshot before any entries (rule H7). */
   readonly lacksData: boolean;
   /** G9: whether the follower still has to apply many committed entries. */
   readonly isReplaying: boolean;
@@ -140,10 +143,10 @@ export interface AppendReply extends Envelope {
   readonly type: 'appendReply';
   readonly body: Uint8Array;
 }
-/** Accompanies each chunk of a snapshot, so that the follower renews its promise (E4, S3). */
+/** Accompanies each chunk of a snapshot, so that the follower keeps honoring the leader's lease (E4, S3). */
 export interface SnapshotChunk extends Envelope {
   readonly type: 'snapshotChunk';
-  readonly mark: SnapshotMark;
+  readonly entryId: EntryId;
   readonly sentAt: Milliseconds;
 }
 /** The follower has loaded a snapshot or refused it. `index` is the durable end of its matching log. */
@@ -174,7 +177,7 @@ export interface ReadIndexReply extends Envelope {
 /** F1: grants or renews a read lease. */
 export interface LeaseGrant extends Envelope {
   readonly type: 'leaseGrant';
-  /** The follower's clock in the heartbeat reply with the request. The lease counts from this time. */
+  /** When the follower requested the lease, on its own clock. The lease runs from this time. */
   readonly repliedAt: Milliseconds;
   readonly durationMs: Milliseconds;
   /**
@@ -183,7 +186,7 @@ export interface LeaseGrant extends Envelope {
    */
   readonly index: LogIndex;
 }
-/** F6: asks the holder of a read lease to return it. */
+/** F6: asks a follower to give up its read lease. */
 export interface LeaseRecall extends Envelope {
   readonly type: 'leaseRecall';
 }
@@ -228,8 +231,8 @@ export interface Timers {
   /** Time between two heartbeats of a leader. Default: 50. */
   readonly heartbeatMs: Milliseconds;
   /**
-   * How long a voter promises support after each message of the leader. Bounds the outage after a crash.
-   * Default: 150.
+   * How long after each message from the leader a voter guarantees that no new leader commits. Bounds the outage after
+   * a crash. Default: 150.
    */
   readonly leaseMs: Milliseconds;
   /** A follower campaigns after a random silence of one to two times this value. Default: 300. */
@@ -270,20 +273,23 @@ export interface RaftOptions {
   readonly timers: Timers;
   /** Returns a random number, uniform in [0, 1). */
   readonly random: () => number;
-  /** D3: returns the clocks for heartbeats and for the first entry of a new leader. Default: no bytes. */
+  /** Returns the encoded timestamps for heartbeats and a new leader's no-op entry (rule D3). Default: no bytes. */
   readonly time?: () => Uint8Array;
   /** Whether a leader with a lease confirms reads without a round of heartbeats. Default: true. */
   readonly leaseReads?: boolean;
   /** The current time. */
   readonly now: Milliseconds;
   readonly hardState: HardState;
-  /** E5: whether this incarnation ran before. It may have made promises that are no longer known. */
+  /** Whether this voter has restarted, so a leader's lease may rely on acknowledgements it has forgotten (rule E5). */
   readonly restarted: boolean;
-  /** A time by which all earlier runs had certainly exited (rule E5). Default: `now`. */
+  /** A time by which every earlier process with this id had certainly exited (rule E5). Default: `now`. */
   readonly startedAt?: Milliseconds;
-  /** The `Raft.settledTerm` that an earlier run recorded at shutdown (rule E15). */
+  /**
+   * The term that this peer led at an earlier shutdown, if no other process's lease relied on it then. If the stored
+   * term is still the same, the peer need not wait for leases to expire after its restart (rule E15).
+   */
   readonly settledTerm?: Term | undefined;
-  /** P1: whether the host reports normal entries as durable before they are synced. Default: false. */
+  /** P1: whether the driver reports normal entries as durable before they are synced. Default: false. */
   readonly unsynced?: boolean;
   /** Whether a power failure may have removed acknowledged entries from `log` (rule P2). Default: false. */
   readonly incomplete?: boolean;
@@ -301,27 +307,36 @@ export interface ReadState {
 
 /** A change of the read lease of this peer. */
 export interface ReadLeaseChange {
-  /** When the lease expires, or 0. While nonzero, the keys that new entries change must be marked (rule F3). */
+  /**
+   * When the lease expires, or 0. While nonzero, the keys that new entries change must be marked dirty, which blocks
+   * local reads of them (rule F3).
+   */
   readonly until: Milliseconds;
-  /** F4: if it is set, all keys count as marked up to this index, and the marks of later entries are dropped. */
+  /**
+   * If set, no key may be read locally until this index is applied, and the tracking of keys changed by later entries
+   * starts afresh (rule F4).
+   */
   readonly boundIndex: LogIndex | undefined;
 }
 
 /**
- * The work that results from one or more inputs, returned by `ready()`. The host does it in the order of the
+ * The work that results from one or more inputs, returned by `ready()`. The driver does it in the order of the
  * fields, and only then advances the native log.
  */
 export interface Ready {
   /** The new lease expiry, to publish before any other step. 0 if there is no lease, undefined if unchanged. */
   readonly leaseUntil: Milliseconds | undefined;
-  /** Set if the read lease changed. The host publishes it and the marks before it sends any message. */
+  /**
+   * Set if this follower's read lease changed. Before sending any message, the driver must make the change visible to
+   * readers, along with the keys that unapplied entries will modify.
+   */
   readonly readLease: ReadLeaseChange | undefined;
   /** Set if role, leader or term changed. */
   readonly status: RaftStatus | undefined;
   /** Messages to send immediately. */
   readonly messages: readonly Message[];
   readonly reads: readonly ReadState[];
-  /** Followers that need a snapshot. The host sends one and calls `snapshotSent` or `snapshotFailed`. */
+  /** Followers that need a snapshot. The driver sends one and calls `snapshotSent` or `snapshotFailed`. */
   readonly snapshots: readonly MemberId[];
 }
 
@@ -346,7 +361,7 @@ export interface RaftStatus {
 export type ProposalRefusal = 'notLeader' | 'busy';
 
 /**
- * S3: how the host handles a complete snapshot. `refused`: it drops the snapshot. `keepLog`: it loads the
+ * S3: how the driver handles a complete snapshot. `refused`: it drops the snapshot. `keepLog`: it loads the
  * snapshot and keeps later log entries. `dropLog`: it also removes the whole log, in the same durable step.
  */
 export type SnapshotVerdict = 'refused' | 'keepLog' | 'dropLog';
@@ -354,7 +369,7 @@ export type SnapshotVerdict = 'refused' | 'keepLog' | 'dropLog';
 /** What a leader knows about one follower. */
 export interface FollowerStatus {
   readonly id: MemberId;
-  /** Whether the follower is a voter, rather than a replica or spare. */
+  /** Whether the follower is a voter. */
   readonly votes: boolean;
   /** The highest index known to be durable on the follower. */
   readonly match: LogIndex;

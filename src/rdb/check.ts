@@ -9,20 +9,21 @@ import { runWatched, type Watched } from './watched.js';
 
 export type { Checked };
 
-/** Options of {@link checkRdb}. */
+/** Options for {@link checkRdb}. */
 export interface CheckOptions extends Watched {
-  /** Directory for temporary files, which have no names. Default: that of the system. */
+  /** Directory for anonymous temporary files. Default: the system temp directory. */
   tmpDir?: string;
 }
 
 /**
- * Reads an RDB file, and verifies its structure, all values and the checksum. It also finds duplicate keys,
- * members and fields, and data after the checksum, as in an append-only file. Paths are read by a worker thread, bytes and streams by the calling thread in slices.
+ * Reads an RDB file, and verifies its structure, all values and the checksum. It also finds duplicate keys, members and
+ * fields, and data after the checksum, as in an append-only file. Paths are read by a worker thread, bytes and streams
+ * incrementally by the calling thread.
  *
  * O(bytes) with constant memory. Above a million keys, it writes 24 bytes for each key to temporary files.
  *
- * @throws HoldfastError `CORRUPT` (a `CorruptRdbError` with `offset` and `reason`) for the first defect;
- * `NOT_SUPPORTED` for a later RDB version; `IO`.
+ * @throws HoldfastError `CORRUPT` (a `CorruptRdbError` with `offset` and `reason`) for the first corruption found;
+ * `NOT_SUPPORTED` for a newer RDB version; `IO`.
  */
 export async function checkRdb(source: RdbSource, options: CheckOptions = {}): Promise<Checked> {
   checkOptions(options, ['tmpDir', 'onProgress', 'signal']);

@@ -7,16 +7,16 @@ export const PER_SHARD_FIELD = ['holdfast-consistency', 'per-shard'] as const;
 /** The name of the AUX field that lists the shards which a file lacks. Without it, the file could be taken for a complete one. */
 export const MISSING_SHARDS = 'holdfast-missing-shards';
 
-/** The part of a result that describes at which points in time the shards of a file were saved. */
+/** Result fields that flag a file that is not a complete point-in-time snapshot. */
 export interface Consistency {
   /**
-   * Set for a stale save of a cluster with `copies`, which takes the shards one after another. Each shard is consistent, but
-   * the file can contain a later write to one shard and lack an earlier write to another one. Missing for all other saves.
+   * Only set for a stale save of a cluster with `copies`, which saves one shard at a time. Each shard is consistent,
+   * but the file may include a later write to one shard while missing an earlier write to another.
    */
   readonly consistency?: 'per-shard';
   /**
-   * Only with `copies` and the option `stale`: the shards whose keys are **not in the file**, because the process lacks them
-   * and they have no majority. Missing if the file has all shards.
+   * With `copies` and `stale`: the shards whose keys are **not in the file**, because the process does not host them
+   * and they have no majority. Absent if the file is complete.
    */
   readonly missingShards?: readonly number[];
 }

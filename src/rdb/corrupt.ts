@@ -1,13 +1,13 @@
 import { HoldfastError } from '../base/errors.js';
 import { isError } from '../base/kinds.js';
 
-/** A defect of an RDB file. Its `code` is `CORRUPT`. */
+/** Thrown for a corrupt RDB file. Its `code` is `CORRUPT`. */
 export class CorruptRdbError extends HoldfastError {
-  /** Offset of the defect, or of the record that contains it. */
+  /** Byte offset of the corruption, or of the record that contains it. */
   readonly offset: number;
   /** The reason, without the file and the offset. */
   readonly reason: string;
-  /** Path of the file. Empty if the source was no path. */
+  /** The file path. Empty if the source was bytes or a stream. */
   readonly path: string;
 
   constructor(path: string, reason: string, offset: number) {

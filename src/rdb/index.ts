@@ -42,7 +42,7 @@ export function digest(keyspaceId: number): Promise<string> {
   return whenFree(undefined, () => resultOf(start(), ''));
 }
 
-/** Options of {@link requests}. */
+/** Options for {@link requests}. */
 export interface RequestsOptions extends Omit<NativeRdbRequestOptions, 'filter'> {
   /**
    * The keys to convert. Without `db`, requests name their database, and databases above 15 are refused.

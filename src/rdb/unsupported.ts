@@ -2,12 +2,12 @@
 
 export type { UnsupportedKey, UnsupportedKeys } from '../native/addon-rdb.js';
 
-/** The option of the functions that load or copy the keys of an RDB file. */
+/** Shared option for functions that load or copy keys from an RDB file. */
 export interface SkipUnsupported {
   /**
-   * Leave out the keys that holdfast cannot store, and list them in `unsupported` of the result. These are values of
-   * modules, arrays, and streams with the state of `XNACK` or of `XADD` with `IDMP`. The whole key is left out.
-   * Default: false, such a key is a `NOT_SUPPORTED` error.
+   * Skip keys that holdfast cannot store, and list them in the result's `unsupported` field. This covers module values,
+   * arrays, and streams with `XNACK` or `XADD ... IDMP` state. The whole key is skipped. Default: false, which fails
+   * with `NOT_SUPPORTED`.
    */
   skipUnsupported?: boolean | undefined;
 }

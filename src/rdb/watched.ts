@@ -1,11 +1,11 @@
 import type { Work } from './jobs.js';
 import { start } from './pool.js';
 
-/** Options of long operations. */
+/** Options for long-running operations. */
 export interface Watched {
   /**
-   * Called with the completed amount and the total: bytes when reading, a fraction of 1 when saving. The
-   * total is 0 if unknown. If it throws, the operation ends, and its promise rejects with the exception.
+   * Called with the completed amount and the total: bytes when reading, a fraction of 1 when saving. The total is 0 if
+   * unknown. If it throws, the operation stops and rejects with the exception.
    */
   onProgress?: (done: number, total: number) => void;
   /** Aborts the operation at its next step. The promise rejects with the signal's reason. */

@@ -5,7 +5,7 @@ import type { Client, ServerContext } from './client.js';
 import { excerpt, integerOf, nameOf, type Run, SYNTAX_ERROR } from './command.js';
 import { onEveryThread } from './threads.js';
 
-/** Peers do not connect to the port for Redis clients, so `MASTER` selects no client. */
+/** Peers do not connect to the RESP server, so `MASTER` selects no client. */
 const TYPES: readonly string[] = ['NORMAL', 'PUBSUB', 'MASTER', 'REPLICA', 'SLAVE'];
 
 /** A client must match all given properties. */

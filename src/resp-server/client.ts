@@ -114,7 +114,7 @@ interface BlockingState {
 
 /** How the option `resp.cluster` applies to a client. */
 interface ClusterMode {
-  /** Whether the port is a node of a Redis Cluster for this client. */
+  /** Whether the RESP server acts as a Redis Cluster node for this client. */
   isEnabled: boolean;
   /** Whether requests for different shards may overtake each other even without `isEnabled`. */
   isUnordered: boolean;
@@ -261,7 +261,7 @@ export class Client {
 export interface UpstreamServices {
   /** Resolves when the server has accepted the store as its replica. */
   follow(url: string, replace: boolean): Promise<void>;
-  takeOver(force: boolean): Promise<boolean>;
+  cutOver(force: boolean): Promise<boolean>;
   upstreamStatus(): Promise<UpstreamStatus | undefined>;
 }
 
@@ -300,7 +300,7 @@ export interface ServerContext {
   readonly clientSettings: SharedValue<ClientSettings>;
   readonly clientLimits: ClientLimits;
   readonly users: Users;
-  /** Runs a task of `onEveryThread` on the other thread, if the store has a port. */
+  /** Runs a task of `onEveryThread` on the other thread, if the store runs a RESP server. */
   readonly otherThread?: ((name: string, args: readonly unknown[]) => Promise<unknown>) | undefined;
   /** The clients of this thread. */
   readonly clients: ReadonlyMap<number, Client>;
@@ -312,7 +312,7 @@ export interface ServerContext {
   readonly port: number;
   /** Missing without the option `resp`. */
   readonly discovery?: Discovery | undefined;
-  /** Returns the topology after the last change. Only the thread of the port has this function. */
+  /** Returns the topology after the last change. Only available on the RESP server thread. */
   readonly recentTopology?: (() => Topology | undefined) | undefined;
   /** When the store was opened, by `native.boottimeMs()`. */
   readonly startedAtMs: number;

@@ -11,7 +11,7 @@ export interface Node extends Address {
   /** Its port for other peers, or 0. */
   readonly peerPort: number;
   readonly isMember: boolean;
-  readonly up: boolean;
+  readonly isConnected: boolean;
   /** Its position in the log of shard 0. */
   readonly offset: number;
   /** The shards of which it is the master. */
@@ -33,7 +33,7 @@ export interface Topology extends Votes {
   readonly self: Node;
   /** All peers, ordered by name. */
   readonly peers: readonly Node[];
-  /** The peers with a port. */
+  /** The peers with a RESP port. */
   readonly nodes: readonly Node[];
   /** The master of each shard, or `undefined` if it has none. */
   readonly masters: readonly (Node | undefined)[];

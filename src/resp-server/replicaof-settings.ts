@@ -1,7 +1,7 @@
 import { redisLabel } from '../resp/client/redis-address.js';
 import type { Settings } from './client.js';
 
-/** The settings for the next `REPLICAOF`. The port and the in-process clients each have their own. */
+/** The settings for the next `REPLICAOF`. The RESP server and the in-process clients each have their own. */
 export class ReplicaOfSettings {
   /** Whether a client has sent `REPLICAOF`, so that `INFO` has to ask the application's thread. */
   isRequested = false;

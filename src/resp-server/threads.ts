@@ -1,5 +1,5 @@
 /**
- * Work on the clients of both threads. The worker of the port has the clients with sockets, and the
+ * Work on the clients of both threads. The RESP server thread owns the socket clients, and the
  * application's thread has the in-process clients.
  */
 import type { ServerContext } from './client.js';

@@ -1,9 +1,9 @@
 /** Combines the statuses of all peers into that of the cluster, for `holdfast status` and the console. */
 import type { Role } from '../raft/types.js';
-import { type SpreadStatus, withStoredTable } from './spread.js';
+import { type PlacementStatus, withStoredTable } from './partial.js';
 import type { BackupStatus, PeerStatus, StoreStatus, VersionStatus } from './status.js';
 
-/** A process of the cluster. `up` and `error` say whether the one who has asked can reach it. */
+/** A process of the cluster. `isConnected` and `error` say whether the caller can reach it. */
 export interface AskedPeer extends PeerStatus {
   /** What the process has reported about itself. Missing if it has not replied. */
   readonly status?: StoreStatus | undefined;
@@ -14,7 +14,7 @@ export interface ClusterShard {
   readonly shard: number;
   readonly leader: string | undefined;
   readonly term: number;
-  /** With spread data: the names of the voters, also of those that have not replied. */
+  /** With partial replication: the names of the voters, also of those that have not replied. */
   readonly voters?: readonly string[] | undefined;
   /** The peers that have replied and hold the shard. `lag` is the number of committed entries that the peer has not applied. */
   readonly peers: readonly { name: string; role: Role; commit: number; applied: number; lag: number }[];
@@ -26,7 +26,7 @@ export interface ClusterStatus<Peer extends AskedPeer = AskedPeer> {
   readonly shards: readonly ClusterShard[];
   readonly version?: VersionStatus | undefined;
   readonly backup?: BackupStatus | undefined;
-  readonly spread?: SpreadStatus | undefined;
+  readonly placement?: PlacementStatus | undefined;
 }
 
 /** A leader that was silent for this time counts as lost. An election takes less. */
@@ -40,7 +40,7 @@ export function clusterStatusOf<Peer extends AskedPeer>(peers: readonly Peer[]):
   const shards = withStoredTable(combined, statuses);
   const [best, ...others] = bestInformed({ peers, shards });
   const backup = best?.backup ?? others.find((status) => status.backup)?.backup;
-  return { peers, shards, version: best?.version, backup, spread: best?.spread };
+  return { peers, shards, version: best?.version, backup, placement: best?.placement };
 }
 
 /** Returns the statuses of the peers that have replied. */
@@ -54,16 +54,17 @@ export function statusesOf({ peers }: Pick<ClusterStatus, 'peers'>): StoreStatus
  */
 export function bestInformed(cluster: Pick<ClusterStatus, 'peers' | 'shards'>): StoreStatus[] {
   const rank = ({ name, shards: [first] }: StoreStatus) =>
-    first?.role === 'leader' && name === cluster.shards[0]?.leader ? 0 : first?.ready ? 1 : 2;
+    first?.role === 'leader' && name === cluster.shards[0]?.leader ? 0 : first?.isReady ? 1 : 2;
   return statusesOf(cluster)
     .filter(({ shards }) => shards.length > 0)
     .sort((one, other) => rank(one) - rank(other));
 }
 
 /** Whether the process `from` is connected to the process `to`. Undefined if it has not replied, or does not know `to`. */
-export function isConnected({ status }: AskedPeer, to: PeerStatus): boolean | undefined {
+export function isConnectedTo({ status }: AskedPeer, to: PeerStatus): boolean | undefined {
   // An ended process can have the name and the address of the next one, which is listed after it.
-  return status?.peers.findLast(({ name, address }) => name === to.name && address === to.address)?.up;
+  return status?.peers.findLast(({ name, address }) => name === to.name && address === to.address)
+    ?.isConnected;
 }
 
 function shardOf(shard: number, statuses: readonly StoreStatus[]): ClusterShard {
@@ -77,9 +78,9 @@ function shardOf(shard: number, statuses: readonly StoreStatus[]): ClusterShard 
   )?.leader;
   const voters = (newest.find(({ role }) => role === 'leader') ?? views.find((view) => view.voters))?.voters;
   // The indexes of a peer that lacks the shard mean nothing. A voter that still catches up does lag.
-  const holders = views.filter((view) => view.isHeld !== false || view.voters?.includes(view.name));
-  const furthest = Math.max(...holders.map(({ commit }) => commit));
-  const peers = holders.map(({ name, role, commit, applied }) => {
+  const hosts = views.filter((view) => view.isHosted !== false || view.voters?.includes(view.name));
+  const furthest = Math.max(...hosts.map(({ commit }) => commit));
+  const peers = hosts.map(({ name, role, commit, applied }) => {
     return { name, role, commit, applied, lag: furthest - applied };
   });
   return { shard, leader, term, voters, peers };

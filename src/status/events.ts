@@ -5,17 +5,17 @@ import type { Shortage } from '../base/shortage.js';
 import type { Role } from '../raft/types.js';
 import type { CertificateStatus, PeerStatus } from './status.js';
 
-/** Receives the events of a store. `fields` has `store`, `event` and the details. `console` and pino fit this type. */
+/** Logs store events. `fields` holds `store`, `event` and the event details. Both `console` and pino are compatible. */
 export type Logger = Record<
   'info' | 'warn' | 'error',
   (fields: Record<string, unknown>, message: string) => unknown
 >;
 
-/** Events and the arguments of their listeners. */
+/** Store events and their listener arguments. */
 export interface StoreEvents {
   /** A shard has a new leader, or none (`undefined`). */
   leader: [{ readonly shard: number; readonly leader: string | undefined; readonly term: number }];
-  /** The role of this peer in a shard has changed. */
+  /** This peer's Raft role in a shard changed. */
   role: [{ readonly shard: number; readonly role: Role; readonly term: number }];
   /**
    * A new leader serves a shard. `unavailableMs` is the time since this peer last received a message from the
@@ -30,27 +30,27 @@ export interface StoreEvents {
     },
   ];
   /**
-   * A shard has had no leader for 2 s or three election timeouts (`lost: true`), or all shards have leaders again.
-   * `missing`: the members that are not connected. With `copies`, another shard than 0 counts only while this
-   * process is cut off from members that others reach.
+   * A shard has been leaderless for 2 s or three election timeouts (`isLost: true`), or all shards have leaders again.
+   * `missing` lists the disconnected members. With `copies`, shards other than 0 count only while this process is
+   * partitioned from members that other peers can reach.
    */
-  quorum: [{ readonly lost: boolean; readonly missing: readonly PeerStatus[] }];
+  quorum: [{ readonly isLost: boolean; readonly missing: readonly PeerStatus[] }];
   /**
-   * With `copies`: another shard than 0 has had no leader for the same time (`lost: true`), or has one again. Only the
-   * calls that need this shard fail, and the process stays ready unless it is cut off. `members`: the names of the members that hold the
-   * shard. `missing`: those of them that are not connected.
+   * With `copies`: a shard other than 0 has been leaderless past the `quorum` event's threshold (`isLost: true`), or
+   * has a leader again. Only calls that need this shard fail, and the process stays ready unless it is partitioned.
+   * `members` names the shard's hosts, and `missing` lists the disconnected ones.
    */
   shardQuorum: [
     {
       readonly shard: number;
-      readonly lost: boolean;
+      readonly isLost: boolean;
       readonly members: readonly string[];
       readonly missing: readonly PeerStatus[];
     },
   ];
   /**
-   * With `copies`: the move of a shard has started or ended. The member `to` gains a copy, and `from` loses one. Either
-   * is `undefined` if the number of copies changes. `left` is the number of moves that follow.
+   * With `copies`: a shard move started or ended. The member `to` gains a copy, and `from` loses one. Either is
+   * `undefined` if the number of copies changes. `left` is the number of remaining moves.
    */
   move: [
     {
@@ -62,90 +62,91 @@ export interface StoreEvents {
     },
   ];
   /**
-   * With `copies`: the cluster has fewer members than `copies`, so each shard has fewer copies and tolerates fewer failures.
-   * `members`: the names of those that are not being removed. Emitted at the start, and when their number changes.
+   * With `copies`: the cluster has fewer members than `copies`, so each shard has fewer copies and tolerates fewer
+   * failures. `members` excludes any that are being removed. Emitted at startup and whenever the count changes.
    */
   tooFewMembers: [{ readonly members: readonly string[]; readonly copies: number; readonly message: string }];
   /**
-   * `open()` still waits. `missing`: the members that are not connected. `reason`: what it waits for, and what to do.
-   * Emitted every 5 s until the store is open. If `peers` has no names, a process without a listener and without `logger`
-   * gets the first one as a warning with the code `HOLDFAST_WAITING`.
+   * `open()` is still waiting. `missing` lists the disconnected members, and `reason` explains the wait and what to do.
+   * Emitted every 5 s until the store is open. With unnamed peers and no listener or `logger`, the first event becomes
+   * a `HOLDFAST_WAITING` process warning.
    *
-   * Also emitted once, in the same way, when `close()` begins to wait for a successor for the last copy of the data.
+   * Also emitted once, in the same way, when `close()` starts waiting for a successor to receive the last copy of the
+   * data.
    */
   waiting: [{ readonly missing: readonly PeerStatus[]; readonly reason: string }];
   /**
-   * The members have changed, or which of them have a vote. A write needs a majority of `voters`. They are fewer than
-   * `members` from the `close()` of a peer without `dir` until its next process has joined.
+   * The set of members or voters changed. A write needs a majority of `voters`. A peer without `dir` drops out of
+   * `voters`, but stays in `members`, from its `close()` until its replacement process joins.
    */
   voters: [{ readonly voters: readonly string[]; readonly members: readonly string[] }];
   /**
-   * `close()` could not pass on the vote of this peer, so the cluster may lack a majority, has discarded the last copy of the
-   * data of discovered peers, or could not send the last writes to the archive. Without a listener and without `logger`, the
-   * process gets a warning with the code `HOLDFAST_UNSAFE_CLOSE`.
+   * `close()` could not hand off this peer's vote (so the cluster may have no majority), discarded the last copy of the
+   * data in a cluster of unnamed peers, or could not upload the final writes to the archive. If there is no listener or
+   * `logger`, this becomes a `HOLDFAST_UNSAFE_CLOSE` process warning.
    */
   unsafeClose: [{ readonly message: string }];
   /**
-   * A shard of a cluster without `dir` had lost the majority of its voters, and continues with the newest log among the
-   * processes in `peers`. Writes that only the dead processes had acknowledged are lost. `message` says so.
+   * In a cluster without `dir`, a shard lost a majority of its voters and healed by roll call: it polled every process
+   * in `peers` and resumed from the newest log. Writes held only by the dead processes are lost, as `message` explains.
    */
   rollCall: [{ readonly shard: number; readonly leader: string; readonly message: string }];
   /**
-   * `open()` has resolved, but this process cannot get a vote because of the option `peers`. `message` has the reason and
-   * the remedy. Without a listener and without `logger`, the process gets a warning with the code `HOLDFAST_UNLISTED`.
+   * `open()` resolved, but the `peers` option prevents this process from becoming a voter. `message` gives the cause
+   * and the fix. If there is no listener or `logger`, this becomes a `HOLDFAST_UNLISTED` process warning.
    */
   unlisted: [{ readonly message: string }];
   /**
-   * The DNS name or the function in `peers` has given no list for 10 s. The cluster continues, but cannot replace processes
-   * that die. Emitted once for each outage. Without a listener and without `logger`, the process gets a warning with the
-   * code `HOLDFAST_LIST_FAILED`.
+   * Peer discovery (the DNS name or function in `peers`) has returned no list for 10 s. The cluster keeps running, but
+   * cannot replace dead processes. Emitted once per outage. If there is no listener or `logger`, this becomes a
+   * `HOLDFAST_LIST_FAILED` process warning.
    */
   listFailed: [{ readonly message: string }];
-  /** A peer is connected or disconnected. */
-  peer: [{ readonly name: string; readonly up: boolean }];
+  /** A peer connected or disconnected. */
+  peer: [{ readonly name: string; readonly isConnected: boolean }];
   /**
-   * A peer was refused, or refuses this one. Repeated while the reason exists. `name` is `undefined` if it is
+   * This process refused a peer, or was refused by one. Repeats while the cause persists. `name` is `undefined` if
    * unknown.
    */
   refused: [{ readonly name: string | undefined; readonly code: string; readonly message: string }];
   /**
-   * The log cannot be written for the moment (`full: true`), or can be written again. Writes wait in between. Reads
-   * continue. `lacks` is the reason: `space` on the disk, file `descriptors`, or `memory` of the kernel.
+   * The log is temporarily unwritable (`isFull: true`), or is writable again. In between, writes wait and reads
+   * continue. `shortage` says what ran out: disk `space`, file `descriptors` or kernel `memory`.
    */
-  disk: [{ readonly full: boolean; readonly lacks?: Shortage }];
+  disk: [{ readonly isFull: boolean; readonly shortage?: Shortage }];
   /**
-   * The data in the directory of this peer was damaged, or may have lacked acknowledged writes. The peer has moved
-   * the old files to `path`, and copies the data from the others. `code` and `message` contain the reason.
+   * This peer's data directory was corrupt, or may have been missing acknowledged writes. The peer moved the old files
+   * to `path` and is resyncing from the other peers. `code` and `message` give the cause.
    */
   repair: [{ readonly path: string; readonly code: string; readonly message: string }];
   /**
-   * Several processes have the directory open. `hasLock: false`: another one has its lock, or this one gives it up,
-   * because it is faulted or because another process sets more options of the store.
-   * `hasLock: true`: this process has taken over, so it now has the vote, the port for Redis clients and the
-   * uploads to the archive. A process that finds the directory unused emits nothing.
+   * Reports whether this process is the active one in a shared directory. Not emitted when opening an unused directory.
+   * - `hasLock: false`: another process holds the directory lock, or this process is releasing it, either after a fault
+   *   or because another process sets more store options.
+   * - `hasLock: true`: this process was promoted, and now votes, runs the RESP server and uploads to the archive.
    */
   directory: [{ readonly hasLock: boolean }];
   /**
-   * This process could not take over its directory, for example because the files are damaged or the disk is full, and continues
-   * as a replica. Or it has taken over, but cannot listen on the address of `resp`. In both cases it tries again by itself.
-   * Damaged files are repaired by the next process that opens the directory.
+   * Either this standby could not be promoted (for example because of corrupt files or a full disk) and remains a
+   * replica, or it was promoted but cannot listen on the `resp` address. Both cases are retried automatically. The next
+   * process to open the directory repairs corrupt files.
    */
   directoryFailed: [{ readonly code: string; readonly message: string }];
   /**
-   * Processes that share a directory differ in `options` that describe the store, such as `backup`, `maxMemory` or `resp`. Those
-   * of the process with the lock apply. Emitted in both processes, and when the lock passes to a process with other values.
-   * Also emitted by a restart that drops an option, or whose new value can lose data.
-   * Without a listener and without `logger`, the process gets a warning with the code `HOLDFAST_OPTIONS_DIFFER`.
+   * Processes sharing a directory disagree on store-wide `options` such as `backup`, `maxMemory` or `resp`. The active
+   * process's values apply. Emitted in both processes, when a standby with different values is promoted, and when a
+   * restart drops an option or changes one in a way that can lose data. If there is no listener or `logger`, this
+   * becomes a `HOLDFAST_OPTIONS_DIFFER` process warning.
    */
   optionsDiffer: [{ readonly options: readonly string[]; readonly message: string }];
-  /** The files of a TLS option have changed, and new connections use them. */
+  /** A TLS option's files changed and were reloaded. New connections use them. */
   certificate: [CertificateStatus];
-  /** The files of a TLS option cannot be used, or its certificate has expired. The previous content stays in use. */
+  /** A TLS option's files are unusable, or its certificate has expired. The previously loaded files stay in use. */
   certificateFailed: [{ readonly option: string; readonly code: string; readonly message: string }];
   /**
-   * This process has reached another state of following the Redis `server` (`host:port`), or has taken over.
-   * `streaming` means that the copy is complete. `code` and `message` contain the reason for connecting again.
-   * `moduleData` counts the records of modules that the copy has skipped, if there were any.
+   * Replication from the upstream Redis `server` (`host:port`) changed state, or the cutover finished. `streaming`
+   * means the full sync is complete. `code` and `message` explain a reconnect. `moduleData` counts any module records
+   * that the sync skipped.
    */
   follow: [
     | {
@@ -155,28 +156,33 @@ export interface StoreEvents {
         readonly message?: string;
         readonly moduleData?: number;
       }
-    | { readonly state: 'takenOver'; readonly force: boolean },
+    | { readonly state: 'cutOver'; readonly force: boolean },
   ];
   /** This process has stopped following a Redis server because of an error. See `Store.upstream`. */
   followFailed: [{ readonly code: string; readonly message: string }];
-  /** With the option `backup`: uploads to the archive work, for the first time or after `backupFailed`. */
-  backup: [{ readonly to: string; readonly timeline: number }];
+  /** With `backup`: uploads to the archive are succeeding, either for the first time or after `backupFailed`. */
+  backup: [{ readonly archive: string; readonly timeline: number }];
   /**
-   * Uploads to the archive fail. With the code `IO` it is away, and with `ARCHIVE` an operator has to act. The store continues
-   * and keeps trying. Without a listener and without `logger`, the process gets a warning with the code `HOLDFAST_BACKUP_FAILED`.
+   * Uploads to the archive are failing. `IO` means the archive is unreachable, and `ARCHIVE` means an operator must
+   * intervene. The store keeps running and retries. If there is no listener or `logger`, this becomes a
+   * `HOLDFAST_BACKUP_FAILED` process warning.
    */
   backupFailed: [{ readonly code: string; readonly message: string }];
   /**
-   * The cluster has found its archive empty, and begins a new one. That is right the first time, but a mistyped `backup.to` or
-   * an unmounted volume looks the same. Without a listener and without `logger`, the process gets a warning with the code `HOLDFAST_EMPTY_ARCHIVE`.
+   * The cluster found its archive empty and is starting a new one. This is expected on first start, but can also mean a
+   * mistyped `backup.archive` or an unmounted volume. If there is no listener or `logger`, this becomes a
+   * `HOLDFAST_EMPTY_ARCHIVE` process warning.
    */
   emptyArchive: [{ readonly message: string }];
   /**
-   * `open()` restores `shard` from `timeline` of the archive. It is emitted once a second, and with `isDone` at the end of each
-   * shard. The sizes are uncompressed, and are sums over the shards that have begun. With `isDone`, `lastEntryAt` is the time of the shard's last restored
-   * entry in ISO 8601 format, unless it has none. Without a listener and without `logger`, the process gets one warning with the code
-   * `HOLDFAST_RESTORED` and that time. `skippedTimeline` is set if the newest timeline is not restored, because its store was lost
-   * after a `recover` or `take-over`, before it had uploaded a first snapshot of every shard. The writes of that store are lost.
+   * `open()` is restoring `shard` from the archive's `timeline`. Emitted once a second, and with `isDone` as each shard
+   * finishes. Sizes are uncompressed totals across the shards started so far.
+   *
+   * With `isDone`, `lastEntryAt` is the ISO 8601 timestamp of the shard's last restored entry, if any. If there is no
+   * listener or `logger`, a single `HOLDFAST_RESTORED` process warning reports that time.
+   *
+   * `skippedTimeline` is set if the newest timeline was skipped because its store was lost after a `recover` or
+   * `take-over`, before uploading an initial snapshot of every shard. That store's writes are lost.
    */
   restore: [
     {
@@ -190,27 +196,27 @@ export interface StoreEvents {
     },
   ];
   /**
-   * A snapshot of a shard could not be written, for example because the disk is full. The store continues
-   * with a longer log, and tries again after 10 s.
+   * A shard snapshot could not be written, for example because the disk is full. The store continues with a longer log,
+   * and retries after 10 s.
    */
   snapshotFailed: [{ readonly shard: number; readonly code: string; readonly message: string }];
   /**
-   * This peer has been executing the log entry `index` for 5 s, and the writes of `shard` wait for it. If it does not
-   * end, `holdfast recover --before` removes it.
+   * This peer has spent 5 s executing log entry `index`, blocking writes to `shard`. If the entry never finishes,
+   * remove it with `holdfast recover --before`.
    */
   slowEntry: [{ readonly shard: number; readonly index: number }];
   /**
-   * The Redis client with the address `client` has sent `SHUTDOWN`. The listener decides whether to close the store.
-   * Without a listener, the command returns an error.
+   * The Redis client at address `client` sent `SHUTDOWN`. The listener decides whether to close the store. Without a
+   * listener, the command returns an error.
    */
   shutdown: [{ readonly client: string }];
   /**
-   * The store has refused or disconnected the Redis client with the address `client`, because of a limit. `code` is
-   * `BUSY` for too many clients, and `OVERFLOW` for too much input or unread output. `message` names the setting to
-   * change. Each thread for Redis clients reports at most 10 a second.
+   * The Redis client at address `client` hit a limit and was refused or disconnected. `code` is `BUSY` for too many
+   * clients, and `OVERFLOW` for too much input or unread output. `message` names the setting to change. Each thread for
+   * Redis clients reports at most 10 per second.
    */
   clientDropped: [{ readonly client: string; readonly code: string; readonly message: string }];
-  /** An invariant is broken or the disk has failed. All further calls reject with this error. */
+  /** An invariant was violated or the disk failed. All further calls reject with this error. */
   fault: [HoldfastError];
 }
 

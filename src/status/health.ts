@@ -3,34 +3,34 @@ import { codeOf, messageOf } from '../base/kinds.js';
 import { object, trueOrFalse, unknownNames } from '../base/option-checks.js';
 
 /**
- * What a store can do now. Only `'ready'` is ready, and only `'faulted'` is not alive.
+ * The store's health. Only `'ready'` passes the readiness probe, and only `'faulted'` fails the liveness probe.
  *
- * - `'opening'`: `open()` has not resolved yet, or the option `isStarted` returns false.
- * - `'ready'`: the store serves calls. A member has the data and its vote, so a deployment may stop the next one.
+ * - `'opening'`: `open()` has not resolved yet, or the `isStarted` option returns false.
+ * - `'ready'`: the store serves calls. A member has the data and its vote, so a rollout may stop the next peer.
  * - `'no quorum'`: a shard has had no leader for longer than an election takes, or a light client has no connection.
- *   With `copies`, another shard than 0 counts only if this process is cut off: see {@link Health.unavailableShards}.
+ *   With `copies`, shards other than 0 count only if this process is partitioned: see {@link Health.unavailableShards}.
  * - `'draining'`: {@link Health.drain} was called, but `close()` was not.
  * - `'closing'`: `close()` was called or has finished, or `open()` was aborted by its signal.
  * - `'faulted'`: the store has failed, or `open()` has rejected.
  */
 export type HealthState = 'opening' | 'ready' | 'no quorum' | 'draining' | 'closing' | 'faulted';
 
-/** Options of {@link Health}. */
+/** Options for {@link Health}. */
 export interface HealthOptions {
   /**
-   * Returns whether the application can serve requests. Set it if the start continues after `open()`. Otherwise a release
-   * that fails there would be ready, and a deployment would replace all processes with it. An exception counts as
+   * Returns whether the application can serve requests. Set it if startup continues after `open()`. Otherwise a release
+   * that fails later in startup would still report ready, and be rolled out to every process. An exception counts as
    * false. Default: always true.
    */
   isStarted?: (() => boolean) | undefined;
   /**
-   * Whether the handler also serves `/metrics` for Prometheus. They contain no keys or values, but the names of the
-   * peers. Default: false, because the port of an application is often public.
+   * Whether the handler also serves `/metrics` for Prometheus. Metrics expose peer names, but no keys or values.
+   * Default: false, because application ports are often public.
    */
   metrics?: boolean | undefined;
 }
 
-/** The part of a response of `node:http` or `node:http2` that a {@link ProbeHandler} uses. */
+/** The subset of a `node:http` or `node:http2` response that a {@link ProbeHandler} uses. */
 interface ProbeResponse {
   statusCode: number;
   readonly headersSent: boolean;
@@ -39,7 +39,7 @@ interface ProbeResponse {
   end(body: string): unknown;
 }
 
-/** A request listener of `node:http`, a middleware of Express, and an `onRequest` hook of Fastify. */
+/** Works as a `node:http` request listener, Express middleware or a Fastify `onRequest` hook. */
 export type ProbeHandler = (
   request: { readonly method?: string | undefined; readonly url?: string | undefined },
   response: ProbeResponse | { readonly raw: ProbeResponse; hijack(): unknown },
@@ -50,7 +50,7 @@ export type ProbeHandler = (
 export interface HealthSource {
   /** A `StoreInside`. Its type belongs to a higher layer. */
   readonly inside: unknown;
-  /** Returns the error of a faulted store. */
+  /** Returns the fault error if the store has faulted. */
   fault(): unknown;
   isClosed(): boolean;
   hasQuorum(): boolean;
@@ -62,8 +62,8 @@ export interface HealthSource {
 const CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
 
 /**
- * Whether a process is alive and ready for requests. Each store has one as `store.health`. To reply to probes while
- * `open()` waits for the other peers, create it first and pass it as the option `health`.
+ * Liveness and readiness state, available as `store.health`. To answer probes while `open()` is waiting for other
+ * peers, create a `Health` first and pass it as the `health` option.
  *
  * @example
  * const { createServer } = await import('node:http');
@@ -93,7 +93,7 @@ export class Health {
     this.#paths = hasMetrics ? ['/healthz', '/readyz', '/metrics'] : ['/healthz', '/readyz'];
   }
 
-  /** What the store can do now. Reading it waits for nothing. */
+  /** The current health state. Never blocks. */
   get state(): HealthState {
     if (this.#open === 'rejected' || this.#source?.fault() !== undefined) return 'faulted';
     if (this.#open === 'aborted') return 'closing';
@@ -106,7 +106,7 @@ export class Health {
     return source.hasQuorum() ? 'ready' : 'no quorum';
   }
 
-  /** False if the process should be restarted. It stays true without a quorum, because a restart does not bring that back. */
+  /** False if the process should be restarted. It stays true without a quorum, because a restart would not help. */
   get isLive(): boolean {
     return this.state !== 'faulted';
   }
@@ -117,9 +117,9 @@ export class Health {
   }
 
   /**
-   * With `copies`: the numbers of the shards without a leader that this process reaches, as in the event `shardQuorum`.
-   * If their members have failed, another process would serve a request no better, so this one stays ready. But if another
-   * process reaches more members than this one, the cause is probably its own network, and the state is `'no quorum'`.
+   * With `copies`: the shards that have no reachable leader, as reported by the `shardQuorum` event. If their hosts are
+   * down, no other process could do better, so this process stays ready. If another process can reach more members, the
+   * fault is probably in this process's network, and the state becomes `'no quorum'`.
    *
    * @example
    * const isComplete = store.health.isReady && store.health.unavailableShards.length === 0;
@@ -129,9 +129,9 @@ export class Health {
   }
 
   /**
-   * Reports from now on that the process is not ready, while the store continues to work. Call it at SIGTERM, and keep
-   * serving until the load balancers have noticed. {@link handler} then also adds `Connection: close` to the responses
-   * of the application, so that clients move their open connections to other processes.
+   * Starts failing the readiness probe while the store keeps working. Call it on SIGTERM, and keep serving until the
+   * load balancers have noticed. {@link handler} then also adds `Connection: close` to the application's responses, so
+   * that clients move their open connections to other processes.
    *
    * @example
    * process.once('SIGTERM', () => {

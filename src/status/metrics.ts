@@ -4,7 +4,7 @@ import type { MaxMemoryPolicy } from '../native/addon.js';
 import type { ReadCounts } from '../native/addon-read-lease.js';
 import type { ShardStatus, StoreStatus } from './status.js';
 
-/** The data in the memory of this process. With `copies`, these are only the shards that it holds. */
+/** Metrics for the data in this process's memory. With `copies`, they cover only the shards it hosts. */
 export interface KeyspaceMetrics {
   /** Number of keys, including expired keys that are not yet removed. */
   readonly keys: number;
@@ -12,17 +12,17 @@ export interface KeyspaceMetrics {
   readonly expires: number;
   /** Bytes of keys, values and their tables. */
   readonly memoryBytes: number;
-  /** The limit of `memoryBytes`, or 0 if there is none. */
+  /** The limit on `memoryBytes`, or 0 if there is none. */
   readonly maxMemory: number;
   readonly maxMemoryPolicy: MaxMemoryPolicy;
   /**
-   * With `copies` and a limit: the bytes of the largest shard in this process, and the part of `maxMemory` that each shard
-   * may use. A shard can reach its part while `memoryBytes` is far below `maxMemory`.
+   * With `copies` and `maxMemory`: the size of this process's largest shard and the per-shard budget, in bytes. A shard
+   * can exhaust its budget while `memoryBytes` is far below `maxMemory`.
    */
   readonly largestShard?: { readonly usedBytes: number; readonly budgetBytes: number } | undefined;
   /** Number of keys removed because they expired. */
   readonly expiredKeys: number;
-  /** Number of keys removed because of the limit. */
+  /** Number of keys evicted because of `maxMemory`. */
   readonly evictedKeys: number;
   /** Number of reads that found their key. */
   readonly hits: number;
@@ -32,44 +32,44 @@ export interface KeyspaceMetrics {
 
 /** The state of a shard on this peer. */
 export interface ShardMetrics extends ShardStatus {
-  /** Number of elections with a winner that this peer has seen after its first leader, including transfers. */
+  /** Number of successful elections this peer has seen since its first leader, including leadership transfers. */
   readonly elections: number;
-  /** The linearizable reads of this process. Those with `barrier` have waited for the network, the others have not. */
+  /** This process's linearizable read counts. Only `barrier` reads had to wait for the network. */
   readonly reads: ReadCounts;
-  /** On the leader: the number of log entries that each follower lacks, by name. Otherwise empty. */
+  /** On the leader: how many log entries each follower is behind, by name. Otherwise empty. */
   readonly lag: Readonly<Record<string, number>>;
-  /** With `copies`, for a shard that this process holds. */
+  /** With `copies`: the shard's size, if this process hosts it. */
   readonly data?: ShardData | undefined;
 }
 
-/** The size of one shard. It is the same in each process that holds the shard, so a sum must count each shard once. */
+/** The size of one shard. Every host reports the same values, so count each shard only once when summing. */
 export interface ShardData extends Pick<KeyspaceMetrics, 'keys' | 'memoryBytes'> {}
 
-/** The status of a store with a log, and its measurements. */
+/** Status and metrics for a store with `dir` or `peers`. */
 export interface ClusterMetrics extends StoreStatus {
   /**
-   * False before all shards have had a leader, while the event `quorum` reports a loss, and after a fault. With `copies`,
-   * other shards than 0 count only as in that event.
+   * False until all shards have had a leader, while the `quorum` event reports a loss, and after a fault. With
+   * `copies`, shards other than 0 count only as in that event.
    */
   readonly hasQuorum: boolean;
-  /** With `copies`: the shards for which the event `shardQuorum` has reported a loss. */
+  /** With `copies`: the shards for which the `shardQuorum` event has reported a loss. */
   readonly unavailableShards: readonly number[];
   /** Whether the disk has no space for the log. */
   readonly isDiskFull: boolean;
   /** Empty before the shards are open, after a fault, and if their threads do not reply within 5 s. */
   readonly shards: readonly ShardMetrics[];
-  /** The greatest possible age of this peer's data in milliseconds. Missing if it is unknown. */
+  /** Upper bound on how stale this peer's data is, in milliseconds. Absent if unknown. */
   readonly stalenessMs?: number | undefined;
-  /** Bytes that wait to be sent to other peers. */
+  /** Bytes queued for sending to other peers. */
   readonly sendQueueBytes: number;
-  /** On leaders: the time from the proposal of a log entry until a majority has stored it. */
+  /** Commit latency on leaders: from proposing a log entry until a majority has stored it. */
   readonly commit: Histogram;
-  /** The time of each sync of written log entries, which can cover several shards. Empty without `dir`. */
+  /** Log fsync latency. One sync can cover several shards. Empty without `dir`. */
   readonly fsync: Histogram;
-  /** The time for which a shard was unavailable, as in the event `failover`. */
+  /** How long shards were unavailable, as reported by the `failover` event. */
   readonly failover: Histogram;
-  /** The time to write a snapshot. */
+  /** How long snapshots took to write. */
   readonly snapshotSave: Histogram;
-  /** The time to load a snapshot, at the start or from a leader. */
+  /** How long snapshots took to load, at startup or from a leader. */
   readonly snapshotLoad: Histogram;
 }

@@ -6,8 +6,8 @@ import type { HoldfastError } from '../base/errors.js';
 import { majority } from '../raft/quorum.js';
 import type { MemberId } from '../raft/types.js';
 import { withDeadNodeAdvice, withNewPodAdvice } from './kubernetes.js';
+import { type AwaitedShard, diagnoseAwaitedShards, RECOVER_A_SHARD } from './partial.js';
 import { capitalized, lacksMajority, missingMembers, namesOf } from './peers.js';
-import { type AwaitedShard, diagnoseAwaitedShards, RECOVER_A_SHARD } from './spread.js';
 import type { PeerStatus } from './status.js';
 
 /** What is wrong, and what to do next. Both begin in lower case, and have no period at their end. */
@@ -32,11 +32,11 @@ export interface Opening {
   readonly id: MemberId;
   /** The members and the running processes, including this one. */
   readonly peers: readonly PeerInfo[];
-  /** Whether all shards have a leader. With spread data, see the event `quorum`. */
+  /** Whether all shards have a leader. With partial replication, see the event `quorum`. */
   readonly hasLeaders: boolean;
   /** Whether it has caught up in all shards. */
   readonly hasData: boolean;
-  /** With spread data: the shards for which it waits. */
+  /** With partial replication: the shards for which it waits. */
   readonly awaited?: readonly AwaitedShard[];
   /** The option `copies`. */
   readonly copies?: number | undefined;
@@ -81,7 +81,7 @@ function diagnose(opening: Opening): Diagnosis {
     if (leftMs === undefined) return [reason, step];
     return [`${reason} (at most ${Math.max(1, Math.ceil(leftMs / 1_000))} s left)`, step];
   }
-  if (!peers.some(({ hasVote }) => hasVote)) return diagnoseFounding(opening);
+  if (!peers.some(({ hasVote }) => hasVote)) return diagnoseBootstrap(opening);
   // A leader has its majority, even if this process cannot reach all of it.
   if (!hasLeaders && lacksMajority(peers)) {
     const self = peers.find(({ id }) => id === opening.id);
@@ -98,40 +98,43 @@ function diagnose(opening: Opening): Diagnosis {
     ];
   if (hasData && opening.isStandby)
     return [
-      'this process has the data, and waits until the process with the lock of its directory is ready',
+      'this process has the data, and is waiting until the active process of its directory is ready',
       'see the log of that process',
     ];
   const reason = hasData
-    ? 'this peer has the data, and waits until the cluster has accepted it as a voter'
+    ? 'this peer has the data, and is waiting for the cluster to accept it as a voter'
     : 'this peer is still copying the data';
   return diagnoseAwaitedShards(awaited, peers, step) ?? [reason, step];
 }
 
 /** No connected process knows the voters of a cluster. */
-function diagnoseFounding({ peers, lost, hasArchive }: Opening): Diagnosis {
+function diagnoseBootstrap({ peers, lost, hasArchive }: Opening): Diagnosis {
   const missing = namesOf(missingMembers(peers));
   const refusing = missingMembers(peers).filter(hasOtherSecret);
   if (lost !== undefined) {
-    const reason = 'it must copy the data from a majority of the members, but too few others run and have it';
+    const reason =
+      'it must copy the data from a majority of the members, but too few others are running and have it';
     return [reason, `start the other peers. If they have lost their data, too, ${GUIDE}`];
   }
-  // With discovery, no member is known yet, and any listed process of an earlier cluster prevents a founding.
+  // With discovery, no member is known yet, and any listed process of an earlier cluster prevents a bootstrap.
   const isDiscovered = peers.every(({ isMember }) => !isMember);
   const previous = namesOf(
-    peers.filter(({ isMember, up, isEmpty }) => (isMember || isDiscovered) && up && !isEmpty),
+    peers.filter(
+      ({ isMember, isConnected, isEmpty }) => (isMember || isDiscovered) && isConnected && !isEmpty,
+    ),
   );
-  // This state also occurs for a moment in a normal first start. Another peer has just founded the cluster,
+  // This state also occurs for a moment in a normal first start. Another peer has just bootstrapped the cluster,
   // and this process has not joined it yet. So the advice to discard data must name its conditions.
   if (previous !== '')
     return [
       `this peer has not joined the cluster of ${previous} yet, and cannot create another one`,
-      `if this lasts, and that is an earlier cluster whose data you do not need, restart ${previous} without data (with an empty directory, if there is one)`,
+      `if this persists, and that is an earlier cluster whose data you do not need, restart ${previous} without data (with an empty directory, if there is one)`,
     ];
   // Without names, no peer can be missing, so this thread cannot tell whether all are connected.
   if (isDiscovered)
     return [
-      'this peer has not found a cluster among the processes in the option peers yet',
-      'if this lasts, check that they run, have the same list in peers, and are not all replicas',
+      'this peer has not found a cluster among the processes in the peers option yet',
+      'if this persists, check that they are running, have the same list in peers, and are not all replicas',
     ];
   if (missing === '')
     return [
@@ -140,7 +143,7 @@ function diagnoseFounding({ peers, lost, hasArchive }: Opening): Diagnosis {
     ];
   const reason = `no peer with data is connected, and ${hasArchive ? 'the archive is read' : 'a new cluster starts'} only when all peers are connected, because a missing one may have data`;
   if (refusing.length > 0) return [reason, secretAdvice(refusing)];
-  return [reason, withNewPodAdvice(`start ${missing}, or correct the addresses in the option peers`)];
+  return [reason, withNewPodAdvice(`start ${missing}, or correct the addresses in the peers option`)];
 }
 
 /** Whether the last connection with a member has failed because the secrets differ, or only one side has a secret. */
@@ -149,7 +152,7 @@ function hasOtherSecret({ error = '' }: PeerStatus): boolean {
 }
 
 function secretAdvice(refusing: readonly PeerStatus[]): string {
-  return `set the same secret on this peer and on ${namesOf(refusing)}, or correct the addresses in the option peers. A process reads its secret only when it starts`;
+  return `set the same secret on this peer and on ${namesOf(refusing)}, or correct the addresses in the peers option. A process reads its secret only when it starts`;
 }
 
 /** What the advice for a lost majority depends on. */
@@ -169,9 +172,9 @@ export function diagnoseLostMajority(
 ): Diagnosis {
   const voters = peers.filter(({ hasVote }) => hasVote);
   const needed = majority(voters.length);
-  const absent = voters.filter(({ up }) => !up);
-  const restarted = absent.filter(({ name }) => peers.some((peer) => peer.name === name && peer.up));
-  const survivor = voters.find(({ up }) => up);
+  const absent = voters.filter(({ isConnected }) => !isConnected);
+  const restarted = absent.filter(({ name }) => peers.some((peer) => peer.name === name && peer.isConnected));
+  const survivor = voters.find(({ isConnected }) => isConnected);
   // A running survivor is recovered through its address. If the survivor is a process that has never
   // caught up since its start, only its directory can be recovered.
   const isRunning = survivor !== undefined && survivor !== opening;
@@ -184,7 +187,7 @@ export function diagnoseLostMajority(
     ? `start all survivors, and run \`holdfast recover --peer\` with one of them: ${RECOVER_A_SHARD}`
     : `continue with the data of ${survivor?.name ?? 'a survivor'}: run ${command}, ${GUIDE}`;
   if (voters.length - restarted.length < needed) {
-    const reason = `the majority of the cluster is lost, because ${namesOf(restarted)} started again without the previous data`;
+    const reason = `the majority of the cluster is lost, because ${namesOf(restarted)} restarted without the previous data`;
     return [
       reason,
       hasDirectory
@@ -205,11 +208,11 @@ export function diagnoseLostMajority(
 }
 
 function stateOf(member: PeerInfo, { name: own, id: ownId, peers, refusal }: Opening): string {
-  const { name, address, up, hasVote, error = 'no reply' } = member;
-  const isRunning = peers.some((peer) => peer.name === name && peer.up);
-  const isSelf = name === own && (!up || member.id === ownId || member.isEmpty === true);
+  const { name, address, isConnected, hasVote, error = 'no reply' } = member;
+  const isRunning = peers.some((peer) => peer.name === name && peer.isConnected);
+  const isSelf = name === own && (!isConnected || member.id === ownId || member.isEmpty === true);
   const label = isSelf ? `${name} (this process)` : `${name} (${address || 'no address'})`;
-  if (up) return `${label} ${hasVote ? 'runs and has its vote' : 'runs'}`;
-  if (isRunning) return `${label} runs without ${hasVote ? 'its former vote' : 'a vote'}`;
+  if (isConnected) return `${label} ${hasVote ? 'is running as a voter' : 'is running'}`;
+  if (isRunning) return `${label} is running without ${hasVote ? 'its former vote' : 'a vote'}`;
   return `${label} cannot be reached: ${error === refusal?.message ? 'refused' : error}`;
 }

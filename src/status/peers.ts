@@ -3,9 +3,9 @@ import { majority } from '../raft/quorum.js';
 import type { PeerStatus } from './status.js';
 
 /** Whether the process that has reported `peers` reaches too few voters for a majority. False before a cluster has voters. */
-export function lacksMajority(peers: readonly Pick<PeerStatus, 'hasVote' | 'up'>[]): boolean {
+export function lacksMajority(peers: readonly Pick<PeerStatus, 'hasVote' | 'isConnected'>[]): boolean {
   const voters = peers.filter(({ hasVote }) => hasVote);
-  return voters.length > 0 && 2 * voters.filter(({ up }) => up).length <= voters.length;
+  return voters.length > 0 && 2 * voters.filter(({ isConnected }) => isConnected).length <= voters.length;
 }
 
 /**
@@ -20,9 +20,9 @@ export function criticalZoneOf(zones: readonly (string | undefined)[]): string |
 }
 
 function awaitedBy(member: PeerStatus, peers: readonly PeerStatus[]): string {
-  if (member.up) return `the process at ${member.address} to stop`;
+  if (member.isConnected) return `the process at ${member.address} to stop`;
   if (!lacksMajority(peers)) return 'its vote, which it gets when it has copied the data';
-  const absent = peers.filter(({ hasVote, up }) => hasVote && !up).map(({ name }) => name);
+  const absent = peers.filter(({ hasVote, isConnected }) => hasVote && !isConnected).map(({ name }) => name);
   return `a majority that can give it a vote: start ${absent.join(' or ')} with the previous data, or use \`holdfast recover\``;
 }
 
@@ -39,9 +39,9 @@ export function memberRows<Peer extends PeerStatus>(peers: readonly Peer[]): (Pe
     const next = peers.find(({ name, isMember }) => name === peer.name && !isMember);
     if (member === undefined || next === undefined) return [peer];
     const waitsFor = awaitedBy(member, peers);
-    if (peer !== member) return peer === next && !member.up ? [] : [{ ...peer, waitsFor }];
+    if (peer !== member) return peer === next && !member.isConnected ? [] : [{ ...peer, waitsFor }];
     return [
-      member.up
+      member.isConnected
         ? member
         : { ...next, isMember: true, ...(member.isLeaving && { isLeaving: true }), waitsFor },
     ];
@@ -57,7 +57,7 @@ export function onePerName(peers: readonly PeerStatus[]): PeerStatus[] {
   for (const peer of peers) {
     const first = byName.get(peer.name);
     if (first === undefined) byName.set(peer.name, peer);
-    else if (!first.up) byName.set(peer.name, { ...peer, isMember: first.isMember });
+    else if (!first.isConnected) byName.set(peer.name, { ...peer, isMember: first.isMember });
   }
   return [...byName.values()];
 }
@@ -65,7 +65,7 @@ export function onePerName(peers: readonly PeerStatus[]): PeerStatus[] {
 /** Returns the members without any connected process of that name. */
 export function missingMembers<Peer extends PeerStatus>(peers: readonly Peer[]): Peer[] {
   return peers.filter(
-    ({ name, isMember }) => isMember && !peers.some((peer) => peer.name === name && peer.up),
+    ({ name, isMember }) => isMember && !peers.some((peer) => peer.name === name && peer.isConnected),
   );
 }
 

@@ -3,13 +3,19 @@
  * the console and `holdfast status` show these problems. The alerts in `docs/operations/alerts.yml` have the same names,
  * severities and thresholds, which `test/monitoring/alerts.test.ts` checks.
  */
-import { bestInformed, type ClusterStatus, isConnected, statusesOf } from './cluster.js';
+import { bestInformed, type ClusterStatus, isConnectedTo, statusesOf } from './cluster.js';
 import { withDeadNodeAdvice, withReschedulingAdvice } from './kubernetes.js';
 import type { ClusterMetrics, KeyspaceMetrics } from './metrics.js';
 import { diagnoseLostMajority } from './opening.js';
+import { shardsInOneZone, shardsWithFewCopies, shardsWithoutLeader } from './partial.js';
 import { capitalized, criticalZoneOf, lacksMajority, missingMembers, namesOf } from './peers.js';
-import { shardsInOneZone, shardsWithFewCopies, shardsWithoutLeader } from './spread.js';
-import type { CertificateStatus, PeerStatus } from './status.js';
+import type { CertificateStatus, PeerStatus, StoreStatus } from './status.js';
+
+/** The figures behind the `MemoryHigh` problem. */
+export type MemoryUsage = Pick<
+  KeyspaceMetrics,
+  'memoryBytes' | 'maxMemory' | 'maxMemoryPolicy' | 'largestShard'
+>;
 
 /** What a process knows only about itself. */
 export interface ProcessFacts {
@@ -32,7 +38,7 @@ export interface ProcessFacts {
 /** The parts of `StoreMetrics` that the diagnosis reads. */
 interface ProcessMetrics {
   readonly uptimeMs: number;
-  readonly keyspace?: KeyspaceMetrics | undefined;
+  readonly keyspace?: MemoryUsage | undefined;
   readonly cluster?: ClusterMetrics | undefined;
   readonly certificates: readonly CertificateStatus[];
 }
@@ -51,15 +57,24 @@ interface ProblemKind extends Pick<Problem, 'severity'> {
   find(facts: Facts): Iterable<Finding>;
 }
 
-/** A problem that exists now. `name` is stable, but the texts are for people and can change. */
+/** The result of `store.status()`: the cluster's state, and what is wrong with it. */
+export interface DiagnosedStatus extends StoreStatus {
+  /**
+   * The problems that this process can detect, errors first, each with a remedy. A light client cannot see its peer's
+   * memory or disk, so ask the peers about those.
+   */
+  readonly problems: readonly Problem[];
+}
+
+/** An active problem. `name` is stable; the human-readable text may change. */
 export interface Problem {
   readonly name: ProblemName;
-  /** With `error`, calls fail. With `warning`, they still work. */
+  /** `error` means calls are failing; `warning` means they still work. */
   readonly severity: 'error' | 'warning';
   readonly title: string;
-  /** The effect, and what to do. */
+  /** The impact, and how to fix it. */
   readonly detail: string;
-  /** The section of the documentation in the package, such as `docs/operations/failures.md#...`. */
+  /** The relevant section of the bundled docs, such as `docs/operations/failures.md#...`. */
   readonly page: string;
 }
 
@@ -83,7 +98,7 @@ export const PROBLEMS = {
     *find({ self }) {
       if (self?.fault === undefined) return;
       const title = self.isOpen ? 'The store has failed' : 'The store could not be opened';
-      yield [title, `${self.fault}. Correct the cause, and restart the process.`];
+      yield [title, `${self.fault}. Fix the cause and restart the process.`];
     },
   },
   NotOpen: {
@@ -98,7 +113,7 @@ export const PROBLEMS = {
     severity: 'error',
     page: 'docs/guides/light-clients.md#failures',
     *find({ self }) {
-      const remedy = 'Check that the peers run, and the addresses in the option connect.';
+      const remedy = 'Check that the peers are running, and check the addresses in the connect option.';
       if (self?.isDisconnected) yield ['No peer can be reached', `Calls wait, and then fail. ${remedy}`];
     },
   },
@@ -106,7 +121,7 @@ export const PROBLEMS = {
     severity: 'error',
     *find(facts) {
       if (!hasLostQuorum(facts)) return;
-      const effect = `Calls ${facts.self ? 'on this peer ' : ''}${facts.spread ? 'can fail' : 'fail'}`;
+      const effect = `Calls ${facts.self ? 'on this peer ' : ''}${facts.placement ? 'can fail' : 'fail'}`;
       yield ['No quorum', `${effect} until most members are connected again. ${causeOfLostQuorum(facts)}.`];
     },
   },
@@ -123,18 +138,20 @@ export const PROBLEMS = {
     *find({ self, shards, peers }) {
       const { hasQuorum, stalenessMs = 0 } = self?.metrics?.cluster ?? {};
       // Without a leader, the data of every peer counts as stale, however fast its machine is.
-      const hasLeaders = shards.every(({ leader }) => peers.some(({ name, up }) => name === leader && up));
+      const hasLeaders = shards.every(({ leader }) =>
+        peers.some(({ name, isConnected }) => name === leader && isConnected),
+      );
       if (!hasQuorum || self?.hasLostQuorum || !hasLeaders || stalenessMs <= THRESHOLDS.stalenessMs) return;
       const remedy = 'Check whether its CPU, disk or network is overloaded.';
-      yield ['This peer lags', `Reads with store.local return old data. ${remedy}`];
+      yield ['This peer is lagging', `Reads with store.local return stale data. ${remedy}`];
     },
   },
   SnapshotFailed: {
     severity: 'warning',
     *find(facts) {
       const failing = statusesOf(facts).filter(({ shards }) => shards.some((one) => one.snapshots?.failures));
-      const detail = 'The log grows until a snapshot succeeds. The event snapshotFailed has the reason.';
-      if (failing.length > 0) yield [`Snapshots fail on ${namesOf(failing)}`, detail];
+      const detail = 'The log grows until a snapshot succeeds. The snapshotFailed event has the reason.';
+      if (failing.length > 0) yield [`Snapshots are failing on ${namesOf(failing)}`, detail];
     },
   },
   FrequentElections: {
@@ -148,15 +165,19 @@ export const PROBLEMS = {
     },
   },
   TooFewCopies: { severity: 'warning', find: shardsWithFewCopies },
-  CopiesInOneZone: { severity: 'warning', page: 'docs/guides/spread-data.md#zones', find: shardsInOneZone },
+  CopiesInOneZone: {
+    severity: 'warning',
+    page: 'docs/guides/partial-replication.md#zones',
+    find: shardsInOneZone,
+  },
   VotesInOneZone: {
     severity: 'warning',
     page: 'docs/operations/failures.md#most-votes-are-in-one-zone',
-    *find({ peers, spread }) {
+    *find({ peers, placement }) {
       const voters = peers.filter(({ hasVote }) => hasVote);
       const zone = criticalZoneOf(voters.map((voter) => voter.zone));
-      // With spread data, each shard has its own voters, which `CopiesInOneZone` checks.
-      if (zone === undefined || spread !== undefined) return;
+      // With partial replication, each shard has its own voters, which `CopiesInOneZone` checks.
+      if (zone === undefined || placement !== undefined) return;
       const inZone = voters.filter((voter) => voter.zone === zone);
       const remedy = withReschedulingAdvice(`Move one of ${namesOf(inZone)} to another zone`);
       yield [
@@ -169,13 +190,13 @@ export const PROBLEMS = {
     severity: 'warning',
     *find(facts) {
       const { self, peers } = facts;
-      const restart = 'Start it or repair its network, and postpone deployments';
+      const restart = 'Start it or repair its network, and postpone rollouts';
       // `NoQuorum` has the same advice for a dead node.
       const advice = hasLostQuorum(facts) ? restart : withDeadNodeAdvice(restart);
       for (const member of missingMembers(peers)) {
         const { name, error = 'it is not connected' } = member;
         // The command line can run on a machine with a worse network than that of the peers.
-        if (self === undefined && peers.some((peer) => isConnected(peer, member))) {
+        if (self === undefined && peers.some((peer) => isConnectedTo(peer, member))) {
           const remedy = 'Check its load and the network between it and this machine, or raise --timeout-ms.';
           yield [`${name} does not reply`, `Other peers are connected to it. ${remedy}`];
         } else yield [`${name} is down`, `${advice}. Reason: ${error}.`];
@@ -186,11 +207,11 @@ export const PROBLEMS = {
     severity: 'warning',
     page: 'docs/operations/failures.md#isolated-peers',
     *find({ peers }) {
-      const running = peers.filter(({ isMember, up }) => isMember && up);
+      const running = peers.filter(({ isMember, isConnected }) => isMember && isConnected);
       for (const peer of running) {
-        const cut = running.filter((other) => isConnected(peer, other) === false);
+        const cut = running.filter((other) => isConnectedTo(peer, other) === false);
         const detail =
-          'Both run, so check the DNS, the network and the firewall between them, and postpone deployments.';
+          'Both are running, so check the DNS, the network and the firewall between them, and postpone rollouts.';
         if (cut.length > 0) yield [`${peer.name} cannot reach ${namesOf(cut)}`, detail];
       }
     },
@@ -206,12 +227,12 @@ export const PROBLEMS = {
   },
   OptionsDiffer: {
     severity: 'warning',
-    page: 'docs/operations/applications.md#options-of-the-store',
+    page: 'docs/reference/deployment.md#store-wide-options',
     *find(facts) {
       const statuses = [facts.self?.metrics?.cluster, ...statusesOf(facts)];
       for (const text of new Set(statuses.flatMap((status) => status?.optionDifferences ?? [])))
         yield [
-          'Processes of one directory have different options',
+          'Processes sharing a directory have different options',
           `${capitalized(text)}. Give all of them the same options.`,
         ];
     },
@@ -238,7 +259,7 @@ export const PROBLEMS = {
       const statuses = statusesOf(facts);
       for (const message of new Set(statuses.flatMap(({ backup }) => backup?.error?.message ?? []))) {
         const failing = statuses.filter(({ backup }) => backup?.error?.message === message);
-        yield [`Uploads to the archive fail on ${namesOf(failing)}`, message];
+        yield [`Uploads to the archive are failing on ${namesOf(failing)}`, message];
       }
     },
   },
@@ -250,10 +271,10 @@ export const PROBLEMS = {
       if (backup === undefined || backup.error !== undefined) return;
       // The age is unknown until all shards have been archived since the process has started. A light client shows the
       // archive of its peer, about which its own uptime says nothing.
-      const ageMs = backup.ageMs ?? (metrics?.cluster ? metrics.uptimeMs : 0);
-      if (ageMs > THRESHOLDS.backupIntervals * backup.intervalMs)
+      const lagMs = backup.lagMs ?? (metrics?.cluster ? metrics.uptimeMs : 0);
+      if (lagMs > THRESHOLDS.backupIntervals * backup.intervalMs)
         yield [
-          'The archive is behind',
+          'Backup lag is high',
           'A restore would miss recent writes. Uploads are too slow, or a shard has no leader.',
         ];
     },
@@ -288,18 +309,18 @@ export function problemsOf(facts: Facts): Problem[] {
   });
 }
 
-/** With spread data, only shard 0 counts, because `ShardUnavailable` covers the others. */
-function hasLostQuorum({ self, shards, spread }: Facts): boolean {
+/** With partial replication, only shard 0 counts, because `ShardUnavailable` covers the others. */
+function hasLostQuorum({ self, shards, placement }: Facts): boolean {
   return (
     self?.hasLostQuorum ??
-    shards.some(({ shard, leader }) => leader === undefined && (shard === 0 || !spread))
+    shards.some(({ shard, leader }) => leader === undefined && (shard === 0 || !placement))
   );
 }
 
 function causeOfLostQuorum(facts: Facts): string {
   const peers = facts.self?.peers ?? bestInformed(facts)[0]?.peers ?? [];
   if (lacksMajority(peers))
-    return diagnoseLostMajority(peers, { copies: facts.spread?.copies }).map(capitalized).join('. ');
+    return diagnoseLostMajority(peers, { copies: facts.placement?.copies }).map(capitalized).join('. ');
   const missing = missingMembers(peers);
   return missing.length > 0
     ? `There is no connection to ${namesOf(missing)}. Start the stopped peers, or repair the network`

@@ -37,9 +37,9 @@ const CHECKED = partial({
   version: partial({ current: number, blockedBy: listOf(partial({ name: string })) }),
   optionDifferences: optional(listOf(string)),
   backup: optional(
-    partial({ to: string, intervalMs: number, error: optional(partial({ message: string })) }),
+    partial({ archive: string, intervalMs: number, error: optional(partial({ message: string })) }),
   ),
-  spread: optional(
+  placement: optional(
     partial({
       copies: number,
       moves: listOf(partial({ shard: number })),

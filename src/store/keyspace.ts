@@ -24,9 +24,9 @@ import { checkValues, namesFor } from '../options/rows.js';
 import { OPTIONS } from '../options/table.js';
 import { Jobs, type SaveOptions, type SaveResult, saveFile } from '../rdb/index.js';
 
-/** Options of a {@link Keyspace}. Unknown options throw. */
+/** Options for a {@link Keyspace}. Unknown options throw. */
 export interface KeyspaceOptions extends MemoryOptions, NotificationOptions, ClockOptions {
-  /** Limits for compact encodings and for scripts. Default: those of Redis. */
+  /** Limits for compact encodings and for scripts. Default: the Redis defaults. */
   limits?: Partial<CollectionLimits> | undefined;
 }
 
@@ -43,15 +43,15 @@ class Attachment {
 }
 
 /**
- * The Redis data model in the memory of this process, outside the JavaScript heap. Each command is a
- * synchronous method with the name of the Redis command in lower case. {@link call} runs the commands without
- * a method, such as `DUMP`. There is no log, so the data ends with the process.
+ * The Redis data model in process memory, outside the JavaScript heap. Each Redis command is a synchronous, lowercase
+ * method. Use {@link call} for commands that have no method, such as `DUMP`. Nothing is persisted, so the data is lost
+ * when the process exits.
  *
- * All threads of a process can use a keyspace at the same time: pass its {@link id} to a worker thread, and
- * call {@link Keyspace.attach} there. Commands and transactions are atomic for all threads.
+ * Threads can share a keyspace: pass its {@link id} to a worker thread, and call {@link Keyspace.attach} there.
+ * Commands and transactions are atomic across threads.
  *
- * Strings are stored as UTF-8. Bytes that are not valid UTF-8 are returned as replacement characters.
- * {@link bytes} returns them unchanged.
+ * Strings are stored as UTF-8. Bytes that are not valid UTF-8 are returned as replacement characters. {@link bytes}
+ * returns them unchanged.
  *
  * @example
  * const keyspace = new Keyspace();
@@ -104,9 +104,9 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
   /**
    * Returns an existing keyspace, created by this or another thread.
    *
-   * @throws TypeError if `id` is no integer.
-   * @throws HoldfastError `CLOSED` if the keyspace does not exist, or was closed by its creator. The same
-   * holds for an id of another installed copy of the package, because each copy has its own keyspaces.
+   * @throws TypeError if `id` is not an integer.
+   * @throws HoldfastError `CLOSED` if the keyspace does not exist, or was closed by its creator. This includes an id
+   * from another installed copy of the package, because each copy has its own keyspaces.
    * @example
    * // In a worker thread that was started with `{ workerData: keyspace.id }`:
    * const { workerData } = await import('node:worker_threads');
@@ -118,7 +118,7 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
   }
 
   /**
-   * Subscribes to channels. The result iterates over the messages that any thread publishes from now on.
+   * Subscribes to channels. The feed yields the messages that any thread publishes from now on.
    *
    * Redis: `SUBSCRIBE`.
    * @throws HoldfastError `CLOSED`. The iterator rejects with `OVERFLOW` above 32 MiB of unread messages.
@@ -147,24 +147,24 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
   }
 
   /**
-   * Iterates over the changes that any thread makes to the keys that match a glob pattern. After the first call,
-   * the keyspace keeps the newest 64 MiB of changed key names.
+   * Resolves to a feed of changes, made by any thread, to keys that match a glob pattern. After the first call, the
+   * keyspace retains the latest 64 MiB of changed key names.
    *
-   * @throws HoldfastError The iterator rejects with `POSITION_LOST` if its position is too old. Call `changes`
-   * without `after` then, and read the keys again.
+   * @throws HoldfastError The iterator rejects with `POSITION_LOST` if its position is too old. In that case, call
+   * `changes` without `after` and re-read the keys.
    * @example
-   * for await (const { key } of keyspace.changes('user:*')) console.log(key ?? 'all keys', 'changed');
+   * for await (const { key } of await keyspace.changes('user:*')) console.log(key ?? 'all keys', 'changed');
    */
   changes<Binary extends Flag = false>(
     pattern: Bytes = '*',
     options: ChangesOptions<Binary> = {},
-  ): ChangeFeed<FeedBulk<Binary>> {
+  ): Promise<ChangeFeed<FeedBulk<Binary>>> {
     return this.#feeds.changes(pattern, options);
   }
 
   /**
-   * Returns statistics: the number of keys, expired and evicted keys, and the bytes in use. O(1): it adds up
-   * 256 counters.
+   * Returns statistics: the key count, expired and evicted key counts, and memory usage in bytes. O(1): it adds up 256
+   * counters.
    *
    * @throws HoldfastError `CLOSED`, `FAULTED`.
    * @example
@@ -177,9 +177,8 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
   }
 
   /**
-   * Returns a digest of the whole content as 32 hex digits. Equal contents have equal digests, independent of
-   * the order of insertion. It reads all keys. If other threads write meanwhile, the digest does not belong
-   * to a single point in time.
+   * Returns a digest of all data as 32 hex digits. Equal data gives equal digests, regardless of insertion order. Reads
+   * every key, and is not a point-in-time result if other threads are writing.
    *
    * @throws HoldfastError `CLOSED`, `FAULTED`.
    * @example
@@ -194,16 +193,16 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
 
   /**
    * Adds the keys of an RDB file, as `Store.load` does. Existing keys with the same names are replaced, other keys are
-   * kept, and expired keys are skipped. The file is checked first: if it is damaged, or contains unsupported keys or keys
-   * of databases above 15, nothing changes. To get exactly the content of the file, call `flushall` before.
+   * kept, and expired keys are skipped. The file is checked first: if it is damaged, or contains unsupported keys or
+   * keys in databases above 15, nothing changes. To end up with only the file's keys, call `flushall` first.
    *
-   * Other threads do the work, and commands continue meanwhile, so they can see a part of the keys. Without `maxMemory`,
-   * the new values are in memory before they replace the old ones. With it, the file is read twice instead.
+   * Loading runs on background threads, so concurrent commands may see a partial load. Without `maxMemory`, the new
+   * values are staged in memory before they replace the old ones. With it, the file is read twice instead.
    *
-   * @throws TypeError at once, if the path is invalid or an option is unknown.
+   * @throws TypeError synchronously if the path is invalid or an option is unknown.
    * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `NOT_SUPPORTED` for such databases, and
-   * for a key that holdfast cannot store, unless `skipUnsupported` is set; `IO`; `OOM`; `FAULTED`; `CLOSED`, also if
-   * the keyspace is closed meanwhile. An aborted `signal` rejects with its reason.
+   * for a key that holdfast cannot store, unless `skipUnsupported` is set; `IO`; `OOM`; `FAULTED`; `CLOSED`, including
+   * when the keyspace closes mid-call. An aborted `signal` rejects with its reason.
    * @example
    * await keyspace.load('dump.rdb');
    */
@@ -215,13 +214,13 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
   }
 
   /**
-   * Saves the keyspace as an RDB file that Redis can load. The file contains the state at a single point in
-   * time during the call. Other threads do the work, and writes continue. The file appears at `path` when it
-   * is complete and synced. Saves of the same keyspace run one after the other.
+   * Saves the keyspace as an RDB file that Redis can load. The file is a point-in-time snapshot taken during the call.
+   * Saving runs on background threads while writes continue. The file appears at `path` when it is complete and synced.
+   * Saves of the same keyspace run one at a time.
    *
-   * @throws TypeError or RangeError at once, if the path is invalid, or for an unknown option or version.
-   * @throws HoldfastError `IO`; `CLOSED`, also if the keyspace is closed meanwhile; `NOT_SUPPORTED` for a key that the
-   * RDB version cannot store. An aborted `signal` rejects with its reason.
+   * @throws TypeError or RangeError synchronously if the path is invalid, or for an unknown option or version.
+   * @throws HoldfastError `IO`; `CLOSED`, including when the keyspace closes mid-call; `NOT_SUPPORTED` for a key that
+   * the RDB version cannot store. An aborted `signal` rejects with its reason.
    * @example
    * await keyspace.save('dump.rdb', { version: 12 }); // version 12 can store the expiry of hash fields
    */
@@ -234,11 +233,11 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
   }
 
   /**
-   * Closes this object. Its methods then throw `CLOSED`, and blocked calls reject with it. If this object
-   * created the keyspace, no thread can attach to it any more. Objects that are already attached continue to
-   * work, and the memory is freed when the last one is closed. Further calls do nothing.
+   * Closes this handle. Its methods then throw `CLOSED`, and blocked calls reject with the same code. If this handle
+   * created the keyspace, no more threads can attach. Handles that are already attached keep working, and the memory is
+   * freed when the last one closes. Idempotent.
    *
-   * A worker thread closes its keyspaces when it ends. The garbage collector does not.
+   * A worker thread closes its keyspaces on exit, but garbage collection does not close them.
    *
    * @example
    * keyspace.close(); // or declare it with `using`

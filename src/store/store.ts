@@ -33,27 +33,28 @@ import { RedisClients } from '../resp-server/endpoint/redis-clients.js';
 import type { AclSetup } from '../resp-server/users/setup.js';
 import { EVENTS, type StoreEvents } from '../status/events.js';
 import { Health } from '../status/health.js';
-import type { CertificateStatus, StoreStatus } from '../status/status.js';
+import type { DiagnosedStatus } from '../status/problems.js';
+import type { CertificateStatus } from '../status/status.js';
 import { ownProblems } from './monitoring/diagnosis.js';
 import type { StoreEmitter } from './monitoring/emitter.js';
 import { healthSourceOf } from './monitoring/health-source.js';
-import { dataMetrics, type StoreMetrics } from './monitoring/metrics.js';
+import { dataMetrics, memoryUsage, type StoreMetrics } from './monitoring/metrics.js';
 import { Upstream } from './upstream/index.js';
 
-/** Options of {@link Store.upgrade}. */
+/** Options for {@link Store.upgrade}. */
 export interface UpgradeOptions {
-  /** Names of members that need not be connected. They can only return with the new release. Default: none. */
+  /** Members that may be offline during the upgrade. They can only rejoin on the new release. Default: none. */
   without?: readonly string[] | undefined;
 }
 
 /**
- * The data that {@link open} returns: in memory, and depending on the options also on disk and on other peers.
- * Each command is a method with the name of the Redis command in lower case, and returns a promise.
- * {@link call} runs the commands without a method, such as `DUMP`.
+ * The store returned by {@link open}. Data lives in memory and, depending on the options, on disk and on other peers.
+ * Each Redis command is a lowercase method that returns a promise. Use {@link call} for commands that have no method,
+ * such as `DUMP`.
  *
- * A write is acknowledged when a majority of the peers has it and it is applied in this process. A read sees
- * every write that was acknowledged before it, on any peer. Among pending calls, only the writes to one shard keep
- * their order, so await a call before you start one that depends on it.
+ * A write is acknowledged once a majority of peers has stored it and this process has applied it. Reads are
+ * linearizable: they see every write previously acknowledged on any peer. Concurrent calls are only ordered if they are
+ * writes to the same shard, so await a call before starting one that depends on it.
  */
 export class Store extends ServerCommands implements AsyncDisposable {
   /** Name of this peer, or of this light client. */
@@ -61,9 +62,9 @@ export class Store extends ServerCommands implements AsyncDisposable {
   /** The same commands, with Buffers instead of strings. */
   readonly bytes: AsyncCommands<Buffer>;
   /**
-   * Synchronous reads from the memory of this process, on any peer. The data may be as old as
-   * `local.staleness()`. Throws `NOT_READY` until this peer has caught up, and `NOT_PEER` in a light client.
-   * With the option `copies`, it only reads the keys of the option `hold`, and throws `NOT_HELD` for all others.
+   * Synchronous reads from local memory, on any peer. Results may be stale by up to `local.staleness()`. Throws
+   * `NOT_READY` until this peer has caught up, and `NOT_PEER` in a light client. With `copies`, throws `NOT_LOCAL` for
+   * keys not covered by `localKeys`.
    */
   readonly local: StoreReads;
   /**
@@ -71,11 +72,11 @@ export class Store extends ServerCommands implements AsyncDisposable {
    * name of the leader, and light clients throw `NOT_PEER`.
    */
   readonly leased: StoreReads;
-  /** Lists and changes the members of the cluster. */
+  /** Lists and changes cluster membership. */
   readonly members: Members;
-  /** Follows a running Redis or Valkey server, and takes over from it. */
+  /** Migrates from a live Redis or Valkey server: follow it as a replica, then cut over. */
   readonly upstream: Upstream;
-  /** Whether this process is alive and ready for requests, with a handler for HTTP probes. */
+  /** This process's liveness and readiness, with a handler for HTTP probes. */
   readonly health: Health;
   readonly #engine: Engine;
   readonly #parts: EngineParts;
@@ -105,7 +106,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
     this.local = this.#parts.local;
     this.leased = this.#parts.leased;
     this.members = new Members(
-      async () => (await this.status()).peers,
+      async () => (await this.#unlessClosed(() => this.#parts.status())).peers,
       (request) =>
         this.#unlessClosed(() => untilDone(request, (asked) => this.#parts.changeMembers(asked), timeoutMs)),
       name,
@@ -146,8 +147,8 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /**
-   * Calls `listener` for each event. An exception in a listener is an uncaught exception of the program, and
-   * does not affect the store. Only the option `on` of {@link open} receives the events during `open`.
+   * Adds an event listener. If it throws, the error surfaces as an uncaught exception and does not affect the store. To
+   * receive events emitted during {@link open}, use its `on` option.
    *
    * @example
    * store.on('failover', ({ leader, unavailableMs }) => console.log(`${leader} leads after ${unavailableMs} ms`));
@@ -172,8 +173,8 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /**
-   * Subscribes to channels. The result iterates over the messages that any peer publishes from now on. Each
-   * message arrives at most once: it is lost if this process needs a snapshot, or reconnects as a light client.
+   * Subscribes to channels. The feed yields the messages that any peer publishes from now on. Delivery is at most once:
+   * messages are lost if this process has to catch up from a snapshot, or reconnects as a light client.
    *
    * Redis: `SUBSCRIBE`.
    * @throws HoldfastError `CLOSED`. The iterator rejects with `OVERFLOW` above 32 MiB of unread messages.
@@ -202,47 +203,57 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /**
-   * Iterates over the changes of the keys that match a glob pattern, as this process applies them. The option
-   * `after` continues at the position of a change, also after a restart and on another peer.
+   * Resolves to a feed of changes to keys that match a glob pattern, as this process applies them. Pass a change's
+   * position as `after` to resume from there, even after a restart or on another peer.
    *
-   * @throws HoldfastError The iterator rejects with `POSITION_LOST` if its position is too old. Call `changes`
-   * without `after` then, and read the keys again.
+   * @throws HoldfastError The iterator rejects with `POSITION_LOST` if its position is too old. In that case, call
+   * `changes` without `after` and re-read the keys.
    * @example
-   * for await (const { key } of store.changes('user:*')) console.log(key ?? 'all keys', 'changed');
+   * for await (const { key } of await store.changes('user:*')) console.log(key ?? 'all keys', 'changed');
    */
   changes<Binary extends Flag = false>(
     pattern: Bytes = '*',
     options: ChangesOptions<Binary> = {},
-  ): ChangeFeed<FeedBulk<Binary>> {
+  ): Promise<ChangeFeed<FeedBulk<Binary>>> {
     return this.#feeds.changes(pattern, options);
   }
 
-  /** Address for Redis clients, if the option `resp` has a port. */
+  /** The RESP server's address, if `resp.port` is set. */
   get respAddress(): RespAddress | undefined {
     return this.#resp.endpoint?.address;
   }
 
-  /** The certificates of the options `tls` and `resp.tls` that are in use, with their expiry. */
+  /** The `tls` and `resp.tls` certificates currently in use, with their expiry times. */
   get certificates(): readonly CertificateStatus[] {
     return this.#tls.flatMap(({ status }) => status ?? []);
   }
 
   /**
-   * Returns the state of the cluster as this peer sees it. Does not need a majority. What is wrong with that state is in
-   * `problems` of {@link metrics}.
+   * Returns the state of the cluster as this peer sees it, with a diagnosis in `problems`. Does not need a majority.
    *
-   * @throws HoldfastError `CLOSED`, or the error of a faulted store.
+   * @throws HoldfastError `CLOSED`, or the fault error if the store has faulted.
    * @example
    * const { shards } = await store.status();
    * for (const { shard, leader } of shards) console.log(`shard ${shard} is led by ${leader}`);
    */
-  status(): Promise<StoreStatus> {
-    return this.#unlessClosed(() => this.#parts.status());
+  status(): Promise<DiagnosedStatus> {
+    return this.#unlessClosed(async () => {
+      const status = await this.#parts.status();
+      const metrics = {
+        uptimeMs: native.boottimeMs() - this.#startedAtMs,
+        cluster: await this.#engine.cluster?.metrics(status),
+        keyspace: memoryUsage(this.#engine.data?.keyspaces),
+        certificates: this.certificates,
+      };
+      const inside = { engine: this.#engine, events: this.#events };
+      return { ...status, problems: ownProblems(this.health, { inside, metrics }, status) };
+    });
   }
 
   /**
-   * Returns the metrics of this process, for example for `formatPrometheus`. Asks no other peer, but includes the
-   * processes that share its directory in `otherProcesses`. Never rejects, also without a majority, after a fault and after `close`.
+   * Returns this process's metrics, ready for `formatPrometheus`. Does not contact other peers, but reports processes
+   * that share the directory in `otherProcesses`. Never rejects, even without a majority, after a fault or after
+   * `close`.
    *
    * @example
    * const text = formatPrometheus(await store.metrics()); // the body of a reply to GET /metrics
@@ -274,12 +285,12 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /**
-   * Loads an RDB file on all peers. Existing keys are replaced, other keys are kept. The file is checked
-   * first: if it is damaged, or contains unsupported keys or keys of databases above 15, nothing changes.
+   * Loads an RDB file on all peers. Existing keys are replaced, other keys are kept. The file is checked first: if it
+   * is damaged, or contains unsupported keys or keys in databases above 15, nothing changes.
    *
-   * @throws TypeError at once, if the path is invalid or an option is unknown.
-   * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `NOT_SUPPORTED` for such
-   * databases, and for a key that holdfast cannot store, unless `skipUnsupported` is set; `IO`; the errors of a write.
+   * @throws TypeError synchronously if the path is invalid or an option is unknown.
+   * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `NOT_SUPPORTED` for such databases, and
+   * for a key that holdfast cannot store, unless `skipUnsupported` is set; `IO`; any write error.
    * @example
    * await store.load('dump.rdb');
    */
@@ -289,18 +300,17 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /**
-   * Saves the memory of this process as an RDB file that Redis can load. The file contains the state of all
-   * shards at a single point in time during the call. Writes continue. The state is what this peer has
-   * applied, which can be as old as `local.staleness()`. The file appears at `path` when it is complete and
-   * synced.
+   * Saves this process's data as an RDB file that Redis can load. The file is a point-in-time snapshot of all shards,
+   * taken during the call while writes continue. It reflects what this peer has applied, so it may be stale by up to
+   * `local.staleness()`. The file appears at `path` when it is complete and synced.
    *
-   * With `copies`, the leaders send their shards as they were at one moment during the call. Writes pause for about a
-   * round trip, and reads that need a read barrier can wait as long. Unless `stale` is set, it rejects with `NO_QUORUM` if a
-   * shard has no majority, and with `TIMEOUT` if failures or other snapshots interrupt five attempts.
+   * With `copies`, the leaders send their shards as of a single instant during the call. Writes pause for about a round
+   * trip, and reads that need a read barrier can wait just as long. Unless `stale` is set, it rejects with `NO_QUORUM`
+   * if a shard has no majority, and with `TIMEOUT` if failures or other snapshots interrupt five attempts.
    *
-   * @throws TypeError or RangeError at once, if the path is invalid, or for an unknown option or version.
-   * @throws HoldfastError `IO`; `CLOSED`, also if the store is closed meanwhile; `NOT_SUPPORTED` for a key that the RDB
-   * version cannot store; the error of a faulted store. An aborted `signal` rejects with its reason.
+   * @throws TypeError or RangeError synchronously if the path is invalid, or for an unknown option or version.
+   * @throws HoldfastError `IO`; `CLOSED`, including when the store closes mid-call; `NOT_SUPPORTED` for a key that the
+   * RDB version cannot store; the fault error if the store has faulted. An aborted `signal` rejects with its reason.
    * @example
    * await store.save('dump.rdb', { version: 12 }); // version 12 can store the expiry of hash fields
    */
@@ -311,13 +321,13 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /**
-   * Returns a digest of all shards in the memory of this process as 32 hex digits. Peers that have applied
-   * the same entries return the same digest. Another thread reads all keys. With `copies`, this process first
-   * copies each shard that it lacks, as for {@link save}.
+   * Returns a digest of all shards in this process's memory as 32 hex digits. Peers that have applied the same entries
+   * return the same digest. A background thread reads all keys. With `copies`, this process first fetches any shards it
+   * does not host, as for {@link save}.
    *
    * @throws HoldfastError `CLOSED`.
    * @example
-   * console.log(store.name, await store.digest()); // compare the lines of all peers while no write is pending
+   * console.log(store.name, await store.digest()); // compare across peers while no writes are in flight
    */
   digest(): Promise<string> {
     return this.#unlessClosed(() => this.#saves.digest());
@@ -335,14 +345,14 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /**
-   * Returns whether every shard would keep a majority of voters that are connected to each other if this process were
-   * killed now. False if another peer is down, has not caught up or cannot reach the rest, and true for a store without peers.
+   * Returns whether every shard would still have a mutually connected majority of voters if this process were killed
+   * now. False if another peer is down, catching up or partitioned. Always true for a store without peers.
    *
-   * With `dir` and after `health.drain()`, a call also reports that this process has finished its work. The result is then
-   * true as well if all connected peers have reported the same. So peers that all stop do not wait for each other.
-   * Otherwise, of two draining peers that the cluster cannot spare together, only the first one gets true.
+   * With `dir`, calling this after `health.drain()` also announces that this process has finished its work. If all
+   * connected peers have announced the same, the result is true, so a full shutdown does not deadlock. Otherwise, if
+   * two peers are draining and the cluster can only spare one, only the first gets true.
    *
-   * @throws HoldfastError `CLOSED`, or the error of a faulted store.
+   * @throws HoldfastError `CLOSED`, or the fault error if the store has faulted.
    * @example
    * if (!(await store.safeToStop())) console.log('postpone the maintenance of this machine');
    */
@@ -351,13 +361,13 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /**
-   * Raises the cluster version now instead of after `rollbackWindowMs`. New commands then work, and **no peer can
-   * return to the previous release**. Waits until all members and connected replicas run the new release. So do not
-   * wait for it before the application reports that it is ready. Returns the version that all shards use.
+   * Raises the cluster version now instead of after `rollbackWindowMs`. New commands then work, and **no peer can roll
+   * back to the previous release**. Waits until all members and connected replicas run the new release, so do not await
+   * it before your application reports ready. Returns the version that all shards use.
    *
-   * @throws TypeError at once, for an unknown or invalid option.
-   * @throws HoldfastError `TIMEOUT` after `timeoutMs`, with the peers that prevent it; `NOT_FOUND` if a name in `without`
-   * is not a member; `NOT_PEER` in a light client; `CLOSED`.
+   * @throws TypeError synchronously for an unknown or invalid option.
+   * @throws HoldfastError `TIMEOUT` after `timeoutMs`, naming the peers that block the upgrade; `NOT_FOUND` if a name
+   * in `without` is not a member; `NOT_PEER` in a light client; `CLOSED`.
    * @example
    * const version = await store.upgrade({ without: ['c'] }); // c is down, and will return with the new release
    */
@@ -374,14 +384,14 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /**
-   * Closes the store: finishes the commands that Redis clients in this process have already been given, disconnects all
-   * Redis clients, waits up to 3 seconds for pending calls, transfers leadership, and releases all threads, sockets,
-   * timers and files. Further calls reject with `CLOSED`. Never rejects. Can be called several times.
+   * Shuts down gracefully: drains commands already issued to in-process Redis clients, disconnects all Redis clients,
+   * waits up to 3 seconds for pending calls, transfers leadership, and releases all threads, sockets, timers and files.
+   * Later calls reject with `CLOSED`. `close` itself is idempotent and never rejects.
    *
-   * A member passes its vote to a second process with its name. Without one, a member with `dir` keeps its vote for its next
-   * start. A member without `dir` returns its vote, so that the others need a smaller majority. If `peers` has no names, the
-   * last voter without `dir` waits for a new process to take over the data. If this is not complete after
-   * `closeTimeoutMs`, the store emits `unsafeClose` and closes anyway.
+   * A member hands its vote to a successor process with the same name, if there is one. Otherwise a member with `dir`
+   * keeps its vote for its next start, and a member without `dir` gives up its vote so the remaining voters need a
+   * smaller majority. If `peers` has no names, the last voter without `dir` waits for a new process to copy the data.
+   * If the handoff takes longer than `closeTimeoutMs`, the store emits `unsafeClose` and closes anyway.
    *
    * @example
    * process.once('SIGTERM', () => store.close());

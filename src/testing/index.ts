@@ -1,4 +1,4 @@
-/** The entry point `holdfast/testing`: stores in memory that replace Redis in the tests of an application. */
+/** The `holdfast/testing` entry point: in-memory stores that stand in for Redis in your tests. */
 
 export { TestClock } from './clock/index.js';
 export type { TestAddress } from './network/addresses.js';

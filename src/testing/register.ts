@@ -1,4 +1,4 @@
-/** The set-up file for node:test and Mocha: `--import holdfast/testing/register`. */
+/** The setup file for node:test and Mocha: `--import holdfast/testing/register`. */
 import { setUpProcess } from './set-up/runners.js';
 
 setUpProcess();

@@ -1,4 +1,4 @@
-/** The set-up file for Vitest: `setupFiles: ['holdfast/testing/vitest']`. Vitest runs it before each test file. */
+/** The setup file for Vitest: `setupFiles: ['holdfast/testing/vitest']`. Vitest runs it before each test file. */
 import { testGlobal } from '../base/test-global.js';
 import { beginTestFile, wrongRunner } from './set-up/current.js';
 

@@ -106,7 +106,7 @@ test('public objects print in a few lines, and without a secret', async () => {
   await using server = await serveConsole(store, { token: PW.repeat(3) });
   expect.soft(inspect(store)).toMatch(/^Store { name: 'main', kind: 'memory', state: 'ready' }$/);
   const parts = [redis, store, store.local, keys].flatMap(Object.values);
-  for (const object of [redis, server, ...parts, store.multi(), store.json(), store.changes()]) {
+  for (const object of [redis, server, ...parts, store.multi(), store.json(), await store.changes()]) {
     const printed = inspect(object, { depth: null });
     expect(printed + JSON.stringify(object)).not.toContain(PW);
     expect(printed.split('\n').length, printed).toBeLessThan(10);

@@ -336,14 +336,14 @@ describe('permissions', () => {
     await expect(open({ connect })).rejects.toMatchObject({ code: 'NOAUTH' });
     await expect(open({ connect, password: 'no' })).rejects.toMatchObject({ code: 'WRONGPASS' });
     await using light = await open({ connect, username: 'app', password: 'pw' });
-    const change = light.changes('app:*').next();
+    const change = (await light.changes('app:*')).next();
     await light.transaction(async (tx) => void tx.rpush('app:list', (await tx.get('ro:1')) ?? 'none'));
     expect((await change).value).toMatchObject({ key: 'app:list' });
     expect(JSON.stringify(await light.blpop('app:list'))).toContain('none');
     const denied = [
       () => light.get('k'),
       () => light.blpop('k'),
-      () => light.changes('*').next(),
+      () => light.changes('*'),
       () => light.subscribe(['app:1', 'news']),
     ];
     for (const call of denied) await expect(call()).rejects.toMatchObject({ code: 'NOPERM' });

@@ -72,7 +72,7 @@ test.runIf(platform === 'linux')('an error contains the reason why the addon doe
   const file = join(folder, 'build', `holdfast.linux-${arch}-gnu.node`);
   writeFileSync(file, 'no ELF file');
   expect(run("import './dist/index.js';")).toContain(
-    `the addon of holdfast does not load: ${file}: file too short`,
+    `the holdfast addon failed to load: ${file}: file too short`,
   );
 });
 

@@ -68,7 +68,5 @@ describe('Store with a log', () => {
 
 test('call of a store points to the port for a command of the server', async () => {
   await using store = await open();
-  await expect(store.call('CONFIG', 'GET', 'maxmemory')).rejects.toThrow(
-    'exist only on the port for Redis clients',
-  );
+  await expect(store.call('CONFIG', 'GET', 'maxmemory')).rejects.toThrow('exist only on the RESP server');
 });

@@ -1,4 +1,4 @@
-/** `holdfast backups` finds a moment in an archive, exports it, rewinds to it, and names what is damaged. */
+/** `holdfast backups` finds a point in time in an archive, exports it, rewinds to it, and reports damage. */
 import { appendFileSync, cpSync, readdirSync, readFileSync, rmSync, watch } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -18,7 +18,7 @@ vi.setConfig({ testTimeout: 120_000 });
 const TIME = /\d{4}-\S+Z/g;
 
 const attempt = (archive: TestArchive, ...args: string[]) =>
-  run(['backups', ...args], { HOLDFAST_BACKUP_TO: archive.path });
+  run(['backups', ...args], { HOLDFAST_BACKUP_ARCHIVE: archive.path });
 
 /** Runs a command that must succeed, and returns its output. */
 async function backups(archive: TestArchive, ...args: string[]): Promise<string> {
@@ -81,7 +81,7 @@ async function writeAllTypes(store: Store): Promise<void> {
   );
 }
 
-describe('the moment before a FLUSHALL', () => {
+describe('the state before a FLUSHALL', () => {
   /** Returns the digest of that moment, and the flags that name it. */
   async function flush(archive: TestArchive, store: Store) {
     const digest = await store.digest();
@@ -92,27 +92,30 @@ describe('the moment before a FLUSHALL', () => {
     return { digest, before: before.split(' ') };
   }
 
-  test.skipIf(redisVersion() === undefined)('is exported as a file that Redis and a store load', async () => {
-    using archive = new TestArchive();
-    using dir = temporaryDirectory();
-    const [expected = '', exported = ''] = ['expected.rdb', 'dump.rdb'].map((name) => join(dir.path, name));
-    await using store = await archive.open({ shards: 3 });
-    await writeAllTypes(store);
-    await store.save(expected);
-    const { before } = await flush(archive, store);
-    expect(await backups(archive, 'export', archive.path, exported, ...before)).toContain('Wrote 48 keys');
-    expect(readdirSync(dir.path).sort()).toEqual(['dump.rdb', 'expected.rdb']);
-    expect(readFileSync(exported, 'latin1')).not.toContain('holdfast');
-    await using loaded = await open();
-    expect(await loaded.load(exported)).toMatchObject({ keys: 48 });
-    await using redis = await startRedis(['--dir', dir.path]);
-    const client = new Redis(redis.port);
-    await client.save().finally(() => client.disconnect());
-    expect(readFileSync(exported, 'latin1')).toContain('redis-ver');
-    expect(await run(['rdb', 'diff', expected, exported])).toMatchObject({ exitCode: 0 });
-  });
+  test.skipIf(redisVersion() === undefined)(
+    'is exported as a file that both Redis and a store can load',
+    async () => {
+      using archive = new TestArchive();
+      using dir = temporaryDirectory();
+      const [expected = '', exported = ''] = ['expected.rdb', 'dump.rdb'].map((name) => join(dir.path, name));
+      await using store = await archive.open({ shards: 3 });
+      await writeAllTypes(store);
+      await store.save(expected);
+      const { before } = await flush(archive, store);
+      expect(await backups(archive, 'export', archive.path, exported, ...before)).toContain('Wrote 48 keys');
+      expect(readdirSync(dir.path).sort()).toEqual(['dump.rdb', 'expected.rdb']);
+      expect(readFileSync(exported, 'latin1')).not.toContain('holdfast');
+      await using loaded = await open();
+      expect(await loaded.load(exported)).toMatchObject({ keys: 48 });
+      await using redis = await startRedis(['--dir', dir.path]);
+      const client = new Redis(redis.port);
+      await client.save().finally(() => client.disconnect());
+      expect(readFileSync(exported, 'latin1')).toContain('redis-ver');
+      expect(await run(['rdb', 'diff', expected, exported])).toMatchObject({ exitCode: 0 });
+    },
+  );
 
-  test('comes back after a rewind, and the previous owner uploads again after a take-over', async () => {
+  test('is restored after a rewind, and the previous owner resumes uploads after a takeover', async () => {
     using archive = new TestArchive();
     await using store = await archive.open({ shards: 3 });
     await writeAllTypes(store);
@@ -141,8 +144,8 @@ describe('the moment before a FLUSHALL', () => {
   });
 });
 
-describe('a moment', () => {
-  test('can be inside an object, and the shards that --before omits end before its time', async () => {
+describe('a point in time', () => {
+  test('can fall inside an object, and shards not named by --before stop before that time', async () => {
     using archive = new TestArchive();
     {
       await using store = await archive.open({ shards: 2 }, { intervalMs: 60_000 });
@@ -155,7 +158,7 @@ describe('a moment', () => {
     expect((await store.keys('*')).sort()).toEqual(['a', 'b', 'c']);
   });
 
-  test('that a rewind has given up is refused, and --timeline brings it back', async () => {
+  test('that a rewind discarded is refused unless --timeline selects it', async () => {
     using archive = new TestArchive();
     {
       await using store = await archive.open();
@@ -222,7 +225,7 @@ describe('an archive with a snapshot', () => {
 
   afterAll(() => original[Symbol.dispose]());
 
-  test('is sound, and has the entries around a time', async () => {
+  test('is intact, and lists the entries around a given time', async () => {
     using archive = await prepared();
     expect(await backups(archive, 'verify')).toMatch(/^sound: .* 1 snapshot matching the log/);
     const listing = await backups(archive, 'list', '--around', archive.times[1] ?? '', '--count', '1');
@@ -270,9 +273,9 @@ describe('an archive with a snapshot', () => {
     expect(await store.get('step')).toBe('fourth');
   });
 
-  test('with a damaged status is restored only after rewind --latest', async () => {
+  test('with a damaged manifest is restored only after rewind --latest', async () => {
     using archive = await prepared();
-    appendFileSync(join(archive.path, archive.names(/\/status\//).at(-1) ?? ''), 'x');
+    appendFileSync(join(archive.path, archive.names(/\/manifest\//).at(-1) ?? ''), 'x');
     await expect(archive.open()).rejects.toThrow(/is damaged.*rewind --latest/);
     expect(await refused(archive, 'verify')).toContain('is damaged');
     await backups(archive, 'rewind', '--latest');
@@ -317,9 +320,9 @@ describe('an archive with a snapshot', () => {
       expect(output).toContain(text);
   });
 
-  test('names a snapshot that differs from the replay, although all checksums are right', async () => {
+  test('reports a snapshot that differs from the replayed log despite valid checksums', async () => {
     using archive = await prepared();
-    const options = { to: archive.path, mustExist: true, readOnly: false };
+    const options = { archive: archive.path, mustExist: true, readOnly: false };
     const objects = await new Archive(await openStorage(options), options).open();
     const name = logOf(archive, 'third');
     const content = await objects.get(name);
@@ -332,7 +335,7 @@ describe('an archive with a snapshot', () => {
   });
 });
 
-test('an archive that is emptied under its owner can be restored, although that one has gone on uploading', async () => {
+test('an archive that is emptied while its owner keeps uploading can still be restored', async () => {
   using archive = new TestArchive();
   await using store = await archive.open({}, { intervalMs: 300 });
   await step(store, 'first');
@@ -355,10 +358,10 @@ test('holdfast recover refuses a survivor that is older than the archive, unless
   using archive = new TestArchive();
   using dir = temporaryDirectory();
   const [current = '', old = ''] = ['current', 'old'].map((name) => join(dir.path, name));
-  const statusNumber = () =>
+  const manifestNumber = () =>
     Number(
       archive
-        .names(/status\/\d+$/)
+        .names(/manifest\/\d+$/)
         .at(-1)
         ?.slice(-16) ?? 0,
     );
@@ -366,12 +369,12 @@ test('holdfast recover refuses a survivor that is older than the archive, unless
     await using store = await archive.open({ dir: current });
     await step(store, value);
     // A write is due in the second status after it.
-    const before = statusNumber();
-    await expect.poll(statusNumber, PATIENT).toBeGreaterThan(before + 2);
+    const before = manifestNumber();
+    await expect.poll(manifestNumber, PATIENT).toBeGreaterThan(before + 2);
     await store.close();
     if (value === 'old') cpSync(current, old, { recursive: true });
   }
-  const recover = (...args: string[]) => run(['recover', ...args], { HOLDFAST_BACKUP_TO: archive.path });
+  const recover = (...args: string[]) => run(['recover', ...args], { HOLDFAST_BACKUP_ARCHIVE: archive.path });
   const refusal = {
     exitCode: 1,
     stderr: expect.stringMatching(/shard 0 .* complete until 2.*--ignore-archive/),
@@ -381,13 +384,13 @@ test('holdfast recover refuses a survivor that is older than the archive, unless
   expect(await recover(current)).toMatchObject({ exitCode: 0 });
 });
 
-test('a time after the last sign of life of the owner is refused, and the owner needs no take-over', async () => {
+test('a time after the owner was last seen is refused, and the owner needs no takeover', async () => {
   using archive = new TestArchive();
   await using store = await archive.open({}, { intervalMs: 600_000 });
   // The first status replaces the status 0.
   await expect
-    .poll(() => archive.names(/status\/\d+$|\/log\//), PATIENT)
-    .toEqual([expect.stringContaining('/log/'), expect.stringMatching(/status\/0*1$/)]);
+    .poll(() => archive.names(/manifest\/\d+$|\/log\//), PATIENT)
+    .toEqual([expect.stringContaining('/log/'), expect.stringMatching(/manifest\/0*1$/)]);
   await store.set('step', 'not uploaded');
   await sleep(3);
   expect(await refused(archive, 'rewind', '--at', new Date().toISOString())).toContain(
@@ -399,7 +402,7 @@ test('a time after the last sign of life of the owner is refused, and the owner 
   expect(archive.names(/grants/)).toEqual([]);
 });
 
-test('list shows an idle shard as restorable until the last status of its owner', async () => {
+test('list shows an idle shard as restorable up to the last manifest', async () => {
   using archive = new TestArchive();
   await using store = await archive.open();
   await step(store, 'last');

@@ -1,4 +1,4 @@
-/** The documentation says how large an archive gets, and what it contains. */
+/** Checks the documented size and contents of an archive. */
 import { randomBytes, randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,7 +22,7 @@ function sessionOf(n: number): string {
   });
 }
 
-test('the log has the documented size, and contains the payloads of PUBLISH', {
+test('the log has the documented size, and contains PUBLISH payloads', {
   timeout: 30_000,
 }, async () => {
   using archive = new TestArchive();
@@ -46,7 +46,7 @@ test('the log has the documented size, and contains the payloads of PUBLISH', {
     const weeklyGigabytes = ((length / WRITES) * 1_000 * WEEK_SECONDS) / 1e9;
     expect(Math.abs(weeklyGigabytes / documented - 1), `${weeklyGigabytes} GB`).toBeLessThan(0.1);
   }
-  for (const path of ['deploy/docker/compose.yaml', 'docs/operations/deployment.md'])
+  for (const path of ['deploy/docker/compose.yaml', 'docs/reference/deployment.md'])
     expect(read(path)).toContain(`up to ${log + snapshots} GB`);
   expect(entries.includes('a private message')).toBe(true);
   expect(read('docs/operations/security.md')).toContain('the payloads of `PUBLISH`');

@@ -1,4 +1,4 @@
-/** A short run of `npm run torture -- --disasters`, and the proof that its checks can fail. */
+/** A short run of `npm run torture -- --disasters`, and proof that its checks can fail. */
 
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { names } from '../../src/cluster/archive/layout.js';
@@ -14,7 +14,7 @@ const PLAIN: Disaster = { faults: [], isWarm: true, awaitsFaults: false, afterMs
 
 afterEach(() => void vi.unstubAllEnvs());
 
-test('a cluster comes back with a prefix of each shard, whatever its predecessor does', LONG, async () => {
+test('a cluster restores a prefix of each shard, whatever its predecessor does', LONG, async () => {
   await using s3 = IS_LONG && hasS3() ? await S3Server.start() : undefined;
   for (const [name, value] of Object.entries(S3_ENV)) vi.stubEnv(name, value);
   const disasters = repetitions<Disaster[]>(
@@ -39,12 +39,12 @@ test('a cluster comes back with a prefix of each shard, whatever its predecessor
 });
 
 describe('the check', () => {
-  test.runIf(IS_LONG)('notices a restore that goes back without a word', LONG, async () => {
+  test.runIf(IS_LONG)('detects a restore that silently rolls back', LONG, async () => {
     // With only its status 0, the archive looks like that of a cluster which was killed before its first upload.
     const sabotage = async (archive: SeriesArchive) => {
       const storage = await archive.storage;
       await storage.delete(await archive.survey());
-      await storage.put(names.status(1, 0), new Uint8Array());
+      await storage.put(names.manifest(1, 0), new Uint8Array());
     };
     const kind = KINDS['a single store with everysec'];
     const { violations } = await runSeries({ kind, disasters: [PLAIN], seed: 1, s3: undefined, sabotage });
@@ -65,7 +65,7 @@ describe('the check', () => {
     ['old', 'x y z'],
     ['old x y open', 'z'],
     ['old x y open z', ''],
-  ])('accepts the prefix "%s", which lacks "%s"', (restored, lost) => {
+  ])('accepts the prefix "%s", which is missing "%s"', (restored, lost) => {
     expect(ledger().whyNoPrefix(restored.split(' '))).toBeUndefined();
     expect(
       ledger()
@@ -86,13 +86,13 @@ describe('the check', () => {
     expect(ledger().whyNoPrefix(restored.split(' '))).toContain(reason);
   });
 
-  test('takes the later one of the times that the age and the archived index promise', () => {
+  test('uses the later of the times implied by the backup lag and the archived index', () => {
     const one = ledger();
-    one.noteStatus(15, undefined, { leased: true, commit: 7, archivedIndex: 0 });
-    one.noteStatus(25, undefined, { leased: false, commit: 7, archivedIndex: 0 });
-    one.noteStatus(35, 30, { leased: true, commit: 9, archivedIndex: 7 });
+    one.noteStatus(15, undefined, { hasLeaderLease: true, commit: 7, archivedIndex: 0 });
+    one.noteStatus(25, undefined, { hasLeaderLease: false, commit: 7, archivedIndex: 0 });
+    one.noteStatus(35, 30, { hasLeaderLease: true, commit: 9, archivedIndex: 7 });
     expect(one.reportedMs).toBe(15);
-    one.noteStatus(45, 20, { leased: true, commit: 9, archivedIndex: 7 });
+    one.noteStatus(45, 20, { hasLeaderLease: true, commit: 9, archivedIndex: 7 });
     expect(one.reportedMs).toBe(25);
   });
 });

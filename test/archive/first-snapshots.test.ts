@@ -1,4 +1,4 @@
-/** A timeline that `recover` or `take-over` has begun counts only when every shard has a snapshot (rule B6). */
+/** A timeline started by `recover` or `take-over` counts only once every shard has a snapshot (rule B6). */
 import { describe, expect, it } from 'vitest';
 import { DAY_MS, MemoryArchive, OPTIONS } from './in-memory.js';
 
@@ -21,7 +21,7 @@ const lose = ({ storage }: MemoryArchive, pattern: RegExp) => storage.delete(sto
 
 describe('a restore skips a timeline without its first snapshots', () => {
   it.each([
-    ['it has no status', /2\/(shard|status\/0*[1-9])/],
+    ['it has no manifest', /2\/(shard|manifest\/0*[1-9])/],
     ['one shard has a snapshot', /shard-1\/parts/],
   ])('in all shards, and in a later term, if %s', async (_, refused) => {
     const { memory, points } = await recovered(refused);
@@ -29,7 +29,7 @@ describe('a restore skips a timeline without its first snapshots', () => {
     expect(await memory.newestState()).toEqual({ points, term: 3_000_000_000, skippedTimeline: 2 });
   });
 
-  it('after another such timeline, and the retention keeps what the restored store needs', async () => {
+  it('after another such timeline, and retention keeps what the restored store needs', async () => {
     const { memory, points } = await recovered(/parts/);
     await memory.start({ index: 7, term: 3 });
     expect(await memory.newestState()).toEqual({ points, term: 3_000_000_000, skippedTimeline: 3 });
@@ -40,23 +40,23 @@ describe('a restore skips a timeline without its first snapshots', () => {
 });
 
 describe('a restore does not skip a timeline', () => {
-  it('that has lost a snapshot before its next regular status', async () => {
+  it('that lost a snapshot before its next regular manifest', async () => {
     const { memory } = await recovered(undefined);
     await lose(memory, /2\/shard-1\//);
     await expect(memory.newestState()).rejects.toThrow(NO_SNAPSHOT);
   });
 
-  it('whose log shows a lost snapshot that no status has promised', async () => {
-    const { memory } = await recovered(/2\/status\/0*[1-9]/);
+  it('whose log reveals a lost snapshot that no manifest lists', async () => {
+    const { memory } = await recovered(/2\/manifest\/0*[1-9]/);
     await memory.work(DAY_MS);
     await lose(memory, /2\/shard-1\/snapshots/);
     await expect(memory.newestState()).rejects.toThrow(NO_SNAPSHOT);
   });
 
-  it('that has lost its status too, even if a successor has replaced that status', async () => {
+  it('that also lost its manifest, even if a successor has replaced that manifest', async () => {
     const { memory } = await recovered(undefined);
-    await lose(memory, /2\/(shard-1|status)\//);
-    await expect(memory.newestState()).rejects.toThrow('status/ is missing');
+    await lose(memory, /2\/(shard-1|manifest)\//);
+    await expect(memory.newestState()).rejects.toThrow('manifest/ is missing');
     const owner = { clusterId: 'next', runId: 'next', name: 'b', intervalMs: OPTIONS.intervalMs };
     const next = { ...memory.timeline, number: 3, owner };
     expect(await memory.archive.begin(memory.objects.id, next, 0)).toBe(true);
@@ -64,12 +64,12 @@ describe('a restore does not skip a timeline', () => {
     await expect(memory.archive.plan()).rejects.toThrow('has no complete snapshot');
   });
 
-  it('for the data of a stranger', async () => {
+  it("in favour of an unrelated cluster's data", async () => {
     const { memory } = await recovered(/parts/, { isStranger: true });
     await expect(memory.newestState()).rejects.toThrow(NO_SNAPSHOT);
   });
 
-  it('for a timeline that is missing writes', async () => {
+  it('in favour of a timeline that is missing writes', async () => {
     const { memory } = await recovered(/parts/);
     await lose(memory, /1\/shard-0\/log/);
     await expect(memory.newestState()).rejects.toThrow(/in timeline 1 .* is missing writes/);

@@ -1,10 +1,10 @@
 /** Builds archives object by object, without a store, so that a test chooses every name, time and field. */
 import { onTestFinished } from 'vitest';
 import { Archive } from '../../dist/cluster/archive/archive.js';
-import { NO_ENTRY, names, type OwnerStatus, type Timeline } from '../../dist/cluster/archive/layout.js';
+import { type Manifest, NO_ENTRY, names, type Timeline } from '../../dist/cluster/archive/layout.js';
 import type { Objects } from '../../dist/cluster/archive/objects.js';
 import { openStorage } from '../../dist/cluster/archive/storage/index.js';
-import type { SnapshotMark } from '../../dist/raft/types.js';
+import type { EntryId } from '../../dist/raft/types.js';
 import { temporaryDirectory } from '../support/cluster.js';
 
 /** The time from which tests count. */
@@ -22,9 +22,9 @@ export const TIMELINE: Timeline = {
   logId: ID,
 };
 
-/** Returns the status of an owner that has archived all its entries. */
-export function statusAt(seconds: number, mark: SnapshotMark): OwnerStatus {
-  const shards = [{ applied: mark, archived: mark, due: mark }];
+/** Returns the manifest of an owner that has archived all its entries. */
+export function manifestAt(seconds: number, entryId: EntryId): Manifest {
+  const shards = [{ applied: entryId, archived: entryId, due: entryId }];
   return {
     name: 'a',
     atMs: START_MS + seconds * 1_000,
@@ -41,8 +41,8 @@ export type Write = readonly [command: string, seconds: number, aheadSeconds?: n
 
 const wallMsOf = ([, seconds, ahead = 0]: Write) => START_MS + (seconds + ahead) * 1_000;
 
-/** `native/src/log/excerpt.rs` and `native/src/replica/entry_payload.rs` have the layouts. */
-function entryOf(write: Write, { index, term }: SnapshotMark): Buffer {
+/** `native/src/log/excerpt.rs` and `native/src/state_machine/entry_payload.rs` have the layouts. */
+function entryOf(write: Write, { index, term }: EntryId): Buffer {
   const words = write[0].split(' ');
   const request = `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
   const [groupMs, wallMs] = [START_MS + write[1] * 1_000, wallMsOf(write)];
@@ -76,18 +76,18 @@ export interface Forged {
   readonly archive: Archive;
   readonly objects: Objects;
   /** Stores a log object of shard 0 after the previous one, or after `from`. Returns its name and its last entry. */
-  log(
-    writes: readonly Write[],
-    timeline?: number,
-    from?: SnapshotMark,
-  ): Promise<{ name: string; end: SnapshotMark }>;
+  log(writes: readonly Write[], timeline?: number, from?: EntryId): Promise<{ name: string; end: EntryId }>;
 }
 
 /** Returns an archive with {@link TIMELINE} as its only object besides the id. */
 export async function forge(): Promise<Forged> {
   const { path: to, remove } = temporaryDirectory();
   onTestFinished(remove);
-  const archive = new Archive(await openStorage({ to }), { to, mustExist: false, readOnly: false });
+  const archive = new Archive(await openStorage({ archive: to }), {
+    archive: to,
+    mustExist: false,
+    readOnly: false,
+  });
   const objects = await archive.open();
   await objects.putTimeline(TIMELINE);
   let last = NO_ENTRY;

@@ -1,4 +1,4 @@
-/** An archive in memory with a manual clock, for rules that are about days or about hundreds of restarts. */
+/** An in-memory archive with a manual clock, for rules that span days or hundreds of restarts. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { HoldfastError } from '../../src/base/errors.js';
 import { Archive, type Target } from '../../src/cluster/archive/archive.js';
@@ -9,14 +9,14 @@ import type { ObjectStorage, StoredObject } from '../../src/cluster/archive/stor
 import type { UploadedShard } from '../../src/cluster/backup/uploader.js';
 import { Uploads } from '../../src/cluster/backup/uploads.js';
 import { type Clock, processClock } from '../../src/cluster/clock.js';
-import { foundingOf } from '../../src/cluster/members/founding.js';
+import { bootstrapOf } from '../../src/cluster/members/bootstrap.js';
 import { TIMERS } from '../../src/raft/limits.js';
-import type { SnapshotMark } from '../../src/raft/types.js';
+import type { EntryId } from '../../src/raft/types.js';
 
 export const HOUR_MS = 3_600_000;
 export const DAY_MS = 24 * HOUR_MS;
 export const OPTIONS = {
-  to: 'memory',
+  archive: 'memory',
   intervalMs: 10_000,
   retentionMs: 7 * DAY_MS,
   mustExist: false,
@@ -105,7 +105,7 @@ export class MemoryArchive {
   uploads!: Uploads;
   readonly #shards: number;
   #monotonicMs = 1;
-  #applied: SnapshotMark[] = [];
+  #applied: EntryId[] = [];
   readonly clock: Clock = {
     ...processClock,
     now: () => this.#monotonicMs,
@@ -122,12 +122,12 @@ export class MemoryArchive {
   }
 
   /** Starts a cluster in the next timeline, with the newest state or with data of its own, and uploads its first entry. */
-  async start(own?: SnapshotMark, { isStranger = false } = {}): Promise<void> {
+  async start(own?: EntryId, { isStranger = false } = {}): Promise<void> {
     this.objects ??= await this.archive.open();
     const shards = this.#shards;
-    const founding = foundingOf([], { shards, timers: TIMERS, limits: {}, version: 1, isDurable: false });
-    const { clusterId, limits, version, logId } = founding;
-    const { hashSecret } = isStranger ? founding : (this.timeline ?? founding);
+    const bootstrap = bootstrapOf([], { shards, timers: TIMERS, limits: {}, version: 1, isDurable: false });
+    const { clusterId, limits, version, logId } = bootstrap;
+    const { hashSecret } = isStranger ? bootstrap : (this.timeline ?? bootstrap);
     const writer = { name: 'a', runId: clusterId, intervalMs: OPTIONS.intervalMs };
     const owner = { ...writer, clusterId };
     const start = own ? 'snapshots' : this.timeline ? await this.newestState() : 'empty';
@@ -165,7 +165,7 @@ export class MemoryArchive {
 
   /** Returns what a restore would load. */
   async newestState() {
-    return newestState(this.objects, this.timeline, await this.objects.newestStatus(this.timeline.number));
+    return newestState(this.objects, this.timeline, await this.objects.newestManifest(this.timeline.number));
   }
 
   /** Applies one entry in each shard. */
@@ -190,7 +190,7 @@ export class MemoryArchive {
     }
   }
 
-  #openShard(shard: number, base: SnapshotMark): UploadedShard {
+  #openShard(shard: number, base: EntryId): UploadedShard {
     const [applied, clock] = [this.#applied, this.clock];
     const term = Math.max(1, base.term);
     applied[shard] = { term, index: base.index + 1 };
@@ -213,7 +213,7 @@ export class MemoryArchive {
       bytesAfter: () => 0,
       configurationAt: () => ({}),
     };
-    const role = { mayUpload: true, hasKeys: true, snapshotFields: () => ({}), beginsAnew: () => false };
+    const hooks = { mayUpload: true, hasKeys: true, snapshotFields: () => ({}), beginsAnew: () => false };
     const excerpt = (_: number, lastIndex: number) => ({
       bytes: Buffer.alloc(12),
       lastIndex,
@@ -223,17 +223,17 @@ export class MemoryArchive {
       shard,
       clock,
       machine,
-      host: { leads: true, raft, role, holdApply() {} },
+      driver: { leads: true, raft, hooks, holdApply() {} },
       replicated: { native: { excerpt, entry: () => null } },
       snapshots: {},
       store: {
         io: { isSaving: () => false },
-        stream: (_: number, mark: SnapshotMark) => this.#snapshot(mark),
+        stream: (_: number, entryId: EntryId) => this.#snapshot(entryId),
       },
     } as unknown as UploadedShard;
   }
 
-  #snapshot(mark: SnapshotMark) {
+  #snapshot(entryId: EntryId) {
     this.snapshotsAtMs.push(this.#monotonicMs);
     let left = this.snapshotBytes;
     const read = async (bytesMax = OBJECT_BYTES) => {
@@ -241,6 +241,6 @@ export class MemoryArchive {
       left -= chunk.length;
       return chunk;
     };
-    return { mark, stream: { read, bufferedBytes: () => 0, close: async () => {} } };
+    return { entryId, stream: { read, bufferedBytes: () => 0, close: async () => {} } };
   }
 }

@@ -3,21 +3,21 @@ import { appendFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { HoldfastError } from '../../src/base/errors.js';
-import { Archive, type NewStatus } from '../../src/cluster/archive/archive.js';
+import { Archive, type NewManifest } from '../../src/cluster/archive/archive.js';
 import { folders, NO_ENTRY, names, type Timeline } from '../../src/cluster/archive/layout.js';
 import { type Claimant, descends, grantIdOf, judge } from '../../src/cluster/archive/one-writer.js';
 import { openStorage } from '../../src/cluster/archive/storage/index.js';
 import { Timelines } from '../../src/cluster/archive/timelines.js';
 import { Ownership } from '../../src/cluster/backup/ownership.js';
 import { BackupPeers } from '../../src/cluster/backup/peers.js';
-import { foundingOf, recoveredFounding } from '../../src/cluster/members/founding.js';
+import { bootstrapOf, recoveredBootstrap } from '../../src/cluster/members/bootstrap.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import { temporaryDirectory } from '../support/cluster.js';
 
 const INTERVAL_MS = 10_000;
-const newFounding = () => foundingOf([], { shards: 1, timers: TIMERS, limits: {}, version: 1 });
-const PRODUCTION = newFounding();
-const RECOVERED = recoveredFounding(recoveredFounding(PRODUCTION, []), []);
+const newBootstrap = () => bootstrapOf([], { shards: 1, timers: TIMERS, limits: {}, version: 1 });
+const PRODUCTION = newBootstrap();
+const RECOVERED = recoveredBootstrap(recoveredBootstrap(PRODUCTION, []), []);
 const WRITER = { name: 'a', intervalMs: INTERVAL_MS, runId: 'run', directoryId: 'here' };
 
 function timelineOf(number: number, { clusterId, hashSecret, logId } = PRODUCTION): Timeline {
@@ -30,7 +30,7 @@ async function ownedArchive() {
   const dir = temporaryDirectory();
   onTestFinished(dir.remove);
   const options = {
-    to: dir.path,
+    archive: dir.path,
     intervalMs: INTERVAL_MS,
     retentionMs: 1e9,
     mustExist: false,
@@ -40,15 +40,19 @@ async function ownedArchive() {
   const archive = new Archive(storage, options);
   const { archiveId } = await archive.look();
   await archive.begin(archiveId, timelineOf(1));
-  const renew = (status: Partial<NewStatus> = {}) => {
+  const renew = (manifest: Partial<NewManifest> = {}) => {
     const shards = [{ applied: NO_ENTRY, archived: NO_ENTRY }];
     const usual = { ...WRITER, atMs: 1, leaderlessMs: 0, isClosed: false, shards };
-    return archive.putStatus({ archiveId, timeline: 1 }, { ...usual, ...status }, { runs: [WRITER.runId] });
+    return archive.putManifest(
+      { archiveId, timeline: 1 },
+      { ...usual, ...manifest },
+      { runs: [WRITER.runId] },
+    );
   };
   const verdictFor = async (claimant: Partial<Claimant>) => {
     const usual = { directoryId: 'elsewhere', knowsRun: () => false, descendsFrom: () => true };
-    const look = await archive.look(claimant.founding?.clusterId);
-    return judge(look, { ...usual, founding: undefined, silentMs: 0, renewals: 0, ...claimant });
+    const look = await archive.look(claimant.bootstrap?.clusterId);
+    return judge(look, { ...usual, bootstrap: undefined, silentMs: 0, renewals: 0, ...claimant });
   };
   return { archive, archiveId, storage, options, renew, verdictFor };
 }
@@ -60,38 +64,41 @@ describe.each([
   ['an empty process', undefined, 'restore'],
   ['a store with the same cluster id', PRODUCTION, 'resume'],
   ['a recovered store', RECOVERED, 'begin'],
-])('%s', (_, founding, success) => {
-  it.each<[string, Partial<NewStatus>, Partial<Claimant>, boolean]>([
+])('%s', (_, bootstrap, success) => {
+  it.each<[string, Partial<NewManifest>, Partial<Claimant>, boolean]>([
     ['waits for a writer that may be running', {}, {}, false],
-    ['follows a writer that has closed, unless it may be a drill', CLOSED, {}, founding !== RECOVERED],
+    ['follows a writer that has closed, unless it may be a drill', CLOSED, {}, bootstrap !== RECOVERED],
     ['waits after a close if it has seen the writer at work', CLOSED, { renewals: 1 }, false],
     ['follows a silent writer', {}, { ...SILENT, renewals: 1 }, true],
     ['follows a writer whose directory it has locked', {}, { directoryId: WRITER.directoryId }, true],
     ['waits for a writer that is electing a leader', { leaderlessMs: 500 }, {}, false],
-  ])('%s', async (_, status, claimant, succeeds) => {
+  ])('%s', async (_, manifest, claimant, succeeds) => {
     const { renew, verdictFor } = await ownedArchive();
-    await renew(status);
-    expect((await verdictFor({ founding, ...claimant })).kind).toBe(succeeds ? success : 'wait');
+    await renew(manifest);
+    expect((await verdictFor({ bootstrap, ...claimant })).kind).toBe(succeeds ? success : 'wait');
   });
 });
 
-it('only a store with data follows a writer that has long been without a leader', async () => {
+it('only a store with data can succeed a writer that has long been leaderless', async () => {
   const { renew, verdictFor } = await ownedArchive();
   await renew({ leaderlessMs: 6 * INTERVAL_MS });
-  expect((await verdictFor({ founding: RECOVERED })).kind).toBe('begin');
+  expect((await verdictFor({ bootstrap: RECOVERED })).kind).toBe('begin');
   expect((await verdictFor({})).kind).toBe('wait');
 });
 
-it('a store that has run beside the writer does not follow it, however long it is silent', async () => {
+it('a store that ran alongside the writer never succeeds it, however long the writer is silent', async () => {
   const { verdictFor } = await ownedArchive();
-  for (const founding of [PRODUCTION, RECOVERED])
-    expect(await verdictFor({ founding, ...SILENT, renewals: 2 })).toEqual({ kind: 'foreign', why: 'rival' });
+  for (const bootstrap of [PRODUCTION, RECOVERED])
+    expect(await verdictFor({ bootstrap, ...SILENT, renewals: 2 })).toEqual({
+      kind: 'foreign',
+      why: 'rival',
+    });
 });
 
-it('an outdated copy needs a grant, which a repeated command does not renew', async () => {
+it('a stale copy needs a grant, and rerunning the command does not renew it', async () => {
   const { archive, archiveId, renew, verdictFor } = await ownedArchive();
   await renew(CLOSED);
-  const copy = { founding: PRODUCTION, descendsFrom: () => false };
+  const copy = { bootstrap: PRODUCTION, descendsFrom: () => false };
   expect(await verdictFor(copy)).toEqual({ kind: 'foreign', why: 'copy' });
   const id = grantIdOf(await archive.look(), PRODUCTION.clusterId);
   const takeOver = async () => (await Timelines.read(await archive.open())).grant(id);
@@ -102,20 +109,20 @@ it('an outdated copy needs a grant, which a repeated command does not renew', as
   expect((await verdictFor(copy)).kind).toBe('wait');
 });
 
-it('a successor is told from a stranger', async () => {
+it('a successor is distinguished from an unrelated cluster', async () => {
   const { archive, archiveId, verdictFor } = await ownedArchive();
   await archive.begin(archiveId, timelineOf(2, RECOVERED), 0);
-  expect(await verdictFor({ founding: PRODUCTION })).toEqual({ kind: 'foreign', why: 'successor' });
-  expect(await verdictFor({ founding: newFounding() })).toEqual({ kind: 'foreign', why: 'stranger' });
+  expect(await verdictFor({ bootstrap: PRODUCTION })).toEqual({ kind: 'foreign', why: 'successor' });
+  expect(await verdictFor({ bootstrap: newBootstrap() })).toEqual({ kind: 'foreign', why: 'stranger' });
 });
 
 it.each([true, false])(
-  'of a returning writer and its successor, only the first wins (writer: %s)',
+  'when a returning writer races its successor, only the first wins (writer: %s)',
   async (isWriterFirst) => {
     const { archive, archiveId, renew } = await ownedArchive();
     await renew();
     if (isWriterFirst) await renew();
-    expect(await archive.begin(archiveId, timelineOf(2, newFounding()), 1)).toBe(!isWriterFirst);
+    expect(await archive.begin(archiveId, timelineOf(2, newBootstrap()), 1)).toBe(!isWriterFirst);
     expect(await renew()).toBe(isWriterFirst ? 'stored' : 'foreign');
   },
 );
@@ -123,9 +130,9 @@ it.each([true, false])(
 it('a timeline without any upload is restored, but not one whose objects are gone', async () => {
   const { archive, options, verdictFor } = await ownedArchive();
   expect(await archive.plan()).toMatchObject({ timeline: { number: 1 } });
-  rmSync(join(options.to, folders.history(1)), { recursive: true });
-  await expect(archive.plan()).rejects.toThrow(/status\/ is missing.*rewind --latest/);
-  expect(await verdictFor({ founding: PRODUCTION, ...SILENT })).toEqual({ kind: 'foreign', why: 'damaged' });
+  rmSync(join(options.archive, folders.history(1)), { recursive: true });
+  await expect(archive.plan()).rejects.toThrow(/manifest\/ is missing.*rewind --latest/);
+  expect(await verdictFor({ bootstrap: PRODUCTION, ...SILENT })).toEqual({ kind: 'foreign', why: 'damaged' });
 });
 
 it('a full bucket can be restored with readOnly, and the error says so', async () => {
@@ -135,12 +142,12 @@ it('a full bucket can be restored with readOnly, and the error says so', async (
   expect(await archive.plan()).toBeDefined();
 });
 
-it('a process that waits for the writer asks once per interval, and writes one probe', async () => {
+it('a process waiting for the writer polls once per interval, and writes one probe', async () => {
   const { archive, storage, options, renew } = await ownedArchive();
   let nowMs = 0;
   let running: Promise<unknown> = Promise.resolve();
   let ended = () => {};
-  const network = { founding: undefined, members: undefined, connected: new Map() };
+  const network = { bootstrap: undefined, members: undefined, connected: new Map() };
   const ownership = new Ownership({
     archive,
     options,
@@ -177,12 +184,12 @@ it('a process that waits for the writer asks once per interval, and writes one p
   expect(ownership.verdict?.kind).toBe('restore');
 });
 
-it('the writer reports a damaged object of its timeline and repairs it, which no other run may do', async () => {
+it('only the writer may repair a damaged object in its timeline, and it reports the damage', async () => {
   const { archive, archiveId, storage, options, renew } = await ownedArchive();
   await renew();
   let nowMs = 0;
   let ended = () => {};
-  const network = { founding: PRODUCTION, members: undefined, connected: new Map() };
+  const network = { bootstrap: PRODUCTION, members: undefined, connected: new Map() };
   const ownership = new Ownership({
     archive,
     options,
@@ -201,7 +208,7 @@ it('the writer reports a damaged object of its timeline and repairs it, which no
       ownership.tick();
     });
   await read();
-  appendFileSync(join(options.to, names.timeline(1)), 'x');
+  appendFileSync(join(options.archive, names.timeline(1)), 'x');
   await archive.repairTimeline(archiveId, timelineOf(1), 'another run');
   vi.spyOn(storage, 'put').mockRejectedValueOnce(new Error('the bucket is full'));
   await read();
@@ -224,11 +231,11 @@ describe('a shard with entries 1 to 10 in term 1, and 11 to 20 in term 2', () =>
     ['a copy in the same term', [12, 2, 999], 5, false, false],
     ['a copy in a later term', [12, 3, 333], 5, false, false],
   ] as const)('compares itself with %s', (_, [index, term, termCrc], dueIndex, isClosed, expected) => {
-    const marks = {
+    const progress = {
       applied: { index, term, termCrc },
       archived: NO_ENTRY,
       due: { index: dueIndex, term: 1 },
     };
-    expect(descends(terms, { index: 20, term: 2 }, marks, isClosed)).toBe(expected);
+    expect(descends(terms, { index: 20, term: 2 }, progress, isClosed)).toBe(expected);
   });
 });

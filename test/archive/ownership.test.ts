@@ -1,4 +1,4 @@
-/** Copies, drills and simultaneous starts never replace the backup of a store silently (rules B4 and B5). */
+/** Copies, drills and simultaneous starts never silently replace a store's backup (rules B4 and B5). */
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -97,7 +97,7 @@ test('a directory that was not emptied after a rewind does not start, and names 
   await expect(archive.open({ dir })).rejects.toThrow('because it was rewound');
 });
 
-test('a drill that recovers a copy does not take the archive while production restarts', async () => {
+test('a drill that recovers a copy does not take over the archive while production restarts', async () => {
   using archive = new TestArchive();
   const { dir, copy } = await copiedStore(archive);
   expect(await run(['recover', copy, '--name', 'production'])).toMatchObject({ exitCode: 0 });
@@ -111,7 +111,7 @@ test('a drill that recovers a copy does not take the archive while production re
   expect(archive.names(/^timelines/)).toHaveLength(1);
 });
 
-test('of two empty stores that start together, only the owner opens', async () => {
+test('when two empty stores start together, only the archive owner opens', async () => {
   using archive = new TestArchive();
   const backup = { intervalMs: 2_000 };
   const starts = [1, 2].map(() => archive.open({}, backup));
@@ -143,7 +143,7 @@ test.each([
     const [own = '', theirs = ''] = error.message.match(/\d{4}-[\d-]+T[\d:.]+Z/g);
     expect(Date.parse(own)).toBeLessThan(Date.parse(theirs));
     expect(archive.content()).toEqual(content);
-    expect(await run(['recover', dir, '--backup-to', archive.path])).toMatchObject({
+    expect(await run(['recover', dir, '--backup-archive', archive.path])).toMatchObject({
       exitCode: 1,
       stderr: expect.stringMatching(isCopy ? /but its cluster has committed entry/ : reason),
     });
@@ -159,7 +159,7 @@ test('the writer deletes a grant that it does not need, so that no later copy ca
   using archive = new TestArchive();
   await using store = await archive.open();
   await archived(store);
-  const options = { to: archive.path, mustExist: true, readOnly: false };
+  const options = { archive: archive.path, mustExist: true, readOnly: false };
   const timelines = await Timelines.read(await new Archive(await openStorage(options), options).open());
   const { timeline: newest } = timelines.present;
   await timelines.grant(grantIdOf({ newest }, newest.owner?.clusterId ?? ''));
@@ -167,7 +167,7 @@ test('the writer deletes a grant that it does not need, so that no later copy ca
   expect((await store.status()).backup).toMatchObject({ timeline: 1, error: undefined });
 });
 
-test('take-over for a copy warns that the running writer can cancel the permission', async () => {
+test('take-over for a copy warns that the running writer can revoke the grant', async () => {
   using archive = new TestArchive();
   const { dir, copy } = await copiedStore(archive);
   archive.events.backup.length = 0;
@@ -178,7 +178,7 @@ test('take-over for a copy warns that the running writer can cancel the permissi
   expect(await problemOf(production)).toBe('');
 });
 
-test('peers that use different copies of one archive report that', async () => {
+test('peers report that they are using different copies of one archive', async () => {
   using archive = new TestArchive();
   await using cluster = await TestCluster.open({ names: ['a', 'b'], durable: true, ...archive.options() });
   await Promise.all(cluster.stores.map(archived));

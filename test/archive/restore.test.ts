@@ -1,8 +1,9 @@
-/** A store that starts without data comes back from its archive, or says why it does not. */
+/** A store that starts without data restores from its archive, or explains why it cannot. */
 import { appendFileSync, copyFileSync, existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { open, type Store } from 'holdfast';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { logSizeOf } from '../../dist/cluster/archive/layout.js';
 import { run } from '../cli/run-cli.js';
 import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { IS_LONG, variants } from '../support/effort.js';
@@ -35,7 +36,7 @@ async function fill(archive: TestArchive): Promise<string> {
 }
 
 describe('a restore', () => {
-  test('brings the previous timeline back if a recovered store is lost before its first snapshot', async () => {
+  test('falls back to the previous timeline if a recovered store is lost before its first snapshot', async () => {
     using archive = new TestArchive();
     using dir = temporaryDirectory();
     await using first = await archive.open({ dir: dir.path, name: 'a' });
@@ -57,7 +58,7 @@ describe('a restore', () => {
   });
 
   test.each(variants([true], [false]))(
-    'brings a single store back, through several timelines; with dir: %s',
+    'rebuilds a single store across several timelines; with dir: %s',
     async (durable) => {
       using archive = new TestArchive();
       const beganAt = new Date(Date.now() - 1_000).toISOString();
@@ -80,7 +81,7 @@ describe('a restore', () => {
 
   test.each(
     variants([{ shards: 4, durable: true, copies: 2 }], [{ shards: 3 }, { shards: 3, durable: true }]),
-  )('brings a cluster back that has closed: %o', async (options) => {
+  )('rebuilds a cluster after a clean shutdown: %o', async (options) => {
     using archive = new TestArchive();
     let digest: string | undefined;
     for (let round = 0; round < 2; round++) {
@@ -96,7 +97,7 @@ describe('a restore', () => {
     expect([...archive.events.backupFailed, ...archive.events.unsafeClose]).toEqual([]);
   });
 
-  test('brings back what was archived when all processes are killed, and survives a restart', async () => {
+  test('rebuilds the archived data after all processes are killed, and survives a restart', async () => {
     using archive = new TestArchive();
     const { backup } = archive.options();
     await using killed = await ProcessCluster.open({ shards: 2, durable: false, ...(backup && { backup }) });
@@ -110,17 +111,17 @@ describe('a restore', () => {
     for (const key of ['a', 'b', 'c', 'd']) expect(await cluster.store('c').get(key)).toBe(key);
   });
 
-  test('leaves a later process to the leader, even if it cannot read the archive', async () => {
+  test('lets a late joiner catch up from the leader, even if it cannot read the archive', async () => {
     using archive = new TestArchive();
     const digest = await fill(archive);
     await using cluster = await TestCluster.open(archive.options());
     await cluster.stop('c');
-    const store = await cluster.start('c', archive.options({ to: join(archive.path, 'missing') }));
+    const store = await cluster.start('c', archive.options({ archive: join(archive.path, 'missing') }));
     expect(await store.digest()).toBe(digest);
     await expect.poll(() => archive.events.backupFailed[0]?.message, PATIENT).toContain('missing');
   });
 
-  test('gives no lock token twice, and begins a new generation of terms', async () => {
+  test('never reissues a lock token, and starts a new generation of terms', async () => {
     using archive = new TestArchive();
     await fill(archive);
     using before = archive.copy();
@@ -143,6 +144,10 @@ describe('a restore', () => {
 
 describe('an archive that cannot be restored', () => {
   const logs = (archive: TestArchive) => archive.names(/\/log\//).map((name) => join(archive.path, name));
+  // Timing decides which entries share an object. In place of a short object, a foreign one could be refused for its
+  // size before its checksum is verified.
+  const longLog = (archive: TestArchive) =>
+    join(archive.path, archive.names(/\/log\//).find((name) => (logSizeOf(name) ?? 0) > 300_000) ?? '');
   const damages: [string, (archive: TestArchive, other: TestArchive) => void, RegExp][] = [
     ['a damaged object', (one) => appendFileSync(logs(one).at(-2) ?? '', 'x'), /log\/.* is damaged/],
     ['a missing object', (one) => rmSync(logs(one).at(-2) ?? ''), /complete only until 20.*rewind --latest/],
@@ -151,15 +156,11 @@ describe('an archive that cannot be restored', () => {
       (one) => rmSync(logs(one).at(-1) ?? ''),
       /is missing writes that the cluster made/,
     ],
-    [
-      'a foreign object',
-      (one, other) => copyFileSync(logs(other)[0] ?? '', logs(one)[0] ?? ''),
-      /another archive/,
-    ],
+    ['a foreign object', (one, other) => copyFileSync(longLog(other), longLog(one)), /another archive/],
     ['a missing id', (one) => rmSync(join(one.path, 'archive-id')), /archive-id is missing/],
   ];
 
-  test.each(damages)('rejects open() and stays as it is: %s', async (_, damage, message) => {
+  test.each(damages)('rejects open() and is left untouched: %s', async (_, damage, message) => {
     using archive = new TestArchive();
     using other = new TestArchive();
     await Promise.all([fill(archive), fill(other)]);
@@ -172,7 +173,7 @@ describe('an archive that cannot be restored', () => {
     expect(archive.content()).toEqual(content);
   });
 
-  test('is refused for other shards or limits', async () => {
+  test('is refused if the shard count or limits differ', async () => {
     using archive = new TestArchive();
     await fill(archive);
     await expect(archive.open({ shards: 2 })).rejects.toThrow(/shards: 1, not 2.*backups export/);
@@ -182,11 +183,11 @@ describe('an archive that cannot be restored', () => {
   });
 });
 
-describe('a founding', () => {
+describe('a bootstrap', () => {
   test('refuses a missing directory, and an empty archive that must exist', async () => {
     using archive = new TestArchive();
     const to = join(archive.path, 'mistyped');
-    await expect(archive.open({}, { to })).rejects.toMatchObject({ code: 'ARCHIVE' });
+    await expect(archive.open({}, { archive: to })).rejects.toMatchObject({ code: 'ARCHIVE' });
     expect(existsSync(to)).toBe(false);
     await expect(archive.open({}, { mustExist: true })).rejects.toThrow('contains no backups');
     expect(archive.names()).toEqual([]);
@@ -198,7 +199,7 @@ describe('a founding', () => {
     const own = join(archive.path, 'own');
     mkdirSync(own);
     const ending = new AbortController();
-    const options = reason.includes('has no') ? {} : archive.options({ to: own });
+    const options = reason.includes('has no') ? {} : archive.options({ archive: own });
     const other = open({ name: 'b', peers, signal: ending.signal, ...options });
     other.catch(() => {});
     const opening = archive.open({ name: 'a', peers, signal: ending.signal });
@@ -210,22 +211,24 @@ describe('a founding', () => {
     ]);
   });
 
-  test('does not take the archive of a running cluster, and names its owner', async () => {
+  test("does not take over a running cluster's archive, and names the owner", async () => {
     using archive = new TestArchive();
     await using production = await archive.open({ name: 'production' }, { intervalMs: 500 });
     await production.set('k', 'v');
     await archived(production);
-    await expect(archive.open({ openTimeoutMs: 3_000 })).rejects.toThrow(/peer production, which still runs/);
+    await expect(archive.open({ openTimeoutMs: 3_000 })).rejects.toThrow(
+      /peer production, which is still running/,
+    );
     expect(archive.names(/^timelines/)).toHaveLength(1);
     expect((await production.status()).backup).toMatchObject({ timeline: 1, error: undefined });
   });
 
-  test('tells another process of its directory that it waits for the owner, so that open() does not time out there', async () => {
+  test('tells a standby that it is waiting for the owner, so that its open() does not time out', async () => {
     using archive = new TestArchive();
     using root = temporaryDirectory();
     await using _ = await archive.open({}, { intervalMs: 600_000 });
-    await expect.poll(() => archive.names(/status\/0*1$/), PATIENT).toHaveLength(1);
-    const options = { dir: join(root.path, 'data'), backup: { to: archive.path } };
+    await expect.poll(() => archive.names(/manifest\/0*1$/), PATIENT).toHaveLength(1);
+    const options = { dir: join(root.path, 'data'), backup: { archive: archive.path } };
     const holder = new PeerProcess(root.path);
     onTestFinished(() => holder.kill());
     holder.ask('open', options).catch(() => {});
@@ -246,7 +249,7 @@ describe('a founding', () => {
   });
 
   test.runIf(IS_LONG)(
-    'that has seen the owner at work does not take the archive while the owner restarts',
+    'that has seen a live owner does not take over the archive while the owner restarts',
     async () => {
       using archive = new TestArchive();
       // The event `waiting` comes every 5 s, so six intervals must be much longer.
@@ -257,7 +260,7 @@ describe('a founding', () => {
       const ending = new AbortController();
       const stray = archive.open({ on: { waiting }, signal: ending.signal, openTimeoutMs: 120_000 });
       onTestFinished(() => ending.abort());
-      await expect.poll(() => reasons.at(-1), PATIENT).toContain('which still runs');
+      await expect.poll(() => reasons.at(-1), PATIENT).toContain('which is still running');
       await production.close();
       await expect.poll(() => reasons.at(-1), PATIENT).toContain('may start again');
       expect(archive.names(/^timelines/)).toHaveLength(1);
@@ -266,12 +269,12 @@ describe('a founding', () => {
     },
   );
 
-  test('is refused for an archive inside of dir', async () => {
-    const options = { dir: 'data', backup: { to: 'data/archive' } };
-    await expect(open(options)).rejects.toThrow('backup.to must be outside of dir');
+  test('is refused for an archive inside dir', async () => {
+    const options = { dir: 'data', backup: { archive: 'data/archive' } };
+    await expect(open(options)).rejects.toThrow('backup.archive must be outside of dir');
   });
 
-  test('with readOnly starts from the archive of a running cluster, and never writes to it', async () => {
+  test("with readOnly restores from a running cluster's archive, and never writes to it", async () => {
     using archive = new TestArchive();
     using dir = temporaryDirectory();
     await using production = await archive.open();

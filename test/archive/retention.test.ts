@@ -1,4 +1,4 @@
-/** What the retention deletes and keeps (rule B9), and what a long history costs. */
+/** What retention deletes and keeps (rule B9), and what a long history costs. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { ABANDONED_MS } from '../../src/cluster/archive/abandoned-parts.js';
@@ -33,7 +33,7 @@ async function historyMs({ objects, storage, timeline }: MemoryArchive): Promise
 /** Returns the `Backups` of the only voter, with the uploads of `memory`. */
 function backupsOf({ archive, uploads, clock }: MemoryArchive, network: object): Backups {
   const backups = new Backups({
-    settings: { backup: OPTIONS, role: 'member', shards: 1, self: { name: 'a' } },
+    settings: { backup: OPTIONS, peerKind: 'member', shards: 1, self: { name: 'a' } },
     clock,
     network,
     openArchive: () => ({ calls: archive, close: async () => {} }),
@@ -43,8 +43,8 @@ function backupsOf({ archive, uploads, clock }: MemoryArchive, network: object):
   return Object.assign(backups, { uploads });
 }
 
-describe('the retention', () => {
-  it('keeps the previous timeline until the present one has a snapshot of every shard', async () => {
+describe('retention', () => {
+  it('keeps the previous timeline until the current one has a snapshot of every shard', async () => {
     const memory = await started(2);
     await memory.work(DAY_MS);
     const last = await restorableIn(memory, 1);
@@ -70,7 +70,7 @@ describe('the retention', () => {
     expect(await memory.newestState()).toEqual(state);
   });
 
-  it('ignores a wall clock that jumps ahead while the statuses are refused', async () => {
+  it('ignores a forward wall clock jump while manifest uploads are refused', async () => {
     const memory = await started(1);
     await memory.work(6 * DAY_MS);
     memory.storage.refuses = () => true;
@@ -79,7 +79,7 @@ describe('the retention', () => {
     expect(await historyMs(memory)).toBeGreaterThan(6 * DAY_MS);
   });
 
-  it('does not follow a jump of the clock that dates the objects', async () => {
+  it('ignores a jump in the clock that timestamps the objects', async () => {
     const memory = await started(1);
     await memory.work(6 * DAY_MS);
     memory.storage.nowMs += 365 * DAY_MS;
@@ -100,7 +100,7 @@ describe('the retention', () => {
     expect(rewound).toMatchObject({ number: 5, start: { term } });
   });
 
-  it('reports a damaged timeline, keeps all up to it, and lets the later ones expire', async () => {
+  it('reports a damaged timeline, keeps everything up to it, and expires later ones', async () => {
     const memory = await started(1);
     const { storage } = memory;
     await memory.start();
@@ -135,7 +135,7 @@ describe('the retention', () => {
     expect((await memory.newestState()).points[0]?.end).toEqual(facts.end);
   });
 
-  it('and a restore blame a lost snapshot, not the expired timeline that it had replaced', async () => {
+  it('blames a lost snapshot rather than the expired timeline it replaced, as does a restore', async () => {
     const memory = await started(1);
     const { archive, storage } = memory;
     await memory.start();
@@ -146,7 +146,7 @@ describe('the retention', () => {
     await expect(archive.prune(memory.target, OPTIONS.retentionMs, storage.nowMs)).rejects.toThrow(reason);
   });
 
-  it('leaves a history that ends at a deleted timeline readable', async () => {
+  it('keeps a history readable when it ends at a deleted timeline', async () => {
     const memory = await started(1);
     await memory.start();
     await memory.work(5 * DAY_MS);
@@ -194,7 +194,7 @@ describe('a snapshot that fails', () => {
     expect(memory.storage.names(/\/log\//)).toHaveLength(2);
   });
 
-  it('starts again if it could not be published before its parts may be deleted', async () => {
+  it('restarts if it is not published before its parts become eligible for deletion', async () => {
     const memory = new MemoryArchive(1);
     memory.storage.refuses = (name) => name.includes('/snapshots/');
     await memory.start(OWN_DATA);
@@ -236,7 +236,7 @@ describe('after many restarts with 16 shards', () => {
     return { requests: storage.requests - requests, roundTrips: storage.roundTrips - roundTrips };
   }
 
-  it('a restore and the retention cost about as much as after one', { timeout: 120_000 }, async () => {
+  it('restore and retention cost about the same as after one restart', { timeout: 120_000 }, async () => {
     const memory = await started(16);
     const { archive, objects } = memory;
     const findSteps = async () => {
@@ -269,12 +269,12 @@ it.each([
   ['ends its lease if the standby closes too', 'begun', true],
 ] as const)('a member that closes %s', async (_, closing, isClosed) => {
   const memory = await started(1);
-  const connected = new Map([[2, { name: 'standby', waiting: { holder: 1, pid: 1 } }]]);
+  const connected = new Map([[2, { name: 'standby', waiting: { active: 1, pid: 1 } }]]);
   const backups = backupsOf(memory, { connected, members: { members: [], outgoing: [] } });
   backups.heard(2, { closing } as BackupReport);
   await backups.flush(10_000);
   await backups.close();
-  expect(await memory.objects.newestStatus(1)).toMatchObject({ isClosed });
+  expect(await memory.objects.newestManifest(1)).toMatchObject({ isClosed });
 });
 
 it('a store finds and repairs a damaged object within its first half hour', async () => {

@@ -1,4 +1,4 @@
-/** What `open()` and `close()` do with a bucket of a real S3 server. */
+/** How `open()` and `close()` behave with a bucket on a real S3 server. */
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { cpSync, symlinkSync } from 'node:fs';
@@ -24,7 +24,7 @@ async function run(program: string, root = ROOT): Promise<string> {
   return stdout.trim();
 }
 
-test('a missing SDK rejects open(), even that of a store with data', LONG, async () => {
+test('a missing SDK rejects open(), even for a store with data', LONG, async () => {
   using copy = temporaryDirectory();
   for (const name of ['package.json', 'dist'])
     cpSync(join(ROOT, name), join(copy.path, name), {
@@ -35,14 +35,14 @@ test('a missing SDK rejects open(), even that of a store with data', LONG, async
   const program = `
     await (await open({ dir: 'data' })).close();
     for (const dir of [undefined, 'data'])
-      await open({ dir, backup: { to: 's3://backups' } }).catch(({ code, message }) => console.log(code, message));`;
+      await open({ dir, backup: { archive: 's3://backups' } }).catch(({ code, message }) => console.log(code, message));`;
   const refusal = expect.stringMatching(
     /^NEEDS_PACKAGE .* is not installed: npm install @aws-sdk\/client-s3$/,
   );
   expect((await run(program, copy.path)).split('\n')).toEqual([refusal, refusal]);
 });
 
-describe.skipIf(!hasS3())('a store with a bucket of SeaweedFS', LONG, () => {
+describe.skipIf(!hasS3())('a store with a SeaweedFS bucket', LONG, () => {
   let server: S3Server;
   let backup: BackupOptions;
   /** The lines that the stores of the test have logged, which include all of their events. */
@@ -81,12 +81,16 @@ describe.skipIf(!hasS3())('a store with a bucket of SeaweedFS', LONG, () => {
   const MISTAKES: [string, () => unknown, RegExp][] = [
     ['a wrong secret', () => vi.stubEnv('AWS_SECRET_ACCESS_KEY', WRONG), /Correct the secret key/],
     ['a wrong access key', () => vi.stubEnv('AWS_ACCESS_KEY_ID', WRONG), /Correct the access key/],
-    ['a missing bucket', () => Object.assign(backup, { to: 's3://missing/orders' }), /Create the bucket/],
+    [
+      'a missing bucket',
+      () => Object.assign(backup, { archive: 's3://missing/orders' }),
+      /Create the bucket/,
+    ],
   ];
 
   // `storage.test.ts` checks the message of each mistake.
   test.each(repetitions(MISTAKES.slice(0, 1), MISTAKES))(
-    'is not founded with %s, and names the remedy',
+    'does not bootstrap with %s, and suggests a fix',
     async (_, mistake, remedy) => {
       mistake();
       const error = await openLogged().catch((error: unknown) => error);
@@ -96,7 +100,7 @@ describe.skipIf(!hasS3())('a store with a bucket of SeaweedFS', LONG, () => {
   );
 
   test.runIf(IS_LONG)(
-    'waits with its founding while the server is away, and then restores the data',
+    'delays its bootstrap while the server is down, and then restores the data',
     async () => {
       await using first = await openLogged();
       await first.set('k', 'v');
@@ -143,7 +147,7 @@ describe.skipIf(!hasS3())('a store with a bucket of SeaweedFS', LONG, () => {
     expectNoCredentials();
   });
 
-  test.runIf(process.platform === 'linux')('leaves no thread and no socket after close()', async () => {
+  test.runIf(process.platform === 'linux')('leaks no thread or socket after close()', async () => {
     const program = `
       import { readdirSync } from 'node:fs';
       import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,4 +1,4 @@
-/** The contract of both storages of an archive, and how each of them fails. */
+/** The contract that both archive storage backends share, and how each one fails. */
 import { execFile, execFileSync } from 'node:child_process';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -88,7 +88,7 @@ function contract(newArchive: () => StorageOptions): void {
   });
 
   test.each([3, 8 * 1024 * 1024])(
-    'accepts a second put of %i bytes only with equal content',
+    'accepts a second put of %i bytes only with identical content',
     async (size) => {
       const storage = await opened(newArchive());
       const [first, other] = [randomBytes(size), randomBytes(size)];
@@ -112,7 +112,7 @@ function contract(newArchive: () => StorageOptions): void {
     }
   });
 
-  test('lists a folder with its subfolders in the order of the names, from any name on', async () => {
+  test('lists a folder recursively in name order, starting from any name', async () => {
     const storage = await opened(newArchive());
     const names = ['a/1', 'a/10', 'a/2', 'a/b-1', 'a/b.1', 'a/b/1', 'a/b/c/1', 'a/b/d', 'a/b0', 'a/c/1'];
     const beganMs = Date.now();
@@ -128,7 +128,7 @@ function contract(newArchive: () => StorageOptions): void {
   });
 
   test('lists more than 1,000 objects', async ({ skip }) => {
-    skip(!IS_LONG && !newArchive().to.toString().startsWith('s3:'), 'only S3 splits a list into pages');
+    skip(!IS_LONG && !newArchive().archive.toString().startsWith('s3:'), 'only S3 splits a list into pages');
     const storage = await opened(newArchive());
     const names = Array.from({ length: 1_020 }, (_, n) => `log/${n % 3}/${n}`).sort();
     for (let start = 0; start < names.length; start += 20)
@@ -154,11 +154,11 @@ function contract(newArchive: () => StorageOptions): void {
 }
 
 describe('a directory', () => {
-  contract(() => ({ to: newDirectory() }));
+  contract(() => ({ archive: newDirectory() }));
 
   test('is never created, and does not look empty while it is missing', async () => {
     const to = join(newDirectory(), 'volume');
-    const storage = await opened({ to });
+    const storage = await opened({ archive: to });
     await expectAllToFail(storage, 'ARCHIVE', /volume: the directory does not exist\. Mount/);
     fs.mkdirSync(to);
     expect(await storage.put('a/1', ONE)).toBe(true);
@@ -170,7 +170,7 @@ describe('a directory', () => {
 
   test('has private files, and keeps neither temporary files nor empty folders', async () => {
     const to = newDirectory();
-    const storage = await opened({ to });
+    const storage = await opened({ archive: to });
     await storage.put('a/b/1', ONE);
     await storage.put('a/b/1', TWO);
     const modes = ['a', 'a/b', 'a/b/1'].map((name) => fs.statSync(join(to, name)).mode & 0o777);
@@ -182,7 +182,7 @@ describe('a directory', () => {
   test('accepts puts while another process removes their folder', async () => {
     const to = newDirectory();
     const churn = async (name: string) => {
-      const storage = await opened({ to });
+      const storage = await opened({ archive: to });
       for (let round = 0; round < 25; round++) {
         expect(await storage.put(name, ONE)).toBe(true);
         await storage.delete([name]);
@@ -196,13 +196,13 @@ describe('a directory', () => {
     for (const name of ['.holdfast-temporary-old', '.holdfast-temporary-new', 'old'])
       fs.writeFileSync(join(to, name), '');
     for (const name of ['.holdfast-temporary-old', 'old']) fs.utimesSync(join(to, name), 1, 1);
-    const storage = await opened({ to });
+    const storage = await opened({ archive: to });
     expect(await namesIn(storage, '')).toEqual(['old']);
     await storage.put('put', ONE);
     expect(fs.readdirSync(to).sort()).toEqual(['.holdfast-temporary-new', 'old', 'put']);
   });
 
-  test('that hangs fails its calls, and leaves threads to the application', async () => {
+  test('that hangs fails its calls without starving the application of threads', async () => {
     const to = newDirectory();
     // Opening a pipe blocks its thread until there is a writer, as any call does on a hanging mount.
     const pipe = join(to, 'pipe');
@@ -217,7 +217,7 @@ describe('a directory', () => {
       redirected.mockRestore();
       syncBuiltinESMExports();
     });
-    const storage = await opened({ to }, SHORT_TIMEOUT_MS);
+    const storage = await opened({ archive: to }, SHORT_TIMEOUT_MS);
     const read = () => storage.get('pipe').catch((error: unknown) => error);
     try {
       for (let round = 0; round < 2; round++) {
@@ -237,7 +237,7 @@ describe('a directory', () => {
     await using disk = await SmallDisk.create();
     const to = join(disk.root, disk.dir);
     fs.mkdirSync(to);
-    const storage = await opened({ to });
+    const storage = await opened({ archive: to });
     disk.fill();
     await expect(storage.put('a/1', ONE)).rejects.toMatchObject(failure('IO', /ENOSPC/));
     expect(fs.readdirSync(to)).toEqual([]);
@@ -245,10 +245,10 @@ describe('a directory', () => {
     expect(await storage.put('a/1', ONE)).toBe(true);
   });
 
-  test.skipIf(!canMount)('without permission names the remedy', async () => {
+  test.skipIf(!canMount)('without permission suggests a fix', async () => {
     const to = newDirectory();
     fs.chmodSync(to, 0o500);
-    const code = `const storage = await openStorage({ to: '${to}' });
+    const code = `const storage = await openStorage({ archive: '${to}' });
       await storage.put('a/1', Buffer.from('')).catch(({ code, message }) => console.log(code, message));`;
     // In a new user namespace, even root has to obey the mode.
     const { stdout } = await runProgram(code, ROOT, ['unshare', '--user']);
@@ -256,7 +256,7 @@ describe('a directory', () => {
   });
 });
 
-describe.skipIf(!hasS3())('a bucket of SeaweedFS', () => {
+describe.skipIf(!hasS3())('a SeaweedFS bucket', () => {
   let server: S3Server;
   beforeAll(async () => {
     server = await S3Server.start();
@@ -267,7 +267,7 @@ describe.skipIf(!hasS3())('a bucket of SeaweedFS', () => {
   contract(newArchive);
 
   test('can be used without a prefix and a region', async () => {
-    const storage = await opened({ to: `s3://${server.bucket}`, endpoint: server.endpoint });
+    const storage = await opened({ archive: `s3://${server.bucket}`, endpoint: server.endpoint });
     await storage.put('plain/1', ONE);
     expect(await namesIn(storage, 'plain/')).toEqual(['plain/1']);
   });
@@ -277,13 +277,13 @@ describe.skipIf(!hasS3())('a bucket of SeaweedFS', () => {
     [{ AWS_SECRET_ACCESS_KEY: 'wrong-secret' }, /SignatureDoesNotMatch.*Correct the secret key/],
     [{ AWS_ACCESS_KEY_ID: 'writer-key\n' }, /Remove the line break/],
     [{ AWS_ACCESS_KEY_ID: undefined }, /Could not load credentials.*Set AWS_ACCESS_KEY_ID/],
-  ])('names the remedy for the credentials %j', async (variables, message) => {
+  ])('suggests a fix for the credentials %j', async (variables, message) => {
     setEnv(variables);
     const errors = await expectAllToFail(await opened(newArchive()), 'ARCHIVE', message);
     expect(inspect(errors, { depth: 10 })).not.toMatch(/(wrong|writer)-(key|secret)/);
   });
 
-  test('names the permissions that a reader lacks', async () => {
+  test('names the permissions that a reader is missing', async () => {
     setEnv(S3_READER_ENV);
     const storage = await opened(newArchive());
     expect(await storage.list('a/')).toEqual([]);
@@ -293,7 +293,7 @@ describe.skipIf(!hasS3())('a bucket of SeaweedFS', () => {
   });
 
   test('that is missing does not look empty', async () => {
-    const storage = await opened({ ...newArchive(), to: 's3://missing/production' });
+    const storage = await opened({ ...newArchive(), archive: 's3://missing/production' });
     // SeaweedFS takes a put as an attempt to create the bucket, and denies that.
     await expectAllToFail(
       storage,
@@ -302,7 +302,7 @@ describe.skipIf(!hasS3())('a bucket of SeaweedFS', () => {
     );
   });
 
-  test.runIf(IS_LONG)('fails with IO while the server is away, and continues afterwards', async () => {
+  test.runIf(IS_LONG)('fails with IO while the server is down, and works again afterwards', async () => {
     const storage = await opened(newArchive());
     await storage.put('a/1', ONE);
     await server.stop();
@@ -324,21 +324,21 @@ async function serve(reply: (response: ServerResponse, request: IncomingMessage)
   onTestFinished(() => void server.close().closeAllConnections());
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const connections = promisify(server.getConnections.bind(server));
-  return { options: { to: 's3://backups/production', endpoint }, connections };
+  return { options: { archive: 's3://backups/production', endpoint }, connections };
 }
 
 function refuse(response: ServerResponse, status: number, code: string, more = ''): void {
   response.writeHead(status).end(`<Error><Code>${code}</Code>${more}</Error>`);
 }
 
-describe('a server of S3', () => {
+describe('an S3 server', () => {
   test('that never replies fails the calls, which close their connections', async () => {
     const { options, connections } = await serve(() => {});
     await expectAllToFail(await opened(options, SHORT_TIMEOUT_MS), 'IO', /no reply within/);
     await expect.poll(connections).toBe(0);
   });
 
-  test('that stalls or breaks within a body fails the call', async () => {
+  test('that stalls or disconnects mid-body fails the call', async () => {
     const { options } = await serve((response, { url }) => {
       response.writeHead(200, { 'content-length': 100 });
       response.write('part', () => url?.includes('breaks') && response.destroy());
@@ -373,7 +373,7 @@ describe('a server of S3', () => {
     await expect.poll(connections).toBe(0);
   });
 
-  test('cannot list keys that lead out of the archive', async () => {
+  test('cannot list keys that escape the archive', async () => {
     const keys = ['production/a/1', 'production/a/../../other/1', 'production/b/1', 'productionXa/2'];
     const contents = keys.map((key) => `<Contents><Key>${key}</Key></Contents>`).join('');
     const page = `<ListBucketResult><IsTruncated>false</IsTruncated>${contents}</ListBucketResult>`;
@@ -384,7 +384,7 @@ describe('a server of S3', () => {
     );
   });
 
-  test('is left at once by close()', async () => {
+  test('is disconnected immediately by close()', async () => {
     let requests = 0;
     const { options, connections } = await serve(() => requests++);
     const storage = await opened(options);
@@ -404,7 +404,7 @@ describe('a server of S3', () => {
     [403, 'QuotaExceeded', 'IO'],
     [403, 'AllAccessDisabled', 'ARCHIVE'],
     [501, 'NotImplemented', 'ARCHIVE'],
-  ])('that replies %i %s causes %s, without the credentials that it quotes', async (status, name, code) => {
+  ])('that replies %i %s causes %s, with any echoed credentials redacted', async (status, name, code) => {
     setEnv({ AWS_SESSION_TOKEN: 'writer-token' });
     const quote = '<Message>for writer-key and writer-token</Message><Token-0>writer-token</Token-0>';
     const { options } = await serve((response) => refuse(response, status, name, quote));
@@ -431,7 +431,7 @@ describe('a server of S3', () => {
     );
   });
 
-  test('gets a put again after a conflict with a put that has failed', async () => {
+  test('receives a retry when a put conflicts with another put that failed', async () => {
     let puts = 0;
     const { options } = await serve((response, { method }) => {
       if (method === 'GET') refuse(response, 404, 'NoSuchKey');
@@ -445,7 +445,7 @@ describe('a server of S3', () => {
   test.each([
     [undefined, 'us-east-1'],
     ['ap-south-1', 'ap-south-1'],
-  ])('in another region than AWS_REGION=%s redirects only the first request', async (configured, first) => {
+  ])('in a region other than AWS_REGION=%s redirects only the first request', async (configured, first) => {
     setEnv({ AWS_REGION: configured });
     const regions: unknown[] = [];
     const { options } = await serve((response, { headers }) => {
@@ -458,7 +458,7 @@ describe('a server of S3', () => {
     expect(regions).toEqual([first, 'eu-west-1', 'eu-west-1']);
   });
 
-  test('without TLS names the remedy for an endpoint with https', async () => {
+  test('without TLS causes an error that suggests a fix for an https endpoint', async () => {
     const { options } = await serve(() => {});
     const storage = await opened({ ...options, endpoint: options.endpoint.replace('http', 'https') });
     await expectAllToFail(storage, 'ARCHIVE', /starts with http:/);
@@ -467,7 +467,7 @@ describe('a server of S3', () => {
   test.each(['https://ann:hidden@host', 'ann:hidden@host', 'https://host?key=hidden', 'host:9000'])(
     'cannot have the endpoint %s',
     async (endpoint) => {
-      const error = await open({ backup: { to: 's3://backups', endpoint } }).catch((error) => error);
+      const error = await open({ backup: { archive: 's3://backups', endpoint } }).catch((error) => error);
       expect(String(error)).toMatch(/^TypeError: backup.endpoint must be an address such as/);
       expect(inspect(error)).not.toContain('hidden');
     },
@@ -475,14 +475,14 @@ describe('a server of S3', () => {
 });
 
 describe('the SDK', () => {
-  test('prints nothing, and leaves the environment as it was', async () => {
+  test('prints nothing, and leaves the environment unchanged', async () => {
     const code = `const before = JSON.stringify(process.env);
-      const storage = await openStorage({ to: 's3://backups', endpoint: 'http://127.0.0.1:${await freePort()}' });
+      const storage = await openStorage({ archive: 's3://backups', endpoint: 'http://127.0.0.1:${await freePort()}' });
       await storage.get('a').catch(({ code }) => console.log(code, JSON.stringify(process.env) === before));`;
     expect(await runProgram(code)).toEqual({ stdout: 'IO true\n', stderr: '' });
   });
 
-  test('is needed only for a bucket, and the error has the command that installs it', async () => {
+  test('is needed only for a bucket, and the error includes the install command', async () => {
     const copy = newDirectory();
     for (const name of ['package.json', 'dist'])
       fs.cpSync(join(ROOT, name), join(copy, name), {
@@ -493,8 +493,8 @@ describe('the SDK', () => {
       fs.mkdirSync(dirname(join(copy, name)), { recursive: true });
       fs.symlinkSync(join(ROOT, name), join(copy, name));
     }
-    const code = `await (await openStorage({ to: '${copy}' })).list('a/');
-      await openStorage({ to: 's3://backups' }).catch(({ code, message }) => console.log(code, message));`;
+    const code = `await (await openStorage({ archive: '${copy}' })).list('a/');
+      await openStorage({ archive: 's3://backups' }).catch(({ code, message }) => console.log(code, message));`;
     const { stdout } = await runProgram(code, copy);
     expect(stdout).toMatch(/^NEEDS_PACKAGE .* is not installed: npm install @aws-sdk\/client-s3\n$/);
   });

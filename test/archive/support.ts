@@ -33,7 +33,7 @@ export class TestArchive implements Disposable {
       (detail: never) => list.push(detail),
     ]);
     return {
-      backup: { to: this.path, intervalMs: INTERVAL_MS, ...backup },
+      backup: { archive: this.path, intervalMs: INTERVAL_MS, ...backup },
       on: Object.fromEntries(listeners),
     };
   }
@@ -79,8 +79,8 @@ export async function archived(store: Pick<Store, 'status'>): Promise<void> {
   const sinceMs = performance.now();
   const isComplete = async () => {
     const askedMs = performance.now();
-    const { ageMs = Number.POSITIVE_INFINITY } = (await store.status()).backup ?? {};
-    return askedMs - ageMs > sinceMs;
+    const { lagMs = Number.POSITIVE_INFINITY } = (await store.status()).backup ?? {};
+    return askedMs - lagMs > sinceMs;
   };
   await expect.poll(isComplete, PATIENT).toBe(true);
 }

@@ -1,4 +1,7 @@
-/** The commands of `holdfast backups` say how far the archive reaches, what a state loses, and whether a restore would succeed. */
+/**
+ * The `holdfast backups` commands report what the archive covers, which writes a state loses, and whether a
+ * restore would succeed.
+ */
 import { appendFileSync, rmSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
@@ -15,7 +18,7 @@ import { grantIdOf } from '../../dist/cluster/archive/one-writer.js';
 import { Timelines } from '../../dist/cluster/archive/timelines.js';
 import { ArchivedShard } from '../../dist/cluster/backup/tools/archived-shard.js';
 import { positionsAt } from '../../dist/cluster/backup/tools/moments.js';
-import { type Forged, forge, START_MS, statusAt, TIMELINE, type Write } from './forged.js';
+import { type Forged, forge, manifestAt, START_MS, TIMELINE, type Write } from './forged.js';
 
 const DAY = 86_400;
 const at = (seconds: number) => START_MS + seconds * 1_000;
@@ -37,7 +40,7 @@ async function archiveOf(...objects: Write[][]): Promise<Forged & { logs: string
   const forged = await forge();
   const logs = [];
   for (const writes of objects) logs.push(await forged.log(writes));
-  await forged.objects.putJson(names.status(1, 1), statusAt(100, logs.at(-1)?.end ?? expect.fail()));
+  await forged.objects.putJson(names.manifest(1, 1), manifestAt(100, logs.at(-1)?.end ?? expect.fail()));
   return { ...forged, logs: logs.map(({ name }) => join(forged.to, name)) };
 }
 
@@ -51,7 +54,7 @@ const threeObjects = () =>
     ],
   );
 
-test('a search says up to which time it has searched, and how old its match is', async () => {
+test('a search reports how far it searched, and how old its match is', async () => {
   const { to } = await threeObjects();
   const covered = `covers the time until ${time(100)} .*may not have been uploaded`;
   expect(await output(() => listCommand(to, { command: 'FLUSHALL' }))).toMatch(
@@ -71,11 +74,11 @@ test('the tools skip a timeline without its first snapshots, as a restore does',
   expect((await objects.timeline(3)).start).toMatchObject({ term: 2_000_000_000 });
 });
 
-test('a rewind can be repeated, wherever it was interrupted', async () => {
+test('a rewind can be rerun after an interruption at any point', async () => {
   const { to, objects } = await threeObjects();
   const rewind = () => output(() => rewindCommand(to, { before: new Map([[0, 2]]) }));
-  // A rewind stores this status, and then its timeline.
-  await objects.put(names.status(2, 0), new Uint8Array());
+  // A rewind stores this manifest, and then its timeline.
+  await objects.put(names.manifest(2, 0), new Uint8Array());
   expect(await rewind()).toContain('Timeline 2 begins with this state');
   expect(await rewind()).toContain('Timeline 2 already begins with this state');
 });
@@ -118,14 +121,14 @@ test.each([
   expect(await output(() => verifyCommand(to, {}))).toContain('a restore would succeed');
 });
 
-describe('the loss', () => {
+describe('the data loss', () => {
   test('of an export is printed with the time of its state', async () => {
     const { to } = await threeObjects();
     const run = (flags: object) => output(() => exportCommand(to, join(to, '.dump.rdb'), flags));
     expect(await run({ at: at(25) })).toMatch(
       RegExp(`state is from ${time(20)}.* up to 25.0 s of writes, in 2 log entries`),
     );
-    expect(await run({})).toMatch(RegExp(`state is from ${time(45)}.* leaves out no entry`));
+    expect(await run({})).toMatch(RegExp(`state is from ${time(45)}.* excludes no entry`));
   });
 
   test.each([
@@ -196,7 +199,7 @@ describe('a time', () => {
     expect(await firstLeftOut(archive, 15)).toBe('b');
   });
 
-  test('is refused if the clock ran through it twice', async () => {
+  test('is refused if the clock passed it twice', async () => {
     const archive = await archiveOf(
       [
         ['SET a 1', 10],
@@ -221,10 +224,10 @@ describe('verify', () => {
     );
   });
 
-  test('gives the reason with which a restore is refused', async () => {
+  test('reports why a restore would be refused', async () => {
     const { to, objects, logs } = await threeObjects();
     rmSync(logs[2] ?? '');
-    const restore = new Archive(objects.storage, { to, mustExist: true, readOnly: true }).plan();
+    const restore = new Archive(objects.storage, { archive: to, mustExist: true, readOnly: true }).plan();
     const reason = await restore.then(
       () => expect.fail(),
       ({ message }) => message,
@@ -242,7 +245,7 @@ describe('verify', () => {
 });
 
 describe('a damaged timeline', () => {
-  test('that the newest state does not need stops no command', async () => {
+  test('blocks no command if the newest state does not need it', async () => {
     const { to, objects, log } = await threeObjects();
     await objects.putTimeline({ ...TIMELINE, number: 2 });
     await log([['SET e 1', 200]], 2, { index: 0, term: 0 });
@@ -254,7 +257,7 @@ describe('a damaged timeline', () => {
     await expect(listCommand(to, { timeline: 1 })).rejects.toThrow('00000001 is damaged');
   });
 
-  test('ends the history of its child at a snapshot', async () => {
+  test("cuts its child's history off at a snapshot", async () => {
     const { to, objects, log } = await threeObjects();
     const start = { points: [{ timeline: 1, end: { term: 1, index: 4 }, index: 4 }], term: 2 };
     await objects.putTimeline({ ...TIMELINE, number: 2, start });
@@ -270,13 +273,13 @@ describe('a damaged timeline', () => {
     expect(await output(() => rewindCommand(to, {}))).toContain('Timeline 3 begins');
   });
 
-  test('that is the newest one is given up only by rewind --latest', async () => {
+  test('that is the newest is discarded only by rewind --latest', async () => {
     const { to, objects, log, archive } = await threeObjects();
     await objects.putJson(names.timeline(2), 'not a timeline');
     await log([['SET e 1', 200]], 2, { index: 5, term: 7e9 });
     await expect(rewindCommand(to, { at: at(25) })).rejects.toThrow(/00000002 is damaged.*rewind --latest/);
     expect(await output(() => rewindCommand(to, {}))).toMatch(
-      /all writes of the unreadable timeline.*Timeline 3 begins/s,
+      /all writes in the unreadable timeline.*Timeline 3 begins/s,
     );
     const plan = await archive.plan();
     expect(plan?.origin.restored?.term).toBeGreaterThan(7e9);

@@ -1,4 +1,4 @@
-/** Nothing in an archive leads a process out of it, or makes it use unbounded memory or time. */
+/** No archive content can make a process access paths outside the archive, or use unbounded memory or time. */
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
@@ -23,7 +23,7 @@ import { batchesOf } from '../../dist/cluster/backup/tools/archived-shard.js';
 import { native } from '../../dist/native/addon.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { repetitions } from '../support/effort.js';
-import { forge, statusAt, TIMELINE } from './forged.js';
+import { forge, manifestAt, TIMELINE } from './forged.js';
 
 const PLACE = { timeline: 1, shard: 0 };
 const END = { term: 1, index: 5 };
@@ -43,7 +43,7 @@ describe('a symbolic link', () => {
     fs.writeFileSync(join(outside, 'a/b/c/file'), BYTES);
     fs.mkdirSync(join(to, link, '..'), { recursive: true });
     fs.symlinkSync(join(outside, link), join(to, link));
-    const storage = await openStorage({ to });
+    const storage = await openStorage({ archive: to });
     await expect(storage.get('a/b/c/file')).rejects.toMatchObject(refusal('is a symbolic link'));
     for (const folder of ['a/', 'a/b/c/'])
       await expect(storage.list(folder)).rejects.toMatchObject(refusal('is a symbolic link'));
@@ -72,7 +72,7 @@ describe('a symbolic link', () => {
     using root = temporaryDirectory();
     const { to } = await forge();
     fs.symlinkSync(to, join(root.path, 'link'));
-    const storage = await openStorage({ to: join(root.path, 'link') });
+    const storage = await openStorage({ archive: join(root.path, 'link') });
     await storage.put('a/1', BYTES);
     expect(await storage.get('a/1')).toEqual(BYTES);
     await storage.delete(['a/1']);
@@ -84,7 +84,7 @@ describe('a directory', () => {
   test('refuses a pipe without waiting for its writer', async () => {
     using root = temporaryDirectory();
     execFileSync('mkfifo', [join(root.path, 'pipe')]);
-    const storage = await openStorage({ to: root.path }, 5_000);
+    const storage = await openStorage({ archive: root.path }, 5_000);
     await expect(storage.get('pipe')).rejects.toMatchObject(refusal('not a regular file'));
     expect(await storage.put('pipe', BYTES)).toBe(false);
   });
@@ -104,7 +104,7 @@ describe('a directory', () => {
 
   test('names the real path in a system error', async () => {
     using root = temporaryDirectory();
-    const storage = await openStorage({ to: root.path });
+    const storage = await openStorage({ archive: root.path });
     await storage.put('a/file', BYTES);
     await expect(storage.put('a/file/1', BYTES)).rejects.toThrow(`'${join(root.path, 'a/file')}`);
     fs.mkdirSync(join(root.path, 'a/folder'));
@@ -114,7 +114,7 @@ describe('a directory', () => {
   test('stops a listing at its limit, and counts folders too', async () => {
     using root = temporaryDirectory();
     for (const name of ['1', '2', '3', '4']) fs.mkdirSync(join(root.path, 'a', name), { recursive: true });
-    const storage = await openStorage({ to: root.path }, undefined, 3);
+    const storage = await openStorage({ archive: root.path }, undefined, 3);
     await expect(storage.list('a/')).rejects.toMatchObject(refusal('more than 3 entries'));
   });
 });
@@ -123,7 +123,7 @@ describe('an object', () => {
   test.each([
     [names.archive, 1],
     [names.timeline(1), 1],
-    [names.status(1, 1), 1],
+    [names.manifest(1, 1), 1],
     [names.part(PLACE, 7, 0), 9],
     [names.log(PLACE, LOG), 1],
   ])('named %s is refused unread at %i MiB', async (name, mebibytes) => {
@@ -176,12 +176,12 @@ describe('a compressed log object', () => {
     expect(await archive.chain(objects.id, PLACE, sample)).toMatchObject({ isRestorable: false });
   });
 
-  test('is ignored if its name announces more than the limit', () => {
+  test('is ignored if its name declares a size above the limit', () => {
     const listing = [528 * 2 ** 20, 528 * 2 ** 20 + 1].map((bytes) => listed(nameOf(bytes)));
     expect(logsIn(listing, PLACE).map(({ sizeBytes }) => sizeBytes)).toEqual([528 * 2 ** 20]);
   });
 
-  test('counts with its uncompressed size for the next snapshot and for concurrent downloads', async () => {
+  test('counts at its uncompressed size towards the next snapshot and concurrent downloads', async () => {
     const { archive, objects } = await forge();
     await objects.put(nameOf(OBJECT_BYTES), Buffer.alloc(OBJECT_BYTES));
     expect(await archive.chain(objects.id, PLACE)).toMatchObject({ logBytes: OBJECT_BYTES });
@@ -209,8 +209,8 @@ describe('a compressed log object', () => {
   });
 });
 
-describe('the parser of names', () => {
-  test('ignores snapshots that announce too many parts, alone or together', () => {
+describe('the object name parser', () => {
+  test('ignores snapshots that declare too many parts, individually or in total', () => {
     const listing = [400_000_000, 1_000_000, 1_000_001, 2].map((parts) =>
       listed(names.snapshot(PLACE, { ...SNAPSHOT, parts })),
     );
@@ -220,7 +220,7 @@ describe('the parser of names', () => {
   test('accepts only names that a peer could have written', () => {
     const valid = [
       names.timeline(1),
-      names.status(1, 2),
+      names.manifest(1, 2),
       names.log(PLACE, LOG),
       names.snapshot(PLACE, SNAPSHOT),
     ];
@@ -246,7 +246,7 @@ describe('the parser of names', () => {
     const property = fc.property(changed, (name) => {
       const listing = [listed(name)];
       for (const { number } of numbered(listing))
-        expect([names.timeline(number), names.status(Number(name.split('/')[1]), number)]).toContain(name);
+        expect([names.timeline(number), names.manifest(Number(name.split('/')[1]), number)]).toContain(name);
       const [logs, snapshots] = [logsIn(listing, PLACE), snapshotsIn(listing, PLACE)];
       for (const log of logs) expect(names.log(PLACE, log)).toBe(name);
       for (const snapshot of snapshots) {
@@ -285,7 +285,9 @@ describe('JSON with a valid checksum', () => {
     await objects.storage.delete([names.archive]);
     await new Objects(objects.storage, to, '').putJson(names.archive, null);
     await expect(archive.open()).rejects.toMatchObject(refusal('archive-id is damaged'));
-    await expect(archive.open()).rejects.toThrow(/put it back from any copy.* empty location as backup.to/);
+    await expect(archive.open()).rejects.toThrow(
+      /put it back from any copy.* empty location as backup.archive/,
+    );
   });
 
   /** Returns the path of each value inside `value`. */
@@ -298,8 +300,8 @@ describe('JSON with a valid checksum', () => {
 
   test.each([
     [names.timeline(2), restored, (objects: Objects) => objects.timeline(2)],
-    [names.status(1, 1), statusAt(0, END), (objects: Objects) => objects.newestStatus(1)],
-  ])('is refused if any field of %s has another type', async (name, valid, read) => {
+    [names.manifest(1, 1), manifestAt(0, END), (objects: Objects) => objects.newestManifest(1)],
+  ])('is refused if any field of %s has the wrong type', async (name, valid, read) => {
     // The fuzzer overwrites one object many times, which the real storages refuse.
     let stored: Buffer | undefined;
     const storage = {

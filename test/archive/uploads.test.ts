@@ -14,12 +14,12 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { type OpenOptions, open, type Store, type StoreStatus } from 'holdfast';
+import { type DiagnosedStatus, type OpenOptions, open, type Store } from 'holdfast';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { IS_LONG, variants } from '../support/effort.js';
+import { openNonHost, openPartialMode } from '../support/partial.js';
 import { PeerProcess, ProcessCluster } from '../support/processes.js';
-import { openGuest, openSpread } from '../support/spread.js';
 import { archived, PATIENT, TestArchive } from './support.js';
 
 vi.setConfig({ testTimeout: 90_000 });
@@ -27,7 +27,7 @@ vi.setConfig({ testTimeout: 90_000 });
 const MiB = 1024 * 1024;
 const backupOf = async (store: Pick<Store, 'status'>) => (await store.status()).backup;
 const remote = (cluster: ProcessCluster, name: string) => ({
-  status: () => cluster.peer(name).ask<StoreStatus>('status'),
+  status: () => cluster.peer(name).ask<DiagnosedStatus>('status'),
 });
 
 /** Returns the digest of what a new cluster would restore now. */
@@ -42,8 +42,8 @@ function takeAway({ path }: TestArchive): Disposable {
   return { [Symbol.dispose]: () => existsSync(path) || renameSync(`${path}-away`, path) };
 }
 
-describe('an archive that is away', () => {
-  test('stops no write, is reported by all peers, and then receives the log, also from a new leader', async () => {
+describe('an unreachable archive', () => {
+  test('blocks no write, is reported by all peers, and later receives the log, even from a new leader', async () => {
     using archive = new TestArchive();
     await using cluster = await TestCluster.open({ snapshotLogBytes: 10_000, ...archive.options() });
     const first = await cluster.leader();
@@ -61,7 +61,7 @@ describe('an archive that is away', () => {
         await expect
           .poll(async () => (await store.status()).shards[0]?.snapshotIndex, PATIENT)
           .toBeGreaterThan(50);
-        await expect.poll(async () => (await backupOf(store))?.ageMs, PATIENT).toBeGreaterThan(500);
+        await expect.poll(async () => (await backupOf(store))?.lagMs, PATIENT).toBeGreaterThan(500);
       }
       await cluster.stop(first.name);
     }
@@ -125,7 +125,7 @@ describe('an archive that is away', () => {
     expect(await restoredDigest(archive)).toBe(await again.digest());
   });
 
-  test('lets close() end and release the directory while a system call hangs in it', async () => {
+  test('lets close() finish and release the directory despite a hung system call', async () => {
     using archive = new TestArchive();
     using dir = temporaryDirectory();
     const store = await archive.open({ dir: dir.path, closeTimeoutMs: 300 });
@@ -150,13 +150,13 @@ describe('an archive that is away', () => {
   });
 });
 
-describe('a cluster that closes', () => {
+describe('a closing cluster', () => {
   test.each(
     variants(
       [{ voters: 'all voters', names: ['a', 'b', 'c'] }],
       [{ voters: 'its only voter', names: ['a'] }],
     ),
-  )('archives each write that a replica has got a reply to, with $voters', async ({ names }) => {
+  )('archives every write that was acknowledged to a replica, with $voters', async ({ names }) => {
     using archive = new TestArchive();
     const options = archive.options({ intervalMs: 60_000 });
     await using cluster = await TestCluster.open({ names, durable: true, ...options });
@@ -178,7 +178,7 @@ describe('a cluster that closes', () => {
   });
 });
 
-test('the retention deletes old objects, also of earlier timelines, but never the newest state', async () => {
+test('retention deletes old objects, including from earlier timelines, but never the newest state', async () => {
   using archive = new TestArchive();
   const retention = { retentionMs: 1_000 };
   await using first = await archive.open({ shards: 2 }, retention);
@@ -198,7 +198,7 @@ test('the retention deletes old objects, also of earlier timelines, but never th
   expect(await restoredDigest(archive, 2)).toBe(digest);
 });
 
-test('a store that only runs for a moment takes snapshots, so that a start crosses few timelines', async () => {
+test('a short-lived store takes snapshots, so that startup crosses few timelines', async () => {
   using archive = new TestArchive();
   const backup = { intervalMs: 10_000 };
   for (let run = 1; run <= 4; run++) {
@@ -212,7 +212,7 @@ test('a store that only runs for a moment takes snapshots, so that a start cross
 });
 
 describe('a cluster that already has data', () => {
-  test('begins with snapshots when all voters have the option, and continues if one loses it', async () => {
+  test('starts with snapshots once all voters have the option, and continues if one drops it', async () => {
     using archive = new TestArchive();
     await using cluster = await TestCluster.open({ durable: true });
     await cluster.store('a').set('before', 'the option');
@@ -242,7 +242,7 @@ describe('a cluster that already has data', () => {
     await expect.poll(() => restoredDigest(archive), PATIENT).toBe(digest);
   });
 
-  test('says during a move to another archive that the old one still receives its writes', async () => {
+  test('reports that the old archive still receives its writes during a move to a new one', async () => {
     using old = new TestArchive();
     using next = new TestArchive();
     await using cluster = await TestCluster.open({ durable: true, ...old.options() });
@@ -264,7 +264,10 @@ describe('a cluster that already has data', () => {
     for (const name of ['a', 'b', 'c']) {
       symlinkSync(archive.path, join(links.path, name));
       await cluster.stop(name);
-      await cluster.start(name, { closeTimeoutMs: 500, ...archive.options({ to: join(links.path, name) }) });
+      await cluster.start(name, {
+        closeTimeoutMs: 500,
+        ...archive.options({ archive: join(links.path, name) }),
+      });
     }
     const leader = await cluster.leader();
     await archived(leader);
@@ -277,7 +280,7 @@ describe('a cluster that already has data', () => {
   test.each([
     ['missing', (path: string) => rmSync(path)],
     ['damaged', (path: string) => writeFileSync(path, 'x', { flag: 'r+' })],
-  ])('reports an object that is %s while it runs, and repairs that', async (_, damage) => {
+  ])('reports and repairs an object that is %s at runtime', async (_, damage) => {
     using archive = new TestArchive();
     // The check runs eight times within the retention.
     await using store = await archive.open({}, { retentionMs: 16_000 });
@@ -292,7 +295,7 @@ describe('a cluster that already has data', () => {
     expect((await backupOf(store))?.error).toBeUndefined();
   });
 
-  test('replaces a missing object by a snapshot at its next start', async () => {
+  test('replaces a missing object with a snapshot at its next start', async () => {
     using archive = new TestArchive();
     using dir = temporaryDirectory();
     await using first = await archive.open({ dir: dir.path });
@@ -306,10 +309,10 @@ describe('a cluster that already has data', () => {
   });
 });
 
-describe('after the loss of the majority', () => {
-  test('the survivor uploads what it has, and its recovery begins the next timeline', async () => {
+describe('after losing the majority', () => {
+  test('the survivor uploads what it has, and recovering it starts the next timeline', async () => {
     using archive = new TestArchive();
-    const { backup = { to: '' } } = archive.options({ intervalMs: 1_500 });
+    const { backup = { archive: '' } } = archive.options({ intervalMs: 1_500 });
     await using cluster = await ProcessCluster.open({ backup });
     const leader = await cluster.leader('a');
     const survivor = cluster.names.find((name) => name !== leader) ?? '';
@@ -332,7 +335,7 @@ describe('after the loss of the majority', () => {
     'a listed replica that survives alone does not keep the new members from restoring',
     async () => {
       using archive = new TestArchive();
-      const { backup = { to: '' } } = archive.options();
+      const { backup = { archive: '' } } = archive.options();
       using temporary = temporaryDirectory();
       const peers = Object.values(await freePeers(['member', 'replica']));
       const start = (at: number, options: OpenOptions) => {
@@ -366,15 +369,15 @@ describe('after the loss of the majority', () => {
     await cluster.peer(leader).ask('setLong', 'filler', 24 * MiB);
     await cluster.peer(leader).ask('call', 'SET', 'k', 'archived');
     await archived(remote(cluster, leader));
-    const statusNumber = () =>
+    const manifestNumber = () =>
       Number(
         archive
-          .names(/status\/\d+$/)
+          .names(/manifest\/\d+$/)
           .at(-1)
           ?.slice(-16) ?? 0,
       );
-    const before = statusNumber();
-    await expect.poll(statusNumber, PATIENT).toBeGreaterThan(before + 2);
+    const before = manifestNumber();
+    await expect.poll(manifestNumber, PATIENT).toBeGreaterThan(before + 2);
     await Promise.all(others.map((name) => cluster.peer(name).kill()));
     cluster.peer(stale).signal('SIGCONT');
     return { stale, others };
@@ -382,7 +385,7 @@ describe('after the loss of the majority', () => {
 
   test('recover() refuses a survivor that is older than the archive, until the loss is accepted', async () => {
     using archive = new TestArchive();
-    const { backup = { to: '' } } = archive.options();
+    const { backup = { archive: '' } } = archive.options();
     await using cluster = await ProcessCluster.open({ backup });
     const survivor = cluster.peer((await leaveStaleSurvivor(cluster, archive)).stale);
     const refusal = () => survivor.ask('changeMembers', 'recover').catch(({ code }) => code);
@@ -393,11 +396,11 @@ describe('after the loss of the majority', () => {
   });
 
   test.runIf(IS_LONG)(
-    'recover() says that it cannot read the archive, on a member and on a replica with or without the option',
+    'recover() reports an unreadable archive, on a member and on a replica with or without the option',
     async () => {
       using archive = new TestArchive();
       const names = ['a', 'b'];
-      await using cluster = await openSpread({
+      await using cluster = await openPartialMode({
         names,
         shards: 2,
         copies: 2,
@@ -405,7 +408,7 @@ describe('after the loss of the majority', () => {
         ...archive.options(),
       });
       const survivor = cluster.store('a');
-      await using replica = await openGuest(cluster);
+      await using replica = await openNonHost(cluster);
       await using lacking = await open({
         peers: cluster.options('a').peers,
         replica: true,
@@ -428,7 +431,7 @@ describe('after the loss of the majority', () => {
 
   test('a roll call does not continue with a survivor that is older than the archive', async () => {
     using archive = new TestArchive();
-    const { backup = { to: '' } } = archive.options();
+    const { backup = { archive: '' } } = archive.options();
     await using cluster = await ProcessCluster.open({ backup, durable: false, replaceAfterMs: 600_000 });
     const { stale, others } = await leaveStaleSurvivor(cluster, archive);
     const opening = Promise.all(others.map((name) => cluster.start(name)));

@@ -30,7 +30,7 @@ test('a call transfers its ports, and an error keeps its code', async () => {
 test('a refusal rejects pending and further calls with the first error, but the other thread can still be told', async () => {
   const { link, told } = linked();
   const pending = link.call('hang');
-  link.refuse(new HoldfastError('FAULTED', 'a worker ended'));
+  link.refuse(new HoldfastError('FAULTED', 'a worker exited'));
   link.refuse(new HoldfastError('CLOSED', 'the store is closed'));
   await expect(pending).rejects.toMatchObject({ code: 'FAULTED' });
   await expect(link.call('hang')).rejects.toMatchObject({ code: 'FAULTED' });

@@ -51,7 +51,7 @@ export class Clients {
   /** Records the recent keys of a store that has just been opened. It must contain all writes before `beganMs`. */
   readAtOpen(store, beganMs) {
     const periods = [0, 1, 2].map((age) => Math.floor(beganMs / this.#options.periodMs) - age);
-    const tags = this.#options.hold ?? TAGS;
+    const tags = this.#options.localKeys ?? TAGS;
     for (const key of tags.flatMap((tag) => periods.flatMap((period) => keysOf(tag, period)))) {
       const reply = replyOf(store.local.get(key));
       const call = { kind: 'read', way: 'local after open', peer: this.#options.peer, key, beganMs };

@@ -29,14 +29,14 @@ export async function runDeployments(
 ): Promise<PlatformResult> {
   await using platform = new Platform({ tickMs: TICK_MS });
   const peers = await freePeers(NAMES);
-  // The lists of the old processes lack the new address. Without `dir`, only `recovery: 'manual'` lets it vote (rule C8).
-  const recovery = newFirst && !durable ? 'manual' : 'automatic';
+  // The lists of the old processes lack the new address. Without `dir`, only `autoHeal: false` lets it vote (rule C8).
+  const autoHeal = !newFirst || durable;
   const open = async (name: string): Promise<Application> => {
     const application = platform.spawn(name);
     const dir = durable ? { dir: platform.newDir(application) } : {};
     await platform.open(
       application,
-      { ...SHARED_OPTIONS, name, peers, recovery, ...dir },
+      { ...SHARED_OPTIONS, name, peers, autoHeal, ...dir },
       NAMES.indexOf(name),
     );
     return application;

@@ -40,7 +40,7 @@ const close: Fault = async ({ system, restart }, name, ms) => {
 };
 
 /**
- * A peer loses its data. M4: the others must have a majority without it, so replacements run one by one. With spread data
+ * A peer loses its data. M4: the others must have a majority without it, so replacements run one by one. With partial replication
  * this applies to each shard. `destroy` waits for `safeToStop()`, which examines all of them.
  */
 const replace: Fault = (target, name, ms) => {

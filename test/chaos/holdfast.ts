@@ -28,7 +28,7 @@ interface Shape {
   readonly shards: number;
   readonly durable: boolean;
   /** Whether each shard is only on some of the peers. */
-  readonly isSpread: boolean;
+  readonly isPartialMode: boolean;
 }
 
 /** A running cluster. */
@@ -45,20 +45,20 @@ export class Holdfast implements System {
   readonly #poll = setInterval(() => this.#countLeaseReads().catch(() => {}), POLL_MS);
 
   private constructor(shape: Shape, cluster: ProcessCluster, machines: Machines | undefined) {
-    const { names, shards, durable, isSpread } = shape;
-    const copies = isSpread ? ` with ${COPIES} copies on ${names.length} peers` : '';
+    const { names, shards, durable, isPartialMode } = shape;
+    const copies = isPartialMode ? ` with ${COPIES} copies on ${names.length} peers` : '';
     this.setup = `${shards === 1 ? '1 shard' : `${shards} shards`}${copies}, ${durable ? 'on disk' : 'in memory'}`;
     this.durable = durable;
-    this.placement = isSpread ? new Placement(cluster) : undefined;
+    this.placement = isPartialMode ? new Placement(cluster) : undefined;
     this.#shards = shards;
     this.#cluster = cluster;
     this.#machines = machines;
   }
 
   static async open(shape: Shape, machines: Machines | undefined): Promise<Holdfast> {
-    const { isSpread, ...shared } = shape;
-    const spread = isSpread && { copies: COPIES, own: OWN_OPTIONS };
-    const options = { ...shared, ...spread, snapshotLogBytes: SNAPSHOT_LOG_BYTES, resp: { port: 0 } };
+    const { isPartialMode, ...shared } = shape;
+    const partialMode = isPartialMode && { copies: COPIES, own: OWN_OPTIONS };
+    const options = { ...shared, ...partialMode, snapshotLogBytes: SNAPSHOT_LOG_BYTES, resp: { port: 0 } };
     const cluster = await ProcessCluster.open(options, machines);
     try {
       await cluster.peer('a').ask('call', 'SET', LASTING, '', 'PX', String(LASTING_MS));
@@ -83,8 +83,8 @@ export class Holdfast implements System {
   }
 
   startClients(options: ClientOptions): Promise<void> {
-    const hold = this.placement && (OWN_OPTIONS[options.peer]?.hold ?? []);
-    return this.application(options.peer).ask('startClients', { ...options, hold });
+    const localKeys = this.placement && (OWN_OPTIONS[options.peer]?.localKeys ?? []);
+    return this.application(options.peer).ask('startClients', { ...options, localKeys });
   }
 
   start(name: string): Promise<void> {

@@ -29,7 +29,7 @@ let program: string | undefined;
 
 /** Builds the program in `porcupine/` unless it is up to date, and returns its path. */
 export function buildPorcupine(): string {
-  program ??= buildWithCargo('build:porcupine');
+  program ??= buildWithCargo('porcupine');
   return program;
 }
 

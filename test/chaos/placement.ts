@@ -1,4 +1,4 @@
-/** Changes the members of a cluster with spread data, counts the moves, and compares the copies of each shard. */
+/** Changes the members of a cluster with partial replication, counts the moves, and compares the copies of each shard. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StoreStatus } from 'holdfast';
 import type { ProcessCluster } from '../support/processes.js';
@@ -17,8 +17,8 @@ const POLL_MS = 100;
 const DEFECTS = ['NOT_ALLOWED', 'NOT_FOUND', 'ABORTED', 'INTERNAL', 'FAULTED', 'CORRUPT'];
 
 /** The options that only one peer has, by its name. */
-export const OWN_OPTIONS: Readonly<Record<string, { hold: string[] }>> = {
-  [HOLDER.name]: { hold: [HOLDER.tag] },
+export const OWN_OPTIONS: Readonly<Record<string, { localKeys: string[] }>> = {
+  [HOLDER.name]: { localKeys: [HOLDER.tag] },
 };
 
 /** A call of `store.members`. */
@@ -118,7 +118,7 @@ export class Placement {
     });
   }
 
-  /** After the last call: all holders of a shard must have the same data, and the other processes none of it. */
+  /** After the last call: all hosts of a shard must have the same data, and the other processes none of it. */
   async inspect(): Promise<string[]> {
     const { names } = this.#cluster;
     let statuses: StoreStatus[] = [];
@@ -132,14 +132,14 @@ export class Placement {
     });
     const problems: string[] = [];
     for (const shard of this.#rows.keys()) {
-      const holders = this.#holdersOf(shard);
+      const hosts = this.#hostsOf(shard);
       const digests = await Promise.all(
         names.map((name) => this.#cluster.peer(name).ask<string | null>('shardDigest', shard)),
       );
-      const held = holders.map((name) => digests[names.indexOf(name)]);
+      const held = hosts.map((name) => digests[names.indexOf(name)]);
       if (new Set(held).size !== 1 || held[0] === null)
-        problems.push(`the digests of shard ${shard} on ${holders} differ or are empty: ${held}`);
-      const keeping = names.filter((name, at) => !holders.includes(name) && digests[at] !== null);
+        problems.push(`the digests of shard ${shard} on ${hosts} differ or are empty: ${held}`);
+      const keeping = names.filter((name, at) => !hosts.includes(name) && digests[at] !== null);
       if (keeping.length > 0) problems.push(`${keeping} lack shard ${shard}, but still have data of it`);
     }
     return problems;
@@ -154,14 +154,14 @@ export class Placement {
     return this.#cluster.peer(name).ask('status');
   }
 
-  #holdersOf(shard: number): string[] {
+  #hostsOf(shard: number): string[] {
     const holds = (name: string) =>
       shard === 0 || this.#rows[shard]?.includes(name) || (shard === HOLDER.shard && name === HOLDER.name);
     return this.#cluster.names.filter(holds);
   }
 
-  #whyUnsettled({ peers, shards, spread }: StoreStatus): string | undefined {
-    if (spread?.moves.length) return `the moves ${JSON.stringify(spread.moves)}`;
+  #whyUnsettled({ peers, shards, placement }: StoreStatus): string | undefined {
+    if (placement?.moves.length) return `the moves ${JSON.stringify(placement.moves)}`;
     const members = new Set(peers.filter(({ isMember }) => isMember).map(({ name }) => name));
     const [found, expected] = [members, this.members].map((names) => [...names].sort().join());
     if (found !== expected) return `the members ${found} instead of ${expected}`;
@@ -172,8 +172,8 @@ export class Placement {
   }
 
   #whyUnequal(statuses: readonly StoreStatus[], shard: number): string | undefined {
-    const holding = statuses.filter(({ shards }) => shards[shard]?.isHeld);
-    const [found, expected] = [holding.map(({ name }) => name).join(), this.#holdersOf(shard).join()];
+    const holding = statuses.filter(({ shards }) => shards[shard]?.isHosted);
+    const [found, expected] = [holding.map(({ name }) => name).join(), this.#hostsOf(shard).join()];
     if (found !== expected) return `shard ${shard} is held by ${found} instead of ${expected}`;
     const indexes = holding.flatMap(({ shards }) => [shards[shard]?.applied, shards[shard]?.lastIndex]);
     if (new Set(indexes).size === 1) return undefined;

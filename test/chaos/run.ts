@@ -10,7 +10,7 @@ import { Machines } from './machines.js';
 import { type Placement, pickChanges } from './placement.js';
 import { Sentinel } from './sentinel.js';
 import { starve } from './starvation.js';
-import { NAMES, PERIOD_MS, SPREAD_NAMES, type System } from './system.js';
+import { NAMES, PARTIAL_MODE_NAMES, PERIOD_MS, type System } from './system.js';
 
 export const TARGETS = ['holdfast', 'sentinel'] as const;
 
@@ -87,7 +87,7 @@ export class Round {
 
   constructor(options: RoundOptions) {
     this.options = options;
-    this.names = options.moves ? SPREAD_NAMES : NAMES;
+    this.names = options.moves ? PARTIAL_MODE_NAMES : NAMES;
     this.moves = options.moves ? 0 : undefined;
     this.#random = new SeededRandom(options.seed);
   }
@@ -150,7 +150,7 @@ export class Round {
     // With several shards, transfers for balance would count as elections.
     const shards = harmless ? 1 : starved || moves ? 4 : this.#random.pick([1, 1, 3]);
     const durable = moves || !this.#random.once(3);
-    return Holdfast.open({ names: this.names, shards, durable, isSpread: moves }, machines);
+    return Holdfast.open({ names: this.names, shards, durable, isPartialMode: moves }, machines);
   }
 
   async #play(target: Target): Promise<void> {

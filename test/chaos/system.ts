@@ -5,7 +5,7 @@ import type { Placement } from './placement.js';
 /** The three machines. Each one runs a part of the system, and callers. */
 export const NAMES = ['a', 'b', 'c'];
 /** The machines of a round with moves. They are more than the copies of a shard. */
-export const SPREAD_NAMES = [...NAMES, 'd', 'e'];
+export const PARTIAL_MODE_NAMES = [...NAMES, 'd', 'e'];
 
 /** The callers use a key for this time, and then a new one. */
 export const PERIOD_MS = 1_000;
@@ -24,7 +24,7 @@ export interface ClientOptions {
   readonly localReads?: boolean;
   /** Whether the callers use only the methods of the store, and not ioredis. */
   readonly onlyMethods?: boolean;
-  /** With spread data, the only hash tags that `store.local` serves in this process. */
+  /** With partial replication, the only hash tags that `store.local` serves in this process. */
   readonly hold?: readonly string[] | undefined;
 }
 
@@ -36,7 +36,7 @@ export interface System extends AsyncDisposable {
   readonly durable: boolean;
   /** The reads that followers have served under a read lease, if the system has them. A lower bound. */
   readonly leaseReads?: number;
-  /** Only with spread data. */
+  /** Only with partial replication. */
   readonly placement?: Placement | undefined;
   /** The process of the callers on a machine. */
   application(name: string): PeerProcess;

@@ -63,7 +63,10 @@ describe('serve --console', { timeout: 60_000 }, () => {
     const page = new Client(`${url}#token=${token}`);
     const cluster = await page.cluster(({ peers, problems }) => peers.length === 3 && problems.length > 0);
     expect(cluster.state).toBe('opening');
-    expect(cluster.peers.filter(({ up }) => !up).map(({ name }) => name)).toEqual(['y', 'z']);
+    expect(cluster.peers.filter(({ isConnected }) => !isConnected).map(({ name }) => name)).toEqual([
+      'y',
+      'z',
+    ]);
     serve.child.kill('SIGTERM');
     expect(await serve.ended).toMatchObject({ exitCode: 0 });
   });

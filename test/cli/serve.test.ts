@@ -52,7 +52,7 @@ describe('serve and status', () => {
     const { exitCode, stdout } = await status('--json');
     const picture = JSON.parse(stdout) as StatusReport;
     expect(exitCode).toBe(0);
-    expect(picture.peers.map(({ name, up }) => [name, up])).toEqual([
+    expect(picture.peers.map(({ name, isConnected }) => [name, isConnected])).toEqual([
       ['a', true],
       ['b', true],
       ['c', true],
@@ -177,7 +177,7 @@ describe('serve and status', () => {
     lonely.child.kill('SIGTERM');
     expect(await lonely.ended).toMatchObject({
       exitCode: 0,
-      stderr: 'holdfast: no secret and no TLS: every process that reaches the port can act as a peer\n',
+      stderr: 'holdfast: no secret and no TLS: every process that reaches the peer port can act as a peer\n',
     });
   });
 
@@ -195,7 +195,7 @@ describe('serve and status', () => {
     const picture = JSON.parse(after.stdout) as StatusReport;
     expect(picture.shards[0]?.leader).not.toBe(leader);
     expect(after.exitCode).toBe(0);
-    expect(picture.peers.filter(({ up }) => !up).map(({ name }) => name)).toEqual([leader]);
+    expect(picture.peers.filter(({ isConnected }) => !isConnected).map(({ name }) => name)).toEqual([leader]);
   });
 
   it('report that there is no leader without a majority', { timeout: WITHIN_MS }, async () => {

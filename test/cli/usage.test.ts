@@ -37,7 +37,9 @@ describe('help', () => {
     expect(exitCode).toBe(0);
     for (const command of ['dev', 'serve', 'status', 'rdb'])
       expect(stdout).toMatch(new RegExp(`^ {2}${command} `, 'm'));
-    expect(stdout).toContain('Exit codes: 0 fine, 1 failed, 2 wrong usage, 128 + n ended by signal n.');
+    expect(stdout).toContain(
+      'Exit codes: 0 success, 1 failure, 2 usage error, 128 + n terminated by signal n.',
+    );
   });
 
   it('comes on stderr, as a failure, where no command is given', async () => {
@@ -59,7 +61,7 @@ describe('help', () => {
 describe('wrong usage', () => {
   it.each<[string, string[], string]>([
     ['an unknown command', ['restore'], "unknown command 'restore'"],
-    ['backups without an archive', ['backups', 'list'], 'or in HOLDFAST_BACKUP_TO'],
+    ['backups without an archive', ['backups', 'list'], 'or in HOLDFAST_BACKUP_ARCHIVE'],
     ['a rewind without a moment', ['backups', 'rewind', '.'], '--at, --before or --latest'],
     [
       'a time without a time zone',
@@ -145,7 +147,7 @@ describe('wrong usage', () => {
     async (words) => {
       expect(await run(['members', ...words, '--peer', '127.0.0.1:1'])).toMatchObject({
         exitCode: 2,
-        stderr: 'holdfast: USAGE: the name of a member is empty\n',
+        stderr: 'holdfast: USAGE: a member name is empty\n',
       });
     },
   );

@@ -6,22 +6,22 @@ import { ApplyPause } from '../../src/cluster/snapshot/apply-pause.js';
 function beginning(mebibytesAt: (second: number) => number): number {
   let second = 0;
   const machine = { receivedBytes: 0 };
-  const host = { applying: false, holdApply: async () => {}, releaseApply: () => {} };
+  const driver = { applying: false, holdApply: async () => {}, releaseApply: () => {} };
   const clock = { ...processClock, now: () => 1_000 * second };
-  const pause = new ApplyPause({ host, machine, clock }, (work) => work());
+  const pause = new ApplyPause({ driver, machine, clock }, (work) => work());
   for (; ; second++) {
     machine.receivedBytes = mebibytesAt(second) * 2 ** 20;
     if (pause.reached()) return second;
   }
 }
 
-it('a snapshot waits for the parts of a long request, while they arrive', () => {
+it('a snapshot waits for a multi-part request as long as its parts keep arriving', () => {
   expect(beginning(() => 0.5)).toBe(0);
   expect(beginning((second) => (second < 23 ? 10 + second : 0))).toBe(23);
   expect(beginning((second) => 10 + second)).toBe(61);
 });
 
-it('a snapshot waits only briefly for the parts of a dead process, whatever the others write', () => {
+it('a snapshot waits only briefly for parts from a dead process, even while others write', () => {
   expect(beginning(() => 40)).toBe(5);
   expect(beginning((second) => 40 + 10 * (second % 3))).toBe(6);
   expect(beginning((second) => 10 * Math.min(1 + second, 4))).toBe(10);

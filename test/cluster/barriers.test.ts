@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Barriers } from '../../src/cluster/shard/barriers.js';
 
 describe('barriers', () => {
-  it('request an index once, and end when it is applied', () => {
+  it('request a read index once, and resolve when it is applied', () => {
     const barriers = new Barriers(1);
     expect(barriers.nextRequest()).toBeUndefined();
     barriers.add(1_000);
@@ -15,7 +15,7 @@ describe('barriers', () => {
     expect(barriers.takePassed(10)).toBe(0);
   });
 
-  it('do not end with the reply to an earlier request', () => {
+  it('are not resolved by the reply to an earlier request', () => {
     const barriers = new Barriers(1);
     barriers.add(1_000);
     barriers.add(1_000);
@@ -29,7 +29,7 @@ describe('barriers', () => {
     expect(barriers.takePassed(10)).toBe(1);
   });
 
-  it('repeat the request with another id, and ignore the reply to the first one', () => {
+  it('retry with a new request id, and ignore the reply to the old one', () => {
     const barriers = new Barriers(1);
     barriers.add(1_000);
     const first = barriers.nextRequest() ?? 0;
@@ -42,7 +42,7 @@ describe('barriers', () => {
     expect(barriers.nextRequest()).toBeDefined();
   });
 
-  it('expire in order, also while a request is in progress', () => {
+  it('expire in order, even while a request is in flight', () => {
     const barriers = new Barriers(1);
     barriers.add(1_000);
     const id = barriers.nextRequest() ?? 0;

@@ -1,13 +1,13 @@
-/** How the requests of the calling threads reach the log, and how each thread gets its own replies. */
+/** How requests get from the calling threads to the log, and how each thread gets its own replies. */
 import { expect, test } from 'vitest';
 import { decodeText } from '../../src/cluster/app/client.js';
 import type { Caller } from '../../src/cluster/callers.js';
 import { RequestWriter, requestsOf } from '../../src/cluster/entry-payload.js';
+import { PartialModeClient } from '../../src/cluster/partial/app/read-path.js';
+import { PartialModeCallers } from '../../src/cluster/partial/worker/partial-callers.js';
 import { CallerId, type ToShard } from '../../src/cluster/protocol.js';
-import { SpreadClient } from '../../src/cluster/spread/app/read-path.js';
-import { SpreadCallers } from '../../src/cluster/spread/worker/spread-callers.js';
 import { Attempt } from '../../src/commands/executor.js';
-import { decodeRun, encodeOutcome, encodePayload } from '../support/payloads.js';
+import { decodeBatch, encodeOutcome, encodePayload } from '../support/payloads.js';
 import { SeededRandom } from '../support/random.js';
 import { TestPeer, TIMEOUT_MS, timeAt } from './test-peer.js';
 
@@ -43,28 +43,28 @@ test.each([1, 2, 3])('each request receives its own outcome: seed %i', async (se
     if (step !== 'expire') continue;
     if (expected[settled] !== 'WITHDRAWN') expected[settled] = 'TIMEOUT';
     peer.log.native.expire(deadlines[settled++] ?? 0, true);
-    peer.host.flush();
+    peer.driver.flush();
   }
   apply();
   expect(await Promise.all(replies)).toEqual(expected);
   const sessions = peer
     .proposals()
     .flat()
-    .map((run) => decodeRun(run).session);
+    .map((run) => decodeBatch(run).session);
   expect(new Set(sessions.filter((session) => session !== 0)).size).toBe(1);
 });
 
 test('each read at the leader receives its own outcome (H2)', async () => {
   const random = new SeededRandom(1);
-  const callers = new SpreadCallers(expect.unreachable as () => void, expect.unreachable as () => void);
+  const callers = new PartialModeCallers(expect.unreachable as () => void, expect.unreachable as () => void);
   const clients = Object.values(CallerId).map((id) => {
     const caller: Caller = (message) => client.receive(message);
     const post = (message: ToShard) => callers.accept(caller, message);
-    const client: SpreadClient = new SpreadClient(0, {
+    const client: PartialModeClient = new PartialModeClient(0, {
       caller: id,
       post,
       submit: () => {},
-      waitAsHolder: () => {},
+      waitAsLeaseholder: () => {},
       now: () => 0,
       defer: (work) => work(),
     });
@@ -98,7 +98,7 @@ test('each read at the leader receives its own outcome (H2)', async () => {
   expect(await Promise.all(replies)).toEqual(expected);
 });
 
-test('no request of another caller comes between the parts of a long request', async () => {
+test('other callers cannot interleave requests between the parts of a long request', async () => {
   const peer = await TestPeer.follower();
   const [application, port] = peer.mailboxes;
   const submit = application.submit.bind(application);
@@ -111,7 +111,7 @@ test('no request of another caller comes between the parts of a long request', a
   };
   await peer.submit(['APPEND', 'k', 'x'.repeat(300_000)]);
   const runs = peer.proposals().flat();
-  const requests = runs.map(decodeRun).flatMap(({ session, names }) => (session === 0 ? [] : names));
+  const requests = runs.map(decodeBatch).flatMap(({ session, names }) => (session === 0 ? [] : names));
   expect(requests.map((words) => words.split(' ')[0])).toEqual([
     ...Array(3).fill('PING'),
     ...Array(3).fill('HOLDFAST.PART'),
@@ -125,7 +125,7 @@ test('no request of another caller comes between the parts of a long request', a
 const requestCounts = ({ log }: TestPeer): number[] =>
   Array.from({ length: log.lastIndex - 1 }, (_, at) => requestsOf(log.entry(at + 2).data).length);
 
-test('a lone request wakes the worker at once, and those of further callbacks share a wake-up and an entry', async () => {
+test('a lone request wakes the worker immediately, and later callbacks share one wake-up and one entry', async () => {
   const peer = await TestPeer.leader();
   for (let callback = 0; callback < 10; callback++) {
     void peer.client().request(['INCR', 'n'], decodeText);
@@ -137,7 +137,7 @@ test('a lone request wakes the worker at once, and those of further callbacks sh
   expect([peer.mailboxes[0].wakeUps, requestCounts(peer)]).toEqual([2, [1, 9]]);
 });
 
-test('the next requests of callers that were woken together share an entry, also if their turn never ends', async () => {
+test('callers that were woken together share their next entry, even if they never yield to the event loop', async () => {
   const peer = await TestPeer.leader({ voters: 1 });
   const write = async (wrappers: number): Promise<unknown> =>
     wrappers === 0 ? await peer.client().request(['INCR', 'n'], decodeText) : await write(wrappers - 1);
@@ -145,6 +145,6 @@ test('the next requests of callers that were woken together share an entry, also
   await peer.turn();
   // A loop of reads from memory never lets the turn end, so the worker advances only for a frame or a timer.
   for (let microtasks = 0; microtasks < 100; microtasks++) await undefined;
-  peer.worker.driver.advance();
+  peer.worker.logDriver.advance();
   expect(requestCounts(peer)).toEqual([3, 3]);
 });

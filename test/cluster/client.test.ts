@@ -19,7 +19,7 @@ const open = () => {
     defer: setImmediate,
     now: () => 0,
     // This process holds no read lease.
-    waitAsHolder: (_, id) => settle(client, [encodeOutcome('gone', id)]),
+    waitAsLeaseholder: (_, id) => settle(client, [encodeOutcome('gone', id)]),
   });
   return { client, posted };
 };
@@ -60,14 +60,14 @@ describe('a client', () => {
     ]);
   });
 
-  it('sends its last requests at once when it is closed', () => {
+  it('flushes its pending requests on close', () => {
     const { client, posted } = open();
     void client.request(['INCR', 'n'], decodeText);
     client.close(new HoldfastError('CLOSED', 'the store is closed'));
     expect(posted).toMatchObject([{ type: 'requests', count: 1 }]);
   });
 
-  it('keeps a reply that cannot be read from no other caller', async () => {
+  it('fails only the affected caller when a reply cannot be decoded', async () => {
     const { client } = open();
     const calls = [client.request(['GET', 'k'], decodeText), client.request(['INCR', 'n'], decodeText)];
     settle(client, [encodeOutcome('reply', 1, 'no reply\r\n'), encodeOutcome('reply', 2, ':7\r\n')]);
@@ -93,7 +93,7 @@ describe('a client', () => {
     expect(codes).toEqual(['WITHDRAWN', 'WITHDRAWN', 'TIMEOUT']);
   });
 
-  it('asks for the reads of a turn while earlier ones wait, so that their time begins', async () => {
+  it('requests a barrier for new reads while earlier ones wait, so that their timeout starts', async () => {
     const { client, posted } = open();
     const reads = [client.barrier(), client.barrier()];
     await turn();
@@ -107,7 +107,7 @@ describe('a client', () => {
     await later;
   });
 
-  it('sends a long request in parts, the last one with the ticket of its caller', async () => {
+  it("sends a long request in parts, with the caller's ticket on the last part", async () => {
     const { client, posted } = open();
     const value = randomBytes(300_000);
     const calls = [
@@ -141,7 +141,7 @@ describe('a client', () => {
     expect(await Promise.all(calls)).toEqual([1, sent.length - 1, sent.length]);
   });
 
-  it('is busy when too many bytes wait, until they are answered', async () => {
+  it('is busy while too many bytes are awaiting a reply', async () => {
     const { client } = open();
     const value = 'x'.repeat(64 * 1024 * 1024);
     for (let bytes = 0; bytes < limits.pendingBytesMax; bytes += value.length) {

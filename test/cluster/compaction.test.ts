@@ -13,17 +13,17 @@ const leader = (...followers: FollowerStatus[]) => ({
   bytesAfter: (index: number) => (1_000 - index) * 1_000,
 });
 
-describe('the rate of writes', () => {
+describe('the write rate', () => {
   const bytesMax = 1_000_000;
   const alone = { shardCount: 1, otherLagBytes: 0 };
 
-  it('has no limit while followers follow', () => {
+  it('is unlimited while followers keep up', () => {
     const raft = leader(follower(2, 999, 'replicate'), follower(3, 0, 'replicate'));
     expect(writeRate(raft, new Map(), alone, bytesMax)).toBe(Number.POSITIVE_INFINITY);
     expect(writeRate(raft, new Map([[2, 900]]), alone, bytesMax)).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('falls while a follower that was sent a snapshot lags, so that it never needs the next one', () => {
+  it('is throttled while a follower catches up after a snapshot, so that it never needs another', () => {
     const loading = leader(follower(2, 0, 'snapshot'), follower(3, 1_000, 'replicate'));
     expect(writeRate(loading, new Map([[2, 600]]), alone, bytesMax)).toBe(Number.POSITIVE_INFINITY);
     expect(writeRate(loading, new Map([[2, 400]]), alone, 100 * bytesMax)).toBe(Number.POSITIVE_INFINITY);
@@ -47,7 +47,7 @@ describe('the shards of a process (S5)', () => {
     return { kept, isSlowed: Number.isFinite(writeRate(raft, sent, allowance)) };
   }
 
-  it('share what they keep for followers', () => {
+  it('share one budget for the entries retained for followers', () => {
     const budget = new LogBudget(64 * MiB, 16);
     expect(decide(budget, 100)).toEqual({ kept: 100, isSlowed: false });
     budget.usageOf(1).lagBytes = 200 * MiB;
@@ -56,7 +56,7 @@ describe('the shards of a process (S5)', () => {
     expect(decide(budget, 5)).toEqual({ kept: 5, isSlowed: false });
   });
 
-  it('keep old entries where the writes are', () => {
+  it('retain old entries in the shards that receive the writes', () => {
     const budget = new LogBudget(64 * MiB, 16);
     budget.compacted(0, 64 * MiB);
     expect(decide(budget, 0).kept).toBe(16);

@@ -1,11 +1,11 @@
-/** Any single damage of a data directory: it is refused, or nothing is missing (TC13). */
+/** After any single corruption, a data directory is either refused or opens with all its data (TC13). */
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Keyspace } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { storedConfiguration } from '../../dist/cluster/partial/offline.js';
 import { systemIo } from '../../dist/cluster/shard/platform.js';
 import { SnapshotStore } from '../../dist/cluster/snapshot/snapshot-store.js';
-import { storedConfiguration } from '../../dist/cluster/spread/offline.js';
 import { Identity, shardDirectory } from '../../dist/disk/identity.js';
 import { LogFile } from '../../dist/disk/log-file.js';
 import type { LogRecord } from '../../src/disk/log-content.js';
@@ -13,7 +13,7 @@ import { testRoot } from '../disk/directories.js';
 import { repetitions } from '../support/effort.js';
 
 const clusterId = 'c1'.repeat(16);
-const founding = {
+const bootstrap = {
   clusterId,
   logId: clusterId,
   version: 1,
@@ -52,20 +52,20 @@ function restore(dir: string, files: Files): void {
 /** Writes a directory with several log files, a snapshot and entries after it. Returns it after a crash and a clean stop. */
 async function write(dir: string): Promise<{ crashed: Files; closed: Files }> {
   const identity = Identity.open(dir, { name: 'a' });
-  identity.found(founding);
+  identity.bootstrapCluster(bootstrap);
   const shard = shardDirectory(dir, 0);
   const opened = LogFile.open(shard, log);
   opened.log.append([{ type: 'hardState', hardState: { term: 1, vote: 1 } }]);
   for (let first = 1; first < 12; first += 3) opened.log.append(entries(first, first + 2));
-  const mark = { index: 8, term: 1 };
+  const entryId = { index: 8, term: 1 };
   using keyspace = new Keyspace();
   keyspace.set('text', 'x'.repeat(30));
   keyspace.zadd('board', { ann: 1, bob: 2 });
   const nowMs = 1_700_000_000_000;
   const time = { groupMs: nowMs, wallMs: nowMs, trustedMs: nowMs, addedMs: 0, outagePending: false };
-  const configuration = { members: founding.members, outgoing: [] };
+  const configuration = { members: bootstrap.members, outgoing: [] };
   const describe = () => ({
-    mark,
+    entryId,
     state: { version: 1, time, terms: [], configuration, sessions: Buffer.from('sessions') },
   });
   await new SnapshotStore({ clusterId, shard: 0 }, shard, systemIo).save(
@@ -73,7 +73,7 @@ async function write(dir: string): Promise<{ crashed: Files; closed: Files }> {
     describe,
     new AbortController().signal,
   );
-  opened.log.setMark(mark);
+  opened.log.setBase(entryId);
   opened.log.append(entries(13, 14));
   opened.log.sync();
   const crashed = readFiles(dir);
@@ -86,12 +86,12 @@ async function write(dir: string): Promise<{ crashed: Files; closed: Files }> {
 async function read(dir: string): Promise<string> {
   const identity = Identity.open(dir, { name: 'a' });
   const shard = shardDirectory(dir, 0);
-  const { log: file, hardState, mark, entries } = LogFile.open(shard, log);
+  const { log: file, hardState, base, entries } = LogFile.open(shard, log);
   try {
     using keyspace = new Keyspace();
-    const state = await new SnapshotStore({ clusterId, shard: 0 }, shard, systemIo).loadAt(mark, keyspace.id);
+    const state = await new SnapshotStore({ clusterId, shard: 0 }, shard, systemIo).loadAt(base, keyspace.id);
     const logged = entries.map(({ index, data }) => [index, String(data)]);
-    return JSON.stringify([identity.founding, hardState, mark, logged, state, keyspace.digest()]);
+    return JSON.stringify([identity.bootstrap, hardState, base, logged, state, keyspace.digest()]);
   } finally {
     file.close();
     identity.close(false);
@@ -101,7 +101,7 @@ async function read(dir: string): Promise<string> {
 /** The distance between damaged bytes. Three hits every field of four or more bytes, and each of the eight bit positions. */
 const STRIDE = repetitions(3, 1);
 
-describe.each(['crashed', 'closed'] as const)('a directory of a store that %s', (end) => {
+describe.each(['crashed', 'closed'] as const)('the directory of a store that %s', (end) => {
   const dir = mkdtempSync(join(testRoot, 'holdfast-test-'));
   let files: Files;
   let whole: string;
@@ -136,15 +136,15 @@ describe.each(['crashed', 'closed'] as const)('a directory of a store that %s', 
     }
   }, 120_000);
 
-  test('with a changed RDB version is damaged for a recovery, too', async () => {
+  test('with an altered RDB version counts as damaged in a recovery too', async () => {
     const [path = '', content = Buffer.alloc(0)] = [...files].find(([name]) => name.endsWith('.rdb')) ?? [];
     writeFileSync(path, Buffer.concat([Buffer.from('REDIS0034'), content.subarray(9)]));
-    const outcome = await storedConfiguration(dir, 0, founding).catch((error) => error);
+    const outcome = await storedConfiguration(dir, 0, bootstrap).catch((error) => error);
     restore(dir, files);
     expect(outcome).toMatchObject({ code: 'CORRUPT', message: expect.stringContaining('34') });
   });
 
-  test('with any file cut at any length, or missing', async () => {
+  test('with any file missing or truncated to any length', async () => {
     for (const [path, content] of files) {
       for (let length = 0; length < content.length; length += STRIDE) {
         writeFileSync(path, content.subarray(0, length));

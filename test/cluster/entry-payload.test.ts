@@ -1,14 +1,14 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { RequestWriter, timeOf } from '../../src/cluster/entry-payload.js';
-import { decodeOutcomes } from '../../src/cluster/spread/worker/guest-frames.js';
-import { encodePayload, encodeRun } from '../support/payloads.js';
+import { decodeOutcomes } from '../../src/cluster/partial/worker/non-host-frames.js';
+import { encodeBatch, encodePayload } from '../support/payloads.js';
 
 const resp = (argv: (string | Buffer)[]): string =>
   `*${argv.length}\r\n${argv.map((w) => `$${Buffer.byteLength(w)}\r\n${w.toString()}\r\n`).join('')}`;
 
 describe('requests on their way to the log', () => {
-  it('are RESP arrays that follow their length', () => {
+  it('are length-prefixed RESP arrays', () => {
     const writer = new RequestWriter();
     writer.write(['SET', 'ключ', 'v', 12, 34n, Buffer.from([1, 2])]);
     const taken = Buffer.from(writer.take());
@@ -16,7 +16,7 @@ describe('requests on their way to the log', () => {
     expect(taken.subarray(4).toString()).toBe(resp(['SET', 'ключ', 'v', '12', '34', Buffer.from([1, 2])]));
   });
 
-  it('keep any words apart', () => {
+  it('preserve the boundaries between arbitrary arguments', () => {
     fc.assert(
       fc.property(fc.array(fc.array(fc.string({ unit: 'grapheme' }), { minLength: 1 })), (requests) => {
         const writer = new RequestWriter();
@@ -34,7 +34,7 @@ describe('requests on their way to the log', () => {
     );
   });
 
-  it('stand between MULTI and EXEC where they are one', () => {
+  it('are wrapped in MULTI and EXEC when they form a transaction', () => {
     const writer = new RequestWriter();
     writer.writeTransaction([
       ['INCR', 'a'],
@@ -47,7 +47,7 @@ describe('requests on their way to the log', () => {
 
   it('carry stamps and numbers beyond 32 bits', () => {
     const session = 0xabcd_1234_5678;
-    const run = encodeRun({ session, firstSeq: 5_000_000_000, lowestUnacked: 4_999_999_999, count: 0 }, []);
+    const run = encodeBatch({ session, firstSeq: 5_000_000_000, lowestUnacked: 4_999_999_999, count: 0 }, []);
     expect(run.readBigUInt64LE(0)).toBe(BigInt(session));
     expect(run.readBigUInt64LE(8)).toBe(5_000_000_000n);
     expect(run.readBigUInt64LE(16)).toBe(4_999_999_999n);
@@ -58,7 +58,7 @@ describe('requests on their way to the log', () => {
 });
 
 describe('outcomes', () => {
-  it('are read one after the other', () => {
+  it('are decoded in sequence', () => {
     const bytes = Buffer.alloc(13 + 3 + 13);
     bytes.writeBigUInt64LE(7n, 1);
     bytes.writeUInt32LE(3, 9);

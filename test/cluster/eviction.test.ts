@@ -1,4 +1,4 @@
-/** Peers with a limit of memory: what a leader evicts, all lose. */
+/** Peers with a memory limit: a key that the leader evicts is removed on every peer. */
 import type { Store } from 'holdfast';
 import { expect, test } from 'vitest';
 import { TestCluster } from '../support/cluster.js';
@@ -53,7 +53,7 @@ test('refuse the same writes when nothing may be evicted', { timeout: 60_000 }, 
   await equalDigests(cluster);
 });
 
-test('keep one limit over several shards', { timeout: 60_000 }, async () => {
+test('enforce one limit across several shards', { timeout: 60_000 }, async () => {
   await using cluster = await TestCluster.open({
     shards: 3,
     maxMemory: 3 * MIB,

@@ -8,7 +8,7 @@ const START = 1_700_000_000_000;
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
 
-/** The native clock of a peer on a host of its own. */
+/** The native clock of a peer on a driver of its own. */
 const open = async (wallMs = START) => {
   const peer = await TestPeer.follower();
   const { clock, log } = peer;
@@ -28,7 +28,7 @@ const restart = async (from: GroupClock, outageMs: number, isSameBoot = false) =
   return opened;
 };
 
-describe('a group clock in operation', () => {
+describe('a running group clock', () => {
   it('starts with the wall clock and follows the lease clock', async () => {
     const { clock, group } = await open();
     expect(group.read()).toMatchObject({ groupMs: START, wallMs: START, addedMs: 0 });
@@ -36,7 +36,7 @@ describe('a group clock in operation', () => {
     expect(group.read()).toMatchObject({ groupMs: START + 250, wallMs: START + 250 });
   });
 
-  it('approaches a wall clock that was set by 0.5 % of the elapsed time, and never falls', async () => {
+  it('slews towards a stepped wall clock by 0.5 % of elapsed time, and never runs backwards', async () => {
     const { clock, group } = await open();
     group.read();
     clock.pass(10_000);
@@ -48,7 +48,7 @@ describe('a group clock in operation', () => {
     expect(group.read().groupMs).toBe(START + 20_000);
   });
 
-  it('keeps the fractions of frequent reads', async () => {
+  it('loses no fractional time when it is read frequently', async () => {
     const { clock, group } = await open();
     for (let i = 0; i < 1_000; i++) {
       group.read();
@@ -57,7 +57,7 @@ describe('a group clock in operation', () => {
     expect(group.read().groupMs).toBe(START + 1_500);
   });
 
-  it('writes the difference of the clocks in steps, so that expiry times read as they were set', async () => {
+  it('logs the clock offset in steps, so that expiry times read back as they were set', async () => {
     const { clock, group } = await open();
     const differences = [];
     for (const stepMs of [0, 15, 500, 200, -200, 3_000]) {
@@ -68,7 +68,7 @@ describe('a group clock in operation', () => {
     expect(differences).toEqual([0, 0, 0, 1_000, 1_000, 4_000]);
   });
 
-  it('writes equal times again when the difference has gone', async () => {
+  it('logs equal times again once the offset is gone', async () => {
     const { clock, group } = await open();
     group.read();
     clock.wallMs += 2_000;
@@ -88,7 +88,7 @@ describe('a group clock in operation', () => {
 });
 
 describe('a group clock at a failover (TD2)', () => {
-  it('continues from the newest entry or heartbeat, whatever the wall clock of the new leader', async () => {
+  it("continues from the newest entry or heartbeat, regardless of the new leader's wall clock", async () => {
     const first = await open();
     const second = await open(START + HOUR);
     second.group.observe(first.group.read());
@@ -101,7 +101,7 @@ describe('a group clock at a failover (TD2)', () => {
     expect(addedMs).toBe(0);
   });
 
-  it('keeps the difference of the clocks if the new leader has heard the old one late', async () => {
+  it('keeps the clock offset if messages from the old leader arrived late', async () => {
     const first = await open();
     const second = await open();
     const time = first.group.read();
@@ -131,7 +131,7 @@ describe('a group clock at a failover (TD2)', () => {
     expect(second.group.read()).toMatchObject({ groupMs: START + 2 * MINUTE, addedMs: 0 });
   });
 
-  it('never runs backwards from its stored time, and sessions do not age by the difference (X4)', async () => {
+  it('never falls behind its stored time, and does not age sessions by the difference (X4)', async () => {
     const leader = await open();
     const ahead = await open(START + HOUR);
     const { group } = await restart(ahead.group, 0);
@@ -186,7 +186,7 @@ describe('a group clock after a boot with a wrong wall clock (TD9)', () => {
     expect(second.group.read()).toMatchObject({ groupMs: START + 10 * HOUR, addedMs: 10 * HOUR });
   });
 
-  it('adds an outage at once if only the process was restarted', async () => {
+  it('adds an outage immediately if only the process restarted', async () => {
     const { clock, group } = await open();
     clock.isAccepted = false;
     const second = await restart(group, 3_000, true);
@@ -194,7 +194,7 @@ describe('a group clock after a boot with a wrong wall clock (TD9)', () => {
     expect(second.group.read()).toMatchObject({ groupMs: START + 3_000, addedMs: 3_000 });
   });
 
-  it('does not take a correction of the wall clock for an outage of more than the uptime', async () => {
+  it('does not mistake a wall clock correction for an outage longer than the uptime', async () => {
     const { clock, group } = await open();
     clock.isAccepted = false;
     const second = await restart(group, 10 * HOUR, true);
@@ -210,7 +210,7 @@ describe('a group clock after a boot with a wrong wall clock (TD9)', () => {
 });
 
 describe('an idle leader', () => {
-  it('appends an entry when a key is due, when the wall clock was set, and when an outage was added', async () => {
+  it('appends an entry when a key expires, the wall clock is stepped, or an outage is added', async () => {
     const peer = await new TestPeer({ voters: 1 }).begin();
     const { clock, log } = peer;
     const entriesWithin = (ms: number): number => {
@@ -220,7 +220,7 @@ describe('an idle leader', () => {
     };
     clock.isAccepted = false;
     log.native.recoverClock(clock.now(), timeAt(clock.wallMs - HOUR), false);
-    peer.host.campaign();
+    peer.driver.campaign();
     expect(entriesWithin(500)).toBe(0);
     await peer.submit(['SET', 'k', 'v', 'PX', 1_000]);
     expect([990, 11, 500].map(entriesWithin)).toEqual([0, 1, 0]);

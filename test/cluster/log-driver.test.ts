@@ -4,24 +4,24 @@ import { processClock } from '../../src/cluster/clock.js';
 import { LogDriver } from '../../src/cluster/worker/log-driver.js';
 import { native } from '../../src/native/addon.js';
 
-test('busy logs end their turn, and delay the work after the requests only briefly', () => {
+test('busy logs yield, and only briefly delay the work that follows the requests', () => {
   let nowMs = 0;
   const turns: (() => void)[] = [];
   const advance = () => {
     nowMs += 1;
     return Number.NEGATIVE_INFINITY;
   };
-  const driver = new LogDriver({
+  const logDriver = new LogDriver({
     logs: Object.defineProperty(native.logsOpen(undefined, false), 'advance', { value: advance }),
     clock: { ...processClock, now: () => nowMs, defer: (work) => void turns.push(work) },
     network: { isUp: () => true, hasCapacity: () => true, sendFrames: () => true },
     alarm: { set: () => {}, changed: () => {} },
-    host: () => undefined,
+    driver: () => undefined,
     fail: (error) => expect.fail(String(error)),
   });
   const ranAtMs: number[] = [];
-  driver.start();
-  driver.afterRequests(() => ranAtMs.push(nowMs));
+  logDriver.start();
+  logDriver.afterRequests(() => ranAtMs.push(nowMs));
   turns.shift()?.();
   expect([nowMs, ranAtMs]).toEqual([10, []]);
   for (let turn = 1; turn < 10; turn++) turns.shift()?.();

@@ -2,14 +2,14 @@ import { describe, expect, it, vi } from 'vitest';
 import type { Clock } from '../../src/cluster/clock.js';
 import { LeaderReports } from '../../src/cluster/leader-reports.js';
 import { MemberChanges, type MemberChangesDeps } from '../../src/cluster/members/member-changes.js';
-import { SpreadMembers } from '../../src/cluster/spread/worker/spread-members.js';
+import { PartialModeMembers } from '../../src/cluster/partial/worker/partial-members.js';
 import type { ConnectedPeer, Network } from '../../src/cluster/transport.js';
 import { revisionOf, votersOf } from '../../src/raft/configuration.js';
 import type { MemberId } from '../../src/raft/types.js';
 import { Cluster } from '../raft/cluster.js';
 
 /** Elects peer 1, which is connected to the processes in `up`. `run` passes two seconds. */
-function lead(cluster: Cluster, up: readonly MemberId[], shard = 0, isSpread = false) {
+function lead(cluster: Cluster, up: readonly MemberId[], shard = 0, isPartialMode = false) {
   for (const id of cluster.ids) if (id !== 1 && !up.includes(id)) cluster.crash(id);
   cluster.elect(1);
   const memberOf = (id: MemberId) => ({ id, name: `p${id}`, address: '' });
@@ -17,7 +17,7 @@ function lead(cluster: Cluster, up: readonly MemberId[], shard = 0, isSpread = f
     return {
       ...memberOf(id),
       runId: 'run',
-      role: 'member',
+      peerKind: 'member',
       newest: 1,
     };
   };
@@ -31,7 +31,7 @@ function lead(cluster: Cluster, up: readonly MemberId[], shard = 0, isSpread = f
     replaceAfterMs: 1_000,
     network: network as Partial<Network> as Network,
     clock: { now: () => cluster.now } as Clock,
-    host: {
+    driver: {
       leads: true,
       ready: false,
       raft: cluster.raft(1),
@@ -40,8 +40,12 @@ function lead(cluster: Cluster, up: readonly MemberId[], shard = 0, isSpread = f
       transfer: (to = 0) => cluster.do(1, (raft) => raft.transfer(cluster.now, to)),
     },
   };
-  const changes = isSpread
-    ? new SpreadMembers({ ...deps, reports: new LeaderReports(deps.clock), machine: { memory: () => null } })
+  const changes = isPartialMode
+    ? new PartialModeMembers({
+        ...deps,
+        reports: new LeaderReports(deps.clock),
+        machine: { memory: () => null },
+      })
     : new MemberChanges(deps);
   const run = () => {
     for (let i = 0; i < 40; i++) {
@@ -53,12 +57,12 @@ function lead(cluster: Cluster, up: readonly MemberId[], shard = 0, isSpread = f
   return { changes, run, connected, network };
 }
 
-it('a spare replaces one of two members that are away (C8)', () => {
+it('a spare replaces one of two members that are down (C8)', () => {
   const { run } = lead(new Cluster({ peers: 5, replicas: 1 }), [4, 5, 6]);
   expect(run()).toEqual([1, 6, 3, 4, 5]);
 });
 
-it('adding a voter is complete only when its new process has the vote', () => {
+it('adding a voter completes only once its new process can vote', () => {
   const { changes, run, connected } = lead(new Cluster({ replicas: 1 }), [2, 4]);
   connected.set(4, { ...(connected.get(4) ?? expect.fail('not connected')), name: 'p3' });
   expect(changes.request({ action: 'add', name: 'p3' })).toEqual({
@@ -71,7 +75,7 @@ it('adding a voter is complete only when its new process has the vote', () => {
 });
 
 describe('a departure (C12)', () => {
-  it('shares its entry with all others that have waited for the same change', () => {
+  it('is batched into one entry with the others that waited for the same change', () => {
     const cluster = new Cluster({ replicas: 3 });
     const { changes, run } = lead(cluster, [2, 3, 4, 5, 6]);
     const revision = () => revisionOf(cluster.raft(1).members.configuration);
@@ -93,7 +97,7 @@ describe('a departure (C12)', () => {
     expect(cluster.raft(1).members.configuration.departures).toMatchObject([{ id: 4 }]);
   });
 
-  it('of two voters with directories waits for a successor that still copies the data', () => {
+  it('of two voters with directories waits for a successor that is still catching up', () => {
     const cluster = new Cluster();
     const { changes, run, connected } = lead(cluster, [2, 3]);
     connected.set(4, { ...(connected.get(2) ?? expect.fail('not connected')), id: 4 });
@@ -107,7 +111,7 @@ describe('a departure (C12)', () => {
     expect([leave(2), leave(3)]).toEqual([waits, waits]);
   });
 
-  it('of a voter that the majority can spare waits for its own successor, also before the leader knows it', () => {
+  it('of a dispensable voter waits for its own successor, even one that the leader has not seen yet', () => {
     const { changes, run, connected } = lead(new Cluster(), [2, 3]);
     const leave = () =>
       changes.request({ action: 'leave', id: 2, runId: 'run', isDurable: true, connected: [1, 3, 4] });
@@ -118,7 +122,7 @@ describe('a departure (C12)', () => {
     expect(leave()).toMatchObject({ reason: 'the new process of p2 is copying the data' });
   });
 
-  it('of a needed voter waits until the leader knows each process that could be its successor', () => {
+  it('of an essential voter waits until the leader knows every possible successor', () => {
     const { changes, run } = lead(new Cluster({ peers: 2 }), [2]);
     const leave = (connected: MemberId[]) =>
       changes.request({ action: 'leave', id: 2, runId: 'run', isDurable: true, connected });
@@ -137,7 +141,7 @@ describe('a departure (C12)', () => {
     [['p1', 'p2', 'p3'], true],
     [['p3'], true],
   ])(
-    'with spread data waits for the successors of others unless each row can spare it: %j',
+    'under partial replication waits for other successors unless every row can spare it: %j',
     (row, isSpared) => {
       const cluster = new Cluster({ peers: 5 });
       const { changes, run, connected } = lead(cluster, [2, 3, 4], 0, true);
@@ -153,7 +157,7 @@ describe('a departure (C12)', () => {
     },
   );
 
-  it('is followed by a shard that the successor still copies, but an older decision is not', () => {
+  it('applies to a shard that the successor is still copying, unlike an older decision', () => {
     const cluster = new Cluster({ peers: 2 });
     const { run, network } = lead(cluster, [2], 1);
     const before = cluster.raft(1).members.configuration;

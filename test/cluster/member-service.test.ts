@@ -19,7 +19,7 @@ const REPORT: ShardReport = {
 /** Returns what process 2 knows, if the processes 1 and 3 report these connections. */
 function meshOf(ofFirst: readonly number[], ofThird: readonly number[]): Mesh {
   const peerOf = (id: number, links: readonly number[]) =>
-    [id, { id, role: 'member', links: links.map((other) => ({ id: other })) }] as const;
+    [id, { id, peerKind: 'member', links: links.map((other) => ({ id: other })) }] as const;
   const connected = new Map([peerOf(1, ofFirst), peerOf(3, ofThird)]);
   return new Mesh({ self: 2, connected, sharesCluster: () => true });
 }
@@ -33,7 +33,7 @@ function serviceOf(up: readonly string[], deps: Partial<MemberServiceDeps> = {})
       address: `${name}:1`,
       isMember: true,
       hasVote: true,
-      up: up.includes(name),
+      isConnected: up.includes(name),
       error: undefined,
     };
   });
@@ -63,26 +63,29 @@ function networkTo(receive: (body: Buffer) => void): MemberServiceDeps['network'
 }
 
 describe('whether a peer may stop', () => {
-  it('is true while all members are connected and current', async () => {
+  it('is true while all members are connected and caught up', async () => {
     expect(await serviceOf(['a', 'b', 'c']).request({ action: 'stop', name: 'b' })).toEqual({ done: true });
   });
 
-  it('is false at once when another member disconnects, before a leader reports it', async () => {
+  it('turns false as soon as another member disconnects, before a leader reports it', async () => {
     const reply = await serviceOf(['b', 'c']).request({ action: 'stop', name: 'b' });
     expect(reply).toEqual({ done: false, reason: 'a must be connected and catch up with shard 0 first' });
   });
 
-  it.each([[[2]], [[2, 3]]])('is false unless the other two report their connection: %j', async (links) => {
-    const service = serviceOf(['a', 'b', 'c'], { mesh: meshOf(links, [2]) });
-    expect(await service.request({ action: 'stop', name: 'b' })).toEqual({
-      done: false,
-      reason: 'the voters a, c are not connected to each other',
-    });
-    // The console also asks for other peers. Without a, the connected b and c remain.
-    expect(await service.request({ action: 'stop', name: 'a' })).toEqual({ done: true });
-  });
+  it.each([[[2]], [[2, 3]]])(
+    'is false unless the other two report that they are connected: %j',
+    async (links) => {
+      const service = serviceOf(['a', 'b', 'c'], { mesh: meshOf(links, [2]) });
+      expect(await service.request({ action: 'stop', name: 'b' })).toEqual({
+        done: false,
+        reason: 'the voters a, c are not connected to each other',
+      });
+      // The console also asks for other peers. Without a, the connected b and c remain.
+      expect(await service.request({ action: 'stop', name: 'a' })).toEqual({ done: true });
+    },
+  );
 
-  it('is true for only one of two peers that reserve their stop, until it is gone or its time is up', async () => {
+  it('is true for only one of two peers that reserve a stop, until it exits or its reservation expires', async () => {
     let nowMs = 0;
     const leader: MemberService = serviceOf(['a', 'b', 'c'], {
       clock: { ...processClock, now: () => nowMs },
@@ -112,17 +115,17 @@ describe('whether a peer may stop', () => {
     const service = serviceOf(['a', 'b', 'c']);
     service.reports.add([{ ...REPORT, ...votersStatus(cluster.raft(1)) }]);
     const reply = await service.request({ action: 'stop', name: 'b' });
-    expect(reply).toEqual({ done: false, reason: 'shard 0 is still changing its members' });
+    expect(reply).toEqual({ done: false, reason: 'shard 0 has a membership change in progress' });
   });
 
-  it('is false on a starting process that only knows the ids of the founders', async () => {
+  it("is false on a starting process that knows only the initial members' ids", async () => {
     const service = serviceOf([]);
     service.reports.add([{ ...REPORT, voters: [4, 5, 6], current: [4, 6] }]);
     expect(await service.request({ action: 'stop', name: 'c' })).toMatchObject({ done: false });
   });
 });
 
-it('a request waits longer after the reply of the leader was late', async () => {
+it('a request waits longer after a late reply from the leader', async () => {
   let onReply = () => {};
   const send = (_to: number, _connection: string, frame: Uint8Array) => {
     const { id } = JSON.parse(Buffer.from(frame).toString('utf8', frameHeaderBytes));
@@ -146,7 +149,7 @@ it('a request waits longer after the reply of the leader was late', async () => 
   expect([await isDone(), await isDone()]).toEqual([false, true]);
 });
 
-it('a change is complete when this process and all shards have the revision of the leader', async () => {
+it("a change completes when this process and all shards reach the leader's revision", async () => {
   const network = { send: () => true, connected: new Map(), members: configurationOf([1, 2, 3]) };
   const service = serviceOf(['a', 'b', 'c'], { network, change: () => ({ done: true, revision: 1 }) });
   const isDone = async () => (await service.request({ action: 'remove', name: 'c' })).done;

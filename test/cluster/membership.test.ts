@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { foundingOf, recoveredFounding } from '../../src/cluster/members/founding.js';
+import { bootstrapOf, recoveredBootstrap } from '../../src/cluster/members/bootstrap.js';
 import { Membership, type MembershipDeps } from '../../src/cluster/members/membership.js';
-import { continuedFounding } from '../../src/cluster/spread/founding.js';
-import { SpreadMembership } from '../../src/cluster/spread/spread-membership.js';
-import type { FoundingRecord } from '../../src/disk/identity.js';
-import type { Hello, PeerRole } from '../../src/net/handshake.js';
+import { continuedBootstrap } from '../../src/cluster/partial/bootstrap.js';
+import { PartialModeMembership } from '../../src/cluster/partial/partial-membership.js';
+import type { BootstrapRecord } from '../../src/disk/identity.js';
+import type { Hello, PeerKind } from '../../src/net/handshake.js';
 import { memberIdOf } from '../../src/raft/configuration.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import type { MemberId } from '../../src/raft/types.js';
@@ -16,16 +16,16 @@ const IDS = MEMBERS.map(({ id }) => id);
 
 interface Peer {
   membership: Membership;
-  stored: FoundingRecord[];
-  founded: FoundingRecord[];
-  sent: [MemberId, FoundingRecord][];
+  stored: BootstrapRecord[];
+  bootstrapped: BootstrapRecord[];
+  sent: [MemberId, BootstrapRecord][];
   /** The codes with which the process was ended. */
   failures: string[];
 }
 
 interface PeerOptions {
-  readonly founding?: FoundingRecord | undefined;
-  readonly role?: PeerRole;
+  readonly bootstrap?: BootstrapRecord | undefined;
+  readonly peerKind?: PeerKind;
   readonly lostData?: boolean;
   readonly servedMs?: number;
   readonly isServing?: () => boolean;
@@ -36,16 +36,16 @@ interface PeerOptions {
 }
 
 const peer = (name: string, incarnation: string, options: PeerOptions = {}): Peer => {
-  const { founding, role = 'member', lostData = false, servedMs = 0, isServing = () => true } = options;
+  const { bootstrap, peerKind = 'member', lostData = false, servedMs = 0, isServing = () => true } = options;
   const self = PEERS.find((other) => other.name === name) ?? { name, address: '' };
-  const stored: FoundingRecord[] = [];
-  const founded: FoundingRecord[] = [];
+  const stored: BootstrapRecord[] = [];
+  const bootstrapped: BootstrapRecord[] = [];
   const sent: Peer['sent'] = [];
   const failures: string[] = [];
   const limits = { listMaxListpackSize: -2 };
   const deps: MembershipDeps = {
     self: () => self,
-    role,
+    peerKind,
     lostData,
     isServing,
     isDurable: false,
@@ -58,147 +58,152 @@ const peer = (name: string, incarnation: string, options: PeerOptions = {}): Pee
     shards: 1,
     peersDigest: 'p',
     limits,
-    founding,
-    members: () => (founding ?? stored[0])?.members ?? [],
+    bootstrap,
+    members: () => (bootstrap ?? stored[0])?.members ?? [],
     versions: { oldest: 2, newest: 4 },
     fail: (error) => failures.push(error.code),
     disconnect: (id) => membership.down(id),
-    found: (members, version) => foundingOf(members, { shards: 1, timers: TIMERS, limits, version }),
+    newBootstrap: (members, version) => bootstrapOf(members, { shards: 1, timers: TIMERS, limits, version }),
     store: (record) => stored.push(record),
     update: (record) => stored.push(record),
     send: (to, record) => {
-      expect([...stored, founding]).toContain(record);
+      expect([...stored, bootstrap]).toContain(record);
       sent.push([to, record]);
     },
-    founded: (record) => {
+    bootstrapped: (record) => {
       expect(stored).toContain(record);
-      founded.push(record);
+      bootstrapped.push(record);
     },
   };
   const { generations = () => [0, 0], now = () => 0 } = options;
   const membership: Membership =
-    founding?.copies === undefined
+    bootstrap?.copies === undefined
       ? new Membership(deps)
-      : new SpreadMembership({ ...deps, storeContinued: (record) => stored.push(record), generations, now });
+      : new PartialModeMembership({
+          ...deps,
+          storeContinued: (record) => stored.push(record),
+          generations,
+          now,
+        });
   membership.start();
-  return { membership, stored, founded, sent, failures };
+  return { membership, stored, bootstrapped, sent, failures };
 };
 
 const hello = (of: Peer, change: Partial<Hello> = {}): Hello => ({ ...of.membership.hello(), ...change });
 
-const foundedRecord = (): FoundingRecord => {
+const bootstrappedRecord = (): BootstrapRecord => {
   const [a, b, c] = [peer('a', hex('1')), peer('b', hex('2')), peer('c', hex('3'))];
   a.membership.up(hello(b));
   a.membership.up(hello(c));
-  a.membership.found(IDS);
-  return a.founded[0] ?? expect.fail('not founded');
+  a.membership.bootstrapCluster(IDS);
+  return a.bootstrapped[0] ?? expect.fail('not bootstrapped');
 };
 
-describe('founding a cluster', () => {
-  it('gives each founder a vote, and sends it the record', () => {
+describe('bootstrapping a cluster', () => {
+  it('makes each initial member a voter, and sends it the bootstrap record', () => {
     const [a, b, c] = [peer('a', hex('1')), peer('b', hex('2')), peer('c', hex('3'))];
     for (const other of [b, c]) a.membership.up(hello(other));
-    a.membership.found(IDS);
+    a.membership.bootstrapCluster(IDS);
     expect(a.sent.map(([to]) => to)).toEqual(IDS.slice(1));
-    expect(a.founded.map(({ members }) => members)).toEqual([MEMBERS]);
-    expect(a.membership.mayFound).toBe(false);
+    expect(a.bootstrapped.map(({ members }) => members)).toEqual([MEMBERS]);
+    expect(a.membership.mayBootstrap).toBe(false);
   });
 
-  it('does not happen while a voter of a cluster is connected (TC2)', () => {
-    const founding = foundedRecord();
-    const [a, b] = [peer('a', hex('f')), peer('b', hex('2'), { founding })];
-    expect(a.membership.mayFound).toBe(true);
+  it('does not happen while a voter from an existing cluster is connected (TC2)', () => {
+    const bootstrap = bootstrappedRecord();
+    const [a, b] = [peer('a', hex('f')), peer('b', hex('2'), { bootstrap })];
+    expect(a.membership.mayBootstrap).toBe(true);
     a.membership.up(hello(b));
-    expect(a.membership.mayFound).toBe(false);
+    expect(a.membership.mayBootstrap).toBe(false);
     b.membership.up(hello(a));
-    expect(b.sent).toEqual([[memberIdOf(hex('f')), founding]]);
+    expect(b.sent).toEqual([[memberIdOf(hex('f')), bootstrap]]);
   });
 
   it('needs members that have not lost their data', () => {
-    expect(peer('a', hex('1'), { lostData: true }).membership.mayFound).toBe(false);
+    expect(peer('a', hex('1'), { lostData: true }).membership.mayBootstrap).toBe(false);
   });
 
   it('is not prevented by a replica of an earlier cluster (C15)', () => {
     const a = peer('a', hex('1'));
-    a.membership.up(hello(peer('x', hex('4'), { role: 'replica', founding: foundedRecord() })));
-    expect(a.membership.mayFound).toBe(true);
-    a.membership.found(IDS);
+    a.membership.up(hello(peer('x', hex('4'), { peerKind: 'replica', bootstrap: bootstrappedRecord() })));
+    expect(a.membership.mayBootstrap).toBe(true);
+    a.membership.bootstrapCluster(IDS);
     expect(a.membership.helloOf(memberIdOf(hex('4')))).toBeUndefined();
   });
 
-  it('refuses a second empty process of a name', () => {
+  it('refuses a second empty process with the same name', () => {
     const b = peer('b', hex('2'));
     b.membership.up(hello(peer('a', hex('1'))));
-    expect(b.membership.checkPeer(hello(peer('a', hex('f'))))?.message).toContain('runs twice');
+    expect(b.membership.checkPeer(hello(peer('a', hex('f'))))?.message).toContain('is running twice');
   });
 
-  it('needs equal lists of peers', () => {
+  it('requires identical peer lists', () => {
     const [a, b] = [peer('a', hex('1')), peer('b', hex('2'))];
     expect(a.membership.checkPeer(hello(b, { peersDigest: 'x' }))?.message).toContain('list of peers');
-    const founding = foundedRecord();
-    const old = peer('a', hex('1'), { founding });
+    const bootstrap = bootstrappedRecord();
+    const old = peer('a', hex('1'), { bootstrap });
     expect(old.membership.checkPeer(hello(b, { peersDigest: 'x' }))).toBeUndefined();
   });
 });
 
 describe('joining a cluster', () => {
   it('is open to every process without a cluster (C4, C9)', () => {
-    const founding = foundedRecord();
-    const b = peer('b', hex('2'), { founding });
-    for (const joining of [peer('c', hex('f')), peer('x', hex('e'), { role: 'replica' })]) {
+    const bootstrap = bootstrappedRecord();
+    const b = peer('b', hex('2'), { bootstrap });
+    for (const joining of [peer('c', hex('f')), peer('x', hex('e'), { peerKind: 'replica' })]) {
       expect(b.membership.checkPeer(hello(joining))).toBeUndefined();
       b.membership.up(hello(joining));
       joining.membership.up(hello(b));
-      joining.membership.received(memberIdOf(hex('2')), founding);
+      joining.membership.received(memberIdOf(hex('2')), bootstrap);
       joining.membership.join();
-      expect(joining.founded).toEqual([founding]);
+      expect(joining.bootstrapped).toEqual([bootstrap]);
     }
   });
 
-  it.each([true, false])('has to wait until the cluster works (C15), with lostData: %s', (lostData) => {
-    const founding = foundedRecord();
+  it.each([true, false])('waits until the cluster is available (C15), with lostData: %s', (lostData) => {
+    const bootstrap = bootstrappedRecord();
     let serving = false;
-    const b = peer('b', hex('2'), { founding, isServing: () => serving });
+    const b = peer('b', hex('2'), { bootstrap, isServing: () => serving });
     b.membership.up(hello(peer('a', hex('f'), { lostData })));
     b.membership.admit();
     expect(b.sent).toEqual([]);
     serving = true;
     b.membership.admit();
     b.membership.admit();
-    expect(b.sent).toEqual([[memberIdOf(hex('f')), founding]]);
+    expect(b.sent).toEqual([[memberIdOf(hex('f')), bootstrap]]);
   });
 
   it('is refused to a member of another cluster', () => {
-    const founding = foundedRecord();
-    const other = peer('c', hex('3'), { founding: { ...founding, clusterId: hex('d') } });
+    const bootstrap = bootstrappedRecord();
+    const other = peer('c', hex('3'), { bootstrap: { ...bootstrap, clusterId: hex('d') } });
     const [b, id] = [peer('b', hex('2')), memberIdOf(hex('2'))];
     other.membership.up(hello(b));
     expect(other.membership.sharesCluster(id)).toBe(false);
-    other.membership.received(id, founding);
+    other.membership.received(id, bootstrap);
     other.membership.join();
     expect(other.membership.helloOf(id)).toBeUndefined();
     expect(other.stored).toEqual([]);
   });
 
-  it('is refused to a new founder while a voter of an existing cluster is connected', () => {
-    const founding = foundedRecord();
+  it('is refused to a new initial member while a voter from an existing cluster is connected', () => {
+    const bootstrap = bootstrappedRecord();
     const b = peer('b', hex('e'));
-    b.membership.up(hello(peer('a', hex('1'), { founding })));
+    b.membership.up(hello(peer('a', hex('1'), { bootstrap })));
     b.membership.up(hello(peer('c', hex('f'))));
-    b.membership.received(memberIdOf(hex('f')), { ...founding, clusterId: hex('d') });
+    b.membership.received(memberIdOf(hex('f')), { ...bootstrap, clusterId: hex('d') });
     b.membership.join();
     expect(b.stored).toEqual([]);
   });
 });
 
-describe('of two processes with copies of one directory (I6)', () => {
-  const founding = foundedRecord();
-  const copy = (served: number, isServing: boolean, record = founding) => {
-    const process = peer('a', hex('1'), { founding: record, isServing: () => isServing });
+describe('when two processes have copies of one directory (I6)', () => {
+  const bootstrap = bootstrappedRecord();
+  const copy = (served: number, isServing: boolean, record = bootstrap) => {
+    const process = peer('a', hex('1'), { bootstrap: record, isServing: () => isServing });
     return hello(process, { runId: hex('8'), served: { forMs: served, sinceMs: 1e9 - served } });
   };
-  const original = (isServing: boolean, record = founding) =>
-    peer('a', hex('1'), { founding: record, isServing: () => isServing, servedMs: 60_000 });
+  const original = (isServing: boolean, record = bootstrap) =>
+    peer('a', hex('1'), { bootstrap: record, isServing: () => isServing, servedMs: 60_000 });
 
   it.each([
     [true, 30_000, true, []],
@@ -218,13 +223,13 @@ describe('of two processes with copies of one directory (I6)', () => {
   );
 
   it('the recovered one continues, although the other one has served longer', () => {
-    const recovered = original(true, recoveredFounding(founding, MEMBERS.slice(0, 1)));
+    const recovered = original(true, recoveredBootstrap(bootstrap, MEMBERS.slice(0, 1)));
     recovered.membership.checkPeer(copy(90_000, true));
     expect(recovered.failures).toEqual([]);
   });
 
-  it('a hello from before the history id is accepted only from the run that has chosen the id', () => {
-    const { historyId: _, ...single } = { ...founding, members: MEMBERS.slice(0, 1) };
+  it('a hello that predates the history id is accepted only from the run that chose the id', () => {
+    const { historyId: _, ...single } = { ...bootstrap, members: MEMBERS.slice(0, 1) };
     const [a, b] = [original(true, single), peer('b', hex('2'))];
     const early = hello(a);
     b.membership.up(early);
@@ -236,7 +241,7 @@ describe('of two processes with copies of one directory (I6)', () => {
   });
 
   it('a third process refuses the second one, and one with another name (TR18)', () => {
-    const b = peer('b', hex('2'), { founding });
+    const b = peer('b', hex('2'), { bootstrap });
     expect(b.membership.checkPeer({ ...copy(0, true), name: 'd' })?.message).toContain('is a copy');
     b.membership.up(hello(original(true)));
     expect(b.membership.checkPeer(copy(0, true))?.message).toContain('is still connected');
@@ -245,12 +250,12 @@ describe('of two processes with copies of one directory (I6)', () => {
   });
 });
 
-describe('of two clusters that meet (C16)', () => {
-  const older = { ...foundedRecord(), foundedAtMs: 1 };
-  const spread = { ...older, copies: 2 };
-  const younger = { ...older, clusterId: hex('d'), foundedAtMs: 2 };
-  const continued = (previous: FoundingRecord, id = 1, surveyed = [0, 0]) =>
-    continuedFounding(previous, { id, generation: (previous.recovery?.generation ?? 0) + 30, surveyed });
+describe('when two clusters meet (C16)', () => {
+  const older = { ...bootstrappedRecord(), bootstrappedAtMs: 1 };
+  const partialMode = { ...older, copies: 2 };
+  const younger = { ...older, clusterId: hex('d'), bootstrappedAtMs: 2 };
+  const continued = (previous: BootstrapRecord, id = 1, surveyed = [0, 0]) =>
+    continuedBootstrap(previous, { id, generation: (previous.recovery?.generation ?? 0) + 30, surveyed });
   /** Returns the failures of a and of b after they have met. */
   const meet = (ofA: PeerOptions, ofB: PeerOptions) => {
     const [a, b] = [peer('a', hex('1'), ofA), peer('b', hex('2'), ofB)];
@@ -259,28 +264,28 @@ describe('of two clusters that meet (C16)', () => {
   };
 
   it('the younger one stops', () => {
-    expect(meet({ founding: younger }, { founding: older })).toEqual([['FOREIGN'], []]);
+    expect(meet({ bootstrap: younger }, { bootstrap: older })).toEqual([['FOREIGN'], []]);
   });
 
-  it('none stops if the older one has no majority, or lists the name at another address', () => {
-    expect(meet({ founding: younger }, { founding: older, isServing: () => false })).toEqual([[], []]);
+  it('neither stops if the older one has no majority, or lists the name at another address', () => {
+    expect(meet({ bootstrap: younger }, { bootstrap: older, isServing: () => false })).toEqual([[], []]);
     const members = older.members.map((member) =>
       member.name === 'a' ? { ...member, address: 'x:1' } : member,
     );
-    expect(meet({ founding: younger }, { founding: { ...older, members } })).toEqual([[], []]);
+    expect(meet({ bootstrap: younger }, { bootstrap: { ...older, members } })).toEqual([[], []]);
   });
 
   it('a single store stops, however old, if it only names the members of a working cluster', () => {
     const members = older.members.map((member) => (member.name === 'a' ? member : { ...member, id: 0 }));
-    expect(meet({ founding: { ...older, members } }, { founding: younger })).toEqual([['FOREIGN'], []]);
+    expect(meet({ bootstrap: { ...older, members } }, { bootstrap: younger })).toEqual([['FOREIGN'], []]);
   });
 
-  it('none stops for a single member that has the name and an earlier address of a member of the other', () => {
+  it('neither stops if a lone member has the name and former address of a member of the other', () => {
     const members = older.members.map((member) =>
       member.name === 'a' ? member : { ...member, address: `${member.name}:1` },
     );
     for (const isServing of [() => true, () => false])
-      expect(meet({ founding: { ...younger, members }, isServing }, { founding: older })).toEqual([[], []]);
+      expect(meet({ bootstrap: { ...younger, members }, isServing }, { bootstrap: older })).toEqual([[], []]);
   });
 
   it.each([
@@ -291,8 +296,8 @@ describe('of two clusters that meet (C16)', () => {
     'with discovery, the younger one stops if each lists the other: %s, %s',
     (ofYounger, ofOlder, failures) => {
       const members = older.members.map((member) => ({ ...member, name: `other-${member.name}` }));
-      const a = peer('a', hex('1'), { founding: { ...younger, members }, listsOthers: ofYounger });
-      const b = peer('b', hex('2'), { founding: older, listsOthers: ofOlder });
+      const a = peer('a', hex('1'), { bootstrap: { ...younger, members }, listsOthers: ofYounger });
+      const b = peer('b', hex('2'), { bootstrap: older, listsOthers: ofOlder });
       const refusals = [1, 2].flatMap(() => [
         a.membership.checkPeer(hello(b)),
         b.membership.checkPeer(hello(a)),
@@ -303,71 +308,74 @@ describe('of two clusters that meet (C16)', () => {
     },
   );
 
-  it('one of two recoveries stops', () => {
-    const [first, second] = [1, 2].map(() => recoveredFounding(older, older.members));
-    expect(meet({ founding: first }, { founding: second }).flat()).toEqual(['LOST_STATE']);
+  it('one of two recovered clusters stops', () => {
+    const [first, second] = [1, 2].map(() => recoveredBootstrap(older, older.members));
+    expect(meet({ bootstrap: first }, { bootstrap: second }).flat()).toEqual(['LOST_STATE']);
   });
 
-  it('the one that a recovery has replaced stops', () => {
-    const recovered = recoveredFounding(older, older.members);
-    expect(meet({ founding: recovered }, { founding: older })).toEqual([[], ['LOST_STATE']]);
+  it('the one superseded by a recovery stops', () => {
+    const recovered = recoveredBootstrap(older, older.members);
+    expect(meet({ bootstrap: recovered }, { bootstrap: older })).toEqual([[], ['LOST_STATE']]);
   });
 
   it('the one whose shard 0 was recovered joins with its data (H13)', () => {
-    const founding = continued(spread);
-    const [a, b] = [peer('a', hex('1'), { founding }), peer('b', hex('2'), { founding: spread })];
+    const bootstrap = continued(partialMode);
+    const [a, b] = [peer('a', hex('1'), { bootstrap }), peer('b', hex('2'), { bootstrap: partialMode })];
     const refusals = [a.membership.checkPeer(hello(b)), b.membership.checkPeer(hello(a))];
     expect(refusals).toMatchObject([{ code: 'IO' }, { code: 'IO' }]);
-    expect([a.stored, b.stored, a.failures, b.failures]).toEqual([[], [founding], [], []]);
+    expect([a.stored, b.stored, a.failures, b.failures]).toEqual([[], [bootstrap], [], []]);
     expect(a.membership.checkPeer(hello(b))).toBeUndefined();
   });
 
   it('one of two recoveries of shard 0 with different survivors stops (H13)', () => {
-    const [first, second] = [1, 2].map((id) => continued(spread, id));
-    expect(meet({ founding: first }, { founding: second }).flat()).toEqual(['LOST_STATE']);
+    const [first, second] = [1, 2].map((id) => continued(partialMode, id));
+    expect(meet({ bootstrap: first }, { bootstrap: second }).flat()).toEqual(['LOST_STATE']);
   });
 
   it('a process with a generation that the survivors have not seen stops instead of joining (H13)', () => {
-    const ahead = { founding: spread, generations: () => [0, 1] };
-    expect(meet({ founding: continued(spread) }, ahead)).toEqual([[], ['LOST_STATE']]);
-    expect(meet({ founding: continued(spread, 1, [0, 1]) }, ahead)).toEqual([[], []]);
+    const ahead = { bootstrap: partialMode, generations: () => [0, 1] };
+    expect(meet({ bootstrap: continued(partialMode) }, ahead)).toEqual([[], ['LOST_STATE']]);
+    expect(meet({ bootstrap: continued(partialMode, 1, [0, 1]) }, ahead)).toEqual([[], []]);
   });
 
   it('a process neither joins nor stops before it has read its logs (H13)', () => {
-    const a = peer('a', hex('1'), { founding: continued(spread) });
-    const b = peer('b', hex('2'), { founding: spread, generations: () => undefined });
+    const a = peer('a', hex('1'), { bootstrap: continued(partialMode) });
+    const b = peer('b', hex('2'), { bootstrap: partialMode, generations: () => undefined });
     expect(b.membership.checkPeer(hello(a))).toMatchObject({ code: 'IO' });
     expect([b.stored, b.failures]).toEqual([[], []]);
   });
 
-  it('the one that two recoveries have replaced stops, whatever the ids are', () => {
-    const twice = recoveredFounding(recoveredFounding(older, older.members), older.members);
+  it('the one superseded by two recoveries stops, regardless of the ids', () => {
+    const twice = recoveredBootstrap(recoveredBootstrap(older, older.members), older.members);
     for (const clusterId of [`${'0'.repeat(31)}1`, hex('f')])
-      expect(meet({ founding: { ...twice, clusterId } }, { founding: older })).toEqual([[], ['LOST_STATE']]);
+      expect(meet({ bootstrap: { ...twice, clusterId } }, { bootstrap: older })).toEqual([
+        [],
+        ['LOST_STATE'],
+      ]);
   });
 
-  it('of two with a common ancestor, the one with fewer recoveries stops', () => {
-    const founding = { ...continued(continued(spread)), clusterId: hex('f') };
-    expect(meet({ founding }, { founding: continued(spread, 2) })).toEqual([[], ['LOST_STATE']]);
+  it('the one with fewer recoveries since their common ancestor stops', () => {
+    const bootstrap = { ...continued(continued(partialMode)), clusterId: hex('f') };
+    expect(meet({ bootstrap }, { bootstrap: continued(partialMode, 2) })).toEqual([[], ['LOST_STATE']]);
   });
 
   it('an earlier ancestor joins only if all recoveries since then have kept the logs (H13)', () => {
-    const founding = continued(continued(spread));
-    const b = peer('b', hex('2'), { founding: spread });
-    b.membership.checkPeer(hello(peer('a', hex('1'), { founding })));
-    expect([b.stored, b.failures]).toEqual([[founding], []]);
-    const mixed = continued(recoveredFounding(spread, older.members));
-    expect(meet({ founding: mixed }, { founding: spread })).toEqual([[], ['LOST_STATE']]);
+    const bootstrap = continued(continued(partialMode));
+    const b = peer('b', hex('2'), { bootstrap: partialMode });
+    b.membership.checkPeer(hello(peer('a', hex('1'), { bootstrap })));
+    expect([b.stored, b.failures]).toEqual([[bootstrap], []]);
+    const mixed = continued(recoveredBootstrap(partialMode, older.members));
+    expect(meet({ bootstrap: mixed }, { bootstrap: partialMode })).toEqual([[], ['LOST_STATE']]);
   });
 
   it('a process plans no recovery just after it has lost a connection or joined one (H13)', () => {
     let nowMs = 0;
-    const membership = peer('b', hex('2'), { founding: spread, now: () => nowMs })
-      .membership as SpreadMembership;
-    membership.up(hello(peer('a', hex('1'), { founding: spread })));
+    const membership = peer('b', hex('2'), { bootstrap: partialMode, now: () => nowMs })
+      .membership as PartialModeMembership;
+    membership.up(hello(peer('a', hex('1'), { bootstrap: partialMode })));
     const changes = [
       () => membership.down(memberIdOf(hex('1'))),
-      () => membership.continueAs(continued(spread)),
+      () => membership.continueAs(continued(partialMode)),
     ];
     for (const change of changes) {
       expect(membership.isSettled).toBe(true);
@@ -378,16 +386,16 @@ describe('of two clusters that meet (C16)', () => {
   });
 
   it('a later recovery of all shards admits no data (H13)', () => {
-    const founding = continued(spread);
-    const recovered = recoveredFounding(founding, older.members);
-    expect(meet({ founding: recovered }, { founding })).toEqual([[], ['LOST_STATE']]);
+    const bootstrap = continued(partialMode);
+    const recovered = recoveredBootstrap(bootstrap, older.members);
+    expect(meet({ bootstrap: recovered }, { bootstrap })).toEqual([[], ['LOST_STATE']]);
   });
 });
 
 describe('a process is refused with', () => {
-  const founding = foundedRecord();
-  const a = peer('a', hex('1'), { founding });
-  const b = peer('b', hex('2'), { founding });
+  const bootstrap = bootstrappedRecord();
+  const a = peer('a', hex('1'), { bootstrap });
+  const b = peer('b', hex('2'), { bootstrap });
   // With the same members, one of the two clusters would have to yield (rule C16).
   const stranger = { clusterId: hex('d'), cluster: { ...(hello(b).cluster ?? expect.fail()), members: [] } };
 
@@ -408,11 +416,11 @@ describe('a process is refused with', () => {
   });
 
   it('the name of a member, if it is a replica', () => {
-    const replica = peer('b', hex('e'), { role: 'replica' });
+    const replica = peer('b', hex('e'), { peerKind: 'replica' });
     expect(a.membership.checkPeer(hello(replica))?.message).toContain('name of a member');
   });
 
-  it('another limit, which the message names with both values', () => {
+  it('a different limit, and the message shows both values', () => {
     const refusal = a.membership.checkPeer(hello(b, { limits: { listMaxListpackSize: -1 } }));
     expect(refusal?.message).toContain('has limits.listMaxListpackSize: -1, not -2');
   });

@@ -1,4 +1,4 @@
-/** What a process concludes from the connections that the others report (rules C13, C17 and C18). */
+/** What a process infers from the connections that its peers report (rules C13, C17 and C18). */
 import { describe, expect, it } from 'vitest';
 import { Mesh } from '../../src/cluster/members/mesh.js';
 import { REPORT } from '../../src/cluster/reports/report-shape.js';
@@ -13,11 +13,11 @@ function meshWithout(cut: readonly number[], sharesCluster = () => true): Mesh {
       (other) => other !== id && !cut.includes(10 * id + other) && !cut.includes(10 * other + id),
     );
   const linksOf = (id: number) => neighboursOf(id).map((other) => ({ id: other, host: `10.0.0.${other}` }));
-  const peers = neighboursOf(1).map((id) => [id, { id, role: 'member', links: linksOf(id) }] as const);
+  const peers = neighboursOf(1).map((id) => [id, { id, peerKind: 'member', links: linksOf(id) }] as const);
   return new Mesh({ self: 1, connected: new Map(peers), sharesCluster });
 }
 
-describe('the four voters that remain of five', () => {
+describe('the remaining four of five voters', () => {
   it.each([
     ['one connection is missing', [23], []],
     ['one of them reaches no other', [23, 24, 25], []],
@@ -43,7 +43,7 @@ describe('a reported address', () => {
     { id: 4, name: 'd', address: '' },
   ];
 
-  it('is dialed only for a member that is not connected, and whose IP address is not in the log', () => {
+  it('is dialed only for a disconnected member whose IP address is not in the log', () => {
     expect(meshWithout([12, 13, 14]).learnedTargets(members, 7600)).toEqual([
       { id: 2, name: 'b', address: '10.0.0.2:7002', isLearned: true },
       { id: 4, name: 'd', address: '10.0.0.4:7600', isLearned: true },

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import type { HostEvent } from '../../src/cluster/protocol.js';
+import type { WorkerEvent } from '../../src/cluster/protocol.js';
 import { Observer } from '../../src/cluster/shard/observer.js';
 
 describe('an observer', () => {
   const observe = () => {
-    const events: HostEvent[] = [];
+    const events: WorkerEvent[] = [];
     return { events, observer: new Observer(0, (event) => events.push(event)) };
   };
   const status = (role: 'follower' | 'leader', leader: number, term: number) => ({
@@ -28,7 +28,7 @@ describe('an observer', () => {
 
   const failover = { event: 'failover', shard: 0, leader: 3, term: 2, unavailableMs: 400 };
 
-  it('measures a failover from the last message of the old leader', () => {
+  it("times a failover from the old leader's last message", () => {
     const { events, observer } = observe();
     observer.status(status('follower', 2, 1));
     observer.applied(1, 1_000, false);
@@ -46,7 +46,7 @@ describe('an observer', () => {
     expect(events.map(({ event }) => event)).toEqual(['role', 'leader']);
   });
 
-  it('measures a failover although a snapshot contained all entries of the old leader', () => {
+  it("times a failover even if a snapshot covered all of the old leader's entries", () => {
     const { events, observer } = observe();
     observer.heard(1, 1e6);
     observer.status(status('follower', 3, 2));
@@ -54,7 +54,7 @@ describe('an observer', () => {
     expect(events.at(-1)).toEqual(failover);
   });
 
-  it('does not count the time for which this process was suspended', () => {
+  it('excludes the time that this process was suspended', () => {
     const { events, observer } = observe();
     observer.tick(1e6);
     observer.heard(1, 1e6);
@@ -65,7 +65,7 @@ describe('an observer', () => {
     expect(events.at(-1)).toEqual(failover);
   });
 
-  it('takes the log that is read again for no failover', () => {
+  it('does not mistake a log replay for a failover', () => {
     const { events, observer } = observe();
     observer.status(status('follower', 3, 5));
     observer.applied(4, 1_000, false);

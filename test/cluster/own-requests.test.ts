@@ -1,9 +1,9 @@
-/** The first write of a process, when sessions expire while it is under way (rule X4). The test plays the leader. */
+/** Sessions expire while a process's first write is in flight (rule X4). The test plays the leader. */
 import { expect, test, vi } from 'vitest';
 import { decodeText } from '../../src/cluster/app/client.js';
 import { Attempt } from '../../src/commands/executor.js';
 import { native } from '../../src/native/addon.js';
-import { decodeRun, encodeControl, encodePayload, encodeRun } from '../support/payloads.js';
+import { decodeBatch, encodeBatch, encodeControl, encodePayload } from '../support/payloads.js';
 import { TestPeer, timeAt } from './test-peer.js';
 
 /** The peers cannot distinguish expired sessions with ids that differ by this number. */
@@ -16,7 +16,7 @@ async function followerWithWrite() {
   const { id } = peer.machine;
   await peer.submit(['INCR', 'n']);
   const sent = () => peer.proposals();
-  const { session } = decodeRun(sent()[0]?.[1] as Buffer);
+  const { session } = decodeBatch(sent()[0]?.[1] as Buffer);
   let [skipped, groupMs] = [0, peer.clock.wallMs];
   const payloadOf = (runs: readonly Uint8Array[] = [], laterMs = 0): Buffer => {
     groupMs += laterMs;
@@ -26,7 +26,7 @@ async function followerWithWrite() {
     peer.message(peer.appendOf(payloadOf(runs, laterMs)));
   /** Applies an entry without the log, as if a snapshot contained it. */
   const skip = (runs?: Uint8Array[], laterMs?: number) =>
-    native.replicaApply(id, ++skipped, payloadOf(runs, laterMs), 0, 60_000);
+    native.machineApply(id, ++skipped, payloadOf(runs, laterMs), 0, 60_000);
   const counter = () => native.attach([id], 'local', false).get('n');
   return { peer, session, sent, skip, apply, counter };
 }
@@ -34,10 +34,10 @@ async function followerWithWrite() {
 /** The runs with which another process uses its session. */
 const otherProcess = (session: number): Uint8Array[] => [
   encodeControl('HOLDFAST.SESSION', 'OPEN', session, 0),
-  encodeRun({ session, firstSeq: 1, lowestUnacked: 1, count: 0 }, []),
+  encodeBatch({ session, firstSeq: 1, lowestUnacked: 1, count: 0 }, []),
 ];
 
-test('a second copy that arrives after the session has expired has no effect', async () => {
+test('a duplicate that arrives after the session has expired has no effect', async () => {
   const { peer, sent, apply, counter } = await followerWithWrite();
   peer.worker.up(2);
   peer.run();
@@ -46,7 +46,7 @@ test('a second copy that arrives after the session has expired has no effect', a
   expect([counter(), sent().length, peer.abandoned()]).toEqual(['1', 2, []]);
 });
 
-test('a request that is refused as too old is sent again, and then takes effect', async () => {
+test('a request refused as too old is resent, and then takes effect', async () => {
   const { peer, session, sent, apply, counter } = await followerWithWrite();
   apply(otherProcess(session + BUCKETS));
   apply(sent()[0], EXPIRY_MS);
@@ -55,7 +55,7 @@ test('a request that is refused as too old is sent again, and then takes effect'
   expect([counter(), peer.client().pending, peer.abandoned()]).toEqual(['1', 0, []]);
 });
 
-test('a write is not repeated if a snapshot hides its effect and the expiry of its session', async () => {
+test("a write is not retried if a snapshot hides both its effect and its session's expiry", async () => {
   const { peer, sent, skip, counter } = await followerWithWrite();
   skip(sent()[0]);
   skip([], EXPIRY_MS);
@@ -64,7 +64,7 @@ test('a write is not repeated if a snapshot hides its effect and the expiry of i
   expect([counter(), sent().length]).toEqual(['1', 1]);
 });
 
-test('a lost write is repeated after a snapshot in which only other sessions have expired', async () => {
+test('a lost write is retried after a snapshot in which only other sessions expired', async () => {
   const { peer, session, sent, skip, apply, counter } = await followerWithWrite();
   skip(otherProcess(session + 1));
   skip([], EXPIRY_MS);
@@ -93,7 +93,7 @@ async function cancelledPop(peer: TestPeer): Promise<() => unknown> {
   return () => result;
 }
 
-test('a request that can be sent is not withdrawn because it still waits in the mailbox', async () => {
+test('a sendable request is not withdrawn just because it is still in the mailbox', async () => {
   const { peer, sent, apply } = await followerWithWrite();
   const result = await cancelledPop(peer);
   apply(sent().flat());
@@ -101,10 +101,10 @@ test('a request that can be sent is not withdrawn because it still waits in the 
   expect(result()).toBeNull();
 });
 
-test('the reply to the replacement of a withdrawn request does not reach its caller', async () => {
+test('the caller of a withdrawn request does not receive the reply to its replacement', async () => {
   const { peer, sent, apply } = await followerWithWrite();
   peer.network.isConnected = false;
-  peer.host.flush();
+  peer.driver.flush();
   // The news of the withdrawal uses the port, and the mailbox can overtake it.
   using news = vi.spyOn(peer.client(), 'receive').mockReturnValue(true);
   const result = await cancelledPop(peer);
@@ -112,5 +112,5 @@ test('the reply to the replacement of a withdrawn request does not reach its cal
   peer.tick(1);
   apply(sent().flat());
   await peer.turn();
-  expect([news.mock.calls.length, peer.host.hasPending, result()]).toEqual([1, false, undefined]);
+  expect([news.mock.calls.length, peer.driver.hasPending, result()]).toEqual([1, false, undefined]);
 });

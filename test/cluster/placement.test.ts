@@ -1,28 +1,28 @@
 import { describe, expect, it } from 'vitest';
-import type { HostStatus } from '../../src/cluster/protocol.js';
+import type { DriverStatus } from '../../src/cluster/protocol.js';
 import { type Move, Placement } from '../../src/cluster/reports/placement.js';
 
 /** The status of shards with these leaders, as member 1 reports it. */
-const shardsOf = (...leaders: number[]): HostStatus[] =>
+const shardsOf = (...leaders: number[]): DriverStatus[] =>
   leaders.map((leader, shard) => ({
     id: 1,
     shard,
     leader,
     role: leader === 1 ? 'leader' : 'follower',
-    leased: leader === 1,
+    hasLeaderLease: leader === 1,
     hasReadLease: false,
     term: 1,
     commit: 0,
     applied: 0,
     lastIndex: 0,
     barrierUntil: 0,
-    ready: true,
+    isReady: true,
     silentMs: 0,
     logBytes: 0,
     snapshotIndex: 0,
     voters: [1, 2, 3],
     current: [],
-    standing: 'voter',
+    voteState: 'voter',
     revision: 0,
     hasMajority: true,
     version: { current: 1, available: 1, blockedBy: [] },
@@ -41,7 +41,7 @@ const settled = (): Placement => {
 const MINUTE = 60_000;
 
 describe('placement', () => {
-  it('transfers no shard to a peer without a vote', () => {
+  it('never transfers a shard to a non-voter', () => {
     const placement = settled();
     placement.up(4, 0);
     placement.reported(4, 9);
@@ -60,7 +60,7 @@ describe('placement', () => {
   });
 
   it('needs no lease, which a leader on a slow network never has', () => {
-    const shards = shardsOf(1, 1, 1, 2).map((shard) => ({ ...shard, leased: false }));
+    const shards = shardsOf(1, 1, 1, 2).map((shard) => ({ ...shard, hasLeaderLease: false }));
     expect(settled().moves(1, shards, MINUTE)).toEqual([{ shard: 2, to: 3 }]);
   });
 
@@ -78,7 +78,7 @@ describe('placement', () => {
     expect(moves).toHaveLength(4);
   });
 
-  it('leaves a peer alone that has just connected, or that is about to close', () => {
+  it('skips a peer that has just connected or is about to close', () => {
     const placement = settled();
     placement.down(3);
     placement.up(3, MINUTE - 5_000);
@@ -88,7 +88,7 @@ describe('placement', () => {
     expect(placement.moves(1, shardsOf(1, 1, 1), MINUTE + 5_000)).toEqual([{ shard: 2, to: 3 }]);
   });
 
-  it('balances around a peer that replays a shard (G9)', () => {
+  it('balances around a peer that is replaying a shard (G9)', () => {
     const replayed = (...numbers: number[]) =>
       shardsOf(1, 1, 1).map((status) => ({
         ...status,
@@ -99,7 +99,7 @@ describe('placement', () => {
     expect(settled().moves(1, replayed(1, 2), MINUTE)).toEqual([{ shard: 2, to: 3 }]);
   });
 
-  it('makes a detour also to a peer that replays (G9)', () => {
+  it('hands a shard to a better-connected peer even if it is replaying (G9)', () => {
     const placement = settled();
     placement.down(2);
     const shards = shardsOf(1).map((status) => ({ ...status, replaying: [3] }));
@@ -107,7 +107,7 @@ describe('placement', () => {
     expect(placement.moves(1, shards, MINUTE + 1_500)).toEqual([{ shard: 0, to: 3 }]);
   });
 
-  it('hands all shards to a peer that reaches more members, when that lasts', () => {
+  it('hands all shards to a peer that stays better connected', () => {
     const placement = settled();
     placement.down(2);
     expect(placement.moves(1, shardsOf(1, 3), MINUTE)).toEqual([]);

@@ -1,8 +1,8 @@
-/** How a leader makes entries from the session runs of other processes. */
+/** How a leader turns session batches from other processes into log entries. */
 import { describe, expect, it } from 'vitest';
 import { RequestWriter, requestsOf } from '../../src/cluster/entry-payload.js';
 import { FrameKind } from '../../src/net/codec/frame.js';
-import { encodeProposal, encodeRun } from '../support/payloads.js';
+import { encodeBatch, encodeProposal } from '../support/payloads.js';
 import { TestPeer } from './test-peer.js';
 
 /** The sizes of runs that fill the 32 MiB in the queue of a leader. */
@@ -11,7 +11,7 @@ const FULL_QUEUE: number[] = Array(128).fill(256 * 1024);
 function runOf(bytes: number): Buffer {
   const writer = new RequestWriter();
   writer.write(['ECHO', Buffer.alloc(bytes)]);
-  return encodeRun({ session: 7, firstSeq: 1, lowestUnacked: 1, count: 1 }, [writer.take()]);
+  return encodeBatch({ session: 7, firstSeq: 1, lowestUnacked: 1, count: 1 }, [writer.take()]);
 }
 
 /** A leader with four entries in progress, so that further runs wait. */
@@ -36,7 +36,7 @@ async function busyLeader() {
 }
 
 describe('proposals', () => {
-  it('are appended at once while few entries are in progress, and wait otherwise', async () => {
+  it('are appended immediately while few entries are in flight, and queue otherwise', async () => {
     const { peer, propose, nextEntries } = await busyLeader();
     propose(2, 10, 20);
     propose(3, 30);
@@ -45,13 +45,13 @@ describe('proposals', () => {
     expect(nextEntries()).toEqual([]);
   });
 
-  it('share entries of a limited size, unless one run is larger', async () => {
+  it('share size-limited entries, unless a single batch is larger', async () => {
     const { propose, nextEntries } = await busyLeader();
     propose(2, 1_000_000, 200_000, 100_000);
     expect(nextEntries()).toEqual([[1_000_000], [200_000], [100_000]]);
   });
 
-  it('of several processes take turns', async () => {
+  it('from several processes take turns', async () => {
     const { propose, nextEntries } = await busyLeader();
     propose(2, 200_000, 200_001, 200_002);
     propose(3, 1, 2);
@@ -69,7 +69,7 @@ describe('proposals', () => {
   });
 });
 
-it('a full queue refuses only the senders that have runs in it', async () => {
+it('a full queue refuses only senders that already have batches in it', async () => {
   const { propose } = await busyLeader();
   propose(2, ...FULL_QUEUE);
   expect([2, 3, 3].map((from) => propose(from, 1))).toEqual([false, true, false]);

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { shardOfSlot } from '../../src/engine/router.js';
 
 describe('slots', () => {
-  it('belong to contiguous shards of nearly the same size', () => {
+  it('are split across shards in contiguous ranges of nearly equal size', () => {
     for (const shards of [1, 3, 64]) {
       const sizes = new Map<number, number>();
       let last = 0;

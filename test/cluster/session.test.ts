@@ -1,20 +1,20 @@
-/** The sending side of a session. The test decides when requests can leave, and which outcomes they have. */
+/** The sending side of a session. The test controls when requests can be sent, and their outcomes. */
 import { describe, expect, it } from 'vitest';
 import { RequestWriter } from '../../src/cluster/entry-payload.js';
 import { CallerId } from '../../src/cluster/protocol.js';
 import { Field } from '../../src/raft/native-log.js';
-import { decodeRun, encodeOutcome, encodeTime } from '../support/payloads.js';
+import { decodeBatch, encodeOutcome, encodeTime } from '../support/payloads.js';
 import { TestPeer, TIMEOUT_MS, timeAt } from './test-peer.js';
 
 /** The native session of a follower. */
 class Session {
   readonly peer: TestPeer;
-  /** The ids are random, so {@link takeRuns} replaces them by 100, 101 and so on. */
+  /** The ids are random, so {@link takeBatches} replaces them by 100, 101 and so on. */
   readonly #ids = new Map([[0, 0]]);
 
   constructor(peer: TestPeer) {
     this.peer = peer;
-    this.takeRuns();
+    this.takeBatches();
   }
 
   get pending(): number {
@@ -27,7 +27,7 @@ class Session {
   }
 
   /** Connects the leader for a moment after `laterMs`, and returns the runs that it receives. */
-  takeRuns(laterMs = 0) {
+  takeBatches(laterMs = 0) {
     const { peer } = this;
     peer.clock.pass(laterMs);
     peer.network.writes.length = 0;
@@ -38,7 +38,7 @@ class Session {
     return peer
       .proposals()
       .flat()
-      .map(decodeRun)
+      .map(decodeBatch)
       .map((run) => ({
         ...run,
         session: this.#renamed(run.session),
@@ -67,12 +67,12 @@ class Session {
   }
 
   withdraw(ids: number[]) {
-    this.peer.host.withdraw(CallerId.application, ids);
+    this.peer.driver.withdraw(CallerId.application, ids);
     return this.#takeAbandoned();
   }
 
   #takeAbandoned() {
-    this.peer.host.flush();
+    this.peer.driver.flush();
     const abandoned = this.peer.abandoned();
     this.peer.posted.length = 0;
     return abandoned.map(({ firstId, count, code, mayTakeEffect }) => ({
@@ -92,51 +92,53 @@ class Session {
 const newSession = async () => new Session(await TestPeer.follower());
 
 describe('a session', () => {
-  it('opens itself before its first run, until it is known to be open', async () => {
+  it('sends an open request ahead of its first batch until it is known to be open', async () => {
     const session = await newSession();
     await session.add('A');
-    const [open, run] = session.takeRuns();
+    const [open, run] = session.takeBatches();
     expect(open).toMatchObject({ session: 0, names: ['HOLDFAST.SESSION OPEN 100 0'] });
     expect(run).toEqual({ session: 100, firstSeq: 1, lowestUnacked: 1, names: ['A'] });
     session.settle('reply', 1);
     await session.add('B');
-    expect(session.takeRuns()).toEqual([{ session: 100, firstSeq: 2, lowestUnacked: 2, names: ['B'] }]);
+    expect(session.takeBatches()).toEqual([{ session: 100, firstSeq: 2, lowestUnacked: 2, names: ['B'] }]);
   });
 
-  it('sends what has no outcome again, under the same numbers, to a new leader', async () => {
+  it('resends unanswered requests to a new leader with the same sequence numbers', async () => {
     const session = await newSession();
     await session.add('A', 'B');
     await session.add('C');
-    session.takeRuns();
+    session.takeBatches();
     session.settle('reply', 1);
     session.settle('reply', 2);
-    expect(session.takeRuns()).toEqual([]);
+    expect(session.takeBatches()).toEqual([]);
     session.resend();
-    expect(session.takeRuns()).toEqual([{ session: 100, firstSeq: 3, lowestUnacked: 3, names: ['C'] }]);
+    expect(session.takeBatches()).toEqual([{ session: 100, firstSeq: 3, lowestUnacked: 3, names: ['C'] }]);
     expect(session.pending).toBe(1);
   });
 
-  it('sends a batch whole again when only a part of it has an outcome', async () => {
+  it('resends a whole batch when only part of it has an outcome', async () => {
     const session = await newSession();
     await session.add('A', 'B');
-    session.takeRuns();
+    session.takeBatches();
     session.settle('reply', 1);
     session.resend();
-    expect(session.takeRuns()).toEqual([{ session: 100, firstSeq: 1, lowestUnacked: 2, names: ['A', 'B'] }]);
+    expect(session.takeBatches()).toEqual([
+      { session: 100, firstSeq: 1, lowestUnacked: 2, names: ['A', 'B'] },
+    ]);
   });
 
-  it('sends again after a gap', async () => {
+  it('resends after a gap', async () => {
     const session = await newSession();
     await session.add('A');
-    session.takeRuns();
+    session.takeBatches();
     session.settle('gap', 1);
-    expect(session.takeRuns()).not.toEqual([]);
+    expect(session.takeBatches()).not.toEqual([]);
   });
 
   it('fails if the log has lost a request that this process has applied (P4)', async () => {
     const session = await newSession();
     await session.add('A', 'B');
-    session.takeRuns();
+    session.takeBatches();
     session.settle('reply', 1);
     expect(() => session.settle('gap', 1)).toThrow(expect.objectContaining({ code: 'LOST_STATE' }));
   });
@@ -144,7 +146,7 @@ describe('a session', () => {
   it('reports whether an overdue request may still take effect', async () => {
     const session = await newSession();
     await session.add('SENT');
-    session.takeRuns();
+    session.takeBatches();
     await session.add('KEPT');
     session.peer.clock.pass(100);
     await session.add('LATER');
@@ -155,14 +157,14 @@ describe('a session', () => {
     ]);
     expect(session.expire(50, 'NO_QUORUM')).toEqual([]);
     session.resend();
-    const [, run] = session.takeRuns();
+    const [, run] = session.takeBatches();
     expect(run?.names).toEqual(['SENT', 'PING', 'LATER']);
   });
 
-  it('replaces what its callers gave up, unless it was sent', async () => {
+  it('replaces abandoned requests unless they were already sent', async () => {
     const session = await newSession();
     await session.add('SENT', 'TOO');
-    session.takeRuns();
+    session.takeBatches();
     await session.add('A', 'B', 'C');
     await session.add('D');
     await session.add('E');
@@ -171,7 +173,7 @@ describe('a session', () => {
       [3, 5, 7].map((firstId) => ({ firstId, ...withdrawn })),
     );
     expect(session.withdraw([1])).toEqual([]);
-    expect(session.takeRuns().at(-1)?.names).toEqual(['PING', 'B', 'PING', 'D', 'PING']);
+    expect(session.takeBatches().at(-1)?.names).toEqual(['PING', 'B', 'PING', 'D', 'PING']);
     session.resend();
     expect(session.withdraw([6])).toEqual([]);
     session.settle('reply', 7);
@@ -182,19 +184,19 @@ describe('a session', () => {
   const afterA = async () => {
     const session = await newSession();
     await session.add('A');
-    session.takeRuns();
+    session.takeBatches();
     session.settle('reply', 1);
     await session.add('B', 'C');
-    session.takeRuns();
+    session.takeBatches();
     await session.add('D');
     return session;
   };
   const unknown = { code: 'SESSION_EXPIRED', mayTakeEffect: true };
 
-  it('repeats requests in another session if their only log entry found none (rule X4)', async () => {
+  it('retries requests in a new session if their only log entry found no session (rule X4)', async () => {
     const session = await afterA();
     expect(session.settle('expired', 2)).toEqual([]);
-    const [open, run] = session.takeRuns();
+    const [open, run] = session.takeBatches();
     expect(open?.names).toEqual(['HOLDFAST.SESSION OPEN 101 2']);
     expect(run).toEqual({ session: 101, firstSeq: 1, lowestUnacked: 1, names: ['B', 'C', 'D'] });
     session.settle('reply', 1, '+first\r\n');
@@ -204,36 +206,36 @@ describe('a session', () => {
     expect(session.pending).toBe(0);
   });
 
-  it('rejects requests of a forgotten session that were sent twice', async () => {
+  it("rejects a forgotten session's requests if they were sent twice", async () => {
     const session = await afterA();
     session.resend();
-    session.takeRuns();
+    session.takeBatches();
     await session.add('E');
     expect(session.settle('expired', 2)).toEqual([{ firstId: 2, count: 2, ...unknown }]);
-    expect(session.takeRuns()[1]).toMatchObject({ session: 101, firstSeq: 1, names: ['D', 'E'] });
+    expect(session.takeBatches()[1]).toMatchObject({ session: 101, firstSeq: 1, names: ['D', 'E'] });
   });
 
-  it('rejects requests of a forgotten session that may be in a log entry that a snapshot replaced', async () => {
+  it("rejects a forgotten session's requests if their entry may have been compacted into a snapshot", async () => {
     const session = await afterA();
     session.peer.installSnapshot(10);
     expect(session.peer.abandoned()).toMatchObject([{ firstId: 2, count: 2, ...unknown }]);
-    expect(session.takeRuns()[1]).toMatchObject({ session: 101, firstSeq: 1, names: ['D'] });
+    expect(session.takeBatches()[1]).toMatchObject({ session: 101, firstSeq: 1, names: ['D'] });
   });
 
   it('rejects requests that were sent before the entry that found no session', async () => {
     const session = await afterA();
-    session.takeRuns();
+    session.takeBatches();
     expect(session.settle('expired', 4)).toEqual([{ firstId: 2, count: 2, ...unknown }]);
-    expect(session.takeRuns().at(-1)?.names).toEqual(['D']);
+    expect(session.takeBatches().at(-1)?.names).toEqual(['D']);
   });
 
-  it('continues in another session after a long silence, unless a reply is awaited', async () => {
+  it('switches to a new session after a long silence, unless a reply is pending', async () => {
     const pauseMs = 10 * 60_000;
     const session = await afterA();
-    expect(session.takeRuns(pauseMs).at(-1)).toMatchObject({ session: 100, names: ['D'] });
+    expect(session.takeBatches(pauseMs).at(-1)).toMatchObject({ session: 100, names: ['D'] });
     session.settle('reply', 4);
     await session.add('E');
-    expect(session.takeRuns(pauseMs)).toMatchObject([
+    expect(session.takeBatches(pauseMs)).toMatchObject([
       { names: ['HOLDFAST.SESSION OPEN 101 2'] },
       { session: 101, firstSeq: 1, names: ['E'] },
     ]);
@@ -244,20 +246,20 @@ describe('a session', () => {
     [10, []],
   ])('keeps an idle session open unless it may have expired: %i minutes', async (minutes, expected) => {
     const session = await afterA();
-    session.takeRuns();
+    session.takeBatches();
     session.settle('reply', 4);
-    expect(session.takeRuns(minutes * 60_000).flatMap(({ names }) => names)).toEqual(expected);
+    expect(session.takeBatches(minutes * 60_000).flatMap(({ names }) => names)).toEqual(expected);
   });
 
-  it('only opens again what was never seen open', async () => {
+  it('simply reopens if it was never known to be open', async () => {
     const session = await newSession();
     await session.add('A');
-    session.takeRuns();
+    session.takeBatches();
     expect(session.settle('expired', 1)).toEqual([]);
-    expect(session.takeRuns().map((run) => run.names)).toEqual([['HOLDFAST.SESSION OPEN 100 1'], ['A']]);
+    expect(session.takeBatches().map((run) => run.names)).toEqual([['HOLDFAST.SESSION OPEN 100 1'], ['A']]);
   });
 
-  it('sends a leader no more than a window ahead of the outcomes', async () => {
+  it('sends the leader at most one window of unanswered requests', async () => {
     const session = await newSession();
     let id = 0;
     // A client would send such requests in parts.
@@ -266,7 +268,7 @@ describe('a session', () => {
       writer.write(['x'.repeat(mebibytes * 1024 * 1024)]);
       session.peer.mailboxes[0].submit(0, ++id, writer, false);
     };
-    const sent = () => session.takeRuns().filter((run) => run.session !== 0).length;
+    const sent = () => session.takeBatches().filter((run) => run.session !== 0).length;
     for (const mebibytes of [...Array(8).fill(1), 10]) add(mebibytes);
     expect(sent()).toBe(7);
     session.settle('reply', 1);
@@ -275,7 +277,7 @@ describe('a session', () => {
     expect(sent()).toBe(1);
   });
 
-  it('keeps requests back while the connection has no room', async () => {
+  it('holds requests back while the connection is congested', async () => {
     const session = await newSession();
     session.peer.network.isConnected = true;
     session.peer.network.congested.add(2);
@@ -285,45 +287,45 @@ describe('a session', () => {
     expect(session.peer.proposals()).toHaveLength(1);
     expect(session.withdraw([2])).toMatchObject([{ firstId: 2, mayTakeEffect: false }]);
     session.peer.network.congested.clear();
-    expect(session.takeRuns().at(-1)).toMatchObject({ firstSeq: 2, names: ['PING'] });
-    expect(session.takeRuns()).toEqual([]);
+    expect(session.takeBatches().at(-1)).toMatchObject({ firstSeq: 2, names: ['PING'] });
+    expect(session.takeBatches()).toEqual([]);
   });
 
-  it('asks again whether requests were lost, because those that it repeated can be lost as well', async () => {
+  it('keeps checking for lost requests, because retries can be lost too', async () => {
     const session = await newSession();
     await session.add('A');
     for (const waitMs of [1_100, 2_200, 4_400]) {
-      expect(session.takeRuns().at(-1)?.names).toEqual(['A']);
-      expect(session.takeRuns(waitMs)).toMatchObject([{ firstSeq: 2, names: [] }]);
+      expect(session.takeBatches().at(-1)?.names).toEqual(['A']);
+      expect(session.takeBatches(waitMs)).toMatchObject([{ firstSeq: 2, names: [] }]);
       session.settle('gap', 1);
     }
   });
 
-  it('sends everything again once for a gap that several runs met', async () => {
+  it('resends only once when several batches hit the same gap', async () => {
     const session = await newSession();
     await session.add('A');
-    session.takeRuns();
+    session.takeBatches();
     session.settle('gap', 1);
-    session.takeRuns();
+    session.takeBatches();
     session.settle('gap', 1);
-    expect(session.takeRuns()).toEqual([]);
+    expect(session.takeBatches()).toEqual([]);
     session.resend();
-    session.takeRuns();
+    session.takeBatches();
     session.settle('gap', 1);
-    expect(session.takeRuns()).not.toEqual([]);
+    expect(session.takeBatches()).not.toEqual([]);
   });
 
-  it('does not pile up what was given up while there was no leader', async () => {
+  it('does not accumulate abandoned requests while there is no leader', async () => {
     const session = await newSession();
     await session.add('SENT');
-    session.takeRuns();
+    session.takeBatches();
     for (let i = 0; i < 5_000; i++) await session.add('KEPT');
     session.peer.clock.pass(100);
     await session.add('NEW');
     const abandoned = session.expire(100, 'NO_QUORUM');
     expect(abandoned.map(({ mayTakeEffect }) => mayTakeEffect)).toEqual([true, ...Array(5_000).fill(false)]);
     expect(session.pending).toBe(1);
-    expect(session.takeRuns()).toEqual([
+    expect(session.takeBatches()).toEqual([
       { session: 0, firstSeq: 0, lowestUnacked: 0, names: ['HOLDFAST.SESSION OPEN 101 0'] },
       { session: 101, firstSeq: 1, lowestUnacked: 1, names: ['NEW'] },
     ]);
@@ -332,28 +334,28 @@ describe('a session', () => {
     expect(session.peer.replies.indexOf('first')).toBe(5_001);
   });
 
-  it('keeps the place of what was given up while something that was sent is waited for', async () => {
+  it('keeps the sequence numbers of abandoned requests while a sent request is pending', async () => {
     const session = await newSession();
     for (let i = 0; i < 2_000; i++) await session.add('A');
     session.peer.clock.pass(100);
     await session.add('B');
-    session.takeRuns();
+    session.takeBatches();
     session.expire(100, 'TIMEOUT');
     expect(session.pending).toBe(2_001);
     session.resend();
-    expect(session.takeRuns().at(-1)?.session).toBe(100);
+    expect(session.takeBatches().at(-1)?.session).toBe(100);
   });
 
-  it('does not open a session again that may have been opened and forgotten', async () => {
+  it('does not reopen a session that may have been opened and forgotten', async () => {
     const session = await newSession();
     await session.add('A');
-    session.takeRuns();
+    session.takeBatches();
     await session.add('B');
     session.resend();
     expect(session.settle('forgotten', 1)).toEqual([
       { firstId: 1, count: 1, code: 'SESSION_EXPIRED', mayTakeEffect: true },
     ]);
-    expect(session.takeRuns(6 * 60_000)).toMatchObject([
+    expect(session.takeBatches(6 * 60_000)).toMatchObject([
       { names: ['HOLDFAST.SESSION OPEN 101 1'] },
       { session: 101, firstSeq: 1, names: ['B'] },
     ]);

@@ -1,21 +1,21 @@
-/** A worker's shards: their start, the frames that they send together, and those that they refuse. */
+/** How a worker starts its shards, batches their frames, and refuses malformed frames. */
 
 import { describe, expect, test, vi } from 'vitest';
 import { decodeText } from '../../src/cluster/app/client.js';
 import { type Clock, processClock } from '../../src/cluster/clock.js';
-import type { ShardHost } from '../../src/cluster/shard/shard-host.js';
-import { decodeOutcomes, encodePiece } from '../../src/cluster/spread/worker/guest-frames.js';
+import { decodeOutcomes, encodePiece } from '../../src/cluster/partial/worker/non-host-frames.js';
+import type { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
 import { encodeFrame, FrameKind, frameHeaderBytes } from '../../src/net/codec/frame.js';
 import { InvariantError } from '../../src/raft/invariant.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import type { Entry } from '../../src/raft/types.js';
 import { encodeFullMessage, type FullMessage } from '../support/log-messages.js';
 import {
+  encodeBatch,
   encodeControl,
   encodeOutcome,
   encodePayload,
   encodeProposal,
-  encodeRun,
   encodeTime,
 } from '../support/payloads.js';
 import { TestPeer, timeAt } from './test-peer.js';
@@ -45,7 +45,7 @@ test.each([
 test.each([
   ['entries', 'leader'],
   ['requests', 'follower'],
-] as const)('a congested connection holds %s back, and they leave afterwards', async (_, role) => {
+] as const)('a congested connection holds %s back until it drains', async (_, role) => {
   const peer = await TestPeer[role]();
   const { writes, congested } = peer.network;
   const receivers = () =>
@@ -55,7 +55,7 @@ test.each([
   await peer.submit(['SET', 'k', 'fills the connection']);
   await peer.submit(['SET', 'k', 'held']);
   const alarm = vi.spyOn(peer.worker.alarm, 'set');
-  peer.worker.driver.advance();
+  peer.worker.logDriver.advance();
   expect(receivers()).toEqual(others);
   // No event reports that the connection has room again, so the log has to ask for a tick.
   expect(alarm.mock.lastCall?.[0]).toBeLessThanOrEqual(peer.clock.now() + 10);
@@ -71,13 +71,13 @@ test('a malformed snapshot offer before the shards are open is refused, instead 
   );
 });
 
-test('an early frame for a shard that does not exist is refused at once', () => {
+test('an early frame for a nonexistent shard is refused immediately', () => {
   const { worker } = new TestPeer();
   expect(() => worker.frame(2, FrameKind.snapshotOffer, 1, Buffer.alloc(0))).toThrow('does not exist');
 });
 
 const RUN = { session: 7, firstSeq: 1, lowestUnacked: 1, count: 1 };
-const NO_RESP = encodeRun(RUN, [Buffer.from('\x04\0\0\0*9\r\n')]);
+const NO_RESP = encodeBatch(RUN, [Buffer.from('\x04\0\0\0*9\r\n')]);
 const TOUCH = encodeControl('HOLDFAST.SESSION', 'TOUCH', 7);
 const bodyOf = (frame: Buffer) => frame.subarray(frameHeaderBytes);
 
@@ -95,12 +95,12 @@ function appendWith(peer: TestPeer, term: number, fields: Partial<Entry>, bytes 
 }
 
 function expectRefusal(peer: TestPeer, frame: Buffer): void {
-  const before = peer.host.raft.status();
+  const before = peer.driver.raft.status();
   expect(() => peer.receive(2, frame)).toThrow(
     expect.objectContaining({ name: 'HoldfastError', code: 'PROTOCOL' }),
   );
   peer.tick(0);
-  expect(peer.host.raft.status()).toEqual(before);
+  expect(peer.driver.raft.status()).toEqual(before);
 }
 
 describe('a malformed frame throws the error that closes a connection, and changes nothing', () => {
@@ -117,7 +117,7 @@ describe('a malformed frame throws the error that closes a connection, and chang
     const peer = await TestPeer.follower();
     for (const term of [1, 2]) expectRefusal(peer, appendWith(peer, term, fields, bytes));
     peer.receive(2, appendWith(peer, 1, {}));
-    expect(peer.host.applied).toBe(2);
+    expect(peer.driver.applied).toBe(2);
   });
 
   test.each([
@@ -130,18 +130,18 @@ describe('a malformed frame throws the error that closes a connection, and chang
     for (const term of [1, 2])
       expectRefusal(peer, resized({ ...peer.acknowledgement(), ...fields, term }, bytes));
     peer.message(peer.acknowledgement());
-    expect(peer.host.applied).toBe(2);
+    expect(peer.driver.applied).toBe(2);
   });
 
   test.each([
     ['a cut length', Buffer.of(255)],
     ['a session run without a header', Buffer.alloc(4)],
-    ['a missing request', bodyOf(encodeProposal(0, [encodeRun(RUN, [])]))],
+    ['a missing request', bodyOf(encodeProposal(0, [encodeBatch(RUN, [])]))],
     ['a malformed request', bodyOf(encodeProposal(0, [NO_RESP]))],
     ['an eviction', bodyOf(encodeProposal(0, [encodeControl('HOLDFAST.EVICT', Buffer.of(0), 'k')]))],
   ])('a proposal with %s', async (_, rest) => {
     const valid = bodyOf(encodeProposal(0, [TOUCH]));
-    for (const kind of [FrameKind.propose, FrameKind.guestPropose]) {
+    for (const kind of [FrameKind.propose, FrameKind.nonHostPropose]) {
       const peer = await TestPeer.leader(kind === FrameKind.propose ? {} : { copies: 3 });
       expectRefusal(peer, encodeFrame(kind, 0, Buffer.concat([valid, rest])));
       peer.receive(2, encodeFrame(kind, 0, valid));
@@ -152,7 +152,7 @@ describe('a malformed frame throws the error that closes a connection, and chang
   test.each([
     ['a header', Buffer.of(0)],
     ['its reply', encodeOutcome('reply', 1).subarray(0, -1)],
-  ])('an outcome for a guest without %s', async (_, outcomes) => {
+  ])('an outcome for a non-host without %s', async (_, outcomes) => {
     const peer = await TestPeer.follower({ copies: 3 });
     expectRefusal(peer, encodePiece(0, { isRead: false, key: 7, index: 1, outcomes }, 0).frame);
     // The outcomes of reads have their own decoder.
@@ -164,23 +164,23 @@ test.each([
   [TIMERS.leaseMs - 1, false],
   [TIMERS.leaseMs, true],
 ])(
-  'a restarted voter counts its promise from the lock: after %i ms, it serves: %s (E5)',
-  async (ms, leased) => {
+  'a restarted voter times its promise from taking the lock: after %i ms, it serves: %s (E5)',
+  async (ms, hasLeaderLease) => {
     const peer = new TestPeer({ voters: 1, lockedAtMs: 1_000 });
     peer.clock.nowMs = 1_000 + ms;
     await peer.begin();
-    peer.host.campaign();
+    peer.driver.campaign();
     peer.run();
-    expect(peer.host.status()).toMatchObject({ role: 'leader', leased });
+    expect(peer.driver.status()).toMatchObject({ role: 'leader', hasLeaderLease });
   },
 );
 
-test('a broken invariant during a request of an operator faults the store', async () => {
+test('an invariant violation during an operator request faults the store', async () => {
   const { worker } = await TestPeer.leader({ voters: 1 });
   const fault = vi.spyOn(worker, 'fault');
   expect(() => worker.change({ action: 'recover' })).toThrow('cannot be forwarded');
   expect(fault).not.toHaveBeenCalled();
-  vi.spyOn(worker.host(0) as ShardHost, 'transfer').mockImplementation(() => {
+  vi.spyOn(worker.driver(0) as ShardDriver, 'transfer').mockImplementation(() => {
     throw new InvariantError('broken on purpose');
   });
   expect(() => worker.change({ action: 'transfer', name: 'a' })).toThrow(InvariantError);
@@ -198,7 +198,7 @@ test('a leader resigns after a suspension, but not after a stall between two clo
     },
   };
   const { worker } = await new TestPeer({ voters: 1, platform: { clock } }).begin(false);
-  const status = () => worker.host(0)?.raft.status();
+  const status = () => worker.driver(0)?.raft.status();
   await expect.poll(() => readings, WAIT).toBeGreaterThan(12);
   expect(status()).toMatchObject({ role: 'leader', term: 1 });
   suspendedMs = 10_000;

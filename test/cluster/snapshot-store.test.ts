@@ -1,4 +1,4 @@
-/** Snapshots as files: what is loaded equals what was saved. */
+/** Snapshot files: loading returns exactly what was saved. */
 import { randomFillSync } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,7 +9,7 @@ import { systemIo } from '../../dist/cluster/shard/platform.js';
 import { SnapshotStore } from '../../dist/cluster/snapshot/snapshot-store.js';
 import { takeSnapshot } from '../../dist/rdb/index.js';
 
-const mark = { index: 7, term: 2 };
+const entryId = { index: 7, term: 2 };
 const time = { groupMs: 5, wallMs: 6, trustedMs: 7, addedMs: 0, outagePending: false };
 
 let dir = '';
@@ -29,16 +29,16 @@ test('a snapshot contains keys, clocks, terms and long sessions', async () => {
     { index: 1, term: 1 },
     { index: 5, term: 2 ** 40 },
   ];
-  const describe = () => ({ mark, state: { version: 1, time, terms, configuration, sessions } });
+  const describe = () => ({ entryId, state: { version: 1, time, terms, configuration, sessions } });
   await store.save(saved.id, describe, new AbortController().signal);
-  const state = await store.loadAt(mark, loaded.id);
+  const state = await store.loadAt(entryId, loaded.id);
   expect(loaded.get('k')).toBe('v');
   expect([state.time, state.configuration]).toEqual([time, configuration]);
   expect(state.terms).toEqual(terms);
   expect(state.sessions.equals(sessions)).toBe(true);
 });
 
-test('a snapshot replaces one of the same mark, and older ones stay until they are removed', async () => {
+test('a snapshot replaces one with the same entry id, and older ones stay until removed', async () => {
   const store = new SnapshotStore({ clusterId: 'c', shard: 0 }, dir, systemIo);
   const draft = join(dir, 'draft');
   const publish = (index: number, content: string) => {
@@ -49,8 +49,8 @@ test('a snapshot replaces one of the same mark, and older ones stay until they a
   await publish(7, 'first');
   expect(readFileSync(await publish(7, 'second'), 'utf8')).toBe('second');
   expect(readdirSync(dir).sort()).toEqual(['snapshot-2-5.rdb', 'snapshot-2-7.rdb']);
-  await store.keepOnly(mark);
-  await expect(store.publish(draft, mark)).rejects.toThrow(draft);
+  await store.keepOnly(entryId);
+  await expect(store.publish(draft, entryId)).rejects.toThrow(draft);
   expect(readdirSync(dir)).toEqual(['snapshot-2-7.rdb']);
 });
 
@@ -69,7 +69,7 @@ test.each([
   };
   await systemIo.save([saved.id], take, {});
   const before = readFileSync(path);
-  await expect(store.load(path, loaded.id, mark)).rejects.toMatchObject({
+  await expect(store.load(path, loaded.id, entryId)).rejects.toMatchObject({
     code: 'VERSION',
     message: expect.stringContaining(path),
   });
@@ -87,12 +87,12 @@ test.each([
     'holdfast-version': '1/1',
     'holdfast-cluster': 'c',
     'holdfast-shard': '0',
-    'holdfast-index': `${mark.index}`,
+    'holdfast-index': `${entryId.index}`,
     'holdfast-clock': JSON.stringify(time),
     'holdfast-members': '{"members":[],"outgoing":[]}',
     [name]: text,
   };
-  expect(() => store.stateOf('the snapshot', Object.entries(fields), mark)).toThrow(
+  expect(() => store.stateOf('the snapshot', Object.entries(fields), entryId)).toThrow(
     expect.objectContaining({ code: 'CORRUPT', message: expect.stringContaining(`${name}: ${reason}`) }),
   );
 });

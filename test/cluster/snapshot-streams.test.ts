@@ -1,6 +1,6 @@
 /**
- * Snapshots of peers without a directory (rules S3 and S4): real keyspaces, encoders and loaders. The test carries
- * the frames, so that it can hold them back or damage them, and it sets the clock.
+ * Snapshot streaming between peers without a directory (rules S3 and S4), with real keyspaces, encoders and
+ * loaders. The test controls the clock and delivers the frames, so it can delay or corrupt them.
  */
 import { randomBytes } from 'node:crypto';
 import { Keyspace } from 'holdfast';
@@ -91,7 +91,7 @@ class Peer {
     else deliver();
   }
 
-  #host(id: number): SnapshotsDeps['host'] {
+  #driver(id: number): SnapshotsDeps['driver'] {
     const note = (text: string) => void this.events.push(text);
     const status = { id, term: 1, leader: LEADER, commit: 0, applied: 0, lastIndex: 0, barrierUntil: 0 };
     return {
@@ -106,7 +106,7 @@ class Peer {
         return 0;
       },
       snapshotLoaded: () => note('loaded'),
-      role: {
+      hooks: {
         lacksEntry: (index) => index > this.applied,
         hasKeys: true,
         beginsAnew: () => false,
@@ -119,11 +119,18 @@ class Peer {
         status: () => ({ ...status, role: this.role }),
         bytesAfter: () => 0,
         configurationAt: () => configuration,
-        snapshotChunk: (sentAt, to, mark) => ({ type: 'snapshotChunk', from: id, to, term: 1, mark, sentAt }),
+        snapshotChunk: (sentAt, to, entryId) => ({
+          type: 'snapshotChunk',
+          from: id,
+          to,
+          term: 1,
+          entryId,
+          sentAt,
+        }),
         snapshotSent: (_, to) => note(`sent ${to}`),
         snapshotFailed: (_, to) => note(`failed ${to}`),
-        installSnapshot: (_, mark) => {
-          if (mark.index > this.applied) return 'dropLog';
+        installSnapshot: (_, entryId) => {
+          if (entryId.index > this.applied) return 'dropLog';
           note('refused');
           return 'refused';
         },
@@ -136,7 +143,7 @@ class Peer {
     const peer = this;
     const log = {
       bytes: 0,
-      mark: { index: 0, term: 0 },
+      base: { index: 0, term: 0 },
       drained: async () => {},
       compact: () => {},
     };
@@ -160,9 +167,9 @@ class Peer {
     return {
       shard: 0,
       self: id,
-      host: this.#host(id),
+      driver: this.#driver(id),
       machine,
-      log: Object.assign(log, { setMark: async (mark: object) => void Object.assign(log, { mark }) }),
+      log: Object.assign(log, { setBase: async (base: object) => void Object.assign(log, { base }) }),
       store: new SnapshotStore({ clusterId: 'c', shard: 0 }, undefined, systemIo),
       transport: {
         isUp: () => true,
@@ -214,7 +221,7 @@ async function passUntil(leader: Peer, event: string): Promise<void> {
   await expect.poll(pass, { ...LONG, interval: 5 }).toContain(event);
 }
 
-test('a follower keeps its keys until the end, and then has those of the start of the snapshot', async () => {
+test('a follower keeps its keys until the transfer completes, then has the keys as of the snapshot start', async () => {
   const leader = leaderWithData();
   const digest = leader.keyspace.digest();
   const follower = await stalled(leader, 2);
@@ -293,7 +300,7 @@ test.each<[string, (leader: Peer, follower: Peer) => unknown]>([
   expect(leader.snapshots.statistics.counts.failures).toBe(0);
 });
 
-test('a transfer that starts again replaces the half that was loaded', async () => {
+test('a restarted transfer discards the partially loaded data', async () => {
   const leader = leaderWithData();
   const follower = await stalled(leader, 2);
   leader.snapshots.peerDown(2);
@@ -307,7 +314,7 @@ test('a transfer that starts again replaces the half that was loaded', async () 
   expect([follower.keyspace.keys('*'), follower.applied]).toEqual([['new'], 11]);
 });
 
-test('followers share a snapshot, and one that comes too late gets the next', async () => {
+test('followers share a snapshot, and a latecomer gets the next one', async () => {
   const leader = leaderWithData();
   const [first, second] = await Promise.all([stalled(leader, 2, 12 * MIB), stalled(leader, 3, 10 * MIB)]);
   const late = new Peer(4);
@@ -321,7 +328,7 @@ test('followers share a snapshot, and one that comes too late gets the next', as
   expect(leader.snapshots.statistics.counts.count).toBe(2);
 });
 
-test('a stalled follower stops another one only for a while', async () => {
+test('a stalled follower blocks another follower only temporarily', async () => {
   const leader = leaderWithData();
   const fast = new Peer(3);
   const stalling = stalled(leader, 2);
@@ -344,7 +351,7 @@ test('a member does not wait for the transfer to a replica', async () => {
   await loaded(member);
 });
 
-test('a member does not share a snapshot with a replica, and comes before one that has waited longer', async () => {
+test('a member never shares a snapshot with a replica, and goes first even if the replica waited longer', async () => {
   const leader = leaderWithData(1);
   const save = takeSnapshot([leader.keyspace.id], {});
   const replica = Object.assign(new Peer(2), { isReplica: true });
@@ -360,7 +367,7 @@ test('a member does not share a snapshot with a replica, and comes before one th
   expect([member.applied, replica.applied]).toEqual([9, 11]);
 });
 
-test('a new snapshot leaves the log that follows the previous one', async () => {
+test('a new snapshot retains the log that follows the previous one', async () => {
   const leader = leaderWithData(1);
   for (const id of [2, 3]) {
     const replica = Object.assign(new Peer(id), { isReplica: true });
@@ -402,7 +409,7 @@ test('the log is not kept for a follower that waits for its next snapshot', asyn
   save.drop();
 });
 
-test('a transfer ends when the log no longer continues it, and the next one leaves time for saves', async () => {
+test('a transfer aborts once the log is compacted past it, and the retry leaves time for saves', async () => {
   const leader = leaderWithData();
   const follower = await stalled(leader, 2);
   leader.base.index = 9;
@@ -422,7 +429,7 @@ test('a transfer ends when the log no longer continues it, and the next one leav
   expect(follower.applied).toBe(10);
 });
 
-test('a leader that closes repeats an overtaken transfer at once', async () => {
+test('a closing leader retries an overtaken transfer immediately', async () => {
   const leader = leaderWithData();
   const follower = await stalled(leader, 2);
   leader.applied = 10;
@@ -437,7 +444,7 @@ test('a leader that closes repeats an overtaken transfer at once', async () => {
   expect(leader.events).toEqual(['failed 2', 'sent 2']);
 });
 
-test('a load that has failed refuses further bytes', async () => {
+test('a failed load refuses further bytes', async () => {
   const stream = systemIo.loadStream(new Peer(2).keyspace.id, MIB, 'the bytes');
   await stream.write(Buffer.alloc(MIB));
   await expect(stream.ended).rejects.toThrow();
@@ -454,7 +461,7 @@ test('a transfer waits for a save', async () => {
   await loaded(follower);
 });
 
-test('the release of an encoded snapshot leaves the pre-images of the next one counted', async () => {
+test("releasing an encoded snapshot does not reset the next snapshot's pre-image accounting", async () => {
   const { keyspace } = leaderWithData(10);
   const encoded = takeSnapshot([keyspace.id], {}) ?? expect.fail('no other snapshot exists');
   const job = encoded.stream(new native.RdbPipe(), 0);

@@ -1,4 +1,4 @@
-/** The order of taking, sending, receiving and loading snapshots, with a host and a store that only take note. */
+/** The order of taking, sending, receiving and loading snapshots. The driver and store are recording stubs. */
 
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -22,7 +22,7 @@ import {
   encodeSnapshotOffer,
   type SnapshotAck,
 } from '../../src/net/codec/snapshot-codec.js';
-import type { SnapshotMark } from '../../src/raft/types.js';
+import type { EntryId } from '../../src/raft/types.js';
 import { until } from '../net/links.js';
 
 const time = { groupMs: 0, wallMs: 0, trustedMs: 0, addedMs: 0, outagePending: false };
@@ -66,7 +66,7 @@ const setUp = (overrides: Overrides = {}) => {
   const way = { isFull: false };
   const saving = gate();
   const loading = gate();
-  const state = { nowMs: 0, applied, mark: { index: leads ? 5 : 0, term: leads ? 1 : 0 } };
+  const state = { nowMs: 0, applied, base: { index: leads ? 5 : 0, term: leads ? 1 : 0 } };
   const role = leads ? 'leader' : 'follower';
   const status = {
     id: 1,
@@ -91,7 +91,7 @@ const setUp = (overrides: Overrides = {}) => {
     isOutdated: () => false,
     hasFeeds: () => false,
     replayBytesMin: Number.POSITIVE_INFINITY,
-    host: {
+    driver: {
       leads: true,
       preferSnapshots: () => {},
       applying: false,
@@ -100,7 +100,7 @@ const setUp = (overrides: Overrides = {}) => {
       compact: () => note('compact'),
       limitWrites: () => 0,
       snapshotLoaded: () => note('loaded'),
-      role: {
+      hooks: {
         lacksEntry: (index) => index > parts.machine.applied,
         hasKeys: true,
         beginsAnew: () => false,
@@ -113,14 +113,14 @@ const setUp = (overrides: Overrides = {}) => {
         status: () => status,
         bytesAfter: (index) => (Math.max(0, status.lastIndex - index) * logBytes) / status.lastIndex,
         configurationAt: () => configuration,
-        snapshotChunk: (now, to, mark) => ({
-          ...({ type: 'snapshotChunk', from: 1, to, term: 1, mark, sentAt: now } as const),
+        snapshotChunk: (now, to, entryId) => ({
+          ...({ type: 'snapshotChunk', from: 1, to, term: 1, entryId, sentAt: now } as const),
         }),
         snapshotSent: () => note('sent'),
         snapshotFailed: () => note('failed'),
-        installSnapshot: (_, mark) => {
+        installSnapshot: (_, entryId) => {
           note('offer to the protocol');
-          return mark.index > state.applied ? 'dropLog' : 'refused';
+          return entryId.index > state.applied ? 'dropLog' : 'refused';
         },
         snapshotAbandoned: () => note('abandoned'),
       },
@@ -139,13 +139,13 @@ const setUp = (overrides: Overrides = {}) => {
     },
     log: {
       bytes: logBytes,
-      get mark() {
-        return state.mark;
+      get base() {
+        return state.base;
       },
       drained: async () => {},
-      setMark: async (mark: SnapshotMark) => {
-        note(`mark ${mark.index}`);
-        state.mark = mark;
+      setBase: async (entryId: EntryId) => {
+        note(`base ${entryId.index}`);
+        state.base = entryId;
       },
       compact: () => {},
     },
@@ -157,11 +157,11 @@ const setUp = (overrides: Overrides = {}) => {
       draftPath: () => join(dir, 'draft'),
       save: async (_, describe) => {
         if (diskError !== undefined) throw diskError;
-        const { mark } = describe() ?? expect.fail('no entry is being executed');
+        const { entryId } = describe() ?? expect.fail('no entry is being executed');
         note('save');
         await saving.passed;
         note('saved');
-        return { mark, path: file, memoryBytes: 1_000 };
+        return { entryId, path: file, memoryBytes: 1_000 };
       },
       load: async () => {
         note('load');
@@ -205,12 +205,12 @@ const setUp = (overrides: Overrides = {}) => {
     return snapshots.close();
   });
   const offer = (transfer: number, index: number, sizeBytes: number, { from = 2, term = 1 } = {}) => {
-    const mark = { index, term };
+    const entryId = { index, term };
     const frame = encodeSnapshotOffer(0, {
       transfer,
       from,
       term,
-      mark,
+      entryId,
       sizeBytes,
     });
     snapshots.frame(from, FrameKind.snapshotOffer, bodyOf(frame));
@@ -243,7 +243,7 @@ describe('chunks that arrive in one turn', () => {
     expect(readFileSync(join(dir, 'draft'), 'latin1') === texts.join('')).toBe(true);
   });
 
-  it('end the transfer if they exceed its credit', () => {
+  it('abort the transfer if they exceed its credit', () => {
     const { offer, chunk, acks } = setUp();
     offer(1, 9, 1e7);
     for (const [at, text] of texts.entries()) chunk(1, at * text.length, text, false);
@@ -263,7 +263,7 @@ describe('a follower without free descriptors', () => {
     expect(acks()).toMatchObject([{ state: 'refused', reason: 'too many open files' }]);
   });
 
-  it('waits until it can keep a snapshot that it has loaded', async () => {
+  it('waits until it can persist a loaded snapshot', async () => {
     const failures = [lack(), lack()];
     const syncDirectory = (path: string) =>
       failures.length > 0 ? Promise.reject(failures.pop()) : systemIo.syncDirectory(path);
@@ -279,7 +279,7 @@ describe('a follower without free descriptors', () => {
 });
 
 describe('snapshots', () => {
-  it('are not loaded while one is being taken of what they replace', async () => {
+  it('are not loaded while the state they replace is being snapshotted', async () => {
     const { snapshots, events, saving, loading, offer, chunk, acks } = setUp({ logBytes: 1_000 });
     snapshots.tick();
     offer(1, 20, 4);
@@ -290,12 +290,12 @@ describe('snapshots', () => {
     loading.open();
     await until(() => acks().at(-1)?.state === 'done');
     expect(events).toEqual([
-      ...['save', 'saved', 'mark 5', 'compact'],
-      ...['offer to the protocol', 'hold', 'load', 'mark 20', 'loaded', 'release'],
+      ...['save', 'saved', 'base 5', 'compact'],
+      ...['offer to the protocol', 'hold', 'load', 'base 20', 'loaded', 'release'],
     ]);
   });
 
-  it('are loaded to the end though their sender is gone, and none is taken meanwhile', async () => {
+  it('finish loading after the sender is gone, and none is taken meanwhile', async () => {
     const { snapshots, events, loading, saving, offer, chunk } = setUp({ logBytes: 1_000 });
     saving.open();
     offer(1, 20, 4);
@@ -322,7 +322,7 @@ describe('snapshots', () => {
     expect(acks()).toMatchObject([{ transfer: 1, state: 'going' }]);
   });
 
-  it('are given up when their sender falls silent', async () => {
+  it('are aborted when the sender goes silent', async () => {
     const { snapshots, events, state, offer, chunk, acks } = setUp({ logBytes: 1_000 });
     offer(1, 20, 100);
     chunk(1, 0, 'RDB!', false);
@@ -350,7 +350,7 @@ describe('snapshots', () => {
     await until(() => events.includes('failed'));
   });
 
-  it('are given up when a later term has begun', () => {
+  it('are aborted when a new term starts', () => {
     const { snapshots, status, offer, acks } = setUp();
     offer(1, 20, 100);
     Object.assign(status, { term: 2 });
@@ -358,7 +358,7 @@ describe('snapshots', () => {
     expect(acks().at(-1)?.state).toBe('refused');
   });
 
-  it('are given up when the connection to the follower stays full', async () => {
+  it('are aborted when the connection to the follower stays congested', async () => {
     const { snapshots, events, way, state } = setUp({ leads: true });
     way.isFull = true;
     snapshots.send(2);
@@ -368,7 +368,7 @@ describe('snapshots', () => {
     });
   });
 
-  it('are given up when the log has brought as much', () => {
+  it('are aborted when the log catches up with them', () => {
     const { snapshots, state, offer, acks } = setUp();
     offer(1, 20, 100);
     state.applied = 21;
@@ -383,7 +383,7 @@ describe('snapshots', () => {
     expect(acks().at(-1)?.state).toBe('refused');
   });
 
-  it('go on though a leader of an earlier term offers one late', async () => {
+  it("continue despite a late offer from an earlier term's leader", async () => {
     const { events, loading, offer, chunk, acks } = setUp();
     loading.open();
     offer(7, 20, 4);
@@ -393,7 +393,7 @@ describe('snapshots', () => {
     await until(() => events.includes('loaded'));
   });
 
-  it('that are replaced by one of another leader are refused, and their sender is informed', () => {
+  it("are refused when another leader's snapshot supersedes them, and the sender is told", () => {
     const { offer, chunk, acks } = setUp();
     offer(7, 20, 100);
     offer(1, 21, 100, { from: 3, term: 2 });
@@ -405,7 +405,7 @@ describe('snapshots', () => {
     expect(last(3)?.state).toBe('going');
   });
 
-  it('leave the directory alone once they are closed, whatever was given up before', async () => {
+  it('do not touch the directory after close, even if transfers were aborted earlier', async () => {
     const { snapshots, state, offer, chunk } = setUp();
     offer(1, 20, 100);
     chunk(1, 0, 'RDB!', false);
@@ -424,7 +424,7 @@ describe('snapshots', () => {
   it.each([
     ['done', 'sent'],
     ['refused', 'failed'],
-  ] as const)('have no result until the follower has ended the load: %s', async (last, result) => {
+  ] as const)('report no result until the follower has finished loading: %s', async (last, result) => {
     const { snapshots, events, frames } = setUp({ leads: true });
     const count = (kind: number) => frames.filter((frame) => frame.kind === kind).length;
     snapshots.send(2);
@@ -446,7 +446,7 @@ describe('snapshots', () => {
     await until(() => count(FrameKind.snapshotOffer) === 2);
   });
 
-  it('have a time limit for their load, which grows with their size', async () => {
+  it('have a load timeout that grows with their size', async () => {
     const delaysMs: number[] = [];
     const after = (ms: number, work: () => void) => {
       delaysMs.push(ms);
@@ -460,13 +460,13 @@ describe('snapshots', () => {
     expect(delaysMs).toEqual([30_000, 1_030_000]);
   });
 
-  it('reports a full disk, goes on, and tries again after a while', async () => {
+  it('report a full disk, carry on, and retry later', async () => {
     const diskError = Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' });
     const { snapshots, events, state } = setUp({ logBytes: 1_000, diskError });
     const tried = () => events.filter((event) => event.startsWith('failed: ')).length;
     snapshots.tick();
     await expect.poll(tried).toBe(1);
-    expect(events.join()).toMatch(/^failed: a snapshot of shard 0: ENOSPC.*; the next try is in 10 s$/);
+    expect(events.join()).toMatch(/^failed: a snapshot of shard 0: ENOSPC.*; the next attempt is in 10 s$/);
     state.nowMs = 9_999;
     snapshots.tick();
     state.nowMs = 10_000;
@@ -475,14 +475,14 @@ describe('snapshots', () => {
     expect(events.join()).not.toContain('fault');
   });
 
-  it('shorten the log of a peer without a directory, and write no file', async () => {
+  it('compact the log of a peer without a directory, and write no file', async () => {
     const { snapshots, events } = setUp({ logBytes: 1_000, isDurable: false });
     snapshots.tick();
-    await expect.poll(() => events).toEqual(['mark 5', 'compact']);
+    await expect.poll(() => events).toEqual(['base 5', 'compact']);
   });
 });
 
-it('a peer that replays its log takes a snapshot only when it has applied enough', async () => {
+it('a replaying peer takes a snapshot only once it has applied enough', async () => {
   const { snapshots, state, events } = setUp({ applied: 1, logBytes: 110 });
   snapshots.tick();
   expect(snapshots.isCompacting).toBe(false);

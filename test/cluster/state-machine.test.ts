@@ -1,4 +1,4 @@
-/** How the worker of a shard learns that the apply thread has finished an entry. */
+/** How a shard's worker learns that the apply thread has finished an entry. */
 import { afterEach, expect, test, vi } from 'vitest';
 import { processPlatform } from '../../src/cluster/shard/platform.js';
 import { type Argument, native } from '../../src/native/addon.js';
@@ -15,15 +15,15 @@ async function applyPending(requests: readonly (readonly Argument[])[]): Promise
   const peer = await TestPeer.leader({ voters: 1, platform: { logs, machine } });
   const register = vi.spyOn(wakeUpSocket, 'register');
   await peer.submit(...requests);
-  await peer.host.holdApply();
+  await peer.driver.holdApply();
   await peer.turn();
   expect(register).toHaveBeenCalled();
-  expect(peer.host.applied).toBe(2);
+  expect(peer.driver.applied).toBe(2);
   return peer.replies;
 }
 
-test('the end of a long entry arrives without polling, with the replies of both threads', async () => {
-  const poll = vi.spyOn(native, 'replicaIsExecuting');
+test('a slow entry signals completion without polling, with the replies from both threads', async () => {
+  const poll = vi.spyOn(native, 'machineIsExecuting');
   const replies = await applyPending([['INCR', 'n'], LONG_SCRIPT, ['INCR', 'n']]);
   expect(replies).toEqual([1, 2, 3]);
   expect(poll).not.toHaveBeenCalled();

@@ -6,7 +6,7 @@ export class TestClock implements Clock {
   readonly after = processClock.after;
   nowMs: number;
   wallMs: number;
-  /** Whether the host knows the time. */
+  /** Whether the driver knows the time. */
   isAccepted = true;
 
   constructor(nowMs = 1_000_000, wallMs = 1_700_000_000_000) {

@@ -1,14 +1,17 @@
-/** A real shard worker with its native logs, mailbox and replicas. The test is its clock, its event loop and its peers. */
+/**
+ * A real shard worker with native logs, mailbox and state machines. The test acts as its clock, event loop
+ * and peers.
+ */
 import { expect, onTestFinished } from 'vitest';
 import { decodeText, type ShardClient } from '../../src/cluster/app/client.js';
 import { Mailbox } from '../../src/cluster/app/mailbox.js';
-import { foundingOf } from '../../src/cluster/members/founding.js';
+import { bootstrapOf } from '../../src/cluster/members/bootstrap.js';
+import { withPlacement } from '../../src/cluster/partial/bootstrap.js';
+import { PartialModeMachine } from '../../src/cluster/partial/worker/partial-machine.js';
 import { CallerId, type FromWorker, type WorkerSetup } from '../../src/cluster/protocol.js';
 import { type Platform, processPlatform } from '../../src/cluster/shard/platform.js';
 import type { ReplicatedLog } from '../../src/cluster/shard/replicated-log.js';
-import type { ShardHost } from '../../src/cluster/shard/shard-host.js';
-import { withPlacement } from '../../src/cluster/spread/founding.js';
-import { SpreadMachine } from '../../src/cluster/spread/worker/spread-machine.js';
+import type { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
 import type { Network } from '../../src/cluster/transport.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { type Argument, native } from '../../src/native/addon.js';
@@ -41,7 +44,7 @@ export const timeAt = (ms = 1_600_000_000_000) => ({
 });
 
 /** Executes the entries of a stepped log. */
-class SteppedMachine extends SpreadMachine {
+class SteppedMachine extends PartialModeMachine {
   declare log: ReplicatedLog;
   /** While set, an entry runs until the test calls {@link finish}. */
   slow = false;
@@ -62,7 +65,7 @@ class SteppedMachine extends SpreadMachine {
   override finishEntry(now: number): void {
     const { index, kind, data } = this.log.entry(this.applied + 1);
     const payload = kind === 'configuration' ? null : data;
-    const outcomes = native.replicaApply(this.id, index, payload, this.log.get(Field.executing), 60_000);
+    const outcomes = native.machineApply(this.id, index, payload, this.log.get(Field.executing), 60_000);
     this.log.native.finishEntry(now, this.outcomes ?? (outcomes || undefined));
   }
 }
@@ -72,14 +75,14 @@ class CountingMailbox extends Mailbox {
   wakeUps = 0;
   readonly #peer: TestPeer;
 
-  constructor(peer: TestPeer, replicas: readonly number[], caller: CallerId) {
-    super(replicas, caller, (message) => peer.worker.application(message));
+  constructor(peer: TestPeer, machines: readonly number[], caller: CallerId) {
+    super(machines, caller, (message) => peer.worker.application(message));
     this.#peer = peer;
   }
 
   protected override wake(): void {
     this.wakeUps++;
-    this.#peer.worker.driver.advance();
+    this.#peer.worker.logDriver.advance();
   }
 
   override now(): number {
@@ -149,31 +152,31 @@ export class TestPeer {
       defer: (work: () => void) => this.#deferred.push(work),
       after: () => () => {},
     });
-    const replicas = Array.from({ length: shards }, () => native.replicaCreate());
-    this.machine = new SteppedMachine(replicas[0] ?? 0);
+    const machines = Array.from({ length: shards }, () => native.machineCreate());
+    this.machine = new SteppedMachine(machines[0] ?? 0);
     const given = { name: 'a', peers: { a: '127.0.0.1:1' }, rollbackWindowMs: 0, timeoutMs: TIMEOUT_MS };
     this.#setup = {
       settings: { ...workerSettingsOf(checkOpenOptions(given)), shards, copies },
       runId: 'run',
       lockedAtMs,
-      shards: replicas.map((keyspace, shard) => ({ shard, keyspace })),
+      shards: machines.map((keyspace, shard) => ({ shard, keyspace })),
       freshness: new Float64Array(shards),
       lostData: false,
     };
     this.worker = new ShardWorker(this.#setup, this.network, (message) => this.#post(message), undefined, {
       ...processPlatform,
       clock: this.clock,
-      logs: (replica) => native.logsOpen(replica, true),
+      logs: (machine) => native.logsOpen(machine, true),
       machine: (id) => (id === this.machine.id ? this.machine : new SteppedMachine(id)),
       ...options.platform,
     });
-    const mailboxOf = (caller: CallerId) => new CountingMailbox(this, replicas, caller);
+    const mailboxOf = (caller: CallerId) => new CountingMailbox(this, machines, caller);
     this.mailboxes = [mailboxOf(CallerId.application), mailboxOf(CallerId.respWorker)];
     onTestFinished(async () => {
-      if (this.machine.slow && this.host.applying) this.machine.finish();
+      if (this.machine.slow && this.driver.applying) this.machine.finish();
       await this.worker.stop();
-      this.worker.driver.logs.close();
-      for (const replica of replicas) native.replicaClose(replica);
+      this.worker.logDriver.logs.close();
+      for (const machine of machines) native.machineClose(machine);
     });
   }
 
@@ -188,7 +191,7 @@ export class TestPeer {
   static async leader(options: PeerOptions = {}, followers = [2, 3]): Promise<TestPeer> {
     const peer = await new TestPeer(options).begin();
     for (const { shard } of peer.#setup.shards) {
-      peer.worker.host(shard)?.campaign();
+      peer.worker.driver(shard)?.campaign();
       if (options.voters === 1) continue;
       peer.message({ type: 'voteReply', ...ENVELOPE, granted: true, promiseRemaining: 0 }, shard);
       for (const from of followers) peer.message({ ...peer.acknowledgement(), from }, shard);
@@ -203,11 +206,11 @@ export class TestPeer {
     const { shards, timers, limits, copies } = this.#setup.settings;
     const names = ['a', 'b', 'c'].slice(0, this.#options.voters);
     const members = names.map((name, at) => ({ id: at + 1, name, address: `127.0.0.1:${at + 1}` }));
-    const full = foundingOf(members, { shards, timers, version: 1, limits: { ...limits } });
-    const founding = copies === undefined ? full : withPlacement(full, copies);
+    const full = bootstrapOf(members, { shards, timers, version: 1, limits: { ...limits } });
+    const bootstrap = copies === undefined ? full : withPlacement(full, copies);
     await this.worker.begin({
-      type: 'founded',
-      founding,
+      type: 'bootstrapped',
+      bootstrap,
       self: 1,
       restarted,
       isSameBoot: false,
@@ -216,8 +219,8 @@ export class TestPeer {
     return this;
   }
 
-  get host(): ShardHost {
-    return this.worker.host(0) as ShardHost;
+  get driver(): ShardDriver {
+    return this.worker.driver(0) as ShardDriver;
   }
 
   get log(): ReplicatedLog {
@@ -245,7 +248,7 @@ export class TestPeer {
 
   tick(ms: number): void {
     this.clock.pass(ms);
-    this.host.tick();
+    this.driver.tick();
     this.run();
   }
 
@@ -269,7 +272,7 @@ export class TestPeer {
         ? worker.message(shard, decodeMessage(body))
         : worker.frame(from, kind, shard, body);
     new FrameDecoder('b', bytes.length).push(bytes, onFrame, (...part) =>
-      worker.driver.receive(from, ...part),
+      worker.logDriver.receive(from, ...part),
     );
     this.run();
   }
@@ -319,13 +322,13 @@ export class TestPeer {
 
   /** Installs a snapshot of the replica's present keys and sessions. */
   installSnapshot(index: number, time = this.machine.save().time): void {
-    const { host, machine } = this;
-    const mark = { index, term: 1 };
-    void host.holdApply();
-    expect(host.raft.installSnapshot(this.clock.now(), mark)).toBe('dropLog');
-    machine.restore(mark, { ...machine.save(), time });
-    host.snapshotLoaded(mark, { time, configuration: host.raft.members.configuration });
-    host.releaseApply();
+    const { driver, machine } = this;
+    const entryId = { index, term: 1 };
+    void driver.holdApply();
+    expect(driver.raft.installSnapshot(this.clock.now(), entryId)).toBe('dropLog');
+    machine.restore(entryId, { ...machine.save(), time });
+    driver.snapshotLoaded(entryId, { time, configuration: driver.raft.members.configuration });
+    driver.releaseApply();
     this.run();
   }
 
@@ -340,7 +343,7 @@ export class TestPeer {
     return this.sent(FrameKind.message).map(decodeFullMessage);
   }
 
-  /** Returns the session runs of each sent proposal. */
+  /** Returns the session batches of each sent proposal. */
   proposals(): Buffer[][] {
     return this.sent(FrameKind.propose).map(decodeProposal);
   }

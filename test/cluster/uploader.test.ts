@@ -1,4 +1,4 @@
-/** What a process that does not upload a shard makes of the reports of its leader. */
+/** How a process that does not upload a shard interprets the leader's backup reports. */
 import { expect, it } from 'vitest';
 import { NO_ENTRY } from '../../src/cluster/archive/layout.js';
 import { type UploadedShard, Uploader } from '../../src/cluster/backup/uploader.js';
@@ -12,7 +12,7 @@ const WALL_MS = 1_700_000_000_000;
 function followerOf(backup: () => Partial<ShardBackup>): Uploader {
   const shard = {
     clock: { now: () => NOW_MS, wall: () => WALL_MS },
-    host: { leads: false, raft: { base: NO_ENTRY } },
+    driver: { leads: false, raft: { base: NO_ENTRY } },
     reports: { get: () => ({ backup: backup(), atMs: NOW_MS }) },
   } as unknown as UploadedShard;
   const deps = { options: { intervalMs: INTERVAL_MS }, audit: { everyMs: 3_600_000 } } as UploaderDeps;
@@ -23,22 +23,22 @@ it.each([
   ['adds the time that the report has travelled', 200, 300],
   ['takes nothing off if the wall clock of the leader is ahead', -60_000, 100],
   ['adds at most half an interval if that clock is behind', 60_000, 100 + INTERVAL_MS / 2],
-])('the age of the archive %s', (_, travelMs, ageMs) => {
-  const mark = { index: 7, term: 1 };
-  const backup = { applied: mark, archived: mark, ageMs: 100, wallMs: WALL_MS - travelMs };
-  expect(followerOf(() => backup).status().ageMs).toBe(ageMs);
+])('the backup lag %s', (_, travelMs, lagMs) => {
+  const entryId = { index: 7, term: 1 };
+  const backup = { applied: entryId, archived: entryId, lagMs: 100, wallMs: WALL_MS - travelMs };
+  expect(followerOf(() => backup).status().lagMs).toBe(lagMs);
 });
 
 it('forgets the previous timeline when the leader reports a new one without any upload', () => {
-  const mark = { index: 7, term: 1 };
+  const entryId = { index: 7, term: 1 };
   const reportOf = (timeline: number) => ({
     target: { archiveId: 'a', timeline },
-    applied: mark,
+    applied: entryId,
     wallMs: WALL_MS,
   });
-  let backup: Partial<ShardBackup> = { ...reportOf(1), archived: mark, ageMs: 100 };
+  let backup: Partial<ShardBackup> = { ...reportOf(1), archived: entryId, lagMs: 100 };
   const uploader = followerOf(() => backup);
-  expect(uploader.status()).toMatchObject({ archived: mark, ageMs: 100 });
-  backup = { ...reportOf(2), archived: NO_ENTRY, ageMs: undefined };
-  expect(uploader.status()).toMatchObject({ target: { timeline: 2 }, archived: NO_ENTRY, ageMs: undefined });
+  expect(uploader.status()).toMatchObject({ archived: entryId, lagMs: 100 });
+  backup = { ...reportOf(2), archived: NO_ENTRY, lagMs: undefined };
+  expect(uploader.status()).toMatchObject({ target: { timeline: 2 }, archived: NO_ENTRY, lagMs: undefined });
 });

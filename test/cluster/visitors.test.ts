@@ -30,7 +30,7 @@ let cluster: Pick<Hello, 'clusterId' | 'historyId'> = { clusterId: zeroId };
 async function visit() {
   const id = ++lastId;
   const visitor = makePeer([{ name: 'a', address }], id, {
-    hello: () => helloOf(id, { ...cluster, role: 'replica', shards: 2, limits: {} }),
+    hello: () => helloOf(id, { ...cluster, peerKind: 'replica', shards: 2, limits: {} }),
     onUp: (_, { clusterId, historyId }) => {
       cluster = { clusterId, historyId };
     },
@@ -49,16 +49,24 @@ beforeAll(async () => {
 });
 afterAll(() => peer.close(new HoldfastError('CLOSED', 'the store is closed')));
 
-test('a peer forgets the name of a replica that has gone', async () => {
+test('a peer forgets the name of a departed replica', async () => {
   const { link, id } = await visit();
   await link.close();
   await until(() => peer.peers.every((other) => other.id !== id));
   expect(peer.nameOf(id)).toBeUndefined();
 });
 
-test('the port of a member is forgotten if the member is removed while it is down', () => {
+test("a member's port is forgotten if it is removed while down", () => {
   const ports = new RespPorts();
-  const member = { id: 2, name: 'b', address, isMember: true, hasVote: true, up: false, error: undefined };
+  const member = {
+    id: 2,
+    name: 'b',
+    address,
+    isMember: true,
+    hasVote: true,
+    isConnected: false,
+    error: undefined,
+  };
   ports.set(member, { address, isTls: false });
   ports.down(member.id);
   expect(ports.addTo([member])[0]?.resp).toBeDefined();
@@ -93,8 +101,8 @@ function* withWrongTypes(value: unknown): Generator<unknown> {
 /** The first frame that the peer sends of a kind. */
 async function sentByPeer(kind: FrameKind): Promise<unknown> {
   const known = cluster;
-  // Only a process without a cluster receives the founding record.
-  if (kind === FrameKind.founding) cluster = { clusterId: zeroId };
+  // Only a process without a cluster receives the bootstrap record.
+  if (kind === FrameKind.bootstrap) cluster = { clusterId: zeroId };
   const { link, frames } = await visit();
   cluster = known;
   const find = () => frames.find(({ frame }) => frame.kind === kind)?.frame.body;
@@ -107,7 +115,7 @@ const leave = { action: 'leave', id: 99, runId: zeroId, isDurable: false, connec
 
 test.each([
   ['report', () => sentByPeer(FrameKind.report)],
-  ['founding', () => sentByPeer(FrameKind.founding)],
+  ['bootstrap', () => sentByPeer(FrameKind.bootstrap)],
   ['memberRequest', () => ({ id: 1, request: leave })],
   ['memberReply', () => ({ id: 1, reply: { done: false, reason: 'none', moves: { left: 1 } } })],
   ['metrics', () => ({ id: 1, metrics: [{}] })],
@@ -130,7 +138,7 @@ test.each([
   },
 );
 
-test('a status client with a malformed request about members gets an error', async () => {
+test('a status client gets an error for a malformed membership request', async () => {
   await using client = await connectClient(address);
   for (const members of withWrongTypes(leave))
     await expect(client.status({ members })).rejects.toMatchObject({ code: 'PROTOCOL' });

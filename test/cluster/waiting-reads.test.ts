@@ -1,4 +1,4 @@
-/** A holder of a read lease waits for its own entries instead of asking the leader (rule F8). The test plays the leader. */
+/** A leaseholder waits for its own entries instead of asking the leader (rule F8). The test plays the leader. */
 import { expect, test, vi } from 'vitest';
 import { HoldfastError } from '../../src/base/errors.js';
 import { encodePayload } from '../support/payloads.js';
@@ -7,8 +7,8 @@ import { ENVELOPE, TestPeer, timeAt } from './test-peer.js';
 const LEASE_MS = 90;
 const PAYLOAD = encodePayload(1, timeAt(), [0, 0], []);
 
-/** A holder with one applied entry, and one whose commit it does not know. `grantIndex` is the leader's commit index. */
-async function holder(grantIndex = 1) {
+/** A leaseholder with one applied entry, and one whose commit it does not know. `grantIndex` is the leader's commit index. */
+async function leaseholder(grantIndex = 1) {
   const peer = await TestPeer.follower();
   peer.message(peer.appendOf(PAYLOAD));
   vi.spyOn(peer.machine, 'takeDemand').mockReturnValue(true);
@@ -32,16 +32,16 @@ async function holder(grantIndex = 1) {
   return { peer, passed, read, commit, asked };
 }
 
-test('a read waits until the received entries are applied, and tells the leader that it waits', async () => {
-  const { peer, passed, read, commit, asked } = await holder();
+test('a read waits until the received entries are applied, and tells the leader that it is waiting', async () => {
+  const { peer, passed, read, commit, asked } = await leaseholder();
   await read('first');
   expect([passed, peer.proposals()]).toEqual([[], [[]]]);
   await commit();
   expect([passed, asked()]).toEqual([['first'], 0]);
 });
 
-test('it also waits for the entries that were committed without this holder', async () => {
-  const { passed, read, commit } = await holder(3);
+test('a read also waits for entries committed without this leaseholder', async () => {
+  const { passed, read, commit } = await leaseholder(3);
   await read('first');
   await commit();
   expect(passed).toEqual([]);
@@ -52,16 +52,16 @@ test('it also waits for the entries that were committed without this holder', as
 test.each([
   ['has ended', (peer: TestPeer) => peer.clock.pass(LEASE_MS)],
   ['was returned', (peer: TestPeer) => peer.message({ type: 'leaseRecall', ...ENVELOPE })],
-])('it asks the leader if the lease %s', async (_, end) => {
-  const { peer, passed, read, commit, asked } = await holder();
+])('a read asks the leader if the lease %s', async (_, end) => {
+  const { peer, passed, read, commit, asked } = await leaseholder();
   end(peer);
   await read('first');
   await commit();
   expect([passed, asked()]).toEqual([[], 1]);
 });
 
-test('it asks the leader if the entries do not commit, and a later read does not overtake it', async () => {
-  const { peer, passed, read, commit, asked } = await holder();
+test('a read asks the leader if the entries do not commit, and a later read does not overtake it', async () => {
+  const { peer, passed, read, commit, asked } = await leaseholder();
   await read('first');
   peer.tick(6);
   await read('second');
@@ -71,31 +71,31 @@ test('it asks the leader if the entries do not commit, and a later read does not
   expect(passed).toEqual(['first', 'second']);
 });
 
-test('neither a read lease nor a later read replaces the proof that the leader lives', async () => {
-  const { passed, read, commit, asked } = await holder();
+test('neither a read lease nor a later read substitutes for proof that the leader is alive', async () => {
+  const { passed, read, commit, asked } = await leaseholder();
   await read('proof', true);
   await read('second');
   await commit();
   expect([passed, asked()]).toEqual([['second'], 1]);
 });
 
-test('a closing store waits for a read that has begun', async () => {
-  const { peer, read } = await holder();
+test('a closing store waits for an in-flight read', async () => {
+  const { peer, read } = await leaseholder();
   await read('first');
   peer.client().close(new HoldfastError('CLOSED', 'closed'));
   await peer.turn();
-  expect(peer.host.hasPending).toBe(true);
+  expect(peer.driver.hasPending).toBe(true);
 });
 
-test('a fault rejects a read that waits for the leader', async () => {
-  const { peer } = await holder();
+test('a fault rejects a read that is waiting for the leader', async () => {
+  const { peer } = await leaseholder();
   const proof = peer.client().barrier(true);
   peer.client().refuse(new HoldfastError('CLOSED', 'closed'));
   await expect(proof).rejects.toMatchObject({ code: 'CLOSED' });
 });
 
-test('a read after the end of the lease asks the leader at once, although another one waits', async () => {
-  const { peer, read, asked } = await holder();
+test('a read after lease expiry asks the leader immediately, even if another read is waiting', async () => {
+  const { peer, read, asked } = await leaseholder();
   peer.clock.pass(LEASE_MS - 1);
   await read('first');
   expect(asked()).toBe(0);

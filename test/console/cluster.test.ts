@@ -3,7 +3,7 @@ import { Health, open } from 'holdfast';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Watcher } from '../../dist/console/cluster/watcher.js';
 import { type ClusterView, STATE_EVERY_MS } from '../../dist/console/protocol.js';
-import { isConnected } from '../../dist/status/cluster.js';
+import { isConnectedTo } from '../../dist/status/cluster.js';
 import { PROBLEM_NAMES, pageOf } from '../../dist/status/problems.js';
 import { run } from '../cli/run-cli.js';
 import { freePeers, TestCluster } from '../support/cluster.js';
@@ -17,7 +17,7 @@ const peerOf = ({ peers }: ClusterView, name: string) => peers.find((peer) => pe
 const linksOf = (view: ClusterView, name: string) =>
   view.peers
     .filter((from) => from.name === name)
-    .flatMap((from) => view.peers.map((to) => isConnected(from, to)));
+    .flatMap((from) => view.peers.map((to) => isConnectedTo(from, to)));
 const isHealthy = (view: ClusterView) =>
   view.problems.length === 0 &&
   view.shards.every(({ leader, peers }) => leader && peers.length === view.peers.length) &&
@@ -44,13 +44,13 @@ test('the screen follows a cluster from health to the loss of its quorum', { tim
     (view) => /^c must/.test(peerOf(view, 'b')?.safeToStop?.reason ?? '') && linksOf(view, 'a')[2] === false,
   );
   expect(titlesOf(degraded)).toContain('c is down');
-  expect(peerOf(degraded, 'c')).toMatchObject({ up: false });
+  expect(peerOf(degraded, 'c')).toMatchObject({ isConnected: false });
   expect(linksOf(degraded, 'c')).toEqual([undefined, undefined, undefined]);
   expect(peerOf(degraded, 'a')).toMatchObject({ safeToStop: { isSafe: false } });
   expect(linksOf(degraded, 'a')).toEqual([true, true, false]);
 
   await cluster.stop('b');
-  const lost = await client.cluster((view) => !peerOf(view, 'b')?.up);
+  const lost = await client.cluster((view) => !peerOf(view, 'b')?.isConnected);
   expect([lost.state, ...titlesOf(lost)]).toEqual(['no quorum', 'No quorum', 'b is down', 'c is down']);
   expect(lost.problems[0]).toMatchObject({
     severity: 'error',
@@ -82,12 +82,12 @@ test('a member that waits for its vote has one row, which says why', { timeout: 
     .catch(() => {});
   try {
     const ofC = async () => (await store.members.list()).filter(({ name }) => name === 'c');
-    await eventually(async () => (await ofC()).some(({ up }) => up)).toBe(true);
+    await eventually(async () => (await ofC()).some(({ isConnected }) => isConnected)).toBe(true);
     const waiting = { hasVote: false, waitsFor: expect.stringMatching(/^a majority.* start b/) };
-    expect(await ofC()).toMatchObject([{ ...waiting, isMember: true, up: true }]);
+    expect(await ofC()).toMatchObject([{ ...waiting, isMember: true, isConnected: true }]);
     const view = await (await consoleOf(store)).cluster();
     expect(view.voters).toBe(3);
-    expect(view.peers).toMatchObject([{ up: true }, { up: false }, waiting]);
+    expect(view.peers).toMatchObject([{ isConnected: true }, { isConnected: false }, waiting]);
     expect(linksOf(view, 'a')).toEqual([true, false, true]);
     const { stdout } = await run(['members', 'list', '--peer', cluster.address('a')]);
     expect(stdout.match(/^\W*c .*/gm)).toEqual([expect.stringContaining('up, waits for a majority')]);
@@ -105,7 +105,7 @@ test('the screen explains what open() waits for, and why it has failed', { timeo
   const peers = await freePeers(['a', 'b', 'c']);
   const opening = open({ name: 'a', peers, health, signal: ending.signal }).catch(() => {});
   const waiting = await client.cluster((view) => view.peers.length === 3);
-  expect(waiting.peers.map(({ up }) => up)).toEqual([true, false, false]);
+  expect(waiting.peers.map(({ isConnected }) => isConnected)).toEqual([true, false, false]);
   expect(waiting.problems[0]).toMatchObject({
     title: 'The store is not open yet',
     detail: expect.stringMatching(/\bb\b/),
@@ -127,7 +127,7 @@ test('a frozen peer is shown as down, and does not stop the screen', { timeout: 
   await client.cluster(isHealthy);
   cluster.peer('c').signal('SIGSTOP');
   const view = await client.cluster((one) => titlesOf(one).includes('c is down'));
-  expect(peerOf(view, 'r')).toMatchObject({ isMember: false, isSelf: true, up: true });
+  expect(peerOf(view, 'r')).toMatchObject({ isMember: false, isSelf: true, isConnected: true });
   cluster.peer('c').signal('SIGCONT');
   await client.cluster((one) => linksOf(one, 'c').every(Boolean));
 });

@@ -1,11 +1,11 @@
 /** The warnings of the cluster screen. Each case changes one fact in the survey of a real, healthy cluster. */
-import { formatPrometheus, type Health, type StoreMetrics, type StoreStatus } from 'holdfast';
+import { formatPrometheus, type Health, open, type StoreMetrics, type StoreStatus } from 'holdfast';
 import { beforeAll, expect, test } from 'vitest';
 import { type Inside, insideOf } from '../../dist/console/access.js';
 import { Survey } from '../../dist/console/cluster/survey.js';
 import { clusterViewOf } from '../../dist/console/cluster/view.js';
 import type { ClusterView } from '../../dist/console/protocol.js';
-import { isConnected } from '../../dist/status/cluster.js';
+import { isConnectedTo } from '../../dist/status/cluster.js';
 import { problemsOf } from '../../dist/status/problems.js';
 import { processFactsOf } from '../../dist/store/monitoring/diagnosis.js';
 import { archived, TestArchive } from '../archive/support.js';
@@ -34,7 +34,7 @@ beforeAll(async () => {
     view = clusterViewOf(health, survey);
   } while (
     view.problems.length > 0 ||
-    !view.peers.every((from) => view.peers.every((to) => isConnected(from, to)))
+    !view.peers.every((from) => view.peers.every((to) => isConnectedTo(from, to)))
   );
   metrics = survey.metrics as StoreMetrics;
   await survey.close();
@@ -62,11 +62,11 @@ const reportedByB = (change: (status: StoreStatus) => object, peers = view.peers
 });
 const snapshots = (failures: number) =>
   reportedByB(({ shards }) => ({ shards: shards.map((shard) => ({ ...shard, snapshots: { failures } })) }));
-const ARCHIVE = { to: '/backups', intervalMs: MINUTE_MS, timeline: 1 };
-const uploads = (error?: object) => reportedByB(() => ({ backup: { ...ARCHIVE, ageMs: 0, error } }));
-const backup = (ageMs: number | undefined, uptimeMs: number): Change => ({
+const ARCHIVE = { archive: '/backups', intervalMs: MINUTE_MS, timeline: 1 };
+const uploads = (error?: object) => reportedByB(() => ({ backup: { ...ARCHIVE, lagMs: 0, error } }));
+const backup = (lagMs: number | undefined, uptimeMs: number): Change => ({
   metrics: { uptimeMs },
-  cluster: { backup: { ...ARCHIVE, ageMs } },
+  cluster: { backup: { ...ARCHIVE, lagMs } },
 });
 const certificate = (days: number): Change => ({
   metrics: { certificates: [{ option: 'tls', path: 'peer.crt', expiresAtMs: Date.now() + days * DAY_MS }] },
@@ -80,14 +80,14 @@ const version = (available: number, blockedBy = [{ name: 'c', reason: 'is older'
 /** `b` has no connection to `c`. */
 const partition = (isMember: boolean) =>
   reportedByB(
-    ({ peers }) => ({ peers: peers.map((peer) => ({ ...peer, up: peer.name !== 'c' })) }),
+    ({ peers }) => ({ peers: peers.map((peer) => ({ ...peer, isConnected: peer.name !== 'c' })) }),
     view.peers.map((peer) => (peer.name === 'c' ? { ...peer, isMember } : peer)),
   );
 
 /** For each problem: a change that causes it, and then similar ones that are harmless. */
 const CASES: Record<string, () => [Change, ...Change[]]> = {
   'DiskFull: The log cannot be written': () => [{ cluster: { isDiskFull: true } }, {}],
-  'ReplicationLag: This peer lags': () => [
+  'ReplicationLag: This peer is lagging': () => [
     { cluster: { stalenessMs: 6_000 } },
     { cluster: { stalenessMs: 4_000 } },
     { cluster: { stalenessMs: 6_000, hasQuorum: false } },
@@ -96,12 +96,12 @@ const CASES: Record<string, () => [Change, ...Change[]]> = {
       view: { shards: [{ shard: 0, leader: undefined, term: 2, peers: [] }] },
     },
   ],
-  'SnapshotFailed: Snapshots fail on b': () => [snapshots(1), snapshots(0)],
-  'BackupFailing: Uploads to the archive fail on b': () => [
+  'SnapshotFailed: Snapshots are failing on b': () => [snapshots(1), snapshots(0)],
+  'BackupFailing: Uploads to the archive are failing on b': () => [
     uploads({ code: 'IO', message: 'away' }),
     uploads(),
   ],
-  'BackupOverdue: The archive is behind': () => [
+  'BackupOverdue: Backup lag is high': () => [
     backup(4 * MINUTE_MS, DAY_MS),
     backup(2 * MINUTE_MS, DAY_MS),
     backup(undefined, MINUTE_MS),
@@ -122,17 +122,17 @@ test.each(Object.entries(CASES))('%s', (problem, changesOf) => {
   expect(harmless.flatMap(problemsAfter)).toEqual([]);
 });
 
-test('the uptime of a light client does not count as the age of the archive of its peer', () => {
+test('the uptime of a light client does not count as the backup lag of its peer', () => {
   const self = {
     ...processFactsOf(health, undefined, 'ready'),
     metrics: { uptimeMs: DAY_MS, certificates: [] },
   };
-  expect(problemsOf({ ...view, backup: { ...ARCHIVE, ageMs: undefined, error: undefined }, self })).toEqual(
+  expect(problemsOf({ ...view, backup: { ...ARCHIVE, lagMs: undefined, error: undefined }, self })).toEqual(
     [],
   );
 });
 
-test('the metrics have the problems that a process sees by itself', { timeout: 60_000 }, async () => {
+test('status and metrics list the problems that a process sees', { timeout: 60_000 }, async () => {
   await using cluster = await TestCluster.open({ durable: true });
   const store = cluster.store('a');
   const titles = async () => (await store.metrics()).problems.map(({ title }) => title);
@@ -141,6 +141,8 @@ test('the metrics have the problems that a process sees by itself', { timeout: 6
   await eventually(titles).toEqual(['c is down']);
   await cluster.stop('b');
   await eventually(titles).toEqual(['No quorum', 'b is down', 'c is down']);
+  const names = (await store.status()).problems.map(({ name }) => name);
+  expect(names).toEqual(['NoQuorum', 'MemberDown', 'MemberDown']);
   const text = formatPrometheus(await store.metrics());
   expect(text).toContain('holdfast_problem{peer="a",name="NoQuorum"} 1');
   expect(text).toContain('holdfast_problem{peer="a",name="DiskFull"} 0');
@@ -148,7 +150,7 @@ test('the metrics have the problems that a process sees by itself', { timeout: 6
   expect(await titles()).toEqual([]);
 });
 
-test('the view has the timeline and the age of the archive', async () => {
+test('the view has the timeline and the backup lag', async () => {
   using archive = new TestArchive();
   await using store = await archive.open();
   await archived(store);
@@ -157,6 +159,13 @@ test('the view has the timeline and the age of the archive', async () => {
   await survey.close();
   expect(clusterViewOf(store.health, survey).backup).toMatchObject({
     timeline: 1,
-    ageMs: expect.any(Number),
+    lagMs: expect.any(Number),
   });
+});
+
+test('status() reports high memory usage', async () => {
+  await using store = await open({ maxMemory: '8mb' });
+  expect((await store.status()).problems).toEqual([]);
+  for (const key of ['a', 'b']) await store.set(key, Buffer.alloc(4_000_000));
+  expect((await store.status()).problems).toMatchObject([{ name: 'MemoryHigh' }]);
 });

@@ -166,7 +166,7 @@ describe('a mounted handler', () => {
       });
       const { status, body } = await send(admin, '/admin/store/api/session', { cookie });
       expect([status, body.includes('secret')]).toEqual([401, false]);
-      expect(body).toContain(cookie === 'broken' ? 'authorize has failed' : 'log in first');
+      expect(body).toContain(cookie === 'broken' ? 'authorize function failed' : 'log in first');
     }
     for (const path of ['/', '/admin/storefront', '/api/session'])
       expect((await send(admin, path)).body).toBe('next');

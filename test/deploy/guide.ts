@@ -15,12 +15,19 @@ import { type Running, startProgram } from '../support/program.js';
 export const WAIT = { timeout: 60_000, interval: 10 };
 
 /** Returns the lines of the `sh` blocks in a section of a page, including its subsections. */
-export function commandsOf(heading: string, page = 'operations/deployment.md'): string[] {
+export function commandsOf(heading: string, page = 'reference/deployment.md'): string[] {
   const sections = readFileSync(join(ROOT, 'docs', page), 'utf8').split(/^## /m);
   const section = sections.find((found) => found.startsWith(`${heading}\n`)) ?? '';
   const blocks = blocksOf(section).filter(({ language }) => language === 'sh');
   if (blocks.length === 0) throw new Error(`${page} has no commands under "${heading}"`);
   return blocks.flatMap((block) => block.text.trim().split('\n'));
+}
+
+/** Returns the files that a page tells the reader to save, keyed by name. */
+export function filesOf(page: string): Map<string, string> {
+  const markdown = readFileSync(join(ROOT, 'docs', page), 'utf8');
+  const found = markdown.matchAll(/Save [^\n]* as `([\w.]+)`:\n\n```\w+\n(.*?)^```$/gms);
+  return new Map([...found].map(([, name = '', content = '']) => [name, content]));
 }
 
 /** A command that keeps running. */
@@ -76,19 +83,20 @@ export class Guide implements AsyncDisposable {
   /** Runs a command, which must succeed. Its output must contain the text of a comment `# prints ...`. */
   async run(line: string): Promise<string> {
     const { cwd, env } = this;
-    const { stdout } = await promisify(execFile)('sh', ['-c', this.#local(line)], { cwd, env });
+    const { stdout } = await promisify(execFile)('sh', ['-c', this.localize(line)], { cwd, env });
     expect(stdout, line).toContain(line.split('# prints ')[1] ?? '');
     return stdout;
   }
 
   /** Starts a command in a new terminal. */
   start(line: string, env: NodeJS.ProcessEnv = {}): Terminal {
-    const terminal = new Terminal(this.#local(line), { cwd: this.cwd, env: { ...this.env, ...env } });
+    const terminal = new Terminal(this.localize(line), { cwd: this.cwd, env: { ...this.env, ...env } });
     this.#terminals.push(terminal);
     return terminal;
   }
 
-  #local(line: string): string {
+  /** Applies {@link replaced} to a command or file from the page. */
+  localize(line: string): string {
     return line.replaceAll(/[\d.]+:\d+|\d+|\b[A-Z]+_ID\b/g, (found) => {
       return this.replaced.get(found) ?? found.replace(/\d+$/, (port) => this.replaced.get(port) ?? port);
     });

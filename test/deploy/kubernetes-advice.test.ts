@@ -48,7 +48,7 @@ describe.concurrent('while open() waits', () => {
   test('a failing list is not called normal', async () => {
     const peers = () => Promise.reject(new Error('access denied'));
     const reason = await reasonOfWaiting({ peers, listen: await freeAddress() }, 'access denied');
-    expect(reason).toMatch(/access denied\. If this lasts, check the option peers$/);
+    expect(reason).toMatch(/access denied\. If this persists, check the peers option$/);
   });
 
   test('named peers explain that DNS needs time', async () => {

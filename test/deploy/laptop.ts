@@ -20,7 +20,7 @@ export class Laptop extends Guide {
       for (const peer of this.running.values())
         await expect.poll(() => peer.output, WAIT).toContain(' ready ');
       if (!line.startsWith('#')) this.#copyFrom(await this.run(line), line);
-      else if (line === '# Wait until the archive has this.') await this.#archived();
+      else if (line === '# Wait until the archive has this.') await this.archived();
       else for (const name of line.match(/\b[a-e]\b/g) ?? ['']) await this.#act(line, name);
     }
   }
@@ -48,14 +48,14 @@ export class Laptop extends Guide {
   }
 
   /** Resolves when the age in `holdfast status` is less than the time since this call. */
-  async #archived(): Promise<void> {
+  async archived(peerAddress?: string): Promise<void> {
     const sinceMs = performance.now();
     const [peer] = this.running.values();
-    const address = / opening .*address=(\S+)/.exec(peer?.output ?? '')?.[1];
+    const address = peerAddress ?? / opening .*address=(\S+)/.exec(peer?.output ?? '')?.[1];
     const isComplete = async () => {
       const askedMs = performance.now();
       const status: StatusReport = JSON.parse(await this.run(`npx holdfast status --json --peer ${address}`));
-      return askedMs - (status.backup?.ageMs ?? Number.POSITIVE_INFINITY) > sinceMs;
+      return askedMs - (status.backup?.lagMs ?? Number.POSITIVE_INFINITY) > sinceMs;
     };
     await expect.poll(isComplete, { ...WAIT, interval: 300 }).toBe(true);
   }

@@ -1,4 +1,4 @@
-/** The program for `node:cluster`, with the commands of `docs/operations/deployment.md`. */
+/** The program for `node:cluster`, with the commands of `docs/reference/deployment.md`. */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -53,12 +53,12 @@ describe('optionsFromEnv', () => {
   );
 
   test.each([
-    ['BACKUP', 'BACKUP_TO'],
-    ['BACKUP_DIR', 'BACKUP_TO'],
-    ['BACKUPS', 'BACKUP_TO'],
+    ['BACKUP', 'BACKUP_ARCHIVE'],
+    ['BACKUP_DIR', 'BACKUP_ARCHIVE'],
+    ['BACKUPS', 'BACKUP_ARCHIVE'],
     ['PEERS_LIST', 'PEERS'],
-    ['ARCHIVE', 'BACKUP_TO'],
-    ['ARCHIVE_PATH', 'BACKUP_TO'],
+    ['ARCHIVE', 'BACKUP_ARCHIVE'],
+    ['ARCHIVE_PATH', 'BACKUP_ARCHIVE'],
     ['DIRECTORY', 'DIR,'],
     ['MAX_MEMORY_BYTES', 'MAX_MEMORY'],
   ])('refuses HOLDFAST_%s, which begins like an option', (name, meant) => {
@@ -90,9 +90,11 @@ describe('optionsFromEnv', () => {
 
   test('names the variable for the location of an archive', () => {
     const env = { HOLDFAST_BACKUP_INTERVAL_MS: '500' };
-    expect(() => optionsFromEnv({}, env)).toThrow('set HOLDFAST_BACKUP_TO');
-    expect(optionsFromEnv({ backup: { to: 'a' } }, env)).toEqual({ backup: { to: 'a', intervalMs: 500 } });
-    expect(optionsFromEnv({}, { ...env, HOLDFAST_BACKUP_TO: '' })).toEqual({});
+    expect(() => optionsFromEnv({}, env)).toThrow('set HOLDFAST_BACKUP_ARCHIVE');
+    expect(optionsFromEnv({ backup: { archive: 'a' } }, env)).toEqual({
+      backup: { archive: 'a', intervalMs: 500 },
+    });
+    expect(optionsFromEnv({}, { ...env, HOLDFAST_BACKUP_ARCHIVE: '' })).toEqual({});
   });
 
   test('holdfast serve refuses a misspelled variable, too', LONG, async () => {
@@ -154,7 +156,7 @@ describe('sizes and durations', () => {
       closeTimeoutMs: '20',
       rollbackWindowMs: '7d',
       replaceAfterMs: '1h30m',
-      backup: { to: 'backups', intervalMs: '30s' },
+      backup: { archive: 'backups', intervalMs: '30s' },
       resp: { port: 0, maxInputBytes: '2mb' },
     });
     expect(checked).toMatchObject({
@@ -174,9 +176,9 @@ describe('sizes and durations', () => {
 
   test('with a wrong unit are refused by the compiler and by open()', async () => {
     // @ts-expect-error a size is no duration
-    await expect(open({ timeoutMs: '5mb' })).rejects.toThrow("or a text such as '30s'");
+    await expect(open({ timeoutMs: '5mb' })).rejects.toThrow("or a string such as '30s'");
     // @ts-expect-error a duration is no size
-    await expect(open({ maxMemory: '5s' })).rejects.toThrow("or a text such as '512mb'");
+    await expect(open({ maxMemory: '5s' })).rejects.toThrow("or a string such as '512mb'");
   });
 
   test.each(['1.5', '-1s', '0s', '25d'] as const)('refuse the timeout %s', async (timeoutMs) => {

@@ -9,7 +9,7 @@ const PAGE = 'operations/recovery.md';
 
 /** Events that the log of peer `a` must have after a section. */
 const LOGGED: Readonly<Record<string, RegExp>> = {
-  'Practise on a laptop': / emptyArchive .* backup to=\S+ timeline=1\n/s,
+  'Practise on a laptop': / emptyArchive .* backup archive=\S+ timeline=1\n/s,
   'Lose all machines': / restore shard=0 timeline=1 .*isDone=true.* ready /s,
 };
 

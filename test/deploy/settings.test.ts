@@ -15,8 +15,11 @@ const FILES = [
     'node/ecosystem.config.cjs',
   ],
 ].map((path) => `deploy/${path}`);
-const APPLICATION = ['examples/service/kubernetes.yaml', 'docs/operations/applications.md'];
-const GUIDES = ['docs/operations/deployment.md', 'docs/operations/recovery.md'];
+const APPLICATION = [
+  'examples/service/kubernetes.yaml',
+  ...['one-machine', 'named-peers', 'identical-processes'].map((name) => `docs/deploy/${name}.md`),
+];
+const GUIDES = ['docs/reference/deployment.md', 'docs/operations/recovery.md'];
 const ALERTS = 'docs/operations/monitoring.md';
 
 const read = (path: string): string => readFileSync(ROOT + path, 'utf8');

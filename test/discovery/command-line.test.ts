@@ -1,4 +1,4 @@
-/** The command line with a DNS name that has several processes. */
+/** The CLI with a DNS name that resolves to several processes. */
 import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

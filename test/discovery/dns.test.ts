@@ -1,4 +1,4 @@
-/** Reading the addresses of peers from a real name server. */
+/** Resolving peer addresses against a real name server. */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -48,7 +48,7 @@ async function losingAaaa(
 }
 
 describe.skipIf(!HAS_DNSMASQ)('a DNS name (needs dnsmasq)', () => {
-  test('gives all A and AAAA records, and follows their changes', async () => {
+  test('returns all A and AAAA records, and tracks changes', async () => {
     await using server = await NameServer.start([
       ...recordsOf('orders.test', '10.0.0.1', '10.0.0.2', 'fd00::1'),
       'local-ttl=600',
@@ -62,7 +62,7 @@ describe.skipIf(!HAS_DNSMASQ)('a DNS name (needs dnsmasq)', () => {
     expect(await read('orders.test:7600', server)).toEqual(['[fd00::2]:7600']);
   });
 
-  test('gives more records than fit in a UDP packet', async () => {
+  test('returns more records than fit in a UDP packet', async () => {
     const ips = Array.from({ length: 200 }, (_, i) => `10.0.0.${i + 1}`);
     await using server = await NameServer.start(recordsOf('orders.test', ...ips));
     expect(await read('orders.test:1', server)).toHaveLength(200);
@@ -83,7 +83,7 @@ describe.skipIf(!HAS_DNSMASQ)('a DNS name (needs dnsmasq)', () => {
     expect(await read('orders.test.:1', server)).toEqual(['10.0.0.1:1']);
   });
 
-  test('comes from the hosts file if that has it', async () => {
+  test('is resolved from the hosts file if listed there', async () => {
     await using server = await NameServer.start(recordsOf('orders.test', '10.0.0.1'));
     const lines = [
       '127.0.0.2 a Orders.test',
@@ -95,7 +95,7 @@ describe.skipIf(!HAS_DNSMASQ)('a DNS name (needs dnsmasq)', () => {
     expect(await read('orders.test:1', server)).toEqual(['127.0.0.2:1', '[::1]:1']);
   });
 
-  test('fails without records, if it is refused, and without a server', async () => {
+  test('fails if there are no records, the query is refused, or there is no server', async () => {
     await using server = await NameServer.start([]);
     await expect(read('orders.test:1', server)).rejects.toThrow('orders.test has no records');
     await expect(read('orders.test:1', server)).rejects.toBeInstanceOf(EmptyListError);
@@ -109,7 +109,7 @@ describe.skipIf(!HAS_DNSMASQ)('a DNS name (needs dnsmasq)', () => {
     await expect(read('orders.test:1', await losingAaaa(server))).rejects.toThrow('queryAaaa ETIMEOUT');
   });
 
-  test('names the function form of peers if the server fails each query for AAAA records', async () => {
+  test('suggests the function form of peers if the server fails every AAAA query', async () => {
     await using server = await NameServer.start(recordsOf('orders.test', '10.0.0.1'));
     await expect(read('orders.test:1', await losingAaaa(server, 'SERVFAIL'))).rejects.toThrow(
       /queryAaaa ESERVFAIL orders.test.*pass a function as peers.*resolve4/,
@@ -126,7 +126,7 @@ describe.skipIf(!HAS_DNSMASQ)('a DNS name (needs dnsmasq)', () => {
     await expect(reading).rejects.toThrow(/ECANCELLED|aborted/);
   });
 
-  test('of SRV records gives each target with its port, unless one of them does not resolve', async () => {
+  test('with SRV records returns each target and port, unless a target does not resolve', async () => {
     const name = '_holdfast._tcp.orders.test';
     const records = [`srv-host=${name},a.test,7601`, `srv-host=${name},b.test,7602,10`];
     await using server = await NameServer.start([...records, ...recordsOf('a.test', '10.0.0.1')]);

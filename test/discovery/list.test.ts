@@ -1,4 +1,4 @@
-/** The list of peers without names, with a function as its source, and with real links at its addresses. */
+/** The list of unnamed peers, supplied by a function, with real links listening at its addresses. */
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -50,7 +50,7 @@ async function processAt(listen: string, id: number, options: Partial<LinkOption
   return peer;
 }
 
-describe('the answer', () => {
+describe('the list result', () => {
   const hang = () => new Promise<never>(() => {});
   test.each<[string, () => unknown, string]>([
     ['rejects', () => Promise.reject(new Error('no token')), 'no token'],
@@ -62,7 +62,7 @@ describe('the answer', () => {
     ['omits a port', () => ['127.0.0.1:2', '127.0.0.1'], 'the port is missing'],
     ['returns a wildcard', () => ['0.0.0.0:2'], 'no process can connect'],
     ['returns 100,000 addresses', () => Array(100_000).fill('127.0.0.1:2'), 'at most 510'],
-  ])('stays while the function %s', async (_, bad, reason) => {
+  ])('is kept while the function %s', async (_, bad, reason) => {
     const good = () => ['127.0.0.1:1', '127.0.0.1:1'];
     let current: () => unknown = good;
     const list = listOf(() => current() as string[], {}, { answerMs: 500 });
@@ -77,7 +77,7 @@ describe('the answer', () => {
     await until(() => list.problem === undefined && list.answer !== kept);
   });
 
-  test('has the time before its question, and a late one is never taken for that of the next question', async () => {
+  test('is timestamped before the call, and a late result is never attributed to the next call', async () => {
     const calls: { atMs: number; signal: AbortSignal; reply(addresses: string[]): void }[] = [];
     const listPeers: ListPeers = (signal) =>
       new Promise((reply) => calls.push({ atMs: processClock.now(), signal, reply }));
@@ -94,7 +94,7 @@ describe('the answer', () => {
     expect(list.answer?.askedAtMs).toBeLessThanOrEqual(calls[1]?.atMs ?? 0);
   });
 
-  test('is not asked for again while the thread of the application is blocked', async () => {
+  test('is not requested again while the application thread is blocked', async () => {
     const { port1: blocked, port2 } = new MessageChannel();
     const list = new DiscoveredList(functionReader(port2), DEPS, { ...PACE, answerMs: 10 });
     list.start();
@@ -104,7 +104,7 @@ describe('the answer', () => {
     expect(received).toEqual(['ask', 'cancel', undefined]);
   });
 
-  test('is asked for sooner while that is urgent', async () => {
+  test('is refreshed sooner while it is urgently needed', async () => {
     let [calls, isUrgent] = [0, false];
     listOf(() => [`127.0.0.1:${++calls}`], { isUrgent: () => isUrgent }, { askMs: 60_000 });
     await until(() => calls > 0);
@@ -116,7 +116,7 @@ describe('the answer', () => {
 });
 
 describe('the probes', () => {
-  test('find this process and the others, to which the link connects, and then end', async () => {
+  test('identify this process and its peers, let the link connect, and then stop', async () => {
     const addresses = [await freeAddress(), await freeAddress(), await freeAddress()] as const;
     const a = await processAt(addresses[0], 1, { secret: 's' });
     await processAt(addresses[1], 2, { secret: 's' });
@@ -144,7 +144,7 @@ describe('the probes', () => {
     expect(probes).toBe(before);
   });
 
-  test('follow an address that gets another process, and one that leaves the list', async () => {
+  test('track an address that is reused by another process, and one that leaves the list', async () => {
     const address = await freeAddress();
     let addresses = [address];
     const b = await processAt(address, 2);
@@ -173,7 +173,7 @@ describe('the probes', () => {
     await until(() => list.processAt(old)?.id === 3 && list.processAt(next)?.id === 2);
   });
 
-  test('give one target for a process with two addresses', async () => {
+  test('yield one target for a process with two addresses', async () => {
     const port = await freePort();
     const addresses = [`127.0.0.1:${port}`, `localhost:${port}`];
     await processAt(`127.0.0.1:${port}`, 2);
@@ -182,7 +182,7 @@ describe('the probes', () => {
     expect(list.targets()).toHaveLength(1);
   });
 
-  test('report a wrong secret, and do not repeat it at once', async () => {
+  test('report a wrong secret, and do not retry immediately', async () => {
     const address = await freeAddress();
     await processAt(address, 2, { secret: 'another' });
     const refusals: HoldfastError[] = [];
@@ -198,7 +198,7 @@ describe('the probes', () => {
     expect(list.targets()).toEqual([]);
   });
 
-  test('accept a certificate with the name of peers, and no other one for the IP address', async () => {
+  test('accept a certificate for peerName, but not one for just the IP address', async () => {
     using dir = temporaryDirectory();
     const authority = new Authority(dir.path);
     const tlsOf = (names: string) => ({ ...pemOf(authority.issue({ names })), peerName: 'holdfast-peer' });
@@ -211,7 +211,7 @@ describe('the probes', () => {
     await expect.poll(() => list.targets()).toEqual([{ name: 'b', address: peer, id: 2 }]);
   });
 
-  test('of a long list are limited, and close() ends them and the running call', async () => {
+  test('are limited for a long list, and close() aborts them and the in-flight call', async () => {
     const sockets = new Set<Socket>();
     const silent = createServer((socket) => {
       sockets.add(socket.resume().on('close', () => sockets.delete(socket)));

@@ -1,4 +1,4 @@
-/** The options of peers without names, and the names that they make up. */
+/** Options for unnamed peers, and the names that they generate. */
 import { execFile } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -23,7 +23,7 @@ const check = (options: OpenOptions) =>
   checkOpenOptions({ peers, secret: 'a secret of the test', ...options });
 const onAll = (port: number) => expect.stringMatching(new RegExp(`^(\\[::\\]|0\\.0\\.0\\.0):${port}$`));
 
-describe('peers without names', () => {
+describe('unnamed peers', () => {
   const list = ['10.0.0.1:7601', 'b.internal:7601', '[fd00::3]:7601'];
   test.each([
     [peers, { kind: 'host', host: 'orders.internal', port: 7700 }, 7700, 60_000],
@@ -38,22 +38,22 @@ describe('peers without names', () => {
     expect(settings.peers).toEqual([{ name: settings.self.name, address: '' }]);
   });
 
-  test('contradict replaceAfterMs', () => {
+  test('conflict with replaceAfterMs', () => {
     expect(() => check({ peers, replaceAfterMs: 5_000 })).toThrow('replaceAfterMs needs peers with names');
   });
 
-  test('can be set by variables', () => {
-    const env = { PEERS: '_holdfast._tcp.orders', VOTERS: '5', LIST_LAG_MS: '10s', RECOVERY: 'manual' };
+  test('can be set by environment variables', () => {
+    const env = { PEERS: '_holdfast._tcp.orders', VOTERS: '5', LIST_LAG_MS: '10s', AUTO_HEAL: 'false' };
     const named = Object.entries(env).map(([name, text]) => [`HOLDFAST_${name}`, text]);
     expect(check(optionsFromEnv({}, Object.fromEntries(named)))).toMatchObject({
       peerSource: { kind: 'srv', name: env.PEERS },
       voters: 5,
       listLagMs: 10_000,
-      recovery: 'manual',
+      autoHeal: false,
     });
   });
 
-  test('leave the defaults of peers with names as they are', () => {
+  test('do not change the defaults for named peers', () => {
     const named = check({ name: 'a', peers: 'a=127.0.0.1:1' });
     expect(named).toMatchObject({
       isDiscovered: false,
@@ -82,12 +82,12 @@ describe('peers without names', () => {
     expect(() => check(options)).toThrow(reason);
   });
 
-  test('send Redis clients to the address at which a process is found, and nowhere before that', () => {
+  test("redirect Redis clients to a process's discovered address, and nowhere until it is known", () => {
     const { host = '', isShared } =
       check({ resp: { port: 1, host: '0.0.0.0', password: 'p' } }).resp?.discovery ?? {};
     expect(isShared).toBe(true);
     const ports = new RespPorts();
-    const peer = { id: 1, name: 'a', isMember: true, hasVote: true, up: true, error: undefined };
+    const peer = { id: 1, name: 'a', isMember: true, hasVote: true, isConnected: true, error: undefined };
     ports.set(peer, { address: `${host}:6379`, isTls: false });
     const portAt = (address: string) => ports.addTo([{ ...peer, address }])[0]?.resp?.address;
     expect([portAt(''), portAt('10.0.0.7:7600')]).toEqual([undefined, '10.0.0.7:6379']);
@@ -96,7 +96,7 @@ describe('peers without names', () => {
   });
 });
 
-describe('a made-up name', () => {
+describe('a generated name', () => {
   const nameOf = async (options: OpenOptions) => (await withKeptName(check(options))).self.name;
 
   test('is new at each start, unless a directory keeps it', async () => {
@@ -116,7 +116,7 @@ describe('a made-up name', () => {
     expect(await nameOf({ dir: dir.path })).toBe(await nameOf({ dir: dir.path }));
   });
 
-  test('is the same for processes that open empty directories at once', async () => {
+  test('is the same for processes that open empty directories concurrently', async () => {
     using parent = temporaryDirectory();
     const script = `
       const { keptName } = await import('${ROOT}dist/disk/kept-name.js');

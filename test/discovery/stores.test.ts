@@ -1,4 +1,4 @@
-/** Stores that find each other through the option `peers` without names. */
+/** Unnamed stores that discover each other through the `peers` option. */
 import { execFile, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -30,29 +30,33 @@ async function openInTest(options: OpenOptions): Promise<Store> {
   return store;
 }
 
-test('a function leads members and a replica to each other, and can fail later', TIMEOUT, async () => {
-  const addresses = await freeAddresses(3);
-  let failures: number | undefined;
-  const peers = async () => {
-    if (failures === undefined) return addresses;
-    throw new Error(`failure ${++failures}`);
-  };
-  const resp = { port: 0, host: '0.0.0.0', password: 'p' };
-  const members = await Promise.all(addresses.map((listen) => openInTest({ peers, listen, resp })));
-  const replica = await openInTest({ peers, replica: true });
-  failures = 0;
-  await expect.poll(() => failures).toBeGreaterThan(0);
-  await replica.set('key', 'value');
-  for (const member of members) expect(await member.get('key')).toBe('value');
+test(
+  'members and a replica discover each other through a function, which may fail later',
+  TIMEOUT,
+  async () => {
+    const addresses = await freeAddresses(3);
+    let failures: number | undefined;
+    const peers = async () => {
+      if (failures === undefined) return addresses;
+      throw new Error(`failure ${++failures}`);
+    };
+    const resp = { port: 0, host: '0.0.0.0', password: 'p' };
+    const members = await Promise.all(addresses.map((listen) => openInTest({ peers, listen, resp })));
+    const replica = await openInTest({ peers, replica: true });
+    failures = 0;
+    await expect.poll(() => failures).toBeGreaterThan(0);
+    await replica.set('key', 'value');
+    for (const member of members) expect(await member.get('key')).toBe('value');
 
-  const announced = async () =>
-    (await replica.status()).peers.flatMap((peer) => peer.resp?.address ?? []).sort();
-  await expect.poll(announced).toEqual(members.map((one) => `127.0.0.1:${one.respAddress?.port}`).sort());
-  const { stdout } = await run(['status', '--peer', addresses[0] ?? ''], {
-    HOLDFAST_SECRET: 'a secret of the test',
-  });
-  for (const { name } of members) expect(stdout).toMatch(new RegExp(`${name}.*127.0.0.1.*up`));
-});
+    const announced = async () =>
+      (await replica.status()).peers.flatMap((peer) => peer.resp?.address ?? []).sort();
+    await expect.poll(announced).toEqual(members.map((one) => `127.0.0.1:${one.respAddress?.port}`).sort());
+    const { stdout } = await run(['status', '--peer', addresses[0] ?? ''], {
+      HOLDFAST_SECRET: 'a secret of the test',
+    });
+    for (const { name } of members) expect(stdout).toMatch(new RegExp(`${name}.*127.0.0.1.*up`));
+  },
+);
 
 test('directories keep their names and votes when all addresses change', TIMEOUT, async () => {
   using parent = temporaryDirectory();
@@ -71,7 +75,7 @@ test('directories keep their names and votes when all addresses change', TIMEOUT
   await Promise.all(after.map((store) => store.close()));
 });
 
-test('open() says why it has no list, and aborts the call that hangs', TIMEOUT, async () => {
+test('open() explains why it has no list, and aborts the hung call', TIMEOUT, async () => {
   const [listen] = await freeAddresses(1);
   const signals: AbortSignal[] = [];
   const peers = (signal: AbortSignal): Promise<string[]> =>
@@ -81,7 +85,7 @@ test('open() says why it has no list, and aborts the call that hangs', TIMEOUT, 
 });
 
 test.skipIf(!HAS_DNSMASQ || !canUnshare)(
-  'a DNS name is resolved as the system is configured, and its process can exit (needs dnsmasq and unshare)',
+  'a DNS name resolves with the system settings, and the process can exit (needs dnsmasq and unshare)',
   TIMEOUT,
   async () => {
     using dir = temporaryDirectory();

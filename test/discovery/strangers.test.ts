@@ -1,4 +1,4 @@
-/** A stranger without the secret has inherited a listed address, and relays its connections to real processes. */
+/** An attacker without the secret has inherited a listed address, and relays its connections to real processes. */
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { expect, onTestFinished, test } from 'vitest';
 import { FrameKind } from '../../dist/net/codec/frame.js';
@@ -36,7 +36,7 @@ function start(options: OpenOptions) {
 const votersOf = async (store: Store) =>
   (await store.members.list()).filter(({ hasVote }) => hasVote).map(({ address }) => address);
 
-test('he cannot remove a voter by taking over the connection of a probe', WITHIN, async () => {
+test("the attacker cannot remove a voter by hijacking a probe's connection", WITHIN, async () => {
   const listed = [await freeAddress(), await freeAddress(), await freeAddress()];
   const addresses = listed.toSorted();
   const stores = await Promise.all(addresses.map((listen) => start({ peers: () => listed, listen }).opening));
@@ -62,7 +62,7 @@ test('he cannot remove a voter by taking over the connection of a probe', WITHIN
 });
 
 test(
-  'a new process neither copies the data through him, nor takes his address for its own',
+  "a new process neither copies data through the attacker nor adopts the attacker's address",
   WITHIN,
   async () => {
     const [first, second] = [await freeAddress(), await freeAddress()];
@@ -93,7 +93,7 @@ test(
   },
 );
 
-test('insecure, which opens a port for Redis clients, does not admit him', WITHIN, async () => {
+test('insecure opens the RESP server, but does not admit the attacker', WITHIN, async () => {
   const listen = await freeAddress();
   const relay = await openProxy(listen);
   const resp = { host: '0.0.0.0', port: 0 };
@@ -104,15 +104,19 @@ test('insecure, which opens a port for Redis clients, does not admit him', WITHI
 const runAt = (address: string, ...command: string[]) =>
   run([...command, '--peer', address], { HOLDFAST_SECRET: COMMON.secret });
 
-test.each(['recover', 'status --wait-safe 0'])('he cannot choose who answers %s', WITHIN, async (command) => {
-  const address = await freeAddress();
-  await start({ name: 'a', peers: { a: address }, listLagMs: undefined }).opening;
-  const relay = await openProxy(address);
-  expect(await runAt(relay.address, ...command.split(' '))).toMatchObject({
-    exitCode: 1,
-    stderr: expect.stringContaining(`${relay.address} forwards connections to ${address}`),
-  });
-});
+test.each(['recover', 'status --wait-safe 0'])(
+  'the attacker cannot choose who answers %s',
+  WITHIN,
+  async (command) => {
+    const address = await freeAddress();
+    await start({ name: 'a', peers: { a: address }, listLagMs: undefined }).opening;
+    const relay = await openProxy(address);
+    expect(await runAt(relay.address, ...command.split(' '))).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringContaining(`${relay.address} forwards connections to ${address}`),
+    });
+  },
+);
 
 test.each(['its own NAT', 'a tunnel'])('a command reaches a named peer through %s', WITHIN, async (way) => {
   const listen = await freeAddress();

@@ -15,8 +15,8 @@ const hasNamespaces = spawnSync(unshare[0] ?? '', [...unshare.slice(1), 'true'])
 const refused = (dir: string, holder: string) =>
   expect.objectContaining({ code: 'IO', message: `${dir} is in use by ${holder}; close that store first` });
 
-describe('the lock of a directory', { timeout: 20_000 }, () => {
-  it('excludes other stores of the same process until it is released', () => {
+describe('the directory lock', { timeout: 20_000 }, () => {
+  it('excludes other stores in the same process until it is released', () => {
     const dir = join(emptyDirectory(), 'new', 'data');
     const lock = DirectoryLock.acquire(dir);
     expect(() => DirectoryLock.acquire(dir)).toThrow(/is in use by this process; .* openShared\(/);
@@ -25,7 +25,7 @@ describe('the lock of a directory', { timeout: 20_000 }, () => {
     DirectoryLock.acquire(dir).release();
   });
 
-  it('does not advise openShared if another thread has the lock', async () => {
+  it('does not suggest openShared if another thread holds the lock', async () => {
     const dir = emptyDirectory();
     const lock = DirectoryLock.acquire(dir);
     const code = `import(${JSON.stringify(new URL('../../dist/index.js', import.meta.url).href)})
@@ -34,7 +34,7 @@ describe('the lock of a directory', { timeout: 20_000 }, () => {
     expect(error.message).toMatch(/is in use by another thread of this process; (?!.*openShared).* connect/);
   });
 
-  it('ends with its process', async () => {
+  it('is released when its process exits', async () => {
     const dir = emptyDirectory();
     const { child, said } = await lockElsewhere(dir);
     try {
@@ -46,7 +46,7 @@ describe('the lock of a directory', { timeout: 20_000 }, () => {
     DirectoryLock.acquire(dir).release();
   });
 
-  it.skipIf(!hasNamespaces)('excludes other containers of the machine (needs unshare)', async () => {
+  it.skipIf(!hasNamespaces)('excludes other containers on the same machine (needs unshare)', async () => {
     const dir = emptyDirectory();
     const lock = DirectoryLock.acquire(dir);
     const late = await lockElsewhere(dir, unshare);

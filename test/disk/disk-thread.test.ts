@@ -48,7 +48,7 @@ const entry = (index: number, data: Uint8Array = Buffer.from(`entry ${index}`)):
 
 describe('the disk thread', () => {
   it.each(['always', 'everysec'] as const)(
-    'makes what is queued durable together and in order (%s)',
+    'persists queued records together and in order (%s)',
     async (fsync) => {
       const [dir, syncDurations] = [join(emptyDirectory(), 'shard-0'), newDurations()];
       const thread = makeThread({ fsync, tickMs: 20, syncDurations });
@@ -67,7 +67,7 @@ describe('the disk thread', () => {
     },
   );
 
-  it('syncs everything but commands before it is acknowledged, also with everysec (P1)', async () => {
+  it('syncs everything except commands before acknowledging it, even with everysec (P1)', async () => {
     const dir = emptyDirectory();
     const { writer } = await openWriter(makeThread({ fsync: 'everysec', tickMs: 600_000 }), dir);
     const isSynced = async (record: LogRecord) => {
@@ -95,7 +95,7 @@ describe('the disk thread', () => {
     expect(syncedBytes).toEqual(dirs.map((dir) => statSync(segmentPath(dir, 1)).size));
   });
 
-  it('keeps marks, and removes the entries before them', async () => {
+  it("persists the log's base, and removes the entries before it", async () => {
     const dir = emptyDirectory();
     const { writer, errors } = await openWriter(makeThread({ segmentBytes: 500, tickMs: 1 }), dir);
     for (let index = 1; index <= 30; index += 1) {
@@ -103,14 +103,14 @@ describe('the disk thread', () => {
       await writer.drained();
     }
     const files = readdirSync(dir).length;
-    writer.setMark({ index: 25, term: 1 });
+    writer.setBase({ index: 25, term: 1 });
     writer.compact(25);
     await writer.close();
     expect(errors).toEqual([]);
     expect(readdirSync(dir).length).toBeLessThan(files);
-    const { mark, entries, log } = LogFile.open(dir, { shard: 0, clusterId });
+    const { base, entries, log } = LogFile.open(dir, { shard: 0, clusterId });
     log.close();
-    expect(mark).toEqual({ index: 25, term: 1 });
+    expect(base).toEqual({ index: 25, term: 1 });
     expect(entries).toHaveLength(5);
   });
 
@@ -136,7 +136,7 @@ describe('the disk thread', () => {
     await writer.drained();
   });
 
-  it('changes no file of a log with an entry of a later cluster version (V5)', async () => {
+  it('does not modify a log with an entry from a newer cluster version (V5)', async () => {
     const [dir, thread] = [emptyDirectory(), makeThread({ fsync: 'everysec' })];
     const { writer } = await openWriter(thread, dir);
     writer.append([entry(1, Buffer.from([2, 0]))]);

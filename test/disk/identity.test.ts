@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
 import * as durableFile from '../../src/disk/durable-file.js';
 import {
-  type FoundingRecord,
+  type BootstrapRecord,
   Identity,
   type IdentityOptions,
   readName,
@@ -30,7 +30,7 @@ const options: IdentityOptions = { name: 'a', bootId: boot };
 const open = (dir: string, fields: Partial<IdentityOptions> = {}): Identity =>
   Identity.open(dir, { ...options, ...fields });
 
-const founding: FoundingRecord = {
+const bootstrap: BootstrapRecord = {
   clusterId: 'c1'.repeat(16),
   logId: 'c1'.repeat(16),
   version: 1,
@@ -41,10 +41,10 @@ const founding: FoundingRecord = {
   timers: { heartbeatMs: 50, leaseMs: 500, electionTimeoutMs: 600, stepDownMs: 600, drift: 0.1 },
 };
 
-function founded(record = founding): string {
+function bootstrapped(record = bootstrap): string {
   const dir = emptyDirectory();
   const identity = open(dir);
-  identity.found(record);
+  identity.bootstrapCluster(record);
   identity.close(true);
   return dir;
 }
@@ -52,8 +52,8 @@ function founded(record = founding): string {
 /** One run of a store: its logs each receive an entry. `clean`: it closes them. */
 function run(dir: string, { fsync, clean }: { fsync: FsyncMode; clean: boolean }): void {
   const identity = open(dir);
-  for (let shard = 0; shard < founding.shards; shard += 1) {
-    const { clusterId } = founding;
+  for (let shard = 0; shard < bootstrap.shards; shard += 1) {
+    const { clusterId } = bootstrap;
     const { log, entries } = LogFile.open(shardDirectory(dir, shard), {
       shard,
       clusterId,
@@ -74,32 +74,32 @@ const corrupt = (pattern: RegExp) =>
   expect.objectContaining({ code: 'CORRUPT', message: expect.stringMatching(pattern) });
 
 describe('identity', () => {
-  it('is made with the directory and stays', () => {
+  it('is created with the directory, and persists', () => {
     const dir = emptyDirectory();
     const first = open(dir);
     expect(first.incarnation).toMatch(/^[0-9a-f]{32}$/);
-    expect([readName(dir), first.restarted, first.founding]).toEqual(['a', false, undefined]);
-    first.found(founding);
+    expect([readName(dir), first.restarted, first.bootstrap]).toEqual(['a', false, undefined]);
+    first.bootstrapCluster(bootstrap);
     first.close(false);
     first.close(true);
     const again = open(dir);
     expect([again.restarted, again.incarnation]).toEqual([true, first.incarnation]);
-    expect(again.founding).toEqual(founding);
-    again.found(founding);
-    expect(() => again.found({ ...founding, clusterId: 'd2'.repeat(16) })).toThrow(
+    expect(again.bootstrap).toEqual(bootstrap);
+    again.bootstrapCluster(bootstrap);
+    expect(() => again.bootstrapCluster({ ...bootstrap, clusterId: 'd2'.repeat(16) })).toThrow(
       expect.objectContaining({
         code: 'FOREIGN',
         message: expect.stringContaining(`${dir} belongs to cluster c1c1`),
       }),
     );
     again.close(true);
-    expect(() => again.found(founding)).toThrow(expect.objectContaining({ code: 'CLOSED' }));
+    expect(() => again.bootstrapCluster(bootstrap)).toThrow(expect.objectContaining({ code: 'CLOSED' }));
     expect(readdirSync(dir).sort()).toEqual(['identity', 'shard-0', 'shard-1', 'shard-2']);
     expect(open(emptyDirectory()).incarnation).not.toBe(first.incarnation);
   });
 
-  it('is not given to another peer or another number of shards', () => {
-    const dir = founded();
+  it('is refused for a different peer or shard count', () => {
+    const dir = bootstrapped();
     expect(() => open(dir, { name: 'b' })).toThrow(
       expect.objectContaining({
         code: 'FOREIGN',
@@ -115,11 +115,11 @@ describe('identity', () => {
     open(dir, { expected: { shards: 3 } }).close(true);
   });
 
-  it('is not used with other limits', () => {
-    const limited = { ...founding, limits: { hashMaxListpackEntries: 512, setMaxListpackEntries: 128 } };
+  it('is refused with different limits', () => {
+    const limited = { ...bootstrap, limits: { hashMaxListpackEntries: 512, setMaxListpackEntries: 128 } };
     const other = emptyDirectory();
     const identity = open(other);
-    identity.found(limited);
+    identity.bootstrapCluster(limited);
     identity.close(true);
     const limits = { hashMaxListpackEntries: 512, setMaxListpackEntries: 64 };
     expect(() => open(other, { expected: { shards: 3, limits } })).toThrow(
@@ -131,18 +131,18 @@ describe('identity', () => {
     open(other, { expected: { shards: 3, limits: limited.limits } }).close(true);
   });
 
-  it('keeps the newest members, to find them after a restart', () => {
-    const dir = founded();
+  it('records the latest members, to find them after a restart', () => {
+    const dir = bootstrapped();
     const identity = open(dir);
-    expect(identity.members).toEqual(founding.members);
-    const members = [...founding.members.slice(1), { id: 9, name: 'd', address: 'd:1' }];
+    expect(identity.members).toEqual(bootstrap.members);
+    const members = [...bootstrap.members.slice(1), { id: 9, name: 'd', address: 'd:1' }];
     identity.setMembers(members);
     identity.close(true);
     expect(open(dir).members).toEqual(members);
   });
 
-  it('that is cut, flipped, missing or of the future is refused and left alone', () => {
-    const dir = founded();
+  it('that is truncated, corrupt, missing or too new is refused and left untouched', () => {
+    const dir = bootstrapped();
     const path = join(dir, 'identity');
     const whole = readFileSync(path);
     const refused = (code: string): void => {
@@ -173,8 +173,8 @@ describe('identity', () => {
     open(dir).close(true);
   });
 
-  it('of a later version is refused, but only if its checksum is right (V7)', () => {
-    const dir = founded();
+  it('is reported as too new only if its checksum is valid (V7)', () => {
+    const dir = bootstrapped();
     const path = join(dir, 'identity');
     const { identity } = JSON.parse(readFileSync(path, 'utf8'));
     const later = { format: 2, checksum: '', identity };
@@ -189,8 +189,8 @@ describe('identity', () => {
     );
   });
 
-  it('misses a log that exists no more, or that is older than at the last clean shutdown', () => {
-    const dir = founded();
+  it('detects a log that is missing, or older than at the last clean shutdown', () => {
+    const dir = bootstrapped();
     const log = shardDirectory(dir, 1);
     const old = join(emptyDirectory(), 'old');
     run(dir, { fsync: 'always', clean: true });
@@ -213,34 +213,34 @@ describe('identity', () => {
     }
   });
 
-  it('is stored after its logs: a crash between them leaves logs without data, which are made anew', () => {
+  it('is written after its logs, so a crash in between leaves empty logs that are recreated', () => {
     const dir = emptyDirectory();
     open(dir).close(false);
-    const unfounded = readFileSync(join(dir, 'identity'));
-    open(dir).found({ ...founding, clusterId: 'd2'.repeat(16) });
-    writeFileSync(join(dir, 'identity'), unfounded);
-    open(dir).found(founding);
+    const notBootstrapped = readFileSync(join(dir, 'identity'));
+    open(dir).bootstrapCluster({ ...bootstrap, clusterId: 'd2'.repeat(16) });
+    writeFileSync(join(dir, 'identity'), notBootstrapped);
+    open(dir).bootstrapCluster(bootstrap);
     run(dir, { fsync: 'always', clean: false });
-    writeFileSync(join(dir, 'identity'), unfounded);
+    writeFileSync(join(dir, 'identity'), notBootstrapped);
     expect(() => open(dir)).toThrow(corrupt(/belongs to no cluster, but .*shard-0 exists/));
   });
 
   it.each(['missing', 'of another store'])('is not written by close() if the directory is %s', (now) => {
-    const dir = founded();
+    const dir = bootstrapped();
     const identity = open(dir);
     rmSync(dir, { recursive: true });
     mkdirSync(dir);
-    if (now === 'of another store') open(dir).found(founding);
+    if (now === 'of another store') open(dir).bootstrapCluster(bootstrap);
     const files = () => readdirSync(dir).map((name) => [name, readIfFile(join(dir, name))]);
     const before = files();
     identity.close(true);
     expect(files()).toEqual(before);
   });
 
-  it('survives a crash while it is written', () => {
-    const dir = founded();
+  it('survives a crash in mid-write', () => {
+    const dir = bootstrapped();
     writeFileSync(join(dir, 'identity.tmp'), '{"format": 1, "che');
-    expect(open(dir).founding).toEqual(founding);
+    expect(open(dir).bootstrap).toEqual(bootstrap);
   });
 
   it.each([
@@ -251,7 +251,7 @@ describe('identity', () => {
   ] as const)(
     'after $last, clean $clean, boot $bootId is incomplete until it has caught up: $incomplete (P2)',
     ({ last, clean, bootId, incomplete }) => {
-      const dir = founded();
+      const dir = bootstrapped();
       run(dir, { fsync: last, clean });
       expect(open(dir, { bootId }).incomplete).toBe(incomplete);
       run(dir, { fsync: last, clean: true });
@@ -263,7 +263,7 @@ describe('identity', () => {
   );
 
   it('starts on a full disk, unless it would forget that its logs are incomplete (P2)', () => {
-    const dir = founded();
+    const dir = bootstrapped();
     run(dir, { fsync: 'everysec', clean: false });
     const full = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
     using _ = vi.spyOn(durableFile, 'replaceFile').mockImplementation((path) => {
@@ -274,14 +274,14 @@ describe('identity', () => {
   });
 
   it('is refused after data was lost, and replaced by a new one that keeps the old files (C10)', () => {
-    const dir = founded();
+    const dir = bootstrapped();
     const lost = open(dir);
     lost.lose('entry 7 is lost');
     lost.close(true);
     const incarnation = 'e5'.repeat(16);
-    const replace = (record: FoundingRecord) =>
-      Identity.replace(dir, { name: 'a', incarnation, founding: record, nowMs: 0 });
-    expect(() => replace({ ...founding, clusterId: 'd2'.repeat(16), logId: 'd2'.repeat(16) })).toThrow(
+    const replace = (record: BootstrapRecord) =>
+      Identity.replace(dir, { name: 'a', incarnation, bootstrap: record, nowMs: 0 });
+    expect(() => replace({ ...bootstrap, clusterId: 'd2'.repeat(16), logId: 'd2'.repeat(16) })).toThrow(
       expect.objectContaining({
         code: 'FOREIGN',
         message: expect.stringContaining('belongs to cluster c1c1'),
@@ -294,9 +294,9 @@ describe('identity', () => {
     }
     writeFileSync(join(shardDirectory(dir, 1), 'old.rdb'), 'old');
     // A recovered cluster has the same log.
-    const recovered = { ...founding, clusterId: 'd2'.repeat(16) };
+    const recovered = { ...bootstrap, clusterId: 'd2'.repeat(16) };
     const { identity, lostPath } = replace(recovered);
-    expect([identity.incarnation, identity.restarted, identity.founding]).toEqual([
+    expect([identity.incarnation, identity.restarted, identity.bootstrap]).toEqual([
       incarnation,
       false,
       recovered,
@@ -307,17 +307,17 @@ describe('identity', () => {
     expect(readdirSync(shardDirectory(dir, 1))).not.toContain('old.rdb');
     expect(open(dir).incarnation).toBe(incarnation);
     // Without a majority, the old files can still become a new cluster.
-    open(lostPath, { isLossy: true }).refound(recovered, founding.members);
-    expect(open(lostPath).founding).toEqual(recovered);
+    open(lostPath, { isLossy: true }).rebootstrap(recovered, bootstrap.members);
+    expect(open(lostPath).bootstrap).toEqual(recovered);
   });
 
   it('is missing if a crash interrupts its replacement: the directory does not count as a new one', () => {
-    const dir = founded();
+    const dir = bootstrapped();
     writeFileSync(join(dir, 'identity'), 'damaged');
     const { lostPath } = Identity.replace(dir, {
       name: 'a',
       incarnation: 'e5'.repeat(16),
-      founding,
+      bootstrap,
       nowMs: 0,
     });
     for (const name of readdirSync(dir))

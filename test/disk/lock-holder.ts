@@ -1,4 +1,4 @@
-/** Another process that has the lock of a directory, but no store in it. */
+/** A separate process that holds a directory lock without opening a store. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 

@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest';
 import type { LogRecord } from '../../src/disk/log-content.js';
 import { LogFile, type LogFileOptions, type OpenedLog } from '../../src/disk/log-file.js';
 import type { TestDevice } from '../../src/native/addon-disk.js';
-import type { Entry, HardState, SnapshotMark } from '../../src/raft/types.js';
+import type { Entry, EntryId, HardState } from '../../src/raft/types.js';
 import { realDevice } from '../support/devices.js';
 import { emptyDirectory, openLog } from './directories.js';
 import { entry, vote } from './records.js';
@@ -16,19 +16,19 @@ const options: LogFileOptions = { shard: 3, clusterId, segmentBytes: 400 };
 const open = (dir: string, fields: Partial<LogFileOptions> = {}): OpenedLog =>
   openLog(dir, { ...options, ...fields });
 
-const plain = ({ hardState, mark, entries }: OpenedLog): object => ({
+const plain = ({ hardState, base, entries }: OpenedLog): object => ({
   hardState,
-  mark,
+  base,
   entries: entries.map(({ index, term, kind, data }) => [index, term, kind, Buffer.from(data).toString()]),
 });
 
 describe('log on disk', () => {
-  it('is empty at first, and comes back as it was', () => {
+  it('starts empty, and reopens with the same contents', () => {
     const dir = join(emptyDirectory(), 'shard-3');
     const first = open(dir);
     expect(plain(first)).toEqual({
       hardState: { term: 0, vote: 0 },
-      mark: { index: 0, term: 0 },
+      base: { index: 0, term: 0 },
       entries: [],
     });
     first.log.append([vote(2, 1), entry(1, 2), entry(2, 2)]);
@@ -44,7 +44,7 @@ describe('log on disk', () => {
     const again = open(dir);
     expect(plain(again)).toEqual({
       hardState: { term: 2, vote: 1 },
-      mark: { index: 0, term: 0 },
+      base: { index: 0, term: 0 },
       entries: [
         [1, 2, 'normal', '1/2'],
         [2, 2, 'normal', 'again'],
@@ -55,7 +55,7 @@ describe('log on disk', () => {
     again.log.close();
   });
 
-  it('equals a list in memory, whatever was written, over segments, marks, compaction and restarts', () => {
+  it('matches an in-memory model across writes, segments, base changes, compaction and restarts', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const dir = emptyDirectory();
@@ -79,7 +79,7 @@ describe('log on disk', () => {
     );
   });
 
-  it('takes writes that come in pieces', () => {
+  it('handles short writes', () => {
     const dir = emptyDirectory();
     const device: TestDevice = {
       ...realDevice,
@@ -109,7 +109,7 @@ describe('log on disk', () => {
     log.append([vote(7, 2)]);
     for (let index = 1; index <= 40; index += 1) log.append([entry(index, 7)]);
     const before = readdirSync(dir).length;
-    log.setMark({ index: 30, term: 7 });
+    log.setBase({ index: 30, term: 7 });
     log.compact(30);
     expect(readdirSync(dir).length).toBeLessThan(before - 2);
     log.close();
@@ -121,19 +121,19 @@ describe('log on disk', () => {
     expect(open(dir).entries).toHaveLength(10);
   });
 
-  it('starts again after a snapshot that it does not contain, in one step (S3)', () => {
+  it('resets atomically to a snapshot that it does not contain (S3)', () => {
     const dir = emptyDirectory();
     const { log } = open(dir);
     log.append([vote(3, 1), entry(1, 1), entry(2, 1), entry(3, 2)]);
-    log.setMark({ index: 2, term: 3 });
+    log.setBase({ index: 2, term: 3 });
     expect(log.lastIndex).toBe(2);
     log.append([entry(3, 3)]);
-    log.setMark({ index: 9, term: 3 });
+    log.setBase({ index: 9, term: 3 });
     log.close();
     const again = open(dir);
     expect(plain(again)).toEqual({
       hardState: { term: 3, vote: 1 },
-      mark: { index: 9, term: 3 },
+      base: { index: 9, term: 3 },
       entries: [],
     });
     again.log.append([entry(10, 3)]);
@@ -163,7 +163,7 @@ describe('log on a failing disk', () => {
     expect(open(dir).entries).toEqual([]);
   });
 
-  it('never syncs again after a sync that failed (TD5)', () => {
+  it('never syncs again after a failed sync (TD5)', () => {
     let syncs = -Infinity;
     const device: TestDevice = { ...realDevice, sync: () => (++syncs === 2 ? -constants.errno.EIO : 0) };
     const { log } = open(emptyDirectory(), { device });
@@ -204,7 +204,7 @@ type Step =
       readonly size: number;
     }
   | { readonly type: 'vote'; readonly candidate: number }
-  | { readonly type: 'mark'; readonly place: number; readonly conflict: boolean; readonly ahead: number }
+  | { readonly type: 'base'; readonly place: number; readonly conflict: boolean; readonly ahead: number }
   | { readonly type: 'compact' }
   | { readonly type: 'erase' }
   | { readonly type: 'reopen' };
@@ -227,7 +227,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 2,
     arbitrary: fc.record({
-      type: fc.constant('mark' as const),
+      type: fc.constant('base' as const),
       place: fc.nat({ max: 100 }),
       conflict: fc.boolean(),
       ahead: fc.nat({ max: 10 }),
@@ -238,21 +238,21 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 2, arbitrary: fc.constant({ type: 'reopen' as const }) },
 );
 
-/** The obvious log: a list, a term, a mark. */
+/** The obvious log: a list, a term, a base. */
 class Model {
   #hardState: HardState = { term: 0, vote: 0 };
-  #mark: SnapshotMark = { index: 0, term: 0 };
+  #base: EntryId = { index: 0, term: 0 };
   #entries: Entry[] = [];
 
   play(doStep: Exclude<Step, { type: 'reopen' }>, log: LogFile): void {
-    if (doStep.type === 'compact') log.compact(this.#mark.index);
+    if (doStep.type === 'compact') log.compact(this.#base.index);
     if (doStep.type === 'erase') log.compact(Number.POSITIVE_INFINITY);
     if (doStep.type === 'vote') {
       this.#hardState = { term: this.#hardState.term + 1, vote: doStep.candidate };
       log.append([{ type: 'hardState', hardState: this.#hardState }]);
     }
     if (doStep.type === 'append') this.#append(doStep, log);
-    if (doStep.type === 'mark') this.#setMark(doStep, log);
+    if (doStep.type === 'base') this.#setBase(doStep, log);
   }
 
   #append({ back, count, newTerm, size }: Extract<Step, { type: 'append' }>, log: LogFile): void {
@@ -264,7 +264,7 @@ class Model {
     const kept = Math.max(0, this.#entries.length - back);
     if (count > 0) this.#entries.length = kept;
     for (let i = 0; i < count; i += 1) {
-      const index = this.#mark.index + kept + i + 1;
+      const index = this.#base.index + kept + i + 1;
       const data = Buffer.alloc(size, index);
       const made: Entry = { index, term: this.#hardState.term, kind: 'normal', data };
       this.#entries.push(made);
@@ -273,24 +273,24 @@ class Model {
     log.append(records);
   }
 
-  #setMark({ place, conflict, ahead }: Extract<Step, { type: 'mark' }>, log: LogFile): void {
+  #setBase({ place, conflict, ahead }: Extract<Step, { type: 'base' }>, log: LogFile): void {
     const held = this.#entries[place % (this.#entries.length + 1)];
     if (held !== undefined && !conflict) {
-      this.#mark = { index: held.index, term: held.term };
+      this.#base = { index: held.index, term: held.term };
       this.#entries = this.#entries.filter(({ index }) => index > held.index);
     } else {
       this.#hardState = { term: this.#hardState.term + 1, vote: 0 };
       log.append([{ type: 'hardState', hardState: this.#hardState }]);
-      this.#mark = { index: (held?.index ?? this.#mark.index) + ahead + 1, term: this.#hardState.term };
+      this.#base = { index: (held?.index ?? this.#base.index) + ahead + 1, term: this.#hardState.term };
       this.#entries = [];
     }
-    log.setMark(this.#mark);
+    log.setBase(this.#base);
   }
 
   expected(): object {
     return {
       hardState: this.#hardState,
-      mark: this.#mark,
+      base: this.#base,
       entries: this.#entries.map(({ index, term, kind, data }) => [
         index,
         term,

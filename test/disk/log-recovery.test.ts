@@ -19,13 +19,13 @@ const open = (dir: string, fields: Partial<LogFileOptions> = {}): OpenedLog =>
   openLog(dir, { ...options, ...fields });
 const only = '0000000000000001.log';
 
-/** What a reader of the log sees: term, vote, mark, entries. */
+/** What a reader of the log sees: term, vote, base, entries. */
 function seen(opened: OpenedLog): string {
   opened.log.close();
-  const { hardState, mark, entries } = opened;
+  const { hardState, base, entries } = opened;
   return JSON.stringify([
     hardState,
-    mark,
+    base,
     entries.map(({ index, term, data }) => [index, term, String(data)]),
   ]);
 }
@@ -63,9 +63,9 @@ const history: readonly ((log: LogFile) => void)[] = [
   (log) => log.append([entry(1, 1), entry(2, 1), entry(3, 1)]),
   (log) => log.append([vote(2, 3)]),
   (log) => log.append([entry(2, 2), entry(3, 2)]),
-  (log) => log.setMark({ index: 1, term: 1 }),
+  (log) => log.setBase({ index: 1, term: 1 }),
   (log) => log.append([vote(3, 1), entry(3, 3, 'replaces entry 3')]),
-  (log) => log.setMark({ index: 5, term: 3 }),
+  (log) => log.setBase({ index: 5, term: 3 }),
   (log) => log.append([vote(4, 1)]),
 ];
 
@@ -88,7 +88,7 @@ describe('a log after a crash', { timeout: 60_000 }, () => {
     return copy;
   }
 
-  it('at any byte of any write holds what was before that write, or after it (TE2, TR1, TR11)', () => {
+  it('at any byte of any write has the state from before or after that write (TE2, TR1, TR11)', () => {
     for (const [i, { bytes, watermark, seen: before }] of states.entries()) {
       const next = states[i + 1];
       for (let cut = bytes; cut <= (next?.bytes ?? bytes); cut += 1) {
@@ -103,7 +103,7 @@ describe('a log after a crash', { timeout: 60_000 }, () => {
     }
   });
 
-  it('is refused if it ends before its watermark, or without one (TC13)', () => {
+  it('is refused if it ends before its watermark, or has no watermark (TC13)', () => {
     const { bytes = 0, watermark } = states.at(-1) ?? {};
     for (let cut = 0; cut < bytes; cut += 1) {
       expect(
@@ -118,7 +118,7 @@ describe('a log after a crash', { timeout: 60_000 }, () => {
     expect(caught(() => open(withFile(whole, watermark)))).toBeUndefined();
   });
 
-  it('goes on where the dropped end was', () => {
+  it('resumes appending where the torn tail was dropped', () => {
     const copy = withFile(whole.subarray(0, whole.length - 3), states.at(-2)?.watermark);
     const { log } = open(copy);
     log.append([entry(6, 3, 'after the crash')]);
@@ -126,7 +126,7 @@ describe('a log after a crash', { timeout: 60_000 }, () => {
     expect(open(copy).entries.map(({ data }) => String(data))).toEqual(['after the crash']);
   });
 
-  it('ignores an end that was never written, or only half', () => {
+  it('ignores an unwritten or half-written tail', () => {
     const last = states.at(-1);
     for (const tail of [Buffer.alloc(4096), Buffer.alloc(5, 0xff), Buffer.from('noise'.repeat(100))]) {
       const opened = open(withFile(Buffer.concat([whole, tail]), last?.watermark));
@@ -138,7 +138,7 @@ describe('a log after a crash', { timeout: 60_000 }, () => {
     expect(seen(open(withFile(zeroed, before?.watermark)))).toBe(before?.seen);
   });
 
-  it('is not taken in by a value that holds the bytes of a log', () => {
+  it('is not fooled by a value that contains log bytes', () => {
     const copy = emptyDirectory();
     const { log } = open(copy);
     const watermark = readFileSync(join(copy, 'watermark'));
@@ -176,7 +176,7 @@ describe('a log after a crash', { timeout: 60_000 }, () => {
     }
   });
 
-  it('of a later format is refused, and not taken for an unfinished write (V7)', () => {
+  it('in a newer format is refused, not mistaken for a torn write (V7)', () => {
     const { bytes = 0, watermark } = states.at(-2) ?? {};
     const later = Buffer.from(whole);
     const headerCrc = (salt: number) => crc32(later.subarray(bytes, bytes + 12), salt);
@@ -193,7 +193,7 @@ describe('a log after a crash', { timeout: 60_000 }, () => {
     expect(readFileSync(join(copy, only)).equals(later)).toBe(true);
   });
 
-  it('with an entry of a later cluster version is refused, and changes nothing (V5)', () => {
+  it('with an entry from a newer cluster version is refused and left untouched (V5)', () => {
     const dir = emptyDirectory();
     const { log } = open(dir);
     log.append([entry(1, 1, Buffer.from([1, 0])), entry(2, 1, Buffer.from([2, 0]))]);
@@ -213,7 +213,7 @@ describe('a log after a crash', { timeout: 60_000 }, () => {
     opened.log.close();
   });
 
-  it('is searched in one pass, even if each byte of the unfinished write looks like the start of a block', () => {
+  it('is scanned in one pass, even if every byte of the torn write looks like a block start', () => {
     const pairs = Buffer.alloc(4 * 1024 * 1024);
     for (let at = 0; at < pairs.length; at += 8) pairs.writeBigUInt64LE((1n << 32n) + (1n << 20n), at);
     const dir = emptyDirectory();
@@ -227,7 +227,7 @@ describe('a log after a crash', { timeout: 60_000 }, () => {
   });
 });
 
-describe('a log of several files', { timeout: 60_000 }, () => {
+describe('a multi-file log', { timeout: 60_000 }, () => {
   function made(): { dir: string; names: string[] } {
     const dir = emptyDirectory();
     const { log } = open(dir, { segmentBytes: 300 });
@@ -239,7 +239,7 @@ describe('a log of several files', { timeout: 60_000 }, () => {
     return { dir, names };
   }
 
-  it('takes no unfinished end for one but in the last', () => {
+  it('accepts a torn tail only in the last file', () => {
     const { dir, names } = made();
     const path = join(dir, names[1] ?? '');
     const bytes = readFileSync(path);
@@ -258,7 +258,7 @@ describe('a log of several files', { timeout: 60_000 }, () => {
     expect(open(dir).entries).toHaveLength(20);
   });
 
-  it('refuses damage in any of them', () => {
+  it('refuses damage in any file', () => {
     const { dir, names } = made();
     for (const name of names.slice(0, -1)) {
       const path = join(dir, name);
@@ -276,7 +276,7 @@ describe('a log of several files', { timeout: 60_000 }, () => {
     }
   });
 
-  it('misses a file that is missing, or replaced by another', () => {
+  it('detects a missing or replaced file', () => {
     const { dir, names } = made();
     const [first = '', second = '', third = ''] = names;
     const bytes = readFileSync(join(dir, second));
@@ -296,7 +296,7 @@ describe('a log of several files', { timeout: 60_000 }, () => {
     );
   });
 
-  it('of another cluster or shard is refused, and what a crash left of a new file is removed', () => {
+  it('from another cluster or shard is refused, and a file half-created in a crash is removed', () => {
     const { dir, names } = made();
     expect(() => open(dir, { clusterId: 'd2'.repeat(16) })).toThrow(
       expect.objectContaining({ code: 'FOREIGN', message: expect.stringMatching(/cluster c1c1/) }),
@@ -310,7 +310,7 @@ describe('a log of several files', { timeout: 60_000 }, () => {
   it('opens after a crash during a compaction, which can leave any of the old files', () => {
     const { dir } = made();
     const { log } = open(dir, { segmentBytes: 300 });
-    log.setMark({ index: 15, term: 1 });
+    log.setBase({ index: 15, term: 1 });
     log.close();
     const whole = readdirSync(dir);
     const compacted = join(emptyDirectory(), 'compacted');
@@ -326,7 +326,7 @@ describe('a log of several files', { timeout: 60_000 }, () => {
       for (const [i, name] of dropped.entries()) if ((subset >> i) & 1) rmSync(join(copy, name));
       const opened = open(copy);
       opened.log.close();
-      expect(opened).toMatchObject({ hardState: { term: 1, vote: 1 }, mark: { index: 15, term: 1 } });
+      expect(opened).toMatchObject({ hardState: { term: 1, vote: 1 }, base: { index: 15, term: 1 } });
       expect(opened.entries.map(({ index }) => index)).toEqual([16, 17, 18, 19, 20]);
     }
     rmSync(join(dir, whole.at(-2) ?? ''));

@@ -1,4 +1,4 @@
-/** Logs on a disk that forgets what was not synced. */
+/** Logs on a disk that loses unsynced data. */
 import { fstatSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
@@ -122,9 +122,9 @@ const step = fc.oneof(
   },
 );
 
-describe('a log on a machine without power', () => {
+describe('a log after a power failure', () => {
   it.each(['always', 'everysec'] as const)(
-    'has everything that was synced, or that a start has read (%s)',
+    'has everything that was synced, or read at startup (%s)',
     (fsync) => {
       fc.assert(
         fc.property(fc.array(step, { maxLength: 40 }), (steps) => {

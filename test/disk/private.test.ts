@@ -1,4 +1,4 @@
-/** Other users of the machine cannot read the data of a store, whatever the umask is. */
+/** Other users on the machine cannot read a store's data, regardless of the umask. */
 import { chmodSync, mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { open } from 'holdfast';
@@ -20,7 +20,7 @@ test('files and new directories are private, and an existing directory keeps its
   const store = await open({
     dir: join(shared, 'new/data'),
     snapshotLogBytes: 1024,
-    backup: { to: shared },
+    backup: { archive: shared },
     on: { emptyArchive: () => {} },
   });
   await store.set('k', 'x'.repeat(4096));

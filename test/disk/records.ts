@@ -1,4 +1,4 @@
-/** Records for the logs of tests. */
+/** Log records for tests. */
 import type { LogRecord } from '../../src/disk/log-content.js';
 
 /** Returns the record of an entry. */

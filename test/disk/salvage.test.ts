@@ -1,4 +1,4 @@
-/** The salvage of a log in which a snapshot of the leader has replaced the entries of a deposed leader (rule S3). */
+/** Salvaging a log in which the leader's snapshot replaced a deposed leader's entries (rule S3). */
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { LogFile } from '../../src/disk/log-file.js';
@@ -9,7 +9,7 @@ import { temporaryDirectory } from '../support/cluster.js';
 test.each([
   ['that snapshot', { index: 3, term: 2 }, ['4/2', '5/2']],
   ['an older snapshot', { index: 2, term: 1 }, ['3/1', '4/1']],
-])('with %s, the entries of the two histories are not mixed', async (_, mark, expected) => {
+])('with %s, the entries of the two histories are not mixed', async (_, base, expected) => {
   using temporary = temporaryDirectory();
   const location = { dir: temporary.path, shard: 0, clusterId: 'a'.repeat(32) };
   LogFile.create(location.dir, location);
@@ -21,10 +21,10 @@ test.each([
   };
   append(1, [1, 2, 3, 4]);
   append(2, []);
-  log.setMark({ index: 3, term: 2 });
+  log.setBase({ index: 3, term: 2 });
   append(2, [4, 5]);
   log.close();
-  writeFileSync(snapshotPath(location.dir, mark), '');
+  writeFileSync(snapshotPath(location.dir, base), '');
 
   const salvaged = await readSalvage(location, undefined, async () => true);
   expect(salvaged?.entries.map(({ index, term }) => `${index}/${term}`)).toEqual(expected);

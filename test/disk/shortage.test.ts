@@ -1,4 +1,4 @@
-/** What the writer of the disk thread does when system calls fail. The test runs each of its steps. */
+/** How the disk thread's writer handles failing system calls. The test drives it step by step. */
 import { statSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join } from 'node:path';
@@ -82,7 +82,7 @@ const failing =
     call === failed && path.includes(part) ? code : undefined;
 
 test.each(Object.entries(PASSING))(
-  'a write waits for the end of %s, and loses nothing',
+  'a write waits for %s to clear, and loses nothing',
   async (code, shortage) => {
     const disk = new SteppedDisk();
     const { dir, writer, errors, unfinished } = await disk.openLog();
@@ -103,7 +103,7 @@ test.each(Object.entries(PASSING))(
 );
 
 test.each(Object.entries(PASSING))(
-  'JavaScript also takes %s for a shortage, except in a sync',
+  'JavaScript also treats %s as a shortage, except in a sync',
   (code, shortage) => {
     const of = (syscall: string) =>
       shortageOf(fileError('use', 'path', Object.assign(new Error(code), { code, syscall })));
@@ -115,7 +115,7 @@ test.each(Object.entries(PASSING))(
 test.each([
   ...['EIO', 'EROFS', 'EACCES', 'ENOENT'].map((code) => [code, 'write'] as const),
   ...['EIO', ...Object.keys(PASSING)].map((code) => [code, 'sync'] as const),
-])('%s in a %s is final', async (code, call) => {
+])('%s in a %s is fatal', async (code, call) => {
   const disk = new SteppedDisk();
   const { writer, errors, unfinished } = await disk.openLog();
   disk.fails = failing(call, code as Code);
@@ -192,7 +192,7 @@ test('a waiting write fails when the store closes, and the log is still usable',
   expect(LogFile.open(dir, { shard: 0, clusterId }).entries).toHaveLength(1);
 });
 
-test('a start reports a shortage instead of waiting', async () => {
+test('startup reports a shortage instead of waiting', async () => {
   const disk = new SteppedDisk();
   disk.fails = failing('write', 'ENOSPC', 'watermark');
   await expect(disk.openLog()).rejects.toThrow(/no space left on the device$/);

@@ -20,13 +20,13 @@ describe('snapshot files', () => {
     writeFileSync(join(dir, 'snapshot-1-x.rdb'), 'not one of them');
     writeFileSync(join(dir, '0000000000000001.log'), 'nor this');
     expect(files.list()).toEqual([
-      { path: join(dir, 'snapshot-10-1000.rdb'), mark: { term: 10, index: 1_000 } },
-      { path: join(dir, 'snapshot-3-1000.rdb'), mark: { term: 3, index: 1_000 } },
-      { path: join(dir, 'snapshot-2-900.rdb'), mark: { term: 2, index: 900 } },
+      { path: join(dir, 'snapshot-10-1000.rdb'), entryId: { term: 10, index: 1_000 } },
+      { path: join(dir, 'snapshot-3-1000.rdb'), entryId: { term: 3, index: 1_000 } },
+      { path: join(dir, 'snapshot-2-900.rdb'), entryId: { term: 2, index: 900 } },
     ]);
   });
 
-  it('that were not finished are not there, and gone after a start (TR12)', () => {
+  it('that are unfinished are not listed, and are removed at startup (TR12)', () => {
     const dir = emptyDirectory();
     const files = SnapshotFiles.open(dir);
     publish(files, 1, 10, 'whole');
@@ -37,7 +37,7 @@ describe('snapshot files', () => {
     expect(first).not.toBe(second);
     writeFileSync(first, 'ha');
     writeFileSync(second, 'half of i');
-    expect(files.list().map(({ mark }) => mark.index)).toEqual([10]);
+    expect(files.list().map(({ entryId }) => entryId.index)).toEqual([10]);
     // A draft is itself written under another name first.
     writeFileSync(`${first}.${randomUUID()}.tmp`, 'h');
     SnapshotFiles.open(dir);

@@ -1,4 +1,4 @@
-/** Calls that wait in a cluster: at any peer, while leaders come and go. */
+/** Blocking calls on any peer of a cluster, including across leader changes. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError, type Store } from 'holdfast';
 import { describe, expect, test } from 'vitest';
@@ -16,8 +16,8 @@ function checkOnce(pushed: readonly string[], taken: readonly string[], left: re
   expect(found).toEqual([...pushed].sort());
 }
 
-describe('a caller that waits', { timeout: 60_000 }, () => {
-  test('at a follower is served by a push anywhere', async () => {
+describe('a blocked caller', { timeout: 60_000 }, () => {
+  test('on a follower is served by a push on any peer', async () => {
     await using cluster = await TestCluster.open();
     const leader = await cluster.leader();
     for (const waiter of cluster.stores) {
@@ -37,7 +37,7 @@ describe('a caller that waits', { timeout: 60_000 }, () => {
     expect(new Set(await cluster.settled()).size).toBe(1);
   });
 
-  test('finds at once what was acknowledged anywhere', async () => {
+  test('immediately sees a write acknowledged on any peer', async () => {
     await using cluster = await TestCluster.open();
     const [follower, other] = await cluster.followers();
     for (let i = 0; i < 10; i++) {
@@ -46,7 +46,7 @@ describe('a caller that waits', { timeout: 60_000 }, () => {
     }
   });
 
-  test('reads streams on, alone and in a group', async () => {
+  test('tails streams, alone and in a consumer group', async () => {
     await using cluster = await TestCluster.open();
     const [follower, other] = await cluster.followers();
     if (follower === undefined || other === undefined) throw new Error('there are no followers');
@@ -72,7 +72,7 @@ describe('a caller that waits', { timeout: 60_000 }, () => {
     expect(new Set(await cluster.settled()).size).toBe(1);
   });
 
-  test('is first served if it came first, at each peer', async () => {
+  test('is served in arrival order on each peer', async () => {
     await using cluster = await TestCluster.open();
     // The peers snatch each other's elements away: many attempts find nothing, and others of the same peer something newer.
     for (let round = 0; round < repetitions(4, 20); round++) {
@@ -104,7 +104,7 @@ describe('a caller that waits', { timeout: 60_000 }, () => {
     expect(await refused).toBe('CROSSSLOT');
   });
 
-  test('is served by what a snapshot brings', { timeout: 60_000 }, async () => {
+  test('is served by data that arrives in a snapshot', { timeout: 60_000 }, async () => {
     await using cluster = await TestCluster.open({ durable: true, snapshotLogBytes: 64 * 1024 });
     const [follower] = await cluster.followers();
     await cluster.stop(follower?.name ?? '');
@@ -117,8 +117,8 @@ describe('a caller that waits', { timeout: 60_000 }, () => {
   });
 });
 
-describe('while leaders come and go', () => {
-  test('every element is delivered once, or still there', { timeout: 90_000 }, async () => {
+describe('across leader changes', () => {
+  test('every element is either delivered once or still stored', { timeout: 90_000 }, async () => {
     await using cluster = await TestCluster.open({ durable: true, fsync: 'everysec' });
     const taken: string[] = [];
     const errors: unknown[] = [];
@@ -162,7 +162,7 @@ describe('while leaders come and go', () => {
     expect(new Set(await cluster.settled()).size).toBe(1);
   });
 
-  test('clients that waited before still wait, and are served in order', { timeout: 60_000 }, async () => {
+  test('blocked clients stay blocked, and are served in order', { timeout: 60_000 }, async () => {
     await using cluster = await TestCluster.open();
     const leader = await cluster.leader();
     const [follower] = await cluster.followers();
@@ -180,7 +180,7 @@ describe('while leaders come and go', () => {
     expect(await aborted).toBe('aborted');
   });
 
-  test('without a majority, an attempt fails as any call does', { timeout: 60_000 }, async () => {
+  test('without a majority, an attempt fails like any other call', { timeout: 60_000 }, async () => {
     await using cluster = await TestCluster.open({ durable: true, timeoutMs: 1_000 });
     const [follower] = await cluster.followers();
     const waits = follower?.blpop('q');

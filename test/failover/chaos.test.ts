@@ -1,4 +1,4 @@
-/** Random faults of processes, networks, disks and clocks, while callers record what they see. */
+/** Random process, network, disk and clock faults, while callers record what they see. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
@@ -30,7 +30,7 @@ const seeds = (process.env.HOLDFAST_CHAOS_SEEDS ?? repetitions('5', '1,5')).spli
 beforeAll(() => void buildPorcupine(), 600_000);
 
 test.each(seeds)(
-  'chaos of seed %i shows nothing that one copy of the data would not',
+  'chaos with seed %i is indistinguishable from a single copy of the data',
   { timeout: (seconds + 90) * 1_000 },
   async (seed) => {
     const round = new Round({ seed, seconds });
@@ -81,7 +81,7 @@ const cutOffUntilFailover: Fault = async ({ system, machines }, name, leastMs) =
 };
 
 test.runIf(IS_LONG && Machines.areSupported() && redisVersion() !== undefined)(
-  'both checkers reject Redis with Sentinel after its primary was cut off',
+  'both checkers reject Redis with Sentinel after its primary is partitioned',
   { timeout: 120_000 },
   async () => {
     const round = new Round({
@@ -106,7 +106,7 @@ test.runIf(IS_LONG && Machines.areSupported() && redisVersion() !== undefined)(
 );
 
 test.runIf(IS_LONG)(
-  'after Ctrl-C, both checkers reject stale local reads, and nothing is left',
+  'after Ctrl-C, both checkers reject stale local reads, and everything is cleaned up',
   {
     timeout: 120_000,
   },
@@ -140,7 +140,7 @@ test.runIf(IS_LONG)(
 );
 
 test.each(repetitions(DEPLOYMENT_KINDS.slice(0, 1), DEPLOYMENT_KINDS))(
-  'a deployment fails no call and loses nothing: %j',
+  'a rollout fails no call and loses nothing: %j',
   { timeout: 90_000 },
   async (kind) => {
     const { violations, calls } = await runDeployments(kind, 1);
@@ -150,7 +150,7 @@ test.each(repetitions(DEPLOYMENT_KINDS.slice(0, 1), DEPLOYMENT_KINDS))(
 );
 
 test.skipIf(!Machines.areSupported() || !HAS_DNSMASQ)(
-  'peers that are found by DNS survive a rollout, and the loss of two voters',
+  'peers discovered by DNS survive a rollout, and the loss of two voters',
   { timeout: 180_000 },
   async () => {
     const { violations, counts } = await runDiscoveryRound({

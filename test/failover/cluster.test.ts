@@ -1,4 +1,4 @@
-/** Three peers, all in order: what a program sees of a cluster. */
+/** A healthy three-peer cluster, as an application sees it. */
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError, type Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -21,7 +21,7 @@ describe.each([1, 3])('three peers with %i shards', (shards) => {
   });
   afterAll(() => cluster[Symbol.asyncDispose]());
 
-  test('what is acknowledged on one peer is read on every other at once', async () => {
+  test('a write acknowledged on one peer is immediately visible on all others', async () => {
     for (const [i, writer] of cluster.stores.entries()) {
       for (let n = 0; n < 20; n++) {
         await writer.set(`k${n}`, `${i}:${n}`);
@@ -38,7 +38,7 @@ describe.each([1, 3])('three peers with %i shards', (shards) => {
   });
 
   test.each(['get', 'local.get'])(
-    'a loop over %s sees its own unawaited write, while others are under way',
+    'a loop over %s sees its own unawaited write while others are in flight',
     async (read) => {
       for (const store of cluster.stores) {
         const key = `{loop}${read}:${store.name}`;
@@ -59,7 +59,7 @@ describe.each([1, 3])('three peers with %i shards', (shards) => {
     },
   );
 
-  test('a call goes by its arguments as they were, on every peer', async () => {
+  test('a call uses its arguments as they were at call time, on every peer', async () => {
     await cluster.store('a').set('{b}key', 'v');
     for (const store of cluster.stores) {
       const key = Buffer.from('{b}key');
@@ -69,7 +69,7 @@ describe.each([1, 3])('three peers with %i shards', (shards) => {
     }
   });
 
-  test('increments from all peers at once add up', async () => {
+  test('concurrent increments from all peers add up', async () => {
     const each = 500;
     await Promise.all(
       cluster.stores.flatMap((store) => Array.from({ length: each }, () => store.incr('{n}counter'))),
@@ -77,7 +77,7 @@ describe.each([1, 3])('three peers with %i shards', (shards) => {
     for (const store of cluster.stores) expect(await store.get('{n}counter')).toBe(String(3 * each));
   });
 
-  test('replies come in the order of the calls', async () => {
+  test('replies arrive in call order', async () => {
     const [, store] = cluster.stores;
     const replies = await Promise.all(Array.from({ length: 200 }, () => store?.incr('{o}order')));
     expect(replies).toEqual(Array.from({ length: 200 }, (_, i) => i + 1));
@@ -92,7 +92,7 @@ describe.each([1, 3])('three peers with %i shards', (shards) => {
     expect([read, list]).toEqual(['4', ['42']]);
   });
 
-  test('a refused command is refused on every peer, in the words of Redis', async () => {
+  test('an invalid command fails with the Redis error message on every peer', async () => {
     await cluster.store('a').set('{w}text', 'x');
     for (const store of cluster.stores) {
       await expect(store.lpush('{w}text', 'y')).rejects.toMatchObject({ code: 'WRONGTYPE' });
@@ -101,7 +101,7 @@ describe.each([1, 3])('three peers with %i shards', (shards) => {
     }
   });
 
-  test('leased reads are answered by the leader, and elsewhere name it', async () => {
+  test('leased reads succeed on the leader, and other peers name the leader', async () => {
     await cluster.store('a').set('{l}k', 'v');
     const slotsShard = async () => {
       for (let shard = 0; shard < shards; shard++) {
@@ -123,7 +123,7 @@ describe.each([1, 3])('three peers with %i shards', (shards) => {
     }
   });
 
-  test('local reads know how old they may be', async () => {
+  test('local reads know how stale they may be', async () => {
     for (const store of cluster.stores) {
       await store.set('{s}k', 'v');
       await store.get('{s}k');
@@ -131,7 +131,7 @@ describe.each([1, 3])('three peers with %i shards', (shards) => {
     }
   });
 
-  test('keys expire by the clock of the log, on every peer', async () => {
+  test("keys expire by the log's clock on every peer", async () => {
     const [a] = cluster.stores as [Store];
     await a.set('{e}k', 'v', { px: 100_000 });
     expect(await a.get('{e}k')).toBe('v');
@@ -150,7 +150,7 @@ describe.each([1, 3])('three peers with %i shards', (shards) => {
     expect(() => a.zadd('z', Number.NaN, 'm')).toThrow();
   });
 
-  test('all peers hold the same in the end', async () => {
+  test('all peers end up with the same data', async () => {
     const digests = await cluster.settled();
     expect(new Set(digests).size).toBe(1);
   });
@@ -169,7 +169,7 @@ describe('shards', () => {
     await expect.poll(async () => (await leaders()).sort(), { timeout: 50_000 }).toEqual(['a', 'b', 'c']);
   });
 
-  test('keep the keys of one command together, or refuse it', async () => {
+  test('refuse a command unless all its keys are in one shard', async () => {
     const [a] = cluster.stores as [Store];
     await expect(a.mset({ k1: '1', k2: '2', k3: '3' })).rejects.toMatchObject({ code: 'CROSSSLOT' });
     await expect(a.multi().set('k1', '1').set('k2', '2').set('k3', '3').exec()).rejects.toMatchObject({
@@ -180,7 +180,7 @@ describe('shards', () => {
     expect(await a.mget(['{tag}1', '{tag}2', '{tag}3'])).toEqual(['1', '2', '3']);
   });
 
-  test('sort by what is in the shard of the key, and refuse patterns that may name any key', async () => {
+  test('sort within one shard, and refuse patterns that could match any key', async () => {
     const [a, b] = cluster.stores as [Store, Store];
     await a.rpush('{tag}l', ['2', '1']);
     expect(await b.sort_ro('{tag}l')).toEqual(['1', '2']);
@@ -194,7 +194,7 @@ describe('shards', () => {
     await expect(b.zunionstore('foo', '{tag}z')).rejects.toMatchObject({ code: 'CROSSSLOT' });
   });
 
-  test('are one keyspace to commands about all keys', async () => {
+  test('look like one keyspace to commands that cover all keys', async () => {
     const [a, b] = cluster.stores as [Store, Store];
     await a.flushall();
     const names = Array.from({ length: 300 }, (_, i) => `key${i}`);

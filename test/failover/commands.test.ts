@@ -1,10 +1,10 @@
-/** The command suites on a follower of three peers: its calls pass through the leader and the log. */
+/** Runs the command suites on a follower in a three-peer cluster, so calls go through the leader and the log. */
 import { describe } from 'vitest';
 import { describeCommands } from '../api/suite/index.js';
 import { surfaceOf } from '../api/suite/subject.js';
 import { TestCluster } from '../support/cluster.js';
 
-describe('a follower of three peers', () => {
+describe('a follower in a three-peer cluster', () => {
   describeCommands(async () => {
     const cluster = await TestCluster.open();
     const [follower] = await cluster.followers();

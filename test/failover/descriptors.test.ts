@@ -1,4 +1,7 @@
-/** The application takes all file descriptors for a while. Writes wait, reads continue, and nothing fails for ever. */
+/**
+ * The application temporarily exhausts the file descriptors. Writes wait, reads continue, and nothing fails
+ * permanently.
+ */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
@@ -15,7 +18,7 @@ const PATIENT = { timeout: 30_000 };
 /** Each write of this value fills a segment of the log. */
 const value = 'x'.repeat(limits.logSegmentBytesMin);
 const smallLog = { snapshotLogBytes: limits.logSegmentBytesMin, timeoutMs: 60_000 };
-const waiting = { full: true, lacks: 'descriptors' };
+const waiting = { isFull: true, shortage: 'descriptors' };
 
 function startProcess(): { peer: PeerProcess; root: string; dir: string } {
   const { path: root, remove } = temporaryDirectory();
@@ -43,7 +46,7 @@ describe('without free descriptors', { timeout: 120_000 }, () => {
       client.disconnect();
       await peer.ask('freeDescriptors');
       await peer.ask('outcome', 'second');
-      expect((await peer.ask<unknown[]>('diskEvents')).at(-1)).toEqual({ full: false });
+      expect((await peer.ask<unknown[]>('diskEvents')).at(-1)).toEqual({ isFull: false });
       await peer.ask('close');
       await peer.ask('open', { dir });
       expect(await peer.ask('call', 'EXISTS', 'k', 'first', 'second')).toBe(3);
@@ -63,7 +66,7 @@ describe('without free descriptors', { timeout: 120_000 }, () => {
     expect(await peer.ask('call', 'EXISTS', 'first')).toBe(1);
   });
 
-  test('a change of the members reaches the identity later', async () => {
+  test('a membership change is written to the identity file later', async () => {
     const [a, b] = [startProcess(), startProcess()];
     const peers = await freePeers(['a', 'b']);
     await Promise.all([
@@ -80,7 +83,7 @@ describe('without free descriptors', { timeout: 120_000 }, () => {
     expect(await a.peer.ask('call', 'INCR', 'n')).toBe(1);
   });
 
-  test('commands of Redis clients that need a socket or a file do not end the port', async () => {
+  test('commands that need a socket or a file do not stop the RESP server', async () => {
     const { peer, dir } = startProcess();
     await peer.ask('open', { dir, resp: { port: 0 } });
     const port = await peer.ask<number>('respPort');

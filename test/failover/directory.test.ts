@@ -13,7 +13,7 @@ beforeEach(() => {
 });
 afterEach(() => directory.remove());
 
-describe('the directory of an open store', () => {
+describe("an open store's directory", () => {
   const losses: Record<string, (dir: string) => void> = {
     removed: (dir) => rmSync(dir, { recursive: true }),
     emptied: (dir) => {
@@ -43,7 +43,7 @@ describe('the directory of an open store', () => {
   });
 });
 
-describe('a store is not opened', () => {
+describe('a store does not open', () => {
   test.each(['/proc/x', '/proc/self/x/y', '/dev/null', '/dev/null/x', `/tmp/${'x'.repeat(300)}`])(
     'in %s',
     async (dir) => {

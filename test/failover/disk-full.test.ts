@@ -13,7 +13,7 @@ const value = 'x'.repeat(100_000);
 const BLOCK_BYTES = 4_096;
 
 describe.skipIf(!canMount)('a full disk (needs unshare)', { timeout: 60_000 }, () => {
-  test('delays the writes of a store without peers, and no reads', async () => {
+  test('delays writes but not reads in a store without peers', async () => {
     await using disk = await SmallDisk.create();
     const { peer, dir } = disk;
     await peer.ask('open', { dir, timeoutMs: 4_000 });
@@ -24,12 +24,12 @@ describe.skipIf(!canMount)('a full disk (needs unshare)', { timeout: 60_000 }, (
       message: expect.stringContaining(`The log in ${dir} cannot be written, because the disk is full`),
     });
     expect(await peer.ask('leased', 'GET', 'k')).toBe('v');
-    expect(await peer.ask('diskEvents')).toEqual([{ full: true, lacks: 'space' }]);
+    expect(await peer.ask('diskEvents')).toEqual([{ isFull: true, shortage: 'space' }]);
     await peer.ask('begin', 'last', 'set', 'last', value);
     disk.free();
     await peer.ask('outcome', 'last');
     expect(await peer.ask('call', 'MGET', 'k', 'late', 'last')).toEqual(['v', value, value]);
-    expect(await peer.ask('diskEvents')).toEqual([{ full: true, lacks: 'space' }, { full: false }]);
+    expect(await peer.ask('diskEvents')).toEqual([{ isFull: true, shortage: 'space' }, { isFull: false }]);
   });
 
   test.each(variants(['always'], ['everysec']))(
@@ -41,7 +41,7 @@ describe.skipIf(!canMount)('a full disk (needs unshare)', { timeout: 60_000 }, (
       disk.fill();
       for (const end of ['close', 'crash']) {
         await expect(disk.peer.ask('call', 'SET', 'late', value)).rejects.toMatchObject({ code: 'TIMEOUT' });
-        expect(await disk.peer.ask('diskEvents')).toEqual([{ full: true, lacks: 'space' }]);
+        expect(await disk.peer.ask('diskEvents')).toEqual([{ isFull: true, shortage: 'space' }]);
         if (end === 'close') await disk.peer.ask('close');
         await disk.restart();
         await disk.peer.ask('open', { dir: disk.dir, fsync, timeoutMs: 1_000 });
@@ -50,13 +50,13 @@ describe.skipIf(!canMount)('a full disk (needs unshare)', { timeout: 60_000 }, (
       await disk.peer.ask('begin', 'last', 'set', 'last', value);
       await expect
         .poll(() => disk.peer.ask('diskEvents'), { timeout: 10_000 })
-        .toEqual([{ full: true, lacks: 'space' }]);
+        .toEqual([{ isFull: true, shortage: 'space' }]);
       disk.free();
       await disk.peer.ask('outcome', 'last');
     },
   );
 
-  test('has space for the records of a start, even if the log needs another block', async () => {
+  test('leaves room for the startup records, even if the log needs another block', async () => {
     await using disk = await SmallDisk.create();
     const { peer, dir, root } = disk;
     await peer.ask('open', { dir });
@@ -80,7 +80,7 @@ describe.skipIf(!canMount)('a full disk (needs unshare)', { timeout: 60_000 }, (
     await disk.peer.ask('open', { dir: disk.dir });
   });
 
-  test('of a leader does not stop the others', async () => {
+  test('on the leader does not stop the other peers', async () => {
     await using disk = await SmallDisk.create();
     const directory = temporaryDirectory();
     const others = ['b', 'c'].map((name) => ({ name, peer: new PeerProcess(directory.path) }));
@@ -101,7 +101,7 @@ describe.skipIf(!canMount)('a full disk (needs unshare)', { timeout: 60_000 }, (
       for (let i = 0; i * large.length < 1.2 * limits.logQueueBytesMax; i++) {
         await others[0]?.peer.ask('call', 'SET', 'k', large);
       }
-      expect(await disk.peer.ask('diskEvents')).toEqual([{ full: true, lacks: 'space' }]);
+      expect(await disk.peer.ask('diskEvents')).toEqual([{ isFull: true, shortage: 'space' }]);
       expect(await disk.peer.ask('local', 'STRLEN', 'k')).toBe(large.length);
     } finally {
       await Promise.all(others.map(({ peer }) => peer.kill()));

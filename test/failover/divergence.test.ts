@@ -1,4 +1,4 @@
-/** A peer with a memory that differs from the log. It must be found, and only this peer may stop. */
+/** A peer whose in-memory state has diverged from the log must be detected, and only that peer may stop. */
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,7 +17,7 @@ import { loadFile } from '../../dist/rdb/index.js';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { IS_LONG, variants } from '../support/effort.js';
 
-describe('comparisons', () => {
+describe('digest comparisons', () => {
   test('name the peer that differs from a majority', () => {
     const three = new Comparisons();
     const voters = [1, 2, 3];
@@ -29,7 +29,7 @@ describe('comparisons', () => {
     expect(three.add(3, { index: 20, digest: 'x' }, voters)).toEqual([]);
   });
 
-  test('do not judge without a majority', () => {
+  test('reach no verdict without a majority', () => {
     const comparisons = new Comparisons();
     comparisons.add(1, { index: 10, digest: 'x' }, [1, 2]);
     expect(comparisons.add(2, { index: 10, digest: 'y' }, [1, 2])).toEqual([]);
@@ -38,7 +38,7 @@ describe('comparisons', () => {
       expect(comparisons.add(replica, { index: 10, digest: 'y' }, [1, 2])).toEqual([]);
   });
 
-  test('are read as they were written, and nothing else is', () => {
+  test('round-trip their reports, and reject malformed ones', () => {
     const report = { index: 5, digest: 'ab', differs: false, lost: false };
     expect(decodeDigestReport(encodeDigestReport({ index: 5, digest: 'ab' }))).toEqual(report);
     expect(decodeDigestReport(encodeDigestReport({ ...report, differs: true }))).toEqual({
@@ -59,8 +59,8 @@ const corrupt = async (replica: number): Promise<void> => {
   await loadFile(file, replica);
 };
 
-describe.each(variants(['the leader'], ['a follower']))('%s with different memory', (who) => {
-  test('is faulted, and the others go on', { timeout: 60_000 }, async () => {
+describe.each(variants(['the leader'], ['a follower']))('%s with diverged state', (who) => {
+  test('is faulted, and the others keep running', { timeout: 60_000 }, async () => {
     using marker = new Keyspace();
     const faults = new Map<string, HoldfastError>();
     await using cluster = await TestCluster.open();
@@ -91,7 +91,7 @@ describe.each(variants(['the leader'], ['a follower']))('%s with different memor
   });
 });
 
-test.runIf(IS_LONG)('a fault in one shard ends the peer in all of them', { timeout: 60_000 }, async () => {
+test.runIf(IS_LONG)('a fault in one shard stops the peer in all shards', { timeout: 60_000 }, async () => {
   using marker = new Keyspace();
   const shards = 3;
   await using cluster = await TestCluster.open({ shards });
@@ -118,7 +118,7 @@ test.runIf(IS_LONG)('a fault in one shard ends the peer in all of them', { timeo
   await expect(victim.save('never.rdb')).rejects.toMatchObject({ code: 'LOST_STATE' });
 });
 
-test('a replica of a single member repairs different keys at its next start', {
+test("a single member's replica repairs diverged keys at its next start", {
   timeout: 60_000,
 }, async () => {
   await using cluster = await TestCluster.open({ names: ['a', 'b'] });

@@ -131,7 +131,7 @@ describe('a store without peers', () => {
       process.chdir(dir);
       try {
         mkdirSync('backups');
-        const backup = { to: 'backups', intervalMs: 100 };
+        const backup = { archive: 'backups', intervalMs: 100 };
         await using store = await open({
           dir: 'data',
           backup,
@@ -154,7 +154,7 @@ describe('a store without peers', () => {
 });
 
 describe('a peer', { timeout: 60_000 }, () => {
-  test('without its log does not vote for a leader without its writes', async () => {
+  test('that lost its log does not vote for a leader that is missing its writes', async () => {
     await using cluster = await TestCluster.open({ durable: true });
     await cluster.stop('c');
     await cluster.store('a').set('k', 'v');

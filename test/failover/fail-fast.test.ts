@@ -1,4 +1,4 @@
-/** The option `failFast`. Without it, the rejected calls would outlast the tests. */
+/** The `failFast` option. Without it, the rejected calls would outlast the tests. */
 import { open } from 'holdfast';
 import { expect, test } from 'vitest';
 import { TestCluster } from '../support/cluster.js';
@@ -6,7 +6,7 @@ import { ProcessCluster } from '../support/processes.js';
 
 const options = { failFast: true, timeoutMs: 600_000 };
 
-test('an isolated peer rejects calls without an effect, until a majority is back', async () => {
+test('an isolated peer rejects calls without applying them until a majority is back', async () => {
   await using cluster = await TestCluster.open({ ...options, durable: true });
   const store = cluster.store('c');
   await store.incr('n');
@@ -24,7 +24,7 @@ test('a write that was sent before the others fell silent may take effect', asyn
   for (const other of cluster.names) if (other !== name) cluster.peer(other).signal('SIGSTOP');
   const write = () => cluster.peer(name).ask('call', 'INCR', 'n');
   await expect(write()).rejects.toThrow(/no majority.*may still take effect/);
-  await expect(write()).rejects.toThrow(/no majority.*takes no effect/);
+  await expect(write()).rejects.toThrow(/no majority.*will not take effect/);
 });
 
 test('calls wait during a failover', async () => {

@@ -46,7 +46,7 @@ test('each call takes effect once when the leader is killed', async () => {
   const others = cluster.names.filter((name) => name !== leader);
   await using store = await connect(cluster, others);
   await using moving = await connect(cluster, [leader, ...others]);
-  const [messages, changes] = [await store.subscribe('news'), moving.changes('item:*')];
+  const [messages, changes] = [await store.subscribe('news'), await moving.changes('item:*')];
   const commits = [await begin(moving, 'unchanged'), await begin(moving, 'scripts')];
   const sha = await store.scriptLoad(SCRIPT);
   const tokens: number[] = [];
@@ -73,7 +73,7 @@ test('each call takes effect once when the leader is killed', async () => {
 });
 
 test.runIf(IS_LONG)(
-  'a snapshot from the leader ends a feed of changes, but no subscription or watch',
+  'a snapshot from the leader terminates a change feed, but not subscriptions or watches',
   async () => {
     await using cluster = await ProcessCluster.open({
       resp: { port: 0 },
@@ -86,13 +86,13 @@ test.runIf(IS_LONG)(
     await using reader = await connect(cluster, [name]);
     const messages = await reader.subscribe('news');
     // The key `null` can come first, while the snapshot is loaded.
-    const lost = take(reader.changes('item:*'), 2).catch(({ code }: HoldfastError) => code);
+    const lost = take(await reader.changes('item:*'), 2).catch(({ code }: HoldfastError) => code);
     const commits = [await begin(reader, 'unchanged'), await begin(reader, 'filler')];
 
     cluster.peer(name).signal('SIGSTOP');
     // The leader keeps its log for a connected follower.
     const peers = async () => (await cluster.peer(leader).ask<StoreStatus>('status')).peers;
-    await expect.poll(peers, PATIENT).toContainEqual(expect.objectContaining({ name, up: false }));
+    await expect.poll(peers, PATIENT).toContainEqual(expect.objectContaining({ name, isConnected: false }));
     for (let i = 0; i < 80; i++) await writer.set('filler', Buffer.alloc(1 << 20));
     const sha = await writer.scriptLoad(SCRIPT);
     cluster.peer(name).signal('SIGCONT');

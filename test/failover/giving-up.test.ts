@@ -1,4 +1,7 @@
-/** Calls that wait and are given up: by a signal, by their time, by a client that goes. What they took has an owner, or was not taken. */
+/**
+ * Blocking calls that are cancelled by a signal, a timeout or a client disconnect. Every element is either
+ * delivered or left in place.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Store } from 'holdfast';
 import { describe, expect, test } from 'vitest';
@@ -80,9 +83,9 @@ async function leftIn(store: Store): Promise<string[]> {
   return [...(await store.lrange('q', 0, -1)), ...(await store.zrange('z', 0, -1)), ...(entries ?? [])];
 }
 
-describe('a wait that is given up while elements come', () => {
+describe('a blocking call cancelled while elements arrive', () => {
   test.each(repetitions([1], [1, 2, 3]))(
-    'has an element or left it, and ends: seed %i',
+    'settles, and either returns an element or leaves it in place: seed %i',
     { timeout: 60_000 },
     async (seed) => {
       await using cluster = await TestCluster.open();
@@ -115,13 +118,13 @@ describe('a wait that is given up while elements come', () => {
 });
 
 describe('without a leader', () => {
-  test('a wait ends when it is given up, and takes nothing later', { timeout: 60_000 }, async () => {
+  test('a cancelled blocking call settles, and pops nothing later', { timeout: 60_000 }, async () => {
     await using cluster = await TestCluster.open({ durable: true, resp: { port: 0 } });
     const store = cluster.store('a');
     for (const name of ['b', 'c']) await cluster.stop(name);
     const isAlone = async () => {
       const { shards, peers } = await store.status();
-      return shards[0]?.leader === undefined && peers.filter(({ up }) => up).length === 1;
+      return shards[0]?.leader === undefined && peers.filter(({ isConnected }) => isConnected).length === 1;
     };
     await expect.poll(isAlone, { timeout: 10_000 }).toBe(true);
     const clients: RawClient[] = [];

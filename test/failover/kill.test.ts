@@ -1,4 +1,4 @@
-/** Real processes that are killed and stopped in mid-work: nothing acknowledged is lost, nothing takes effect twice. */
+/** Real processes are killed and paused under load. No acknowledged write is lost, and none is applied twice. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { repetitions } from '../support/effort.js';
@@ -14,7 +14,7 @@ const checkOnce = (list: string[], hammers: readonly HammerResult[]): void => {
 };
 
 describe.each(repetitions([3], [1, 3]))('with %i shards', (shards) => {
-  test('a killed leader is replaced, and comes back', { timeout: 60_000 }, async () => {
+  test('a killed leader is replaced, and rejoins', { timeout: 60_000 }, async () => {
     await using cluster = await ProcessCluster.open({ shards });
     const [list, key] = ['{h}list', '{h}count'];
     const hammer = { key, list, width: 20 };
@@ -45,7 +45,7 @@ describe.each(repetitions([3], [1, 3]))('with %i shards', (shards) => {
 });
 
 describe('all peers', () => {
-  test('killed at once keep everything that was acknowledged', { timeout: 60_000 }, async () => {
+  test('keep every acknowledged write when killed simultaneously', { timeout: 60_000 }, async () => {
     await using cluster = await ProcessCluster.open();
     const hammer = { key: 'count', list: 'list', width: 20 };
     await Promise.all(
@@ -66,8 +66,8 @@ describe('all peers', () => {
   });
 });
 
-describe('a leader that is stopped and goes on', () => {
-  test('does not serve reads after the end of its lease', { timeout: 60_000 }, async () => {
+describe('a leader that is paused and resumed', () => {
+  test('does not serve reads after its lease expires', { timeout: 60_000 }, async () => {
     await using cluster = await ProcessCluster.open();
     const leader = await cluster.leader('a');
     const other = cluster.names.find((name) => name !== leader) ?? '';

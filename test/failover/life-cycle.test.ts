@@ -1,4 +1,4 @@
-/** Deployments that use nothing but `open()` and `close()`, in the orders that platforms choose (rules C12 to C16). */
+/** Rollouts that use only `open()` and `close()`, in the orders that platforms call them (rules C12 to C16). */
 import { join } from 'node:path';
 import { type OpenOptions, open, type Store, type StoreEvents } from 'holdfast';
 import { afterEach, describe, expect, test, vi } from 'vitest';
@@ -33,14 +33,14 @@ async function start(options: OpenOptions): Promise<Store> {
   return store;
 }
 
-/** Founds a cluster with the key `k`. `again` opens a further process of a name, with an empty directory if `durable`. */
-async function found(names: readonly string[], options: OpenOptions = {}, durable = false) {
+/** Bootstraps a cluster with the key `k`. `again` opens a further process of a name, with an empty directory if `durable`. */
+async function bootstrapCluster(names: readonly string[], options: OpenOptions = {}, durable = false) {
   const peers = await freePeers(names);
   const again = (name: string, more: OpenOptions = {}) =>
     start({ name, peers, ...(durable && { dir: newDirectory() }), ...options, ...more });
-  const founders = (await Promise.all(names.map((name) => again(name)))) as [Store, Store, Store];
-  await founders[0].set('k', 'kept');
-  return { peers, again, founders };
+  const initialMembers = (await Promise.all(names.map((name) => again(name)))) as [Store, Store, Store];
+  await initialMembers[0].set('k', 'kept');
+  return { peers, again, initialMembers };
 }
 
 const votersOf = async (store: Store) =>
@@ -51,7 +51,7 @@ async function expectWorking(store: Store): Promise<void> {
   await Promise.all(['k1', 'k2', 'k3'].map((key) => store.incr(key)));
 }
 
-describe('closing and opening one peer after the other', () => {
+describe('a rolling restart', () => {
   test.each(
     variants(
       [['three members without a directory', ['a', 'b', 'c'], false]],
@@ -60,9 +60,9 @@ describe('closing and opening one peer after the other', () => {
         ['three members with a new directory each time', ['a', 'b', 'c'], true],
       ],
     ),
-  )('keeps a cluster of %s', async (_, names, durable) => {
-    const { again, founders } = await found(names, { shards: 3 }, durable);
-    for (const old of founders) {
+  )('preserves a cluster of %s', async (_, names, durable) => {
+    const { again, initialMembers } = await bootstrapCluster(names, { shards: 3 }, durable);
+    for (const old of initialMembers) {
       await old.close();
       const next = await again(old.name);
       expect(await votersOf(next)).toEqual(names);
@@ -70,9 +70,9 @@ describe('closing and opening one peer after the other', () => {
     await expectWorking(stores.at(-1) as Store);
   });
 
-  test('keeps a cluster in which two peers close together, and reports the missing votes', async () => {
-    const { again, founders } = await found(['a', 'b', 'c'], { shards: 2 });
-    const [a, b, c] = founders;
+  test('survives two peers closing together, and reports the missing votes', async () => {
+    const { again, initialMembers } = await bootstrapCluster(['a', 'b', 'c'], { shards: 2 });
+    const [a, b, c] = initialMembers;
     const events: StoreEvents['voters'][0][] = [];
     c.on('voters', (event) => events.push(event));
     await Promise.all([a.close(), b.close()]);
@@ -83,9 +83,9 @@ describe('closing and opening one peer after the other', () => {
     await expectWorking(next);
   });
 
-  test('leaves no vote with a process after its open() is aborted', async () => {
-    const { again, founders } = await found(['a', 'b']);
-    const [a, b] = founders;
+  test('does not leave a process as a voter after its open() is aborted', async () => {
+    const { again, initialMembers } = await bootstrapCluster(['a', 'b']);
+    const [a, b] = initialMembers;
     await b.close();
     for (const event of ['peer', 'leader', 'voters'] as const) {
       const abort = new AbortController();
@@ -99,12 +99,12 @@ describe('closing and opening one peer after the other', () => {
   });
 
   test('lets a spare replace a member that has left', async () => {
-    const { peers, again, founders } = await found(['a', 'b', 'c'], {
+    const { peers, again, initialMembers } = await bootstrapCluster(['a', 'b', 'c'], {
       replaceAfterMs: 1_000,
-      recovery: 'manual',
+      autoHeal: false,
     });
     const spare = await again('d', { peers: { ...peers, d: await freeAddress() } });
-    await founders[2].close();
+    await initialMembers[2].close();
     await expect.poll(() => votersOf(spare), SOON).toEqual(['a', 'b', 'd']);
   });
 });
@@ -116,8 +116,12 @@ describe('opening the new process before the old one closes', () => {
       [['three members without a directory', ['a', 'b', 'c'], false]],
     ),
   )('moves a cluster of %s to new addresses', async (_, names, durable) => {
-    const { peers, again, founders } = await found(names, { shards: 2, recovery: 'manual' }, durable);
-    for (const old of founders) {
+    const { peers, again, initialMembers } = await bootstrapCluster(
+      names,
+      { shards: 2, autoHeal: false },
+      durable,
+    );
+    for (const old of initialMembers) {
       // The new process does not know the address of the old one, which leads.
       await Promise.allSettled(stores.map((store) => store.transfer(0, old.name)));
       peers[old.name] = await freeAddress();
@@ -125,13 +129,15 @@ describe('opening the new process before the old one closes', () => {
       expect(next.local.get('k')).toBe('kept');
       await old.close();
       const member = async () => (await next.members.list()).filter(({ name }) => name === old.name);
-      await expect.poll(member, SOON).toMatchObject([{ hasVote: true, up: true, address: peers[old.name] }]);
+      await expect
+        .poll(member, SOON)
+        .toMatchObject([{ hasVote: true, isConnected: true, address: peers[old.name] }]);
     }
     await expectWorking(stores.at(-1) as Store);
   });
 
-  test('shows both processes of a name in holdfast status', async () => {
-    const { peers, again } = await found(['a'], { recovery: 'manual' });
+  test('shows both processes with the same name in holdfast status', async () => {
+    const { peers, again } = await bootstrapCluster(['a'], { autoHeal: false });
     const address = await freeAddress();
     // A process finds its namesake through another member.
     await again('b', { peers: { ...peers, b: await freeAddress() } });
@@ -141,18 +147,18 @@ describe('opening the new process before the old one closes', () => {
     expect(JSON.parse(stdout).peers).toHaveLength(3);
   });
 
-  test('moves all members at once, although the new processes know only the old ones', async () => {
-    const { peers, again, founders } = await found(['a', 'b', 'c'], { recovery: 'manual' });
+  test('moves all members simultaneously, although the new processes know only the old ones', async () => {
+    const { peers, again, initialMembers } = await bootstrapCluster(['a', 'b', 'c'], { autoHeal: false });
     const moved = async ({ name }: Store) =>
       again(name, { peers: { ...peers, [name]: await freeAddress() } });
-    const next = await Promise.all(founders.map(moved));
-    await Promise.all(founders.map((store) => store.close()));
+    const next = await Promise.all(initialMembers.map(moved));
+    await Promise.all(initialMembers.map((store) => store.close()));
     for (const store of next) await expectWorking(store);
   });
 });
 
-test('peers with directories that all stop do not wait for each other, but for one that still works', async () => {
-  const [a, b, c] = (await found(['a', 'b', 'c'], {}, true)).founders;
+test('draining peers with directories wait for a peer that is still working, but not for each other', async () => {
+  const [a, b, c] = (await bootstrapCluster(['a', 'b', 'c'], {}, true)).initialMembers;
   await a.close();
   for (const store of [b, c]) store.health.drain();
   await expect.poll(() => b.safeToStop(), SOON).toBe(false);
@@ -181,13 +187,13 @@ describe('a single store', () => {
     await b.close();
     await expectWorking(a);
     await expect(open({ name: 'x', dir })).rejects.toThrow('belongs to peer b');
-    await expect(open({ dir })).rejects.toThrow('the option name is missing; set name (--name) to b');
+    await expect(open({ dir })).rejects.toThrow('the name option is missing; set name (--name) to b');
   });
 
   /** Returns a cluster of three that began with a, after a has closed. */
   async function grown() {
     const peers = await freePeers(['a', 'b', 'c']);
-    const alone = { name: 'a', peers: { a: peers.a as string }, recovery: 'manual' } as const;
+    const alone = { name: 'a', peers: { a: peers.a as string }, autoHeal: false } as const;
     const a = await start(alone);
     await a.set('k', 'kept');
     const [b] = await Promise.all([
@@ -199,16 +205,16 @@ describe('a single store', () => {
     return { alone, b };
   }
 
-  test('that has grown joins its cluster again, although its peers name only itself', async () => {
+  test('that has grown rejoins its cluster, even if its peers option lists only itself', async () => {
     const { alone, b } = await grown();
     const a = await start(alone);
     expect([await a.incr('n'), await b.incr('n')]).toEqual([1, 2]);
   });
 
-  test('that has founded a second cluster is faulted when the first one reaches it', async () => {
+  test('that bootstrapped a second cluster is faulted when the first one reaches it', async () => {
     const { alone, b } = await grown();
     const dir = newDirectory();
-    // It founds its cluster while the others cannot reach it.
+    // It bootstraps its cluster while the others cannot reach it.
     await (await start({ ...alone, dir, listen: await freeAddress() })).close();
     const fault = new Promise(
       (resolve) => void start({ ...alone, dir, on: { fault: resolve } }).catch(resolve),
@@ -222,10 +228,10 @@ describe('a single store', () => {
 });
 
 test('a replica does not prevent a new cluster, and is faulted', async () => {
-  const { again, founders } = await found(['a', 'b', 'c']);
+  const { again, initialMembers } = await bootstrapCluster(['a', 'b', 'c']);
   const replica = await again('r', { replica: true });
   const fault = new Promise((resolve) => replica.on('fault', resolve));
-  await Promise.all(founders.map((store) => store.close()));
+  await Promise.all(initialMembers.map((store) => store.close()));
   const [a] = await Promise.all(['a', 'b', 'c'].map((name) => again(name)));
   expect(await a?.get('k')).toBe(null);
   expect(await fault).toMatchObject({
@@ -234,7 +240,7 @@ test('a replica does not prevent a new cluster, and is faulted', async () => {
   });
 });
 
-test('the members are listed at their present addresses as soon as open() has resolved', async () => {
+test('members are listed at their current addresses as soon as open() resolves', async () => {
   const dirs = { a: newDirectory(), b: newDirectory() };
   for (const _ of [1, 2]) {
     const peers = await freePeers(['a', 'b']);
@@ -245,17 +251,17 @@ test('the members are listed at their present addresses as soon as open() has re
   }
 });
 
-describe('the error of open()', () => {
+describe('the error from open()', () => {
   test('at the first start names the peers that are missing', async () => {
     const peers = await freePeers(['a', 'b']);
     await expect(start({ name: 'a', peers, openTimeoutMs: 3_000 })).rejects.toThrow(
-      /^no peer with data is connected.*a \(this process\) runs; b \(.*\) cannot be reached.*Start b/,
+      /^no peer with data is connected.*a \(this process\) is running; b \(.*\) cannot be reached.*Start b/,
     );
   });
 
-  test('begins with a lost majority and names recover, which lets the waiting process join', async () => {
-    const { again, founders } = await found(['a', 'b'], { shards: 3 }, true);
-    const [a, b] = founders;
+  test('leads with the lost majority and suggests recover, which lets the waiting process join', async () => {
+    const { again, initialMembers } = await bootstrapCluster(['a', 'b'], { shards: 3 }, true);
+    const [a, b] = initialMembers;
     await expect(a.members.recover()).rejects.toThrow('needs no recovery');
     await b.close();
     const reasons: string[] = [];
@@ -263,7 +269,7 @@ describe('the error of open()', () => {
     await expect
       .poll(() => reasons.at(-1), SOON)
       .toMatch(
-        /^the majority of the cluster is lost, because b started again.*a \(.*\) runs and has its vote; b \(this process\) runs without its former vote.*holdfast recover --peer/,
+        /^the majority of the cluster is lost, because b restarted.*a \(.*\) is running as a voter; b \(this process\) is running without its former vote.*holdfast recover --peer/,
       );
     expect((await a.members.recover()).stalenessMs).toBeGreaterThan(4_000);
     await expectWorking(await opening);

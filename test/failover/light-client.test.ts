@@ -3,7 +3,7 @@ import { open } from 'holdfast';
 import { expect, test } from 'vitest';
 import { TestCluster } from '../support/cluster.js';
 
-test('peers restart one after the other, and each write takes effect once', async () => {
+test('each write takes effect exactly once during a rolling restart', async () => {
   await using cluster = await TestCluster.open({ durable: true, resp: { port: 0 } });
   const connect = cluster.stores.map(({ respAddress }) => `127.0.0.1:${respAddress?.port}`);
   await using store = await open({ connect });

@@ -1,4 +1,4 @@
-/** A value of many megabytes costs no leader, because it travels in parts (rules G3, G4, X6). */
+/** A multi-megabyte value causes no leader change, because it is sent in parts (rules G3, G4, X6). */
 import { describe, expect, test } from 'vitest';
 import { Machines } from '../chaos/machines.js';
 import { IS_LONG } from '../support/effort.js';
@@ -8,7 +8,7 @@ const MiB = 1024 * 1024;
 /** The shortest election timeout. */
 const ELECTION_MS = 600;
 
-describe('a long value ends no term, and requests of other processes to its shard continue', () => {
+describe('a large value triggers no election, and other processes can still use its shard', () => {
   /** Writes a value through `writer`, and increments a key of the same shard through `other` meanwhile. */
   const writeLong = async (cluster: ProcessCluster, writer: string, other: string, bytes: number) => {
     const { term, leader } = await cluster.shard(other);
@@ -32,7 +32,7 @@ describe('a long value ends no term, and requests of other processes to its shar
     expect(durations.sort((a, b) => a - b)[durations.length >> 1]).toBeLessThan(ELECTION_MS);
   };
 
-  test('on this machine', { timeout: 300_000 }, async () => {
+  test('over loopback', { timeout: 300_000 }, async () => {
     await using cluster = await ProcessCluster.open({ timeoutMs: 120_000 });
     const leader = await cluster.leader('a');
     const [writer = '', other = ''] = cluster.names.filter((name) => name !== leader);
@@ -40,7 +40,7 @@ describe('a long value ends no term, and requests of other processes to its shar
     if (IS_LONG) await writeLong(cluster, leader, other, 128 * MiB);
   });
 
-  test.runIf(IS_LONG && Machines.areSupported())('on links of 80 Mbit/s', { timeout: 120_000 }, async () => {
+  test.runIf(IS_LONG && Machines.areSupported())('over 80 Mbit/s links', { timeout: 120_000 }, async () => {
     await using machines = await Machines.open(['a', 'b', 'c']);
     await using cluster = await ProcessCluster.open({ durable: false, timeoutMs: 100_000 }, machines);
     const leader = await cluster.leader('a');

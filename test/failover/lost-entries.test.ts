@@ -1,4 +1,4 @@
-/** What remembers an entry that the cluster has lost must not take the next entry with that index for it (rules P4 and P5). */
+/** Locks, feeds and replicas must not mistake a new entry for a lost entry with the same index (rules P4 and P5). */
 import { cpSync, renameSync, rmSync } from 'node:fs';
 import { open, type Store, type StoreStatus } from 'holdfast';
 import { Redis } from 'ioredis';
@@ -40,12 +40,12 @@ async function advanceLog(store: Store, entries: number): Promise<void> {
 }
 
 async function firstChange(store: Store, after: string | undefined): Promise<string | null | undefined> {
-  using feed = store.changes('*', { after });
+  using feed = await store.changes('*', { after });
   return (await feed.next()).value?.key;
 }
 
 describe('a lock', PATIENT, () => {
-  test('gets a higher token than a holder whose entry was lost, and that holder cannot extend it', async () => {
+  test('gets a higher token than an owner whose entry was lost, and that owner cannot extend it', async () => {
     await using cluster = await openVoter();
     await using client = await open({ connect: cluster.respAddress('a') });
     await (await client.lock('job', HOUR)).release();
@@ -83,12 +83,12 @@ describe('a feed', PATIENT, () => {
     await using cluster = await openVoter();
     const before = cluster.store('a');
     await before.set('kept', 1);
-    const kept = before.changes().position;
+    const kept = (await before.changes()).position;
     const lose = prepareLoss(cluster);
-    using feed = before.changes();
+    using feed = await before.changes();
     for (let i = 0; i < 5; i++) await before.set('lost', i);
     for (let i = 0; i < 5; i++) await feed.next();
-    const positions = [feed.position, before.changes().position];
+    const positions = [feed.position, (await before.changes()).position];
 
     const store = await lose();
     await advanceLog(store, entries);
@@ -99,11 +99,11 @@ describe('a feed', PATIENT, () => {
     expect(await firstChange(store, kept)).toBe('new');
   });
 
-  test('of a light client ends when it reconnects after the loss', async () => {
+  test('on a light client terminates when the client reconnects after the loss', async () => {
     await using cluster = await openVoter();
     await using client = await open({ connect: cluster.respAddress('a') });
     const lose = prepareLoss(cluster);
-    const feed = client.changes('*', { after: cluster.store('a').changes().position });
+    const feed = await client.changes('*', { after: (await cluster.store('a').changes()).position });
     await advanceLog(client, 5);
     await client.set('lost', 1);
     expect((await feed.next()).value?.key).toBe('lost');
@@ -155,7 +155,7 @@ describe('a replica', PATIENT, () => {
 });
 
 test.runIf(IS_LONG)(
-  'a roll call that loses writes ends their locks, positions and replicas',
+  'a roll call that loses writes invalidates their locks, positions and replicas',
   {
     timeout: 90_000,
   },
@@ -168,7 +168,7 @@ test.runIf(IS_LONG)(
     await using _ = { [Symbol.asyncDispose]: () => lagging.kill() };
     await lagging.ask('open', { peers, replica: true });
     await (await current.lock('job', HOUR)).release();
-    const kept = current.changes().position;
+    const kept = (await current.changes()).position;
     await lagging.ask('call', 'INCR', 'n');
     await cluster.peer('c').ask('call', 'GET', 'n');
 
@@ -177,7 +177,7 @@ test.runIf(IS_LONG)(
     for (const peer of paused) peer.signal('SIGSTOP');
     await current.set('filler', Buffer.alloc(10_000_000));
     const lost = await current.lock('job', HOUR);
-    const { position } = current.changes();
+    const { position } = await current.changes();
     const fault = new Promise((resolve) => current.on('fault', resolve));
     await Promise.all(['a', 'b'].map((name) => cluster.peer(name).kill()));
     for (const peer of paused) peer.signal('SIGCONT');

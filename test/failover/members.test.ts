@@ -1,4 +1,4 @@
-/** Peers that come, go, lose their data and move, in a running cluster. */
+/** Peers join, leave, lose their data and change address in a running cluster. */
 import { rmSync } from 'node:fs';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterEach, describe, expect, test, vi } from 'vitest';
@@ -28,7 +28,7 @@ async function safeToStop(store: Store): Promise<void> {
 const namesOf = async (store: Store) =>
   (await store.members.list()).filter(({ isMember }) => isMember).map(({ name }) => name);
 
-describe('a peer without data that has the name of a member', () => {
+describe("an empty peer with a member's name", () => {
   test('takes its place: a cluster without directories survives rolling restarts (C4)', async () => {
     await using cluster = await TestCluster.open({ shards: 3 });
     const keys = ['k1', 'k2', 'k3', 'k4'];
@@ -56,7 +56,7 @@ describe('a peer without data that has the name of a member', () => {
     expect(await cluster.store('b').get('k')).toBe('after');
   });
 
-  test('founds no new cluster while another peer has data (TC2)', async () => {
+  test('does not bootstrap a new cluster while another peer has data (TC2)', async () => {
     await using cluster = await TestCluster.open({ durable: true });
     await cluster.store('a').set('k', 'kept');
     for (const name of ['b', 'c']) {
@@ -108,7 +108,7 @@ describe('store.members', () => {
     await cluster.stop('a');
     expect(await e.incr('k')).toBe(3);
 
-    // A start without a majority names the members of today, not the founders. On a busy machine, the first
+    // A start without a majority names the members of today, not the initial members. On a busy machine, the first
     // attempts end before the directory is read.
     await Promise.all([d.close(), e.close()]);
     let attempts = 0;
@@ -118,8 +118,8 @@ describe('store.members', () => {
       .toMatch(/Members: a .*; e \(.*cannot be reached.*; d \(.*cannot be reached/);
   });
 
-  test('a spare replaces a member that stays away, which can be promoted again (C8)', async () => {
-    await using cluster = await TestCluster.open({ replaceAfterMs: 1_000, recovery: 'manual' });
+  test('a spare replaces a member that stays down, which can later be promoted again (C8)', async () => {
+    await using cluster = await TestCluster.open({ replaceAfterMs: 1_000, autoHeal: false });
     const a = cluster.store('a');
     await join(cluster, { name: 'reader', replica: true });
     await join(cluster, { name: 'd', peers: { ...cluster.options('a').peers, d: await freeAddress() } });
@@ -148,7 +148,7 @@ describe('store.members', () => {
   });
 });
 
-describe('a store of one process', () => {
+describe('a single-process store', () => {
   test('becomes a cluster when members are added', async () => {
     const { path, remove } = temporaryDirectory();
     try {
@@ -172,7 +172,7 @@ describe('a store of one process', () => {
 });
 
 describe('a peer', () => {
-  test('is found at its new address without a restart of the others', async () => {
+  test('is found at its new address without restarting the others', async () => {
     await using cluster = await TestCluster.open({ durable: true });
     const [a, address] = [cluster.store('a'), await freeAddress()];
     await cluster.stop('c');

@@ -1,11 +1,11 @@
-/** Networks that drop packets, with the retransmissions of real TCP (rule G8). */
+/** Networks that drop packets, with real TCP retransmissions (rule G8). */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { Machines } from '../chaos/machines.js';
 import { ProcessCluster } from '../support/processes.js';
 
 test.skipIf(!Machines.areSupported())(
-  'a peer connects anew after a cut instead of waiting for TCP, but not after a pause (needs namespaces and nft)',
+  'a peer reconnects after a partition instead of waiting for TCP, but not after a pause (needs namespaces and nft)',
   { timeout: 60_000 },
   async () => {
     await using machines = await Machines.open(['a', 'b', 'c']);

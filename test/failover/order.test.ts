@@ -1,6 +1,6 @@
 /**
- * All peers of a cluster put keys in the same places, though no two clusters do: a scan can go on at another peer, and parts
- * of what peers hold can be compared.
+ * Key order is the same on all peers of a cluster, but differs between clusters. A scan can therefore resume
+ * on another peer, and peers can compare their data piece by piece.
  */
 import { describe, expect, test } from 'vitest';
 import { ProcessCluster } from '../support/processes.js';
@@ -37,8 +37,8 @@ const agreed = async (cluster: ProcessCluster): Promise<string[]> => {
   return keys;
 };
 
-describe('peers in processes of their own', () => {
-  test('have one order of keys, after a snapshot and a restart, too', { timeout: 120_000 }, async () => {
+describe('peers in separate processes', () => {
+  test('agree on key order, even after a snapshot and a restart', { timeout: 120_000 }, async () => {
     await using cluster = await ProcessCluster.open({ snapshotLogBytes: 20_000 });
     const argv = Array.from({ length: 300 }, (_, i) => [`k${i}`, 'v']).flat();
     await cluster.peer('a').ask('call', 'MSET', ...argv);

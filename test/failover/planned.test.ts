@@ -1,4 +1,4 @@
-/** Planned changes: transfer of leadership, close, restart. Calls may only take longer. */
+/** Planned changes: leadership transfer, close and restart. Calls may slow down, but must not fail. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Store } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
@@ -50,7 +50,7 @@ describe.each([false, true])('with directories: %s', (durable) => {
 });
 
 describe('closing', () => {
-  test('the leader under load fails no call of another peer', async () => {
+  test('the leader under load fails no call on other peers', async () => {
     await using cluster = await TestCluster.open({ durable: true });
     const leader = await cluster.leader();
     const writers = (await cluster.followers()).map(writer);
@@ -81,7 +81,7 @@ describe('closing', () => {
     for (const name of others) cluster.peer(name).signal('SIGCONT');
   });
 
-  test('ends what is asked of a store at any time', async () => {
+  test('settles every call, whenever it was made', async () => {
     await using cluster = await TestCluster.open();
     const [a] = cluster.stores as [Store];
     const during = [a.incr('n'), a.get('n')];
@@ -96,7 +96,7 @@ describe('closing', () => {
     }
   });
 
-  test('sends no events after close() has begun', async () => {
+  test('emits no events once close() is called', async () => {
     await using cluster = await TestCluster.open();
     const [a] = cluster.stores as [Store];
     const told: unknown[] = [];
@@ -106,7 +106,7 @@ describe('closing', () => {
     expect(told).toEqual([]);
   });
 
-  test('finishes the calls under way', async () => {
+  test('completes in-flight calls', async () => {
     await using cluster = await TestCluster.open();
     const leader = await cluster.leader();
     const calls = Array.from({ length: 100 }, () => leader.incr('n'));
@@ -114,7 +114,7 @@ describe('closing', () => {
     expect(await Promise.all(calls)).toHaveLength(100);
   });
 
-  test('all peers, and opening them again, keeps everything', async () => {
+  test('and reopening all peers keeps all data', async () => {
     await using cluster = await TestCluster.open({ durable: true, shards: 3 });
     const names = Array.from({ length: 200 }, (_, i) => `key${i}`);
     await Promise.all(names.map((name) => cluster.store('b').hset(name, { n: name })));
@@ -126,7 +126,7 @@ describe('closing', () => {
   });
 });
 
-describe('a peer that was away', () => {
+describe('a peer that was down', () => {
   test('catches up from the log', async () => {
     await using cluster = await TestCluster.open({ durable: true });
     const [away] = await cluster.followers();
@@ -139,7 +139,7 @@ describe('a peer that was away', () => {
     expect(new Set(await cluster.settled()).size).toBe(1);
   });
 
-  test('catches up from a snapshot when the log no longer reaches back', async () => {
+  test('catches up from a snapshot once the log has been compacted', async () => {
     await using cluster = await TestCluster.open({ durable: true, snapshotLogBytes: 20_000 });
     const [away] = await cluster.followers();
     const name = away?.name ?? '';

@@ -1,4 +1,4 @@
-/** What a peer sees and reaches: after a restart of all peers, and when a single connection between two peers fails. */
+/** What a peer can see and reach after a full cluster restart, and when one connection between two peers fails. */
 import { open, type Store } from 'holdfast';
 import { expect, test } from 'vitest';
 import { cutter } from '../remote/cutter.js';
@@ -6,7 +6,7 @@ import { freePeers, TestCluster } from '../support/cluster.js';
 
 const proxyOf = (address = '') => cutter(address, 'up', Number.POSITIVE_INFINITY);
 
-test('after a restart of all peers, each shows every acknowledged write as soon as it is open', async () => {
+test('after a full restart, each peer sees every acknowledged write as soon as it opens', async () => {
   await using cluster = await TestCluster.open({ durable: true });
   await cluster.store('a').set('k', 'v');
   await Promise.all(cluster.names.map((name) => cluster.stop(name)));

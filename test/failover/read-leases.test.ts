@@ -1,4 +1,4 @@
-/** Linearizable reads from the memory of followers, through each way into a store. */
+/** Linearizable reads from a follower's memory, through every interface of a store. */
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import { open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
@@ -74,7 +74,7 @@ describe('in a cluster of three', () => {
     }
   });
 
-  test('the port serves a pipeline under the lease, and keeps the order of writes and reads', async () => {
+  test('the RESP server serves a pipeline under the lease, and keeps writes and reads in order', async () => {
     const store = await follower();
     await store.set('p', 'old');
     using client = await RawClient.connect(store.respAddress);
@@ -89,7 +89,7 @@ describe('in a cluster of three', () => {
     );
   });
 
-  test('a follower returns its lease after some seconds without reads', async () => {
+  test('a follower returns its lease after a few seconds without reads', async () => {
     const store = await follower();
     await servedByLease(store, 1, () => store.get('a'));
     using client = await RawClient.connect(store.respAddress);
@@ -101,7 +101,7 @@ describe('in a cluster of three', () => {
     await expect.poll(hasLeaseAfterPing, PATIENT).toBe(false);
   });
 
-  test('a client that always has a read under way returns from barriers to the lease', async () => {
+  test('a client that always has a read in flight switches back from barriers to the lease', async () => {
     const store = await follower();
     const redis = createRedis(store);
     const busyReads = async () => {
@@ -119,8 +119,8 @@ describe('in a cluster of three', () => {
   test('a replica holds a lease only if its options ask for one', async () => {
     const { peers } = cluster.options('a');
     await using plain = await open({ replica: true, peers: peers ?? {} });
-    await using holder = await open({ replica: true, peers: peers ?? {}, readLeases: true });
-    await servedByLease(holder, 1, () => Promise.all([plain.get('a'), holder.get('a')]));
+    await using leaseholder = await open({ replica: true, peers: peers ?? {}, readLeases: true });
+    await servedByLease(leaseholder, 1, () => Promise.all([plain.get('a'), leaseholder.get('a')]));
     await sleep(200);
     expect(await readsOf(plain, () => plain.get('a'))).toEqual({ readLease: 0, barrier: 1 });
   });
@@ -139,7 +139,7 @@ describe('without read leases', () => {
     return () => cluster[Symbol.asyncDispose]();
   }, 60_000);
 
-  test('the reads of a pipeline wait for a barrier, and keep their place among writes', async () => {
+  test('pipelined reads wait for a barrier, and stay in order with writes', async () => {
     const [leader, store] = [await cluster.leader(), (await cluster.followers())[0] as Store];
     using client = await RawClient.connect(store.respAddress);
     // Together, the replies are longer than one native call returns.
@@ -153,7 +153,7 @@ describe('without read leases', () => {
     expect(await shardOf(store)).toMatchObject({ hasReadLease: false, reads: { readLease: 0 } });
   });
 
-  test('a read that the dispatcher runs does not overtake those of a pipeline', async () => {
+  test('a read run by the dispatcher does not overtake pipelined reads', async () => {
     const store = (await cluster.followers())[0] as Store;
     using client = await RawClient.connect(store.respAddress);
     // Each read of the script takes long enough for the worker to apply further increments.
@@ -179,14 +179,14 @@ describe('without read leases', () => {
 
   test('PING and ECHO need no majority', async () => {
     await Promise.all([cluster.stop('b'), cluster.stop('c')]);
-    await expect.poll(async () => (await shardOf(cluster.store('a'))).leased, PATIENT).toBe(false);
+    await expect.poll(async () => (await shardOf(cluster.store('a'))).hasLeaderLease, PATIENT).toBe(false);
     using client = await RawClient.connect(cluster.store('a').respAddress);
     client.send(request('PING'));
     expect(await client.ask(['ECHO', 'end'], 'end\r\n')).toBe('+PONG\r\n$3\r\nend\r\n');
   });
 });
 
-test('a holder redirects a cluster client, unless the client has sent READONLY', async () => {
+test('a leaseholder redirects a cluster client unless the client has sent READONLY', async () => {
   await using cluster = await TestCluster.open({ resp: { port: 0, cluster: true } });
   const store = (await cluster.followers())[0] as Store;
   using client = await RawClient.connect(store.respAddress);
@@ -203,18 +203,19 @@ test('a script without declared keys is linearizable in a store with several sha
   expect(await readsOf(store, read)).toEqual({ readLease: 0, barrier: 1 });
 });
 
-test('writes continue while a holder is stopped, and its first read afterwards is not stale', async () => {
+test('writes continue while a leaseholder is paused, and its first read afterwards is not stale', async () => {
   await using cluster = await ProcessCluster.open({});
   const leader = cluster.peer(await cluster.leader('a'));
-  const holder = cluster.names.map((name) => cluster.peer(name)).find((peer) => peer !== leader) ?? leader;
+  const leaseholder =
+    cluster.names.map((name) => cluster.peer(name)).find((peer) => peer !== leader) ?? leader;
   const hasLease = async () => {
-    await holder.ask('call', 'GET', 'k');
-    return (await holder.ask<{ shards: { hasReadLease: boolean }[] }>('status')).shards[0]?.hasReadLease;
+    await leaseholder.ask('call', 'GET', 'k');
+    return (await leaseholder.ask<{ shards: { hasReadLease: boolean }[] }>('status')).shards[0]?.hasReadLease;
   };
   await expect.poll(hasLease, PATIENT).toBe(true);
-  holder.signal('SIGSTOP');
+  leaseholder.signal('SIGSTOP');
   await leader.ask('call', 'SET', 'k', 'new');
-  const read = holder.ask('call', 'GET', 'k');
-  holder.signal('SIGCONT');
+  const read = leaseholder.ask('call', 'GET', 'k');
+  leaseholder.signal('SIGCONT');
   expect(await read).toBe('new');
 });

@@ -1,4 +1,4 @@
-/** `holdfast recover --before`: the way out if a committed entry ends each peer that applies it. */
+/** `holdfast recover --before`: the escape hatch when a committed entry crashes every peer that applies it. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ const TIMEOUT = { timeout: 120_000 };
 const entryWith = (table: string, text: string): string =>
   /\d+:\d+/.exec(table.split('\n').find((line) => line.includes(text)) ?? '')?.[0] ?? expect.fail(table);
 
-test('a store opens again without the entry during which its process is killed', TIMEOUT, async () => {
+test('a store reopens without the entry that was running when its process was killed', TIMEOUT, async () => {
   using dir = temporaryDirectory();
   // As in a container, the process is killed when its memory grows. The store has no `maxMemory`.
   const program = `import { open } from 'holdfast';
@@ -42,7 +42,7 @@ test('a store opens again without the entry during which its process is killed',
   expect([await store.get('earlier'), await store.dbsize()]).toEqual(['kept', 1]);
 });
 
-test('drops the end of one shard, reports it, and keeps the other shards', TIMEOUT, async () => {
+test("drops one shard's log tail, reports it, and keeps the other shards", TIMEOUT, async () => {
   await using cluster = await TestCluster.open({ durable: true, shards: 2 });
   const a = cluster.store('a');
   // `{b}` is in shard 0, and `{a}` in shard 1.

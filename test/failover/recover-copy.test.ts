@@ -65,7 +65,7 @@ function filesIn(dir: string): Record<string, string> {
 
 /** Recovers a copy that `open()` refuses, and returns the output. All previous files must be kept. */
 async function recover(dir: string): Promise<string> {
-  const refusal = { code: 'CORRUPT', message: expect.stringMatching(/holdfast recover.*option backup/) };
+  const refusal = { code: 'CORRUPT', message: expect.stringMatching(/holdfast recover.*backup option/) };
   const before = filesIn(join(dir, 'shard-0'));
   await expect(open({ dir })).rejects.toMatchObject(refusal);
   const { exitCode, stdout, stderr } = await run(['recover', dir]);
@@ -74,7 +74,7 @@ async function recover(dir: string): Promise<string> {
   return stdout;
 }
 
-test('keeps all writes from before the start of a tar, and says what is missing', async () => {
+test('keeps all writes made before tar started, and reports what is missing', async () => {
   using temporary = temporaryDirectory();
   const dir = join(temporary.path, 'data');
   await using store = await open({ dir, fsync: 'always' });
@@ -113,24 +113,27 @@ test('keeps all writes from before the start of a tar, and says what is missing'
 test.each([
   ['the older snapshot and all entries', /\.log$|watermark/, 'all'],
   ['the older log, and the newer snapshot', /\.rdb$/, 'up to the snapshot'],
-] as const)('a copy during which a snapshot was written continues from %s', async (_, copiedLate, kept) => {
-  using temporary = temporaryDirectory();
-  const [dir, copy] = [join(temporary.path, 'data'), join(temporary.path, 'copy')];
-  await using store = await open({ dir });
-  await count(store, 10);
-  await snapshot(store);
-  await count(store, 10);
-  cpSync(dir, copy, { recursive: true });
-  await count(store, 10);
-  await snapshot(store);
-  await count(store, 10);
-  const [from, to] = [join(dir, 'shard-0'), join(copy, 'shard-0')];
-  for (const name of readdirSync(to)) if (copiedLate.test(name)) rmSync(join(to, name));
-  for (const name of readdirSync(from)) if (copiedLate.test(name)) cpSync(join(from, name), join(to, name));
+] as const)(
+  'a copy made while a snapshot was being written continues from %s',
+  async (_, copiedLate, kept) => {
+    using temporary = temporaryDirectory();
+    const [dir, copy] = [join(temporary.path, 'data'), join(temporary.path, 'copy')];
+    await using store = await open({ dir });
+    await count(store, 10);
+    await snapshot(store);
+    await count(store, 10);
+    cpSync(dir, copy, { recursive: true });
+    await count(store, 10);
+    await snapshot(store);
+    await count(store, 10);
+    const [from, to] = [join(dir, 'shard-0'), join(copy, 'shard-0')];
+    for (const name of readdirSync(to)) if (copiedLate.test(name)) rmSync(join(to, name));
+    for (const name of readdirSync(from)) if (copiedLate.test(name)) cpSync(join(from, name), join(to, name));
 
-  expect(await recover(copy)).toContain('the files show no later ones');
-  expect(await countedIn(copy)).toBe(kept === 'all' ? 40 : 30);
-});
+    expect(await recover(copy)).toContain('the files show no later ones');
+    expect(await countedIn(copy)).toBe(kept === 'all' ? 40 : 30);
+  },
+);
 
 /** Creates a closed store with 20 numbers, the first 10 of which are also in a snapshot. */
 async function withSnapshot(dir: string): Promise<void> {

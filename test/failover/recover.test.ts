@@ -42,7 +42,7 @@ test('a surviving peer becomes a new cluster, which the others join', TIMEOUT, a
   expect(repairs).toEqual([expect.stringContaining('was recovered without this peer')]);
 });
 
-test('is refused while a majority can work, and changes nothing', TIMEOUT, async () => {
+test('is refused while a majority is available, and changes nothing', TIMEOUT, async () => {
   await using cluster = await TestCluster.open({ durable: true });
   await cluster.stop('a');
   await expect(recover(cluster, 'a')).rejects.toMatchObject({
@@ -53,18 +53,14 @@ test('is refused while a majority can work, and changes nothing', TIMEOUT, async
   await cluster.store('a').set('k', 'v');
 });
 
-test(
-  'is refused while a majority of the voters can work, whatever other members exist',
-  TIMEOUT,
-  async () => {
-    await using cluster = await TestCluster.open({ durable: true });
-    const { members } = cluster.store('a');
-    members.add('d').catch(() => {});
-    await expect.poll(() => members.list(), TIMEOUT).toHaveLength(4);
-    await Promise.all(['a', 'c'].map((name) => cluster.stop(name)));
-    await expect(recover(cluster, 'a')).rejects.toThrow('b can be reached');
-  },
-);
+test('is refused while a majority of voters is available, regardless of other members', TIMEOUT, async () => {
+  await using cluster = await TestCluster.open({ durable: true });
+  const { members } = cluster.store('a');
+  members.add('d').catch(() => {});
+  await expect.poll(() => members.list(), TIMEOUT).toHaveLength(4);
+  await Promise.all(['a', 'c'].map((name) => cluster.stop(name)));
+  await expect(recover(cluster, 'a')).rejects.toThrow('b can be reached');
+});
 
 test('a replica becomes a new cluster when all members are lost', TIMEOUT, async () => {
   await using cluster = await TestCluster.open({ durable: true });

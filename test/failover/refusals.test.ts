@@ -102,7 +102,7 @@ describe('opening a peer', () => {
     return { refused, outcomes: await outcomes };
   }
 
-  test('with another secret is refused by both sides, with the reason', async () => {
+  test('with a different secret is refused by both sides, with the reason', async () => {
     const { refused, outcomes } = await openBoth((i) => ({ secret: `secret ${i}` }));
     for (const outcome of outcomes) {
       expect(outcome).toMatchObject({
@@ -112,7 +112,7 @@ describe('opening a peer', () => {
     expect(refused).toMatchObject([{ code: 'FOREIGN' }, { code: 'FOREIGN' }]);
   });
 
-  test('with another number of shards is refused', async () => {
+  test('with a different shard count is refused', async () => {
     const { outcomes } = await openBoth((i) => ({ shards: i + 1 }));
     for (const outcome of outcomes) {
       expect(outcome).toMatchObject({ reason: { message: expect.stringContaining('shards') } });
@@ -134,7 +134,7 @@ describe('a directory', () => {
     return join(shard, name);
   };
 
-  test('keeps a store of one process', async () => {
+  test('persists a single-process store', async () => {
     using directory = temporaryDirectory();
     const { path } = directory;
     await filled(path);
@@ -143,7 +143,7 @@ describe('a directory', () => {
     expect(store.leased.get('k0')).toBe('value 0');
   });
 
-  test('of a cluster with other shards or timers is refused', async () => {
+  test('from a cluster with different shards or timers is refused', async () => {
     const { path, remove } = temporaryDirectory();
     try {
       await filled(path);
@@ -167,7 +167,7 @@ describe('a directory', () => {
     await store.set('k', 'v');
   });
 
-  test('with a flipped bit in its log is refused, with file and offset, and left as it is', async () => {
+  test('with a flipped bit in its log is refused with the file and offset, and left untouched', async () => {
     using directory = temporaryDirectory();
     const { path } = directory;
     await filled(path);
@@ -189,7 +189,7 @@ describe('a directory', () => {
 });
 
 describe('without a majority', { timeout: 60_000 }, () => {
-  test('writes and reads are refused in time, local reads go on, and everything comes back', async () => {
+  test('writes and reads fail on time, local reads continue, and service resumes afterwards', async () => {
     await using cluster = await TestCluster.open({ durable: true, timeoutMs: 700 });
     const [one, two] = cluster.names.slice(1) as [string, string];
     const left = cluster.store('a');
@@ -209,7 +209,7 @@ describe('without a majority', { timeout: 60_000 }, () => {
 });
 
 describe('misuse of an open store', () => {
-  test('throws at once, and names what is wrong', async () => {
+  test('throws immediately, and says what is wrong', async () => {
     await using store = await open();
     const wrong = store as unknown as Record<string, (...args: unknown[]) => unknown>;
     expect(() => wrong.on?.('nope', () => {})).toThrow(/unknown event 'nope'/);
@@ -220,7 +220,7 @@ describe('misuse of an open store', () => {
 });
 
 describe('an RDB file', () => {
-  test.each(['memory', 'one peer'])('is loaded beside what a store of %s holds', async (kind) => {
+  test.each(['memory', 'one peer'])('is merged with the existing data of a store (%s)', async (kind) => {
     using directory = temporaryDirectory();
     const { path } = directory;
     using keyspace = new Keyspace();
@@ -240,7 +240,7 @@ describe('an RDB file', () => {
 });
 
 describe('an RDB file with a database above 15', () => {
-  test.each(['memory', 'one peer'])('changes nothing in a store of %s', async (kind) => {
+  test.each(['memory', 'one peer'])('changes nothing in a store (%s)', async (kind) => {
     using directory = temporaryDirectory();
     const { path } = directory;
     const file = join(path, 'two.rdb');
@@ -258,7 +258,7 @@ describe('an RDB file with a database above 15', () => {
   });
 });
 
-describe('an RDB file that is damaged', () => {
+describe('a damaged RDB file', () => {
   test('changes nothing on any peer', async () => {
     await using cluster = await TestCluster.open();
     using directory = temporaryDirectory();

@@ -79,7 +79,7 @@ test('a member with damaged files copies the data, votes again, and keeps its ol
 describe('without a majority that has its data', () => {
   /**
    * Opens damaged peers. Their time is over when they are connected to all others, and report that they wait because of
-   * the damage. That report comes after seconds, which is much longer than peers need to found a cluster.
+   * the damage. That report comes after seconds, which is much longer than peers need to bootstrap a cluster.
    */
   async function openDamaged(cluster: TestCluster, names: readonly string[]) {
     using timers = recordTimers();
@@ -101,7 +101,7 @@ describe('without a majority that has its data', () => {
   }
 
   test.each(variants([[['a', 'b']]], [[['a', 'b', 'c']]]))(
-    '%j found no new cluster, and keep their files',
+    '%j do not bootstrap a new cluster, and keep their files',
     async (names) => {
       await using cluster = await TestCluster.open({ durable: true });
       await cluster.store('c').set('k', 'kept');

@@ -1,4 +1,4 @@
-/** Slow commands and disks cost no leader, and a dead leader is replaced meanwhile (rules E2, E10, G4). */
+/** Slow commands and disks neither depose a live leader nor prevent replacing a dead one (rules E2, E10, G4). */
 import { describe, expect, test } from 'vitest';
 import { Machines } from '../chaos/machines.js';
 import { IS_LONG, repetitions } from '../support/effort.js';
@@ -15,7 +15,7 @@ describe('a command that takes longer than an election timeout', () => {
     return cluster;
   };
 
-  test('does not end the term of its leader', { timeout: 180_000 }, async () => {
+  test('does not depose its leader', { timeout: 180_000 }, async () => {
     await using cluster = await filled();
     const { term, leader } = await cluster.shard('a');
     await cluster.peer('a').ask('copy', 'large', repetitions(10, 20));
@@ -52,7 +52,7 @@ describe('a command that takes longer than an election timeout', () => {
 });
 
 test.skipIf(!Machines.areSupported())(
-  'a cluster with syncs of a second serves writes and replaces a leader',
+  'a cluster with one-second syncs serves writes and replaces a leader',
   {
     timeout: 300_000,
   },

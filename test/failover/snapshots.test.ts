@@ -9,7 +9,7 @@ import { freePeers, temporaryDirectory } from '../support/cluster.js';
 import { IS_LONG, variants } from '../support/effort.js';
 import { ProcessCluster } from '../support/processes.js';
 
-test('a cluster without directories shortens its logs and writes no file', async () => {
+test('a cluster without directories compacts its logs and writes no file', async () => {
   const peers = await freePeers(['a', 'b', 'c']);
   vi.stubEnv('TMPDIR', '/missing');
   expect(tmpdir()).toBe('/missing');

@@ -36,12 +36,14 @@ test('the survivor is saved with --stale, and continues as a new cluster without
   expect(await b.ask('call', 'EVALSHA', 'e0e1f9fabfc9d4800c877a703b823ac0578ff8db', '0')).toBe(1);
 });
 
-test('processes that have met the survivor found a new cluster after its unsafe close', async () => {
+test('processes that have met the survivor bootstrap a new cluster after its unsafe close', async () => {
   await using cluster = await withOnlyA();
   const a = cluster.peer('a');
   const waiting = Promise.all(['b', 'c'].map((name) => cluster.start(name)));
   const running = async () =>
-    (await a.ask<{ peers: { up: boolean }[] }>('status')).peers.filter(({ up }) => up);
+    (await a.ask<{ peers: { isConnected: boolean }[] }>('status')).peers.filter(
+      ({ isConnected }) => isConnected,
+    );
   await expect.poll(running, { timeout: 30_000 }).toHaveLength(3);
   await a.ask('close');
   expect(await a.ask('unsafeCloses')).toEqual([

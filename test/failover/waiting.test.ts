@@ -1,4 +1,4 @@
-/** Calls that wait in processes of their own, while others are killed, and while snapshots come in the place of the log. */
+/** Blocking calls in separate processes, while other processes are killed or a snapshot replaces the log. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { ProcessCluster } from '../support/processes.js';
@@ -47,7 +47,7 @@ function checkOrder(served: readonly Served[], ledger: readonly string[]): void 
 }
 
 describe('the leader process is killed', () => {
-  test('under waiters of the others: each element is popped once, in order', {
+  test('while other peers have blocked callers: each element is popped once, in order', {
     timeout: 120_000,
   }, async () => {
     await using cluster = await ProcessCluster.open();
@@ -102,12 +102,12 @@ describe('the leader process is killed', () => {
 });
 
 interface Status {
-  readonly peers: { readonly name: string; readonly up: boolean }[];
+  readonly peers: { readonly name: string; readonly isConnected: boolean }[];
   readonly shards: { readonly applied: number; readonly lastIndex: number; readonly snapshotIndex: number }[];
 }
 
-describe('a follower that is cut off until only a snapshot brings it back', () => {
-  test('serves the clients of a restored peer from the snapshot', { timeout: 120_000 }, async () => {
+describe('a follower that is partitioned until it needs a snapshot', () => {
+  test('serves its blocked clients from the snapshot', { timeout: 120_000 }, async () => {
     await using cluster = await ProcessCluster.open({ snapshotLogBytes: 64 * 1024 });
     const leader = cluster.peer(await cluster.leader('a'));
     const name = cluster.names.find((other) => cluster.peer(other) !== leader) ?? '';
@@ -130,7 +130,7 @@ describe('a follower that is cut off until only a snapshot brings it back', () =
     const stoppedAt = (await shardOf(follower))?.lastIndex ?? 0;
     follower.signal('SIGSTOP');
     const isUp = async () =>
-      (await leader.ask<Status>('status')).peers.find((peer) => peer.name === name)?.up;
+      (await leader.ask<Status>('status')).peers.find((peer) => peer.name === name)?.isConnected;
     // What is sent before the connection is dropped lies in a buffer that the follower reads later.
     await expect.poll(isUp, { timeout: PATIENCE_MS }).toBe(false);
     for (const line of [

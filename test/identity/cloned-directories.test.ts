@@ -46,7 +46,7 @@ const DEPLOYMENTS = {
   },
 };
 
-test.each(['named', 'discovered'] as const)('of three %s copies, only the first one opens', async (kind) => {
+test.each(['named', 'discovered'] as const)('only the first of three %s copies opens', async (kind) => {
   const [dirs, options] = [await bake(3), await DEPLOYMENTS[kind]()];
   const first = await start({ ...options[0], dir: dirs[0] });
   expect(await first.incr('counter')).toBe(1);
@@ -64,7 +64,7 @@ test.each(['named', 'discovered'] as const)('of three %s copies, only the first 
 });
 
 test.each(['named', 'discovered'] as const)(
-  'of three %s copies that start together, one continues',
+  'one of three %s copies survives a simultaneous start',
   async (kind) => {
     const [dirs, options] = [await bake(3), await DEPLOYMENTS[kind]()];
     const stores = options.map((own, at) => start({ ...own, dir: dirs[at] }));
@@ -78,7 +78,7 @@ test.each(['named', 'discovered'] as const)(
   },
 );
 
-test('a restart does not make the original lose against a copy that is already running', async () => {
+test('a restart does not make the original lose to a copy that is already running', async () => {
   const [[original, stale], [a, b]] = [await bake(2), await DEPLOYMENTS.named()];
   const before = await start({ ...a, dir: original });
   await before.set('key', 'new');
@@ -132,7 +132,7 @@ test('a lone copy does not stop a cluster that is restarting', async () => {
   expect(await fault).toMatchObject(IS_A_COPY);
 });
 
-test('the processes that have joined one copy refuse another one, also while their own is down', async () => {
+test('processes that joined one copy refuse another, even while their own is down', async () => {
   const { original, followers, meet } = await growApart();
   await original.close();
   const refusal = new Promise((resolve) => followers.map((store) => store.on('refused', resolve)));
@@ -143,7 +143,7 @@ test('the processes that have joined one copy refuse another one, also while the
   for (const store of followers) expect(await store.get('key')).toBe('majority');
 });
 
-test('a worker does not take over a copy that has lost', async () => {
+test('a worker is not promoted in the losing copy', async () => {
   const [[first, dir = ''], [one, other]] = [await bake(2), await DEPLOYMENTS.discovered()];
   let list = [other?.listen ?? ''];
   await start({ ...one, peers: () => [one?.listen ?? ''], dir: first });
@@ -190,7 +190,7 @@ test('a copy of a member with the same options stops, and does not disturb the c
   const lost: string[] = [];
   await using cluster = await TestCluster.open({
     durable: true,
-    on: { refused() {}, peer: ({ name, up }) => void (up || lost.push(name)) },
+    on: { refused() {}, peer: ({ name, isConnected }) => void (isConnected || lost.push(name)) },
   });
   const dir = `${cluster.dir('a')}-copy`;
   await cluster.stop('a');

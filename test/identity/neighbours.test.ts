@@ -1,4 +1,4 @@
-/** Two applications that share a secret, while one of them lists an address of the other (rule I5). */
+/** Two applications share a secret, and one of them lists an address that belongs to the other (rule I5). */
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { freeAddress, freePeers } from '../support/cluster.js';

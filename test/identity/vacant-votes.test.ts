@@ -1,4 +1,4 @@
-/** Discovered processes that are killed, or left alone by their list (rule I9). */
+/** Discovered processes that are killed, or whose list shrinks to just themselves (rule I9). */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open, type StoreStatus } from 'holdfast';
@@ -33,7 +33,7 @@ test('a rollout can kill each process together with its directory, as soon as th
   }
 });
 
-test('a named spare is not ready before it has replaced a member that was given up', async () => {
+test('a named spare is not ready until it has replaced an abandoned member', async () => {
   await using cluster = await TestCluster.open({ durable: true, replaceAfterMs: 1_000 });
   await cluster.stop('c');
   await sleep(2_000);
@@ -42,16 +42,21 @@ test('a named spare is not ready before it has replaced a member that was given 
   expect((await spare.status()).peers.find(({ name }) => name === 'd')).toMatchObject({ hasVote: true });
 });
 
-test('a worker is not ready before the process with the lock of its directory has the vacant vote', async () => {
+test("a worker is not ready until its directory's active process has taken the vacant vote", async () => {
   using parent = temporaryDirectory();
   const [first, listen] = [await freeAddress(), await freeAddress()];
   const list = [first];
   const options = { peers: () => list, listLagMs: 0 };
-  await using founder = await open({ ...options, listen: first, voters: 1, dir: join(parent.path, 'first') });
+  await using bootstrapper = await open({
+    ...options,
+    listen: first,
+    voters: 1,
+    dir: join(parent.path, 'first'),
+  });
   // The new process cannot get a vote until the list has it.
   const dir = join(parent.path, 'second');
   const joining = open({ ...options, listen, dir });
-  await expect.poll(async () => (await founder.status()).peers.length).toBe(2);
+  await expect.poll(async () => (await bootstrapper.status()).peers.length).toBe(2);
   const worker = startProcess(parent.path, { peers: [first], listen, voters: 1, dir });
   expect(await Promise.race([worker.then(() => 'ready'), sleep(3_000, 'waiting')])).toBe('waiting');
   list.push(listen);
@@ -59,7 +64,7 @@ test('a worker is not ready before the process with the lock of its directory ha
   await (await joining).close();
 });
 
-test('a worker is not ready while the process with the lock is cut off from another voter', async () => {
+test('a worker is not ready while the active process is partitioned from another voter', async () => {
   using parent = temporaryDirectory();
   const { a = '', b = '', c = '' } = await freePeers(['a', 'b', 'c']);
   const [toA, toB] = await Promise.all([TcpProxy.open(a), TcpProxy.open(b)]);
@@ -69,7 +74,7 @@ test('a worker is not ready while the process with the lock is cut off from anot
   const starting = [open(options('a', a)), open(options('b', b)), open(options('c', c))] as const;
   await using _ = await starting[1];
   await using witness = await starting[2];
-  const isUp = async () => (await witness.members.list())[0]?.up;
+  const isUp = async () => (await witness.members.list())[0]?.isConnected;
   await (await starting[0]).close();
   await expect.poll(isUp, SOON).toBe(false);
 

@@ -7,14 +7,14 @@ import { HOST_IP } from './host.js';
 
 /** Starts SeaweedFS, which runs until the end of the test. Returns the variables for an archive in it. */
 export async function startArchive(): Promise<Record<string, string>> {
-  const { to, endpoint, region } = (await S3Server.start()).archive('holdfast');
+  const { archive: to, endpoint, region } = (await S3Server.start()).archive('holdfast');
   // The server listens only on the loopback of the host.
   const relay = createServer((pod) => {
     pipeline(pod, connect(Number(new URL(endpoint).port), '127.0.0.1'), pod, () => {});
   });
   await once(relay.listen(0, HOST_IP), 'listening');
   return {
-    HOLDFAST_BACKUP_TO: to,
+    HOLDFAST_BACKUP_ARCHIVE: to,
     HOLDFAST_BACKUP_REGION: region,
     HOLDFAST_BACKUP_ENDPOINT: `http://${HOST_IP}:${(relay.address() as AddressInfo).port}`,
     ...S3_ENV,

@@ -41,7 +41,7 @@ export class Installation {
     const installation = new Installation(suite, dns, await createNamespace(suite.name));
     await installation.nodes.growTo(NODES);
     await installation.#createSecret(suite.app.name, { secret: SECRET, password: PASSWORD });
-    const archive = suite.hasArchive ? await startArchive() : { HOLDFAST_BACKUP_TO: '' };
+    const archive = suite.hasArchive ? await startArchive() : { HOLDFAST_BACKUP_ARCHIVE: '' };
     await installation.#createSecret('holdfast-backup', archive);
     return installation;
   }

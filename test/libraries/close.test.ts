@@ -45,8 +45,8 @@ async function runSocketIo(options: object): Promise<void> {
 
 test('the last writes reach the archive when socket.io closes just before the store', async () => {
   const root = directory();
-  const backup = { to: join(root, 'archive'), intervalMs: 3_600_000 };
-  mkdirSync(backup.to);
+  const backup = { archive: join(root, 'archive'), intervalMs: 3_600_000 };
+  mkdirSync(backup.archive);
   await runSocketIo({ dir: join(root, 'data'), backup });
   await using restored = await open({ backup });
   expect(await restored.get('order')).toBe('paid');

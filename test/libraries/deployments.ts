@@ -7,8 +7,8 @@ import { Redis } from 'ioredis';
 import { Redis as Redis5 } from 'ioredis-5';
 import { expect, onTestFinished, vi } from 'vitest';
 import { freePeers } from '../support/cluster.js';
+import { heldShards, openNonHost, openPartialMode, shardOf } from '../support/partial.js';
 import { redisVersion, startRedis } from '../support/redis.js';
-import { heldShards, openGuest, openSpread, shardOf } from '../support/spread.js';
 import type { ClientOptions, Instance } from './library.js';
 
 interface Server {
@@ -43,7 +43,7 @@ export const DEPLOYMENTS: readonly Deployment[] = [
   },
   { name: 'a light client', start: lightClient },
   { name: 'the leader and a follower of a cluster', isShort: true, start: cluster },
-  { name: 'two processes of a cluster with spread data that lack the shards of their keys', start: guests },
+  { name: 'two processes that do not host the keys, with partial replication', start: nonHosts },
 ];
 
 /** Returns an instance with clients of the major version `ioredis`. */
@@ -111,11 +111,11 @@ async function cluster(dir: string): Promise<Running> {
   };
 }
 
-async function guests(dir: string): Promise<Running> {
-  const members = await openSpread({ names: ['a', 'b', 'c'], copies: 2, timeoutMs: 60_000 });
+async function nonHosts(dir: string): Promise<Running> {
+  const members = await openPartialMode({ names: ['a', 'b', 'c'], copies: 2, timeoutMs: 60_000 });
   const start = async (name: string): Promise<Required<Server>> => {
     const path = join(dir, `${name}.sock`);
-    return { path, store: await openGuest(members, { name, resp: { path } }) };
+    return { path, store: await openNonHost(members, { name, resp: { path } }) };
   };
   const [a, b] = await Promise.all([start('x'), start('y')]);
   for (const { store } of [a, b]) expect(await heldShards(store)).toEqual([0]);

@@ -9,7 +9,7 @@ import { Cluster } from 'ioredis';
 import { createClient, createCluster } from 'redis';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { portsKnown } from '../support/discovery.js';
-import { heldShards, openSpread, startSpare, tagOf } from '../support/spread.js';
+import { heldShards, openPartialMode, startSpare, tagOf } from '../support/partial.js';
 
 const PYTHONPATH = join(import.meta.dirname, 'node_modules/.python');
 const LONG = { timeout: 60_000, interval: 20 };
@@ -78,7 +78,7 @@ test('cluster clients follow an added member, and the removal of their first nod
   timeout: 180_000,
 }, async () => {
   const options = { copies: 2, timeoutMs: 60_000, resp: { port: 0, cluster: true } };
-  await using cluster = await openSpread({ names: ['a', 'b'], ...options });
+  await using cluster = await openPartialMode({ names: ['a', 'b'], ...options });
   await portsKnown(() => cluster.stores.map((store) => store.status()), 2);
   const [a, b] = [cluster.store('a'), cluster.store('b')];
   const seed = { host: '127.0.0.1', port: a.respAddress?.port ?? 0 };

@@ -53,7 +53,7 @@ test.each([createClient4, createClient5, createClient])(
   'options that are not passed as `socket` throw instead of reaching localhost (%#)',
   async (create) => {
     const options = socketOptions(await inMemory());
-    expect(() => (create as (options: object) => Client)(options)).toThrow(/as the option socket/);
+    expect(() => (create as (options: object) => Client)(options)).toThrow(/as the socket option/);
   },
 );
 

@@ -1,4 +1,4 @@
-/** The real PM2, with a daemon of its own: the commands of `docs/operations/deployment.md`, and the example service. */
+/** The real PM2, with a daemon of its own: the commands of `docs/deploy/one-machine.md`, and the example service. */
 import { once } from 'node:events';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { open, type StoreStatus } from 'holdfast';
 import { expect, onTestFailed, onTestFinished, test, vi } from 'vitest';
 import { Client } from '../console/support.js';
-import { commandsOf, Guide, visit, WAIT, whileCounting } from '../deploy/guide.js';
+import { commandsOf, filesOf, Guide, visit, WAIT, whileCounting } from '../deploy/guide.js';
 import { IS_LONG, repetitions } from '../support/effort.js';
 import { ROOT } from '../support/markdown.js';
 import { isAlive } from '../support/processes.js';
@@ -26,7 +26,7 @@ async function withPm2(): Promise<{ guide: Guide; port: number }> {
     PORT: String(port),
     PATH: `${guide.env.PATH}:${join(import.meta.dirname, 'node_modules/.bin')}`,
     PM2_HOME: join(guide.cwd, 'pm2'),
-    HOLDFAST_DIR: join(guide.cwd, 'data'),
+    HOME: guide.cwd,
     // Without these two, PM2 asks a server for its newest version.
     PM2_DISCRETE_MODE: 'true',
     PM2_DISABLE_VERSION_CHECK: 'true',
@@ -44,24 +44,31 @@ function outputOf({ cwd }: Guide, stream: 'out' | 'error'): string {
   return files.map((name) => readFileSync(join(folder, name), 'utf8')).join('');
 }
 
-test('PM2 starts workers that share a store, and no request fails in a reload', {
+test('PM2 starts workers that share a store, which survives kills, and no request fails in a reload', {
   timeout: 180_000,
 }, async () => {
   const { guide, port } = await withPm2();
   const pids = async () => (await guide.run('pm2 pid app')).trim().split('\n');
-  for (const line of commandsOf('PM2')) {
-    if (!line.startsWith('pm2 reload ')) {
+  const page = 'deploy/one-machine.md';
+  // The project already contains `deploy/node`, and the page must show exactly those files.
+  for (const name of ['app.mjs', 'ecosystem.config.cjs'])
+    expect(filesOf(page).get(name)).toBe(readFileSync(join(guide.cwd, name), 'utf8'));
+  const steps = ['Start it', 'Deploy new code', 'Kill it', 'Stop it'];
+  for (const line of steps.flatMap((heading) => commandsOf(heading, page))) {
+    if (!/^pm2 (reload|sendSignal) /.test(line)) {
       await guide.run(line);
       continue;
     }
     const before = await pids();
     await guide.run(line);
-    expect((await pids()).filter((pid) => before.includes(pid))).toEqual([]);
+    if (line.includes('SIGKILL'))
+      await expect.poll(() => before.map(Number).filter((pid) => pid > 0 && isAlive(pid)), WAIT).toEqual([]);
+    else expect((await pids()).filter((pid) => before.includes(pid))).toEqual([]);
   }
   await expect(visit(port)).rejects.toMatchObject({ code: 'ECONNREFUSED' });
 
   await guide.run('pm2 start ecosystem.config.cjs');
-  await expect.poll(() => visit(port), WAIT).toBe('3\n');
+  await expect.poll(() => visit(port), WAIT).toBe('5\n');
   await whileCounting(
     () => visit(port),
     () => guide.run('pm2 reload app'),
@@ -237,9 +244,9 @@ test.runIf(IS_LONG)(
   },
   async () => {
     const { guide, port } = await withPm2();
-    const dir = join(guide.cwd, 'data');
-    // With a short log, snapshots meet the take-overs, and a new worker has few scripts to replay.
-    Object.assign(guide.env, { HOLDFAST_DIR: dir, HOLDFAST_SNAPSHOT_LOG_BYTES: '256kb' });
+    const dir = join(guide.cwd, 'service-data');
+    // With a short log, snapshots meet the promotions, and a new worker has few scripts to replay.
+    Object.assign(guide.env, { HOLDFAST_SNAPSHOT_LOG_BYTES: '256kb' });
     let errors = '';
     onTestFailed(() => console.log(errors));
     let started = 0;

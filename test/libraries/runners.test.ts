@@ -194,7 +194,7 @@ test('a set-up file refuses to hide the store of holdfast exec', async () => {
   const program = "process.env.HOLDFAST_EXEC = '1'; require('holdfast/testing/register')";
   expect(await node('-e', program)).toEqual({
     exit: 1,
-    output: expect.stringContaining('remove the set-up file'),
+    output: expect.stringContaining('remove the setup file'),
   });
 });
 

@@ -242,9 +242,9 @@ describe('with the addresses of a cluster', () => {
     expect(await popped).toEqual({ key: 'q', item: 'x' });
     await store.close();
     expect(events.slice(0, 3)).toEqual([
-      { name: connect[0], up: true },
-      { name: connect[0], up: false },
-      { name: connect[1], up: true },
+      { name: connect[0], isConnected: true },
+      { name: connect[0], isConnected: false },
+      { name: connect[1], isConnected: true },
     ]);
   });
 });

@@ -1,4 +1,4 @@
-/** `npm run test:lines [-- LINE...]`: a short set of tests on the other supported lines of Node.js. */
+/** `npx tsx test/lines/main.ts [LINE...]`: a short set of tests on the other supported lines of Node.js. */
 import { spawnSync } from 'node:child_process';
 import { ROOT } from '../support/markdown.js';
 import { LINES, nodeOf } from './lines.js';

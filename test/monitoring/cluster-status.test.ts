@@ -18,7 +18,7 @@ const membersOf = (names: string, up = names): PeerStatus[] =>
     address: addressOf(name),
     isMember: true,
     hasVote: true,
-    up: up.includes(name),
+    isConnected: up.includes(name),
   }));
 
 function shardOf(fields: Partial<ShardStatus>): ShardStatus {
@@ -63,9 +63,9 @@ describe('the status of a cluster', () => {
       },
     ]);
     expect(report.peers).toMatchObject([
-      { name: 'a', up: true, error: undefined, status: { name: 'a' } },
-      { name: 'b', up: true, error: undefined, status: { name: 'b' } },
-      { name: 'c', up: false, error: 'refused' },
+      { name: 'a', isConnected: true, error: undefined, status: { name: 'a' } },
+      { name: 'b', isConnected: true, error: undefined, status: { name: 'b' } },
+      { name: 'c', isConnected: false, error: 'refused' },
     ]);
   });
 
@@ -98,7 +98,7 @@ describe('the status of a cluster', () => {
   });
 });
 
-describe('the status of spread data', () => {
+describe('the status of partial replication', () => {
   /** `zones` has a letter for each of the members a to e. Only `a` replies, and it is connected to `up`. */
   function reportWith(rows: string[], { zones = 'vwxyz', up = 'abcde', copies = 3, empty = '' } = {}) {
     const peers = membersOf('abcde', up).map((peer, at) => ({ ...peer, zone: zones.charAt(at) }));
@@ -107,13 +107,13 @@ describe('the status of spread data', () => {
         shard: at + 1,
         leader: 'b',
         applied: row.includes('a') ? 90 : 0,
-        isHeld: row.includes('a'),
+        isHosted: row.includes('a'),
         voters: [...row],
         connectedVoters: [...row].filter((name) => up.includes(name) && !empty.includes(name)),
       }),
     );
     const report = reportOf([
-      reply('a', {}, { peers, shards, spread: { copies, moves: [] } }),
+      reply('a', {}, { peers, shards, placement: { copies, moves: [] } }),
       ...[...'bcde'].map(silent),
     ]);
     return { ...report, problems: report.problems.filter(({ name }) => name !== 'MemberDown') };
@@ -152,33 +152,33 @@ describe('the status of spread data', () => {
   });
 });
 
-describe('the status of spread data without a leader', () => {
-  const guest = (
+describe('the status of partial replication without a leader', () => {
+  const nonHost = (
     name: string,
     voters: string[] | undefined,
     storedTable?: { revision: number; rows: string[][] },
   ) =>
     reply(
       name,
-      { shard: 1, leader: undefined, isHeld: false, voters },
-      { peers: membersOf('abcd', name), spread: { copies: 2, moves: [], storedTable } },
+      { shard: 1, leader: undefined, isHosted: false, voters },
+      { peers: membersOf('abcd', name), placement: { copies: 2, moves: [], storedTable } },
     );
   const old = { revision: 3, rows: [[], ['a', 'b']] };
 
   it('takes the members of a shard from the newest stored table', () => {
     const newer = { revision: 8, rows: [[], ['c', 'd']] };
-    const replies = [guest('a', ['a', 'b'], old), guest('b', [], newer)];
+    const replies = [nonHost('a', ['a', 'b'], old), nonHost('b', [], newer)];
     expect(reportOf(replies).shards).toMatchObject([{ voters: ['c', 'd'], peers: [] }]);
     expect(titlesOf(replies)[0]).toBe('Shard 1 has no leader among c, d');
   });
 
   it('prefers a peer that has caught up', () => {
-    const report = reportOf([guest('a', undefined, old), guest('b', ['c', 'd'])]);
+    const report = reportOf([nonHost('a', undefined, old), nonHost('b', ['c', 'd'])]);
     expect(report.shards).toMatchObject([{ voters: ['c', 'd'] }]);
   });
 
   it('names all stopped members if those of the shard are unknown', () => {
-    expect(reportOf([guest('a', undefined), ...[...'bcd'].map(silent)]).problems[0]).toMatchObject({
+    expect(reportOf([nonHost('a', undefined), ...[...'bcd'].map(silent)]).problems[0]).toMatchObject({
       title: 'Shard 1 has no leader',
       detail: expect.stringContaining('Start b, c, d.'),
     });
@@ -201,8 +201,8 @@ describe('the reply of a peer', () => {
     { ...sent, shards: [7] },
     { ...sent, shards: [{ ...sent.shards[0], term: '4' }] },
     { ...sent, shards: [{ ...sent.shards[0], voters: 3 }] },
-    { ...sent, spread: { copies: 3 } },
-    { ...sent, spread: { copies: 3, moves: [], storedTable: { rows: [7] } } },
+    { ...sent, placement: { copies: 3 } },
+    { ...sent, placement: { copies: 3, moves: [], storedTable: { rows: [7] } } },
     { ...sent, backup: null },
   ])('is refused if it is no status: %#', (value) => {
     expect(() => readStatus('10.0.0.1:7600', value)).toThrow('the peer at 10.0.0.1:7600');

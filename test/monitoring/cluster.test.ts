@@ -33,12 +33,15 @@ test('metrics follow a failover, a lost majority and its return', LONG, async ()
 
   const loss = nextQuorum(leader);
   await cluster.stop(cluster.stores.find((store) => store !== leader)?.name ?? '');
-  expect(await loss).toMatchObject({ lost: true, missing: [{ up: false }, { up: false }] });
+  expect(await loss).toMatchObject({
+    isLost: true,
+    missing: [{ isConnected: false }, { isConnected: false }],
+  });
   expect(await leader.metrics()).toMatchObject({ keyspace: { keys: 20 }, cluster: { hasQuorum: false } });
   expect((await clusterOf(leader))?.stalenessMs).toBeGreaterThan(1_500);
 
   const [regained, returned] = await Promise.all([nextQuorum(leader), cluster.start(first.name)]);
-  expect(regained.lost).toBe(false);
+  expect(regained.isLost).toBe(false);
   expect(await returned.metrics()).toMatchObject({ events: { quorum: 0 }, cluster: { hasQuorum: true } });
   expect((await clusterOf(returned))?.snapshotLoad.count).toBeGreaterThan(0);
 });
@@ -58,21 +61,21 @@ describe('the text for Prometheus', () => {
     await using single = await open({ name: 'a "b"\n\\', resp: { port: 0 } });
     await using saved = await open({
       name: 'saved',
-      backup: { to: dir.path },
+      backup: { archive: dir.path },
       on: { emptyArchive: () => {} },
     });
     await using client = await open({ connect: `127.0.0.1:${single.respAddress?.port}` });
-    using spreadDir = temporaryDirectory();
-    await using spread = await open({
+    using partialModeDir = temporaryDirectory();
+    await using partialMode = await open({
       name: 'spread',
-      dir: spreadDir.path,
+      dir: partialModeDir.path,
       shards: 2,
       copies: 1,
       maxMemory: '64mb',
     });
-    const stores = [...cluster.stores, single, saved, client, spread];
+    const stores = [...cluster.stores, single, saved, client, partialMode];
     await Promise.all(stores.map((store) => store.incr('n')));
-    await expect(spread.lpop('n')).rejects.toThrow('WRONGTYPE');
+    await expect(partialMode.lpop('n')).rejects.toThrow('WRONGTYPE');
     text = formatPrometheus(await Promise.all(stores.map((store) => store.metrics())));
   }, LONG.timeout);
 
@@ -81,7 +84,7 @@ describe('the text for Prometheus', () => {
     expect(text).not.toMatch(/NaN|Infinity|undefined| -\d/);
     expect(text).toContain('holdfast_keys{peer="copy"} 1');
     expect(text).toContain('holdfast_peer_up{peer="a",remote="c",role="member"} 1');
-    expect(text).toMatch(/^holdfast_backup_age_seconds\{peer="saved"\} \d/m);
+    expect(text).toMatch(/^holdfast_backup_lag_seconds\{peer="saved"\} \d/m);
     expect(text).toContain('holdfast_backup_failing{peer="saved"} 0');
   });
 
@@ -153,7 +156,7 @@ describe('the text for Prometheus', () => {
     ]);
   });
 
-  withPromtool('lets the alerts find the problems of spread data', LONG, () => {
+  withPromtool('lets the alerts find the problems of partial replication', LONG, () => {
     const series = (name: string, labels: string, values: string) => ({
       series: `holdfast_${name}{job="a",${labels}}`,
       values,
@@ -188,14 +191,14 @@ describe('the text for Prometheus', () => {
 
   withPromtool('lets the alerts find an old archive, and a single peer that cannot upload', LONG, () => {
     const peers = { a: [20, 0], b: [31, 0], c: [5, 1] };
-    const input_series = Object.entries(peers).flatMap(([peer, [age, failing]]) =>
-      Object.entries({ interval_seconds: 10, age_seconds: age, failing }).map(([name, value]) => ({
+    const input_series = Object.entries(peers).flatMap(([peer, [lag, failing]]) =>
+      Object.entries({ interval_seconds: 10, lag_seconds: lag, failing }).map(([name, value]) => ({
         series: `holdfast_backup_${name}{job="a",peer="${peer}"}`,
         values: `${value}x200`,
       })),
     );
     const promql_expr_test = [
-      firing('HoldfastBackupOverdue', 'holdfast_backup_age_seconds{job="a",peer="b"}', 31),
+      firing('HoldfastBackupOverdue', 'holdfast_backup_lag_seconds{job="a",peer="b"}', 31),
       firing('HoldfastBackupFailing', 'holdfast_backup_failing{job="a",peer="c"}', 1),
     ];
     checkQueries([{ input_series, promql_expr_test }]);

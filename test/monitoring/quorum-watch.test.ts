@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { QuorumWatch } from '../../src/cluster/app/quorum-watch.js';
-import { ShardQuorumWatch } from '../../src/cluster/spread/app/shard-quorum-watch.js';
+import { ShardQuorumWatch } from '../../src/cluster/partial/app/shard-quorum-watch.js';
 import { TIMERS } from '../../src/raft/limits.js';
 
 // `QuorumWatch` gets the global timers, which the tests replace.
@@ -37,7 +37,7 @@ test('a quorum is lost once for all shards, and not by a short election', async 
   expect([changes, vi.getTimerCount()]).toEqual([[true, false], 0]);
 });
 
-test('with spread data, a lost shard is reported by itself, unless the process is cut off', async () => {
+test('with partial replication, a lost shard is reported by itself, unless the process is cut off', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   const changes: string[] = [];

@@ -73,7 +73,7 @@ test('operators see a cluster start, fail over and lose its majority', LONG, asy
   const rows = () => (JSON.parse(watch.stdout().split('\n').at(-2) ?? '') as StatusReport).peers;
   const shown = () =>
     rows()
-      .map(({ name, up }) => `${name} ${up ? 'up' : 'down'}`)
+      .map(({ name, isConnected }) => `${name} ${isConnected ? 'up' : 'down'}`)
       .sort();
   const withDown = (...down: string[]) =>
     [...peers.keys()].map((name) => `${name} ${down.includes(name) ? 'down' : 'up'}`);
@@ -86,7 +86,7 @@ test('operators see a cluster start, fail over and lose its majority', LONG, asy
 
   await kill(peers.get(second));
   await eventually(() => received).toContainEqual(
-    expect.objectContaining({ event: 'quorum', lost: true, level: 'error' }),
+    expect.objectContaining({ event: 'quorum', isLost: true, level: 'error' }),
   );
   const alone = peers.get(last);
   expect([await get(alone, '/healthz'), await get(alone, '/readyz')]).toEqual(['200 ok', '503 no quorum']);
@@ -96,7 +96,7 @@ test('operators see a cluster start, fail over and lose its majority', LONG, asy
   alone?.child.kill('SIGTERM');
   expect(await alone?.ended).toMatchObject({
     exitCode: 0,
-    stdout: expect.stringMatching(/quorum lost=true missing=\w,\w/),
+    stdout: expect.stringMatching(/quorum isLost=true missing=\w,\w/),
   });
   await eventually(shown).toEqual(withDown(leader, second, last));
   watch.child.kill('SIGINT');
@@ -109,17 +109,24 @@ test('operators see that the archive is empty, goes away and returns', LONG, asy
   mkdirSync(to);
   const { port, received } = await webhook();
   const { a: address = '' } = await freePeers(['a']);
-  const flags = ['--backup-to', to, '--backup-interval-ms', '100', '--notify', `http://127.0.0.1:${port}`];
+  const flags = [
+    '--backup-archive',
+    to,
+    '--backup-interval-ms',
+    '100',
+    '--notify',
+    `http://127.0.0.1:${port}`,
+  ];
   const peer = started(['serve', '--name', 'a', '--peers', `a=${address}`, ...flags]);
-  await eventually(peer.stdout).toContain(' backup to=');
+  await eventually(peer.stdout).toContain(' backup archive=');
   await eventually(() => received).toContainEqual(expect.objectContaining({ event: 'emptyArchive' }));
   const watch = started(['status', '--watch', '0.1', '--peer', address]);
   const shown = () => watch.stdout().slice(watch.stdout().lastIndexOf(`archive ${to};`));
-  await eventually(shown).toMatch(/^archive \S+; timeline 1; age \d+\.\d s\ncluster version/);
+  await eventually(shown).toMatch(/^archive \S+; timeline 1; lag \d+\.\d s\ncluster version/);
 
   renameSync(to, `${to}.away`);
   await eventually(shown).toMatch(
-    /\nwarning: Uploads to the archive fail on a\. .*the directory does not exist/,
+    /\nwarning: Uploads to the archive are failing on a\. .*the directory does not exist/,
   );
   await eventually(() => received).toContainEqual(expect.objectContaining({ event: 'backupFailed' }));
   renameSync(`${to}.away`, to);
@@ -128,7 +135,7 @@ test('operators see that the archive is empty, goes away and returns', LONG, asy
   // Each update is printed because of another change than that of the age.
   const updates = watch
     .stdout()
-    .replaceAll(/age \S+ s/g, '')
+    .replaceAll(/lag \S+ s/g, '')
     .split(/^\S+Z\n/m);
   expect(updates.filter((update, index) => update === updates[index - 1])).toEqual([]);
 });
@@ -192,7 +199,7 @@ describe('a notifier', () => {
 
   test.each([
     ['sleep 600; true', 50, 'no result within 50 ms'],
-    ['false', 10_000, 'the command ended with exit code 1'],
+    ['false', 10_000, 'the command exited with exit code 1'],
     ['https://user:hunter2@127.0.0.1:1/', 10_000, 'ECONNREFUSED'],
   ])('reports the failure of %s', async (target, attemptMs, reason) => {
     const { notifier, failures } = notifierOf(target, { attempts: 1, attemptMs });

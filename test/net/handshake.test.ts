@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { encodeFrame, type Frame, FrameDecoder, FrameKind, noShard } from '../../src/net/codec/frame.js';
 import { encodeJson } from '../../src/net/codec/json-body.js';
-import { type ConnectionRole, Handshake } from '../../src/net/handshake.js';
+import { type ConnectionKind, Handshake } from '../../src/net/handshake.js';
 import { helloOf } from './hello.js';
 
 function frameOf(bytes: Buffer | undefined): Frame {
@@ -11,7 +11,7 @@ function frameOf(bytes: Buffer | undefined): Frame {
 }
 
 const channel = (name: string) => () => Buffer.from(name);
-const dialer = (secret: string | undefined, dial: ConnectionRole = 'control') =>
+const dialer = (secret: string | undefined, dial: ConnectionKind = 'control') =>
   new Handshake({ secret, channelBinding: channel('one'), hello: helloOf(1), dial });
 const acceptor = (secret: string | undefined, channelName = 'one') =>
   new Handshake({ secret, channelBinding: channel(channelName), hello: helloOf(2), dial: undefined });
@@ -19,7 +19,7 @@ const acceptor = (secret: string | undefined, channelName = 'one') =>
 /** Encodes the first frame of a dialer with other fields in its identity. */
 const encodeHello = (fields: object): Buffer =>
   encodeJson(FrameKind.hello, {
-    role: 'bulk',
+    connectionKind: 'bulk',
     secret: true,
     hello: { ...helloOf(1), ...fields },
   });
@@ -31,8 +31,8 @@ describe('handshake', () => {
     const second = a.receive(frameOf(first.reply));
     const third = b.receive(frameOf(second.reply));
     const fourth = a.receive(frameOf(third.reply));
-    expect(third.verified).toMatchObject({ role: 'bulk', hello: { name: 'a' } });
-    expect(fourth.verified).toMatchObject({ role: 'bulk', hello: { name: 'b' } });
+    expect(third.verified).toMatchObject({ connectionKind: 'bulk', hello: { name: 'a' } });
+    expect(fourth.verified).toMatchObject({ connectionKind: 'bulk', hello: { name: 'b' } });
     expect(fourth.reply).toBeUndefined();
   });
 
@@ -61,11 +61,11 @@ describe('handshake', () => {
     ['no hello', encodeFrame(FrameKind.heartbeats, noShard, Buffer.alloc(2)), /expected a hello frame/],
     ['no JSON', encodeFrame(FrameKind.hello, noShard, Buffer.from('{')), /not valid JSON/],
     ['null', encodeJson(FrameKind.hello, null), /malformed hello: wrong type/],
-    ['no role', encodeJson(FrameKind.hello, { role: 'root' }), /invalid role/],
+    ['no role', encodeJson(FrameKind.hello, { connectionKind: 'root' }), /invalid connectionKind/],
     ['a number below 0', encodeHello({ clusterVersion: -1 }), /invalid hello.clusterVersion/],
     ['no incarnation', encodeHello({ incarnation: undefined }), /invalid hello.incarnation/],
     ['a malformed address', encodeHello({ address: 'nowhere' }), /invalid hello.address/],
-    ['an unknown role of the process', encodeHello({ role: 'arbiter' }), /invalid hello.role/],
+    ['an unknown role of the process', encodeHello({ peerKind: 'arbiter' }), /invalid hello.peerKind/],
   ])('refuses %s', (_what, bytes, reason) => {
     expect(() => acceptor('s').receive(frameOf(bytes))).toThrow(
       expect.objectContaining({ code: 'PROTOCOL', message: expect.stringMatching(reason) }),
@@ -75,7 +75,7 @@ describe('handshake', () => {
   it('accepts unknown fields of an identity', () => {
     const b = acceptor('s');
     b.receive(frameOf(encodeHello({ address: '[::1]:7000', colour: 'red' })));
-    expect(b.claimed).toMatchObject({ name: 'a', address: '[::1]:7000', role: 'member' });
+    expect(b.claimed).toMatchObject({ name: 'a', address: '[::1]:7000', peerKind: 'member' });
   });
 
   it('hands on the reason of a refusal', () => {

@@ -14,7 +14,7 @@ export function helloOf(id: number, fields: Partial<Hello> = {}): Hello {
     versions: { oldest: 1, newest: 1 },
     clusterVersion: 0,
     shards: 1,
-    role: 'member',
+    peerKind: 'member',
     lostData: false,
     peersDigest: 'peers',
     limits: { hashMaxListpackEntries: 512 },

@@ -156,7 +156,7 @@ describe('snapshot frames', () => {
       transfer: 7,
       from: 2 ** 48 - 1,
       term: 3,
-      mark: { index: 100, term: 2 },
+      entryId: { index: 100, term: 2 },
       sizeBytes: 2 ** 40,
     };
     expect(decodeSnapshotOffer(only(encodeSnapshotOffer(1, offer)).body)).toEqual(offer);

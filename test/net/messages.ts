@@ -95,7 +95,7 @@ export const message: fc.Arbitrary<FullMessage> = fc.oneof(
   fc.record({
     type: fc.constant('snapshotChunk' as const),
     ...envelope,
-    mark: fc.record({ index: count, term: count }),
+    entryId: fc.record({ index: count, term: count }),
     sentAt: time,
   }),
   fc.record({

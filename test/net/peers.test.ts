@@ -31,7 +31,7 @@ describe('member ids', () => {
 describe('a process that is not in the list of peers', () => {
   it('can connect, and is forgotten when it leaves', async () => {
     const { a, join } = await startHub();
-    const replica = await join(2, { hello: () => helloOf(2, { role: 'replica' }) });
+    const replica = await join(2, { hello: () => helloOf(2, { peerKind: 'replica' }) });
     await until(() => a.link.isUp(2) && replica.link.isUp(1));
     expect(replica.link.address).toBeUndefined();
     expect(a.link.send(2, 'bulk', encodeFrame(FrameKind.propose, 0, Buffer.alloc(1)))).toBe(true);

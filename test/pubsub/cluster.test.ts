@@ -45,12 +45,12 @@ test('members and replicas receive messages, and count the subscribers of all', 
 
 test('a position from before an expiry reports it on every peer', async () => {
   const events = await Promise.all(cluster.stores.map((store) => store.subscribe('__keyevent@0__:expired')));
-  using feed = cluster.store('a').changes('short');
+  using feed = await cluster.store('a').changes('short');
   await cluster.store('b').set('short', 1, { px: 20 });
   const after = (await feed.next()).value?.position;
   for (const expired of events) expect((await expired.next()).value?.message).toBe('short');
   for (const store of cluster.stores) {
-    using resumed = store.changes('short', { after });
+    using resumed = await store.changes('short', { after });
     expect((await resumed.next()).value?.key).toBe('short');
   }
 });
@@ -85,7 +85,7 @@ test('messages and changes continue when the leader stops', async () => {
   const [writer, reader] = cluster.stores.filter((store) => store !== leader) as [Store, Store];
   await using light = await lightClient([leader, reader]);
   const [messages, moved] = [await reader.subscribe('n'), await light.subscribe('moved')];
-  const changes = light.changes('n:*');
+  const changes = await light.changes('n:*');
   await light.set('n:first', 1);
   const after = (await changes.next()).value?.position;
   const keys = Array.from({ length: 40 }, (_, i) => `n:${i}`);
@@ -97,7 +97,7 @@ test('messages and changes continue when the leader stops', async () => {
   await stopped;
   expect((await take(messages, keys.length)).map(({ message }) => message)).toEqual(keys);
   const restarted = await cluster.start(leader.name);
-  for (const feed of [changes, restarted.changes('n:*', { after })]) {
+  for (const feed of [changes, await restarted.changes('n:*', { after })]) {
     expect((await take(feed, keys.length)).map(({ key }) => key).sort()).toEqual(keys.toSorted());
   }
   await untilCounted(cluster.stores, 'moved', 1);

@@ -48,7 +48,7 @@ describe.each(['a keyspace', 'a store', 'a light client'])('%s', (kind) => {
     await store.close();
     expect((await idle).done).toBe(true);
     await expect(store.subscribe('a')).rejects.toMatchObject({ code: 'CLOSED' });
-    await expect(store.changes().next()).rejects.toMatchObject({ code: 'CLOSED' });
+    await expect(store.changes()).rejects.toMatchObject({ code: 'CLOSED' });
   });
 
   test('ends only the subscription that does not read', async () => {
@@ -66,8 +66,8 @@ describe.each(['a keyspace', 'a store', 'a light client'])('%s', (kind) => {
     await using opened = await subject(kind);
     const { store } = opened;
     await store.set('k:before', 1);
-    const feed = store.changes('k:*');
-    await store.set('k:1', 1);
+    // The feed starts at the call, so it includes a write made before its promise resolves.
+    const [feed] = await Promise.all([store.changes('k:*'), store.set('k:1', 1)]);
     await store.set('other', 1);
     for (const _ of ['changes', 'does not']) await store.zadd('k:2', { m: 1 });
     await store.flushall();
@@ -75,12 +75,16 @@ describe.each(['a keyspace', 'a store', 'a light client'])('%s', (kind) => {
     const changes = await take(feed, 5);
     expect(changes.map(({ key }) => key)).toEqual(['k:1', 'k:2', null, 'k:3', 'k:3']);
     expect(feed.position).toBe(changes[4]?.position);
-    expect(await take(store.changes('k:*', { after: changes[0]?.position }), 4)).toEqual(changes.slice(1));
+    expect(await take(await store.changes('k:*', { after: changes[0]?.position }), 4)).toEqual(
+      changes.slice(1),
+    );
     await store.hset('k:4', { a: 1, b: 2 });
     await store.call('HPEXPIRE', 'k:4', 5, 'FIELDS', 1, 'a');
     expect((await take(feed, 3)).map(({ key }) => key)).toEqual(['k:4', 'k:4', 'k:4']);
     using other = new Keyspace();
-    await expect(store.changes('*', { after: other.changes().position }).next()).rejects.toMatchObject(LOST);
+    await expect(
+      (await store.changes('*', { after: (await other.changes()).position })).next(),
+    ).rejects.toMatchObject(LOST);
   });
 });
 
@@ -103,7 +107,11 @@ test('a Redis client that does not read is disconnected', async () => {
 
 test('the history has many pages, and a limit', async () => {
   using keyspace = new Keyspace();
-  const [all, last, slow] = [keyspace.changes(), keyspace.changes('last'), keyspace.changes()];
+  const [all, last, slow] = [
+    await keyspace.changes(),
+    await keyspace.changes('last'),
+    await keyspace.changes(),
+  ];
   const keys = [...Array.from({ length: 3000 }, (_, i) => String(i).padEnd(300)), 'last'];
   for (const key of keys) keyspace.set(key, 1);
   expect((await take(all, keys.length)).map(({ key }) => key)).toEqual(keys);
@@ -114,7 +122,7 @@ test('the history has many pages, and a limit', async () => {
 
 test('a damaged position causes no other error', async () => {
   using keyspace = new Keyspace();
-  const parts = keyspace.changes().position?.split('.') ?? [];
+  const parts = (await keyspace.changes()).position?.split('.') ?? [];
   keyspace.set('k', 1);
   const damage = fc.oneof(
     fc.string(),
@@ -122,7 +130,7 @@ test('a damaged position causes no other error', async () => {
   );
   await fc.assert(
     fc.asyncProperty(fc.nat(parts.length - 1), damage, async (at, text) => {
-      const feed = keyspace.changes('*', { after: parts.with(at, text).join('.') });
+      const feed = await keyspace.changes('*', { after: parts.with(at, text).join('.') });
       const first = feed.next();
       setImmediate(() => feed.close());
       await first.catch((error) => expect(error).toMatchObject(LOST));
@@ -134,7 +142,7 @@ test('a restart repeats no message, and continues the changes that the log has',
   using dir = temporaryDirectory();
   const options = { dir: dir.path, snapshotLogBytes: 100_000 };
   await using first = await open(options);
-  const feed = first.changes();
+  const feed = await first.changes();
   await first.multi().set('a', 1).set('b', 1).publish('c', 'old').exec();
   const after = (await feed.next()).value?.position;
   await first.close();
@@ -143,22 +151,22 @@ test('a restart repeats no message, and continues the changes that the log has',
   const messages = await second.subscribe('c');
   await second.multi().set('d', 1).publish('c', 'new').exec();
   expect((await messages.next()).value?.message).toBe('new');
-  expect((await take(second.changes('*', { after }), 2)).map(({ key }) => key)).toEqual(['b', 'd']);
+  expect((await take(await second.changes('*', { after }), 2)).map(({ key }) => key)).toEqual(['b', 'd']);
   await second.set('large', Buffer.alloc(200_000));
   await expect.poll(async () => (await second.status()).shards[0]?.snapshotIndex, PATIENT).toBeGreaterThan(0);
   await second.close();
 
   await using third = await open(options);
-  await expect(third.changes('*', { after }).next()).rejects.toMatchObject(LOST);
+  await expect((await third.changes('*', { after })).next()).rejects.toMatchObject(LOST);
 });
 
 test('the compaction of the log frees the history', async () => {
   using dir = temporaryDirectory();
   await using store = await open({ dir: dir.path, snapshotLogBytes: 100_000 });
-  const after = store.changes().position;
+  const after = (await store.changes()).position;
   const writeAndResume = async () => {
     await store.set(Buffer.alloc(50_000), 1);
-    using feed = store.changes('*', { after });
+    using feed = await store.changes('*', { after });
     return await feed.next().catch((error) => error);
   };
   let writes = 0;
@@ -174,10 +182,10 @@ test('a position after the end of a log that was set back is refused', async () 
   cpSync(data, copy, { recursive: true });
   await using first = await open({ dir: data });
   for (let i = 0; i < 10; i++) await first.incr('lost');
-  const after = first.changes().position;
+  const after = (await first.changes()).position;
   await using second = await open({ dir: copy });
   await second.set('other', 1);
-  await expect(second.changes('*', { after }).next()).rejects.toMatchObject(LOST);
+  await expect((await second.changes('*', { after })).next()).rejects.toMatchObject(LOST);
 });
 
 test('a subscription keeps its thread alive, and ends with it', async () => {

@@ -3,17 +3,17 @@ import type { Configuration } from '../../src/raft/configuration.js';
 import type { Core } from '../../src/raft/core.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import { Condition, Field } from '../../src/raft/native-log.js';
+import { PartialHosting } from '../../src/raft/partial/partial-hosting.js';
 import { Raft } from '../../src/raft/raft.js';
-import { PartialHolding } from '../../src/raft/spread/partial-holding.js';
 import type {
   Entry,
+  EntryId,
   HardState,
   Limits,
   LogIndex,
   MemberId,
   Milliseconds,
   ReadState,
-  SnapshotMark,
   Timers,
 } from '../../src/raft/types.js';
 import {
@@ -40,7 +40,7 @@ export interface Member extends SteppedLog {
   alive: boolean;
   /** On disk. */
   hardState: HardState;
-  snapshot: SnapshotMark;
+  snapshot: EntryId;
   entries: Entry[];
   /** Given out and not on disk yet. */
   writes: Write[];
@@ -72,7 +72,7 @@ interface ClusterOptions {
   readonly leaseReads?: boolean;
   readonly unsynced?: boolean;
   /** Whether processes without a vote get the log only on request (rule H1). */
-  readonly isSpread?: boolean;
+  readonly isPartialMode?: boolean;
 }
 
 /**
@@ -82,7 +82,7 @@ interface ClusterOptions {
 export class Cluster {
   readonly members: readonly Member[];
   readonly ids: readonly MemberId[];
-  readonly founding: Configuration;
+  readonly bootstrap: Configuration;
   now: Milliseconds = 10_000;
   wire: FullMessage[] = [];
   /** Told of every frame that leaves. */
@@ -95,7 +95,7 @@ export class Cluster {
     this.#options = options;
     const { peers = 3, replicas = 0 } = options;
     this.ids = Array.from({ length: peers + replicas }, (_, at) => at + 1);
-    this.founding = configurationOf(this.ids.slice(0, peers));
+    this.bootstrap = configurationOf(this.ids.slice(0, peers));
     const fresh = { hardState: { term: 0, vote: 0 }, snapshot: { index: 0, term: 0 }, entries: [] };
     this.members = this.ids.map((id) => ({
       id,
@@ -119,7 +119,7 @@ export class Cluster {
 
   #start(
     id: MemberId,
-    disk: { hardState: HardState; snapshot: SnapshotMark; entries: readonly Entry[]; restarted: boolean },
+    disk: { hardState: HardState; snapshot: EntryId; entries: readonly Entry[]; restarted: boolean },
     incomplete = false,
   ): SteppedLog & { raft: Raft } {
     const { limits, draws = [0.5], leaseReads = false, unsynced = false } = this.#options;
@@ -150,14 +150,14 @@ export class Cluster {
       hardState: disk.hardState,
       restarted: disk.restarted,
     };
-    const partial = (core: Core) => new PartialHolding(core, { isOnRequest: true, isDropped: false });
-    const raft = new Raft(options, undefined, this.#options.isSpread ? partial : undefined);
+    const partial = (core: Core) => new PartialHosting(core, { isOnRequest: true, isDropped: false });
+    const raft = new Raft(options, undefined, this.#options.isPartialMode ? partial : undefined);
     return { raft, logs, log, queue };
   }
 
   /** The configuration at a snapshot, which is part of the snapshot. */
   #configurationAt(id: MemberId, index: LogIndex): Configuration {
-    return index === 0 ? this.founding : this.raft(id).configurationAt(index);
+    return index === 0 ? this.bootstrap : this.raft(id).configurationAt(index);
   }
 
   member(id: MemberId): Member {
@@ -205,7 +205,7 @@ export class Cluster {
     } while (member.advanceAt === Number.NEGATIVE_INFINITY);
   }
 
-  /** Does what the core asks for, like `ShardHost.flush`. */
+  /** Does what the core asks for, like `ShardDriver.flush`. */
   #flush(member: Member): void {
     if (member.log.get(Field.isPaused) === 1) member.log.native.resume(this.now);
     for (;;) {
@@ -360,25 +360,25 @@ export class Cluster {
   }
 
   /** Takes a snapshot at the applied index, and removes the log entries that it covers. */
-  compact(id: MemberId): SnapshotMark {
+  compact(id: MemberId): EntryId {
     const member = this.member(id);
     const index = member.raft.status().applied;
-    const mark = { index, term: member.raft.termAt(index) ?? 0 };
-    member.snapshot = mark;
+    const entryId = { index, term: member.raft.termAt(index) ?? 0 };
+    member.snapshot = entryId;
     this.do(id, (raft) => raft.compact(index));
-    return mark;
+    return entryId;
   }
 
   /** All bytes of a snapshot arrive, and it is loaded at once unless it is refused. */
-  install(id: MemberId, mark: SnapshotMark): ReturnType<Raft['installSnapshot']> {
+  install(id: MemberId, entryId: EntryId): ReturnType<Raft['installSnapshot']> {
     const member = this.member(id);
-    const leader = this.members.find(({ raft }) => raft.termAt(mark.index) === mark.term);
-    const configuration = leader?.raft.configurationAt(mark.index) ?? this.founding;
-    const verdict = this.do(id, (raft) => raft.installSnapshot(this.now, mark));
+    const leader = this.members.find(({ raft }) => raft.termAt(entryId.index) === entryId.term);
+    const configuration = leader?.raft.configurationAt(entryId.index) ?? this.bootstrap;
+    const verdict = this.do(id, (raft) => raft.installSnapshot(this.now, entryId));
     if (verdict === 'refused') return verdict;
-    member.snapshot = mark;
+    member.snapshot = entryId;
     if (verdict === 'dropLog') member.entries = [];
-    this.do(id, (raft) => raft.snapshotInstalled(this.now, mark, configuration));
+    this.do(id, (raft) => raft.snapshotInstalled(this.now, entryId, configuration));
     return verdict;
   }
 

@@ -71,7 +71,7 @@ describe('timeouts (E13)', () => {
     expect(cluster.raft(leader).status()).toMatchObject({ role: 'leader', term });
   });
 
-  it('have a limit', () => {
+  it('are capped', () => {
     const cluster = new SlowCluster();
     cluster.oneWayMs = 5_000;
     let longest = 0;
@@ -93,7 +93,7 @@ describe('timeouts (E13)', () => {
     expect(cluster.timeouts).toEqual(CONFIGURED);
   });
 
-  it('do not grow on a follower that is cut off again and again', () => {
+  it('do not grow on a follower that is repeatedly partitioned', () => {
     const cluster = led();
     for (let cuts = 0; cuts < 3; cuts++) {
       cluster.passes = without(2);
@@ -107,7 +107,7 @@ describe('timeouts (E13)', () => {
     expect(cluster.timeouts).toEqual(CONFIGURED);
   });
 
-  it('do not grow by a prompt refusal with a higher term, after rounds that were lost', () => {
+  it('do not grow when lost rounds are followed by a prompt refusal with a higher term', () => {
     const cluster = new SlowCluster();
     cluster.passes = () => false;
     for (const term of [5, 10, 15]) {
@@ -119,7 +119,7 @@ describe('timeouts (E13)', () => {
     expect(cluster.timeouts).toEqual(CONFIGURED);
   });
 
-  it('do not grow by one long pause of all peers, which also ends no term', () => {
+  it('do not grow after one long pause of all peers, and the term stays the same', () => {
     const cluster = led();
     cluster.pass(heartbeatMs);
     cluster.pass(10 * stepDownMs, []);
@@ -130,7 +130,7 @@ describe('timeouts (E13)', () => {
   });
 });
 
-it('a split vote after a cut costs only the short retry (E1; TE18)', () => {
+it('a split vote after a partition costs only the short retry (E1; TE18)', () => {
   // With equal draws, both followers time out together.
   const draws = [0.5];
   const cluster = led(5, draws);
@@ -144,7 +144,7 @@ it('a split vote after a cut costs only the short retry (E1; TE18)', () => {
 });
 
 describe('with round trips that are longer than the lease', () => {
-  it('a change of the voters is not aborted (C11)', () => {
+  it('a membership change is not aborted (C11)', () => {
     const cluster = led(70);
     const index = cluster.do(1, (raft) => raft.change(cluster.now, configurationOf([1, 2], [1, 2, 3])));
     cluster.run(1_000);
@@ -152,7 +152,7 @@ describe('with round trips that are longer than the lease', () => {
     expect(cluster.raft(1).status()).toMatchObject({ commit: index, lastIndex: index });
   });
 
-  it('the age of the data is known on all peers (2.6.4)', () => {
+  it('every peer knows how stale its data is (2.6.4)', () => {
     const cluster = led(70);
     for (const { raft } of cluster.members) expect(cluster.now - raft.freshAt).toBeLessThan(700);
   });
@@ -163,7 +163,7 @@ describe('with round trips that are longer than the lease', () => {
     expect(cluster.wire.at(-1)).toMatchObject({ type: 'preVoteReply', granted: false });
   });
 
-  it('a follower is current while much data is on its way (C3)', () => {
+  it('a follower counts as caught up while a lot of data is in flight (C3)', () => {
     const cluster = led(70);
     cluster.propose(1, 'x'.repeat(2 * 1024 * 1024));
     expect(isCurrent(cluster.raft(1), 3)).toBe(true);

@@ -18,7 +18,7 @@ function grants(messages: readonly FullMessage[]): number[] {
 }
 
 describe('voting', () => {
-  it('votes once in each term, however messages are repeated and reordered (E2; TE3)', () => {
+  it('votes once per term, even with duplicated and reordered messages (E2; TE3)', () => {
     const cluster = new Cluster();
     const ask = (candidate: number): void => cluster.give({ ...VOTE, from: candidate, to: 1 });
     const preAsk = (candidate: number): void =>
@@ -35,7 +35,7 @@ describe('voting', () => {
     expect(new Set(grants(cluster.wire))).toEqual(new Set([2]));
   });
 
-  it('makes a vote durable before it leaves, and keeps it over a crash (2.11; TE1)', () => {
+  it('persists a vote before sending it, and remembers it after a crash (2.11; TE1)', () => {
     const cluster = new Cluster();
     cluster.member(1).autoSync = false;
     cluster.give({ ...VOTE, from: 2, to: 1 });
@@ -50,7 +50,7 @@ describe('voting', () => {
     expect(cluster.wire).toMatchObject([{ type: 'voteReply', granted: false, to: 3 }]);
   });
 
-  it('asks for votes, and counts its own, only when that is durable (E2)', () => {
+  it('requests votes, and counts its own, only once its own vote is durable (E2)', () => {
     const cluster = new Cluster({ peers: 1 });
     cluster.member(1).autoSync = false;
     cluster.pass(5);
@@ -140,7 +140,7 @@ describe('pre-vote', () => {
     lastTerm: 1,
   } as const;
 
-  it('changes nothing, not even what is remembered of a leader (E1; TE5)', () => {
+  it('changes no state, not even what is known about the leader (E1; TE5)', () => {
     const cluster = new Cluster();
     cluster.elect(1);
     cluster.run(50);
@@ -153,7 +153,7 @@ describe('pre-vote', () => {
     expect(cluster.raft(2).status().term).toBe(1);
   });
 
-  it('counts only grants of its own round (E1; TE7)', () => {
+  it('counts only grants from its own round (E1; TE7)', () => {
     const cluster = new Cluster();
     const grant = { type: 'preVoteReply', from: 2, to: 1, term: 1, granted: true } as const;
     cluster.pass(2 * TIMERS.electionTimeoutMs, [1]);
@@ -165,7 +165,7 @@ describe('pre-vote', () => {
     expect(cluster.raft(1).status().role).toBe('candidate');
   });
 
-  it('is refused while a leader is heard, and granted when its links are closed (E1)', () => {
+  it('is refused while the leader is in contact, and granted once its links close (E1)', () => {
     const cluster = new Cluster();
     cluster.elect(1);
     cluster.run(100);
@@ -178,7 +178,7 @@ describe('pre-vote', () => {
 });
 
 describe('failover', () => {
-  it('needs no timeout when the links of the leader close: well under 600 ms to the first commit', () => {
+  it("needs no timeout when the leader's links close: the first commit takes well under 600 ms", () => {
     for (const draw of [0, 0.3, 0.5, 0.99]) {
       const cluster = new Cluster({ draws: [draw, (draw + 0.4) % 1, (draw + 0.7) % 1] });
       cluster.elect(1);
@@ -193,7 +193,7 @@ describe('failover', () => {
     }
   });
 
-  it('settles a split vote quickly', () => {
+  it('resolves a split vote quickly', () => {
     const cluster = new Cluster({ draws: [0.1, 0.9, 0.4] });
     cluster.elect(1);
     cluster.run(100);
@@ -205,7 +205,7 @@ describe('failover', () => {
     expect([2, 3].some((id) => cluster.raft(id).status().role === 'leader')).toBe(true);
   });
 
-  it('comes at once when peers can reach each other again, however long they could not', () => {
+  it('happens as soon as a partition heals, however long it lasted', () => {
     const cluster = new Cluster({ draws: [0.1, 0.5, 0.9] });
     for (const id of cluster.ids) cluster.disconnect(id);
     cluster.run(20_000);
@@ -214,7 +214,7 @@ describe('failover', () => {
     expect(cluster.ids.filter((id) => cluster.raft(id).status().role === 'leader')).toHaveLength(1);
   });
 
-  it('frees a peer that is a term ahead of a living leader (TE6)', () => {
+  it('unblocks a peer that is a term ahead of a live leader (TE6)', () => {
     const cluster = new Cluster();
     cluster.elect(1);
     cluster.run(50);
@@ -241,7 +241,7 @@ describe('failover', () => {
     expect(cluster.wire.some(ofType('preVote'))).toBe(true);
   });
 
-  it('hears what waited before it campaigns, after a stall (G4)', () => {
+  it('processes queued messages before campaigning after a stall (G4)', () => {
     const cluster = new Cluster();
     cluster.elect(1);
     cluster.run(50);
@@ -253,7 +253,7 @@ describe('failover', () => {
     expect(cluster.wire.filter(from(2)).filter(ofType('preVote'))).toEqual([]);
   });
 
-  it('leaves a stable leader alone when one link between two peers is cut (TE8)', () => {
+  it('does not disrupt a stable leader when one link between two peers fails (TE8)', () => {
     const cluster = new Cluster({ draws: [0.2, 0.6, 0.9] });
     cluster.elect(1);
     cluster.run(100);
@@ -268,7 +268,7 @@ describe('failover', () => {
     expect(cluster.leased(1)).toBe(true);
   });
 
-  it('ignores messages that are not for it', () => {
+  it('ignores misaddressed messages', () => {
     const cluster = new Cluster();
     cluster.do(1, (raft) => raft.step(cluster.now, { ...VOTE, from: 2, to: 3, term: 7 }));
     expect(cluster.raft(1).status().term).toBe(0);

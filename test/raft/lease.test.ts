@@ -15,7 +15,7 @@ function led(peers = 3): Cluster {
 }
 
 describe('lease', () => {
-  it('counts from the sending of a frame, not from its ack (E8; TL2)', () => {
+  it('starts when a frame is sent, not when it is acked (E8; TL2)', () => {
     const cluster = led();
     cluster.drop();
     cluster.pass(60, [1]);
@@ -31,7 +31,7 @@ describe('lease', () => {
     expect(cluster.member(1).leaseUntil).toBeLessThan(cluster.now + 0.1 * TIMERS.leaseMs);
   });
 
-  it('needs a majority: one voter of four others is not enough (E8)', () => {
+  it('needs a majority: one of the four other voters is not enough (E8)', () => {
     const cluster = led(5);
     const until = cluster.member(1).leaseUntil;
     for (let step = 0; step < 80; step++) {
@@ -48,7 +48,7 @@ describe('lease', () => {
     expect(LEASE_MS / (1 - drift)).toBeLessThan(leaseMs / (1 + drift));
   });
 
-  it('serves nothing before the no-op of the term is applied (E8; TL5)', () => {
+  it("serves nothing until the term's no-op is applied (E8; TL5)", () => {
     const cluster = led();
     cluster.propose(1, 'x');
     cluster.deliver();
@@ -69,7 +69,7 @@ describe('lease', () => {
     expect(cluster.member(2).reads).toEqual([{ id: 1, index: commit }]);
   });
 
-  it('commits only after a leader that is cut off has stopped serving (E7; TL1)', () => {
+  it('commits only after a partitioned leader has stopped serving (E7; TL1)', () => {
     const cluster = new Cluster();
     cluster.elect(1);
     cluster.disconnect(1);
@@ -85,7 +85,7 @@ describe('lease', () => {
     expect(cluster.members.map(({ applied }) => applied)).toEqual([[], ['of 2'], ['of 2']]);
   });
 
-  it('commits nothing before the barrier, and everything at once after it (E7; TL12)', () => {
+  it('commits nothing before the barrier, and everything right after it (E7; TL12)', () => {
     const cluster = led();
     cluster.run(50);
     const promised = cluster.now;
@@ -107,7 +107,7 @@ describe('lease', () => {
     expect(cluster.member(3).applied).toHaveLength(1_000);
   });
 
-  it('reports what earlier leaders may believe, over several terms (E4, E5)', () => {
+  it('reports the leases that earlier leaders may still hold, across several terms (E4, E5)', () => {
     const cluster = led();
     cluster.drop();
     const heard = cluster.now;
@@ -124,7 +124,7 @@ describe('lease', () => {
     expect(barrierUntil).toBeGreaterThan(heard + LEASE_MS);
   });
 
-  it('treats a restarted voter as bound by a promise that it forgot, a new one not (E5)', () => {
+  it('binds a restarted voter, but not a new one, to a promise it may have forgotten (E5)', () => {
     const cluster = led();
     cluster.crash(3);
     cluster.restart(3);
@@ -138,7 +138,7 @@ describe('lease', () => {
     expect(fresh.raft(1).status().barrierUntil).toBeLessThanOrEqual(fresh.now);
   });
 
-  it('announces a commit only after it is applied here (R6; TL6)', () => {
+  it('announces a commit only after applying it locally (R6; TL6)', () => {
     const cluster = led();
     cluster.member(1).autoApply = false;
     cluster.propose(1, 'x');
@@ -151,8 +151,8 @@ describe('lease', () => {
   });
 });
 
-describe('hand-over', () => {
-  it('takes no barrier, and the old leader has no lease when the token leaves (E9)', () => {
+describe('leadership transfer', () => {
+  it('needs no barrier, and the old leader drops its lease before sending the token (E9)', () => {
     const cluster = led();
     cluster.onSend = (message) => {
       if (message.type === 'timeoutNow') expect(cluster.member(1).leaseUntil).toBe(0);
@@ -178,7 +178,7 @@ describe('hand-over', () => {
     expect(cluster.leased(1)).toBe(true);
   });
 
-  it('comes back to the old leader at once when the target is gone (E9)', () => {
+  it('falls back to the old leader immediately if the target is gone (E9)', () => {
     const cluster = led();
     cluster.do(1, (raft) => raft.transfer(cluster.now, 2));
     cluster.crash(2);
@@ -187,7 +187,7 @@ describe('hand-over', () => {
     expect(cluster.raft(1).status()).toMatchObject({ role: 'leader', term: 2, barrierUntil: 0 });
   });
 
-  it('waits until the target has the whole log, and stops if that takes too long (E9)', () => {
+  it('waits until the target has the whole log, and aborts if that takes too long (E9)', () => {
     const cluster = led();
     cluster.propose(1, 'x');
     cluster.drop(between(1, 2));
@@ -204,7 +204,7 @@ describe('hand-over', () => {
     expect(cluster.propose(1, 'y')).toBe(3);
   });
 
-  it('is refused before the own barrier ends (E9; TL4)', () => {
+  it("is refused until the leader's own barrier has passed (E9; TL4)", () => {
     const cluster = led();
     cluster.crash(1);
     cluster.elect(2);
@@ -214,7 +214,7 @@ describe('hand-over', () => {
     expect(cluster.do(2, (raft) => raft.transfer(cluster.now, 3))).toBe(true);
   });
 
-  it('uses a token for exactly the next term (E9)', () => {
+  it('accepts a token only for the very next term (E9)', () => {
     const cluster = led();
     cluster.do(1, (raft) => raft.transfer(cluster.now, 2));
     cluster.deliver(ofType('timeoutNow'));
@@ -299,14 +299,14 @@ describe('a sole voter without followers (E14)', () => {
 });
 
 describe('stepping down (E10)', () => {
-  it('ends a leadership without the support of a majority', () => {
+  it('happens when the leader loses its majority', () => {
     const cluster = led();
     cluster.pass(LEASE_MS + TIMERS.stepDownMs + 60, [1]);
     expect(cluster.raft(1).status()).toMatchObject({ role: 'follower', term: 1, leader: 0 });
     expect(cluster.member(1).leaseUntil).toBe(0);
   });
 
-  it('ends a leadership that is acknowledged but commits nothing', () => {
+  it('happens when the leader gets acks but commits nothing', () => {
     const cluster = led();
     for (const id of [2, 3]) cluster.member(id).autoSync = false;
     cluster.propose(1, 'x');
@@ -314,7 +314,7 @@ describe('stepping down (E10)', () => {
     expect(cluster.raft(1).status().role).not.toBe('leader');
   });
 
-  it('ends the lease when the host requests it, and keeps the vote (E3)', () => {
+  it("gives up the lease at the driver's request, and keeps the vote (E3)", () => {
     const cluster = led();
     cluster.do(1, (raft) => raft.stepDown(cluster.now));
     expect(cluster.member(1).leaseUntil).toBe(0);

@@ -3,7 +3,7 @@ import { ENTRY_BYTES } from '../support/log-messages.js';
 import { configurationOf } from './cluster.js';
 import { steppedLog } from './stepped-log.js';
 
-it('a log finds the lowest index within a number of bytes', () => {
+it('a log finds the lowest index that fits a byte budget', () => {
   const entries = Array.from({ length: 10 }, (_, at) => {
     return { index: at + 4, term: 1, kind: 'normal', data: new Uint8Array(100) } as const;
   });

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { holdingOf } from '../../src/raft/spread/partial-holding.js';
+import { hostingOf } from '../../src/raft/partial/partial-hosting.js';
 import type { MemberId } from '../../src/raft/types.js';
 import { between, Cluster, configurationOf, from, ofType, to } from './cluster.js';
 
-/** Changes the voters in two steps, as the host does: the joint configuration first. */
+/** Changes the voters in two steps, as the driver does: the joint configuration first. */
 function change(cluster: Cluster, leader: MemberId, voters: readonly MemberId[], old: readonly MemberId[]) {
   const joint = cluster.do(leader, (raft) => raft.change(cluster.now, configurationOf(voters, old)));
   cluster.deliver();
@@ -18,7 +18,7 @@ const votersAt = (cluster: Cluster, id: MemberId) => {
 };
 
 describe('a replica', () => {
-  it('follows the log, and counts for no commit and no lease (C9; TL7)', () => {
+  it('follows the log, but counts towards neither commits nor leases (C9; TL7)', () => {
     const cluster = new Cluster({ peers: 3, replicas: 2 });
     cluster.elect(1);
     cluster.propose(1, 'seen by all');
@@ -43,22 +43,22 @@ describe('a replica', () => {
   });
 
   it('drops a shard only when a leader has settled its last entries (H7)', () => {
-    const cluster = new Cluster({ peers: 3, replicas: 1, isSpread: true });
-    const holding = holdingOf(cluster.raft(4));
-    holding.want(true);
+    const cluster = new Cluster({ peers: 3, replicas: 1, isPartialMode: true });
+    const hosting = hostingOf(cluster.raft(4));
+    hosting.want(true);
     cluster.elect(1);
     cluster.run(200);
     cluster.propose(1, 'only on 4');
     cluster.deliver(to(4));
-    holding.want(false);
+    hosting.want(false);
     cluster.crash(1);
     cluster.disconnect(1);
     cluster.elect(2);
     cluster.run(2_000);
-    expect([cluster.log(4), holding.mayDrop]).toEqual(['1 1', false]);
-    holding.want(false);
+    expect([cluster.log(4), hosting.mayDrop]).toEqual(['1 1', false]);
+    hosting.want(false);
     cluster.run(2_000);
-    expect([cluster.log(4), holding.mayDrop]).toEqual([cluster.log(2), true]);
+    expect([cluster.log(4), hosting.mayDrop]).toEqual([cluster.log(2), true]);
   });
 
   it('is forgotten when it disconnects', () => {
@@ -69,7 +69,7 @@ describe('a replica', () => {
   });
 });
 
-describe('a change of the voters', () => {
+describe('a membership change', () => {
   it('needs a majority of both sets (C1)', () => {
     const cluster = new Cluster({ peers: 3, replicas: 2 });
     cluster.elect(1);
@@ -123,7 +123,7 @@ describe('a change of the voters', () => {
     expect([2, 3, 4, 5].filter((id) => cluster.raft(id).status().role === 'leader')).toHaveLength(1);
   });
 
-  it('returns to the previous voters if its entry is truncated (C1; TC4)', () => {
+  it('reverts to the previous voters if its entry is truncated (C1; TC4)', () => {
     const cluster = new Cluster({ peers: 3, replicas: 1 });
     cluster.elect(1);
     cluster.do(1, (raft) => raft.change(cluster.now, configurationOf([1, 2, 4], [1, 2, 3])));
@@ -154,7 +154,7 @@ describe('a change of the voters', () => {
     expect(votersAt(cluster, leaders[0] ?? 0).committed).toBe(true);
   });
 
-  it('ends if only the leaving voter has its second entry (C5; TC7)', () => {
+  it('completes even if only the leaving voter has its second entry (C5; TC7)', () => {
     const cluster = new Cluster({ peers: 3, replicas: 1, draws: [0.1, 0.8, 0.4, 0.95, 0.25] });
     cluster.elect(1);
     cluster.do(1, (raft) => raft.change(cluster.now, configurationOf([1, 2, 4], [1, 2, 3])));
@@ -168,7 +168,7 @@ describe('a change of the voters', () => {
     expect(votersAt(cluster, 3)).toMatchObject({ voters: [1, 2, 4], outgoing: [], committed: true });
   });
 
-  it('ends if only the joining voter has its abort (C5, C11)', () => {
+  it('terminates even if only the joining voter has its abort entry (C5, C11)', () => {
     const cluster = new Cluster({ peers: 3, replicas: 1, draws: [0.1, 0.8, 0.4, 0.95, 0.25] });
     cluster.elect(1);
     cluster.do(1, (raft) => raft.change(cluster.now, configurationOf([1, 2, 4], [1, 2, 3])));
@@ -203,7 +203,7 @@ describe('a change of the voters', () => {
     expect(() => cluster.raft(1).change(cluster.now, configurationOf([1, 2, 4], [1, 2]))).toThrow('C1');
   });
 
-  it('replaces a voter while its former self is gone (C4)', () => {
+  it('replaces a voter whose previous process is gone (C4)', () => {
     const cluster = new Cluster({ peers: 3, replicas: 1 });
     cluster.elect(1);
     cluster.disconnect(3);
@@ -216,7 +216,7 @@ describe('a change of the voters', () => {
     expect(cluster.member(4).applied).toEqual(['with the new voter']);
   });
 
-  it('ends the leadership of a leader that leaves, which never counts itself (C6; TL15, TC6)', () => {
+  it('makes a departing leader step down without ever counting itself (C6; TL15, TC6)', () => {
     const cluster = new Cluster({ peers: 2 });
     cluster.elect(1);
     cluster.do(1, (raft) => raft.change(cluster.now, configurationOf([2], [1, 2])));
@@ -228,7 +228,7 @@ describe('a change of the voters', () => {
     expect(cluster.raft(2).status().role).toBe('leader');
   });
 
-  it('leaves the leader alone when a removed voter campaigns again and again (C5; TC5)', () => {
+  it('does not disrupt the leader when a removed voter keeps campaigning (C5; TC5)', () => {
     const cluster = new Cluster({ peers: 4 });
     cluster.elect(1);
     cluster.do(1, (raft) => raft.change(cluster.now, configurationOf([1, 2, 3], [1, 2, 3, 4])));

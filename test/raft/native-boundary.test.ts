@@ -33,7 +33,7 @@ function giveToLog(cluster: Cluster, message: FullMessage): void {
   expect(cluster.offer(message.from, message.to, encodeFullMessage(0, message))).toBe(true);
 }
 
-it('a vote reports the promise of an append that only the log has seen (E4)', () => {
+it('a vote reports the promise made for an append that only the native log saw (E4)', () => {
   const cluster = led();
   cluster.now += leaseMs;
   giveToLog(cluster, PROBE);
@@ -47,7 +47,7 @@ it('a vote reports the promise of an append that only the log has seen (E4)', ()
   expect(cluster.offer(1, 2, encodeFullMessage(0, PROBE))).toBe(false);
 });
 
-it('a truncation in the log brings the previous configuration back (C1)', () => {
+it('a log truncation reverts to the previous configuration (C1)', () => {
   const cluster = led();
   const joint = configurationOf([1, 2], [1, 2, 3]);
   cluster.do(1, (raft) => raft.change(cluster.now, joint));
@@ -58,10 +58,10 @@ it('a truncation in the log brings the previous configuration back (C1)', () => 
     ...SECOND_TERM,
     entries: [{ index: 2, term: 2, kind: 'noop', data: new Uint8Array() }],
   });
-  expect(cluster.raft(2).members).toEqual({ configuration: cluster.founding, committed: true });
+  expect(cluster.raft(2).members).toEqual({ configuration: cluster.bootstrap, committed: true });
 });
 
-it('the log rests while a follower writes a configuration', () => {
+it('the log stays idle while a follower persists a configuration', () => {
   const cluster = led();
   cluster.member(2).autoSync = false;
   cluster.do(1, (raft) => raft.change(cluster.now, configurationOf([1, 2], [1, 2, 3])));
@@ -81,7 +81,7 @@ it('appends without heartbeats keep a follower from campaigning (E1)', () => {
   expect(cluster.wire.some(ofType('preVote'))).toBe(true);
 });
 
-it('an acknowledgement of entries ends the silence of a follower (E12)', () => {
+it('a follower that acknowledges entries no longer counts as silent (E12)', () => {
   const cluster = led();
   cluster.propose(1, 'x');
   cluster.deliver(to(2));
@@ -96,7 +96,7 @@ it('an acknowledgement of entries ends the silence of a follower (E12)', () => {
   expect([cluster.member(1).applied, cluster.leased(1)]).toEqual([['x', 'y'], true]);
 });
 
-it('no reply of the log leaves before the term is durable (2.11)', () => {
+it('the log sends no reply until the term is durable (2.11)', () => {
   const cluster = led();
   cluster.member(2).autoSync = false;
   cluster.give(SECOND_TERM);

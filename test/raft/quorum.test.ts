@@ -58,7 +58,7 @@ describe('quorum (TR8)', () => {
     expect(nativeQuorum(values)).toBe(index);
   });
 
-  it('equals the result of a simple implementation', () => {
+  it('matches a naive implementation', () => {
     const vectors = fc.array(
       fc.constantFrom(0, 1, 2, 3, Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY),
       {
@@ -74,7 +74,7 @@ describe('quorum (TR8)', () => {
     );
   });
 
-  it('of the native log needs both majorities during a change, and counts no other process (C1, C9)', () => {
+  it('in the native log needs both majorities during a change, and ignores non-voters (C1, C9)', () => {
     const ids = [1, 2, 3, 4, 5, 6, 7];
     const indexes = fc.array(fc.nat(4), { minLength: ids.length, maxLength: ids.length });
     fc.assert(
@@ -91,7 +91,7 @@ describe('quorum (TR8)', () => {
     );
   });
 
-  it('of two intersects, always', () => {
+  it('always intersects any other quorum', () => {
     for (let voters = 1; voters <= 9; voters++) expect(2 * majority(voters)).toBeGreaterThan(voters);
   });
 });

@@ -4,11 +4,11 @@ import type { MemberId } from '../../src/raft/types.js';
 import type { FullMessage } from '../support/log-messages.js';
 import { between, Cluster, ofType, to, without } from './cluster.js';
 
-/** Peer 1 leads, and `holder` has just received a grant. */
-function withHolder(holder: MemberId = 3, replicas = 0): Cluster {
+/** Peer 1 leads, and `leaseholder` has just received a grant. */
+function withLeaseholder(leaseholder: MemberId = 3, replicas = 0): Cluster {
   const cluster = new Cluster({ leaseReads: true, replicas });
   cluster.elect(1);
-  cluster.do(holder, (raft) => raft.wantReadLease(cluster.now, true));
+  cluster.do(leaseholder, (raft) => raft.wantReadLease(cluster.now, true));
   cluster.run(2 * TIMERS.heartbeatMs);
   return cluster;
 }
@@ -40,15 +40,15 @@ function nextGrants(cluster: Cluster): FullMessage[] {
 
 describe('a read lease (F1)', () => {
   it('goes only to a follower that asks, and is renewed without a gap', () => {
-    const cluster = withHolder();
+    const cluster = withLeaseholder();
     for (let step = 0; step < 100; step++) {
       expect([holds(cluster, 2), holds(cluster, 3)]).toEqual([false, true]);
       cluster.run(5);
     }
   });
 
-  it('counts from the request, and ends before the lease of the leader at any clock rate', () => {
-    const cluster = withHolder();
+  it("starts at the request, and expires before the leader's lease at any clock rate", () => {
+    const cluster = withLeaseholder();
     const grants = nextGrants(cluster);
     const [askedAt, { drift }] = [cluster.now, TIMERS];
     cluster.pass(30);
@@ -58,22 +58,22 @@ describe('a read lease (F1)', () => {
   });
 
   it('is not granted before a quorum has replied to the same heartbeat', () => {
-    const cluster = withHolder(4, 1);
+    const cluster = withLeaseholder(4, 1);
     cluster.pass(TIMERS.heartbeatMs);
     expect(cluster.deliver(between(1, 4)).filter(ofType('leaseGrant'))).toEqual([]);
     expect(cluster.deliver().filter(ofType('leaseGrant'))).toHaveLength(1);
   });
 
   it('is not granted if the round trip to the follower would use most of it', () => {
-    const cluster = withHolder();
+    const cluster = withLeaseholder();
     cluster.pass(TIMERS.heartbeatMs);
     cluster.deliver(without(3));
     cluster.pass(40);
     expect(cluster.deliver().filter(ofType('leaseGrant'))).toEqual([]);
   });
 
-  it('of an earlier run is ignored', () => {
-    const cluster = withHolder();
+  it('granted to an earlier run is ignored', () => {
+    const cluster = withLeaseholder();
     const grants = nextGrants(cluster);
     cluster.crash(3);
     cluster.restart(3);
@@ -83,8 +83,8 @@ describe('a read lease (F1)', () => {
 });
 
 describe('a write (F2)', () => {
-  it('waits for a holder, but not for another follower', () => {
-    const cluster = withHolder();
+  it('waits for a leaseholder, but not for other followers', () => {
+    const cluster = withLeaseholder();
     cluster.propose(1, 'x');
     cluster.deliver(without(2));
     expect(commitOf(cluster)).toBe(2);
@@ -98,17 +98,17 @@ describe('a write (F2)', () => {
   it.each([
     ['member', 3, 0],
     ['replica', 4, 1],
-  ])('waits for a %s that has disconnected, until its lease has ended', (_, holder, replicas) => {
-    const cluster = withHolder(holder, replicas);
-    cluster.disconnect(holder);
+  ])('waits for a disconnected %s until its lease expires', (_, leaseholder, replicas) => {
+    const cluster = withLeaseholder(leaseholder, replicas);
+    cluster.disconnect(leaseholder);
     cluster.propose(1, 'x');
-    const waitedMs = runUntil(cluster, without(holder), () => commitOf(cluster) === 2);
-    expect(holds(cluster, holder)).toBe(false);
+    const waitedMs = runUntil(cluster, without(leaseholder), () => commitOf(cluster) === 2);
+    expect(holds(cluster, leaseholder)).toBe(false);
     expect(waitedMs).toBeLessThan(TIMERS.leaseMs);
   });
 
-  it('waits once for a holder with a full disk, although it still replies to heartbeats', () => {
-    const cluster = withHolder();
+  it('waits only once for a leaseholder with a full disk that still answers heartbeats', () => {
+    const cluster = withLeaseholder();
     cluster.member(3).autoSync = false;
     cluster.propose(1, 'x');
     const all = () => true;
@@ -119,8 +119,8 @@ describe('a write (F2)', () => {
     expect([commitOf(cluster), holds(cluster, 3)]).toEqual([3, false]);
   });
 
-  it('that was delayed costs the holder its lease for a time that doubles (F7)', () => {
-    const cluster = withHolder();
+  it('that a leaseholder delays suspends its lease, with exponential backoff (F7)', () => {
+    const cluster = withLeaseholder();
     const all = () => true;
     const pauseMs = (): number => {
       cluster.member(3).autoSync = false;
@@ -139,7 +139,7 @@ describe('a write (F2)', () => {
 
 describe('the bound of a read lease (F4)', () => {
   it('covers an entry that was committed without the follower, and not applied by the leader', () => {
-    const cluster = withHolder(2);
+    const cluster = withLeaseholder(2);
     cluster.member(1).autoApply = false;
     cluster.do(3, (raft) => raft.wantReadLease(cluster.now, true));
     cluster.propose(1, 'x');
@@ -151,7 +151,7 @@ describe('the bound of a read lease (F4)', () => {
   });
 
   it('covers the entries that arrived before the first grant, and is not raised by renewals', () => {
-    const cluster = withHolder(2);
+    const cluster = withLeaseholder(2);
     cluster.do(3, (raft) => raft.wantReadLease(cluster.now, true));
     const grants = nextGrants(cluster);
     cluster.propose(1, 'x');
@@ -165,7 +165,7 @@ describe('the bound of a read lease (F4)', () => {
   });
 
   it('covers entries that the follower has acknowledged and then lost (I4)', () => {
-    const cluster = withHolder(4, 1);
+    const cluster = withLeaseholder(4, 1);
     cluster.propose(1, 'x');
     cluster.deliver(between(1, 4));
     const withheld = cluster.drop();
@@ -182,8 +182,8 @@ describe('the bound of a read lease (F4)', () => {
 });
 
 describe('the next leader', () => {
-  it('waits for a read lease that only the vote of the old leader reports (F5)', () => {
-    const cluster = withHolder();
+  it("waits for a read lease that only the old leader's vote reports (F5)", () => {
+    const cluster = withLeaseholder();
     const until = cluster.now + TIMERS.leaseMs;
     runUntil(cluster, without(2), () => cluster.now >= until);
     cluster.do(2, (raft) => raft.campaign(cluster.now));
@@ -193,16 +193,16 @@ describe('the next leader', () => {
     expect(holds(cluster, 3)).toBe(false);
   });
 
-  it('takes over at once if all holders return their leases (F6)', () => {
-    const cluster = withHolder();
+  it('starts immediately if all leaseholders return their leases (F6)', () => {
+    const cluster = withLeaseholder();
     cluster.do(1, (raft) => raft.transfer(cluster.now, 2));
     expect(cluster.wire.map(({ type }) => type)).toEqual(['leaseRecall']);
     cluster.deliver();
     expect([commitOf(cluster, 2), holds(cluster, 3)]).toEqual([2, false]);
   });
 
-  it('takes over only after the lease of a holder that does not reply (F6)', () => {
-    const cluster = withHolder();
+  it('waits for the lease of an unresponsive leaseholder to expire (F6)', () => {
+    const cluster = withLeaseholder();
     cluster.do(1, (raft) => raft.transfer(cluster.now, 2));
     const waitedMs = runUntil(cluster, without(3), () => commitOf(cluster, 2) === 2);
     expect(holds(cluster, 3)).toBe(false);
@@ -210,9 +210,9 @@ describe('the next leader', () => {
   });
 });
 
-describe('a return (F6)', () => {
-  it('frees the writes, and voids a grant that is under way', () => {
-    const cluster = withHolder();
+describe('returning a lease (F6)', () => {
+  it('unblocks writes, and voids an in-flight grant', () => {
+    const cluster = withLeaseholder();
     const grants = nextGrants(cluster);
     cluster.do(3, (raft) => raft.wantReadLease(cluster.now, false));
     cluster.deliver();
@@ -222,20 +222,17 @@ describe('a return (F6)', () => {
     expect([commitOf(cluster), holds(cluster, 3)]).toEqual([2, false]);
   });
 
-  it.each([0, TIMERS.heartbeatMs])(
-    'that is late cancels no lease that was requested %i ms after it',
-    (ms) => {
-      const cluster = withHolder();
-      cluster.pass(TIMERS.heartbeatMs);
-      cluster.do(3, (raft) => raft.wantReadLease(cluster.now, false));
-      const returns = cluster.drop(ofType('leaseReturn'));
-      cluster.do(3, (raft) => raft.wantReadLease(cluster.now, true));
-      cluster.deliver();
-      cluster.run(ms);
-      for (const message of returns) cluster.give(message);
-      cluster.propose(1, 'x');
-      cluster.deliver(without(3));
-      expect([commitOf(cluster), holds(cluster, 3)]).toEqual(ms === 0 ? [2, false] : [1, true]);
-    },
-  );
+  it.each([0, TIMERS.heartbeatMs])('late does not cancel a lease requested %i ms afterwards', (ms) => {
+    const cluster = withLeaseholder();
+    cluster.pass(TIMERS.heartbeatMs);
+    cluster.do(3, (raft) => raft.wantReadLease(cluster.now, false));
+    const returns = cluster.drop(ofType('leaseReturn'));
+    cluster.do(3, (raft) => raft.wantReadLease(cluster.now, true));
+    cluster.deliver();
+    cluster.run(ms);
+    for (const message of returns) cluster.give(message);
+    cluster.propose(1, 'x');
+    cluster.deliver(without(3));
+    expect([commitOf(cluster), holds(cluster, 3)]).toEqual(ms === 0 ? [2, false] : [1, true]);
+  });
 });

@@ -11,8 +11,8 @@ function led(leaseReads = false): Cluster {
   return cluster;
 }
 
-describe('reads by index (2.10)', () => {
-  it('are answered when a majority has echoed a round that began after them', () => {
+describe('ReadIndex reads (2.10)', () => {
+  it('are answered once a majority acknowledges a round that started after them', () => {
     const cluster = led();
     cluster.do(1, (raft) => raft.readIndex(cluster.now, 7));
     expect(cluster.member(1).reads).toEqual([]);
@@ -20,7 +20,7 @@ describe('reads by index (2.10)', () => {
     expect(cluster.member(1).reads).toEqual([{ id: 7, index: 2 }]);
   });
 
-  it('never join a round that is out already', () => {
+  it('never join a round that is already in flight', () => {
     const cluster = led();
     cluster.do(1, (raft) => raft.readIndex(cluster.now, 1));
     cluster.do(1, (raft) => raft.readIndex(cluster.now, 2));
@@ -51,7 +51,7 @@ describe('reads by index (2.10)', () => {
     expect(cluster.members.map(({ reads }) => reads.map(({ id }) => id))).toEqual([[1, 2], [], [4]]);
   });
 
-  it('are shared: many wait for one round', () => {
+  it('are batched into one round', () => {
     const cluster = led();
     for (let id = 1; id <= 100; id++) cluster.raft(1).readIndex(cluster.now, id);
     cluster.drain(cluster.member(1));
@@ -67,7 +67,7 @@ describe('reads by index (2.10)', () => {
     expect(cluster.member(3).reads).toEqual([{ id: 9, index: 2 }]);
   });
 
-  it('fail at once without a leader, when its links close, and when it is deposed', () => {
+  it('fail immediately if there is no leader, its links close, or it is deposed', () => {
     const cluster = led();
     cluster.do(2, (raft) => raft.readIndex(cluster.now, 1));
     cluster.do(2, (raft) => raft.peerDown(cluster.now, 1));
@@ -93,8 +93,8 @@ describe('reads by index (2.10)', () => {
   });
 });
 
-describe('the age of a follower (2.6.4)', () => {
-  it('is dated by its own clock, back to what the leader had heard of it', () => {
+describe('follower staleness (2.6.4)', () => {
+  it("is measured on the follower's clock, from when the leader last heard from it", () => {
     const cluster = led();
     cluster.run(200);
     const { freshAt } = cluster.raft(2);
@@ -106,7 +106,7 @@ describe('the age of a follower (2.6.4)', () => {
   });
 });
 
-describe('reads by index while the lease holds', () => {
+describe('ReadIndex reads under a leader lease', () => {
   it('are answered without a round, in one round trip from a follower', () => {
     const cluster = led(true);
     cluster.do(1, (raft) => raft.readIndex(cluster.now, 7));
@@ -116,7 +116,7 @@ describe('reads by index while the lease holds', () => {
     expect(cluster.member(3).reads).toEqual([{ id: 8, index: 2 }]);
   });
 
-  it('need a round again once the lease is over', () => {
+  it('need a round again once the lease expires', () => {
     const cluster = led(true);
     cluster.now += 1_000;
     cluster.do(1, (raft) => raft.readIndex(cluster.now, 7));

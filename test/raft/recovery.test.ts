@@ -1,4 +1,4 @@
-/** Power failures of peers that acknowledge entries before they are synced (rules P1 to P4). */
+/** Power failures on peers that acknowledge entries before syncing them (rules P1 to P4). */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { nextRollCallTerm } from '../../src/raft/generation.js';
@@ -34,7 +34,7 @@ describe('after a power failure', () => {
     expect(applied(cluster)).toEqual(['old', 'old', 'old']);
   });
 
-  it('a peer that has caught up takes part in the next election at once (P2)', () => {
+  it('a peer that has caught up joins the next election immediately (P2)', () => {
     const cluster = written();
     for (const id of cluster.ids) cluster.losePower(id, SYNCED);
     cluster.run(RECOVERED_MS);
@@ -77,7 +77,7 @@ describe('after a power failure', () => {
     expect(leaders(cluster)).toHaveLength(1);
   });
 
-  it('a late peer fails exactly if it has applied a lost entry, and never acknowledges it (P4)', () => {
+  it('a late peer fails if and only if it applied a lost entry, and never acknowledges it (P4)', () => {
     const count = fc.nat(3);
     const property = fc.property(count, count, fc.boolean(), (lost, later, hasSnapshot) => {
       const cluster = written();
@@ -103,7 +103,7 @@ describe('after a power failure', () => {
   });
 });
 
-it('a peer that missed a roll call votes without the lost commit that it has heard of (I4)', () => {
+it('a peer that missed a roll call votes despite having heard of a lost commit (I4)', () => {
   const cluster = new Cluster();
   cluster.elect(1);
   cluster.propose(1, 'lost');
@@ -118,7 +118,7 @@ it('a peer that missed a roll call votes without the lost commit that it has hea
   expect([isGranted(2), isGranted(nextRollCallTerm(2) + 1)]).toEqual([false, true]);
 });
 
-describe('a peer that has applied lost entries, and has received no entry of the next leader (P4)', () => {
+describe('a peer that applied lost entries and has no entry from the next leader yet (P4)', () => {
   const LOST_STATE = expect.objectContaining({ code: 'LOST_STATE' });
 
   /** Peer 3 has applied more entries than the next leader has. It knows that leader from a heartbeat without a lease. */

@@ -39,7 +39,7 @@ function acks(messages: readonly FullMessage[]): (number | string)[] {
 }
 
 describe('appending', () => {
-  it('keeps what it has when a shorter or doubled frame of the term comes late (R1; TR5)', () => {
+  it('keeps its entries when a shorter or duplicated frame of the same term arrives late (R1; TR5)', () => {
     const cluster = new Cluster();
     const all = entries(1, 1, 1, 1);
     cluster.give(append(1, undefined, all));
@@ -59,7 +59,7 @@ describe('appending', () => {
     expect(cluster.member(2).entries.map(({ term }) => term)).toEqual([1, 1, 2]);
   });
 
-  it('does not replace what is committed: that is a broken invariant (R1)', () => {
+  it('treats overwriting a committed entry as an invariant violation (R1)', () => {
     const cluster = new Cluster();
     cluster.give({ ...append(1, undefined, entries(1, 1)), commit: 2 });
     expect(() => cluster.give(append(2, undefined, entries(2)))).toThrow(
@@ -67,7 +67,7 @@ describe('appending', () => {
     );
   });
 
-  it('acknowledges only what is durable in the present log, however writes and truncations cross (R7)', () => {
+  it('acks only durable entries of the current log, however writes and truncations interleave (R7)', () => {
     const cluster = new Cluster();
     cluster.member(2).autoSync = false;
     cluster.give(append(1, undefined, entries(1, 1, 1)));
@@ -91,7 +91,7 @@ describe('appending', () => {
     expect(cluster.raft(2).status().commit).toBe(1);
   });
 
-  it('commits through the followers when the own disk is slow (R4)', () => {
+  it("commits through the followers when the leader's disk is slow (R4)", () => {
     const cluster = led();
     cluster.member(1).autoSync = false;
     cluster.propose(1, 'x');
@@ -100,7 +100,7 @@ describe('appending', () => {
     expect(cluster.member(1).entries).toHaveLength(1);
   });
 
-  it('does not count itself before its disk has it (R4; TR9)', () => {
+  it('does not count the leader until the entry is on its disk (R4; TR9)', () => {
     const cluster = led();
     cluster.member(1).autoSync = false;
     cluster.propose(1, 'x');
@@ -110,7 +110,7 @@ describe('appending', () => {
     expect(cluster.raft(1).status().commit).toBe(2);
   });
 
-  it('commits no entry of an earlier term by count (R5; thesis 3.6.2)', () => {
+  it("never commits an earlier term's entry by counting copies (R5; thesis 3.6.2)", () => {
     const cluster = new Cluster({ peers: 5, limits: { appendBytesMax: 1 } });
     cluster.elect(1);
     cluster.run(60);
@@ -146,7 +146,7 @@ describe('appending', () => {
     expect(cluster.raft(1).status().commit).toBe(1);
   });
 
-  it('caps what is uncommitted, and comes back to zero (R8; TR7)', () => {
+  it('caps the uncommitted backlog, which drains back to zero (R8; TR7)', () => {
     const cluster = led({ limits: { uncommittedBytesMax: 10 } });
     cluster.propose(1, '12345');
     cluster.propose(1, '12345');
@@ -159,8 +159,8 @@ describe('appending', () => {
   });
 });
 
-describe('followers that lag', () => {
-  it('converge in rounds by the terms that differ, not by entries (R2; TR4)', () => {
+describe('lagging followers', () => {
+  it('converge in one round per conflicting term, not per entry (R2; TR4)', () => {
     const cluster = new Cluster();
     const mine = entries(...Array.from({ length: 10_000 }, (_, at) => 2 * Math.floor(at / 250) + 1));
     const theirs = entries(...Array.from({ length: 10_000 }, (_, at) => 2 * Math.floor(at / 250) + 2));
@@ -187,12 +187,12 @@ describe('followers that lag', () => {
     expect(refusals).toBeLessThan(100);
   });
 
-  it('get a snapshot when the log no longer reaches back, never an append without a place (TR3)', () => {
+  it('get a snapshot instead of an append once the entries they need are compacted (TR3)', () => {
     const cluster = led();
     for (let write = 0; write < 5; write++) cluster.propose(1, `w${write}`);
     cluster.deliver(without(3));
     cluster.drop();
-    const mark = cluster.compact(1);
+    const entryId = cluster.compact(1);
     cluster.run(1_000);
     expect(cluster.member(1).snapshots).toEqual([3]);
     expect(
@@ -201,15 +201,15 @@ describe('followers that lag', () => {
         .followers()
         .find(({ id }) => id === 3)?.state,
     ).toBe('snapshot');
-    expect(cluster.install(3, mark)).toBe('dropLog');
-    cluster.do(1, (raft) => raft.snapshotSent(cluster.now, 3, mark));
+    expect(cluster.install(3, entryId)).toBe('dropLog');
+    cluster.do(1, (raft) => raft.snapshotSent(cluster.now, 3, entryId));
     cluster.propose(1, 'after');
     cluster.run(200);
     expect(cluster.raft(3).status().applied).toBe(cluster.raft(1).status().applied);
     expect(cluster.member(3).applied).toEqual(['after']);
   });
 
-  it('take a place that a snapshot covers for a match, with the commit index unknown (R1; TR2)', () => {
+  it('treat an index covered by a snapshot as a match, even with an unknown commit index (R1; TR2)', () => {
     const cluster = led();
     for (let write = 0; write < 5; write++) cluster.propose(1, `w${write}`);
     cluster.settle();
@@ -234,7 +234,7 @@ describe('followers that lag', () => {
     expect(cluster.install(1, { index: 99, term: 1 })).toBe('refused');
   });
 
-  it('take no entries while they load a snapshot: it decides where their log starts (S3)', () => {
+  it('accept no entries while loading a snapshot, which decides where their log starts (S3)', () => {
     const cluster = new Cluster();
     cluster.give(append(1, undefined, []));
     cluster.drop();
@@ -243,14 +243,14 @@ describe('followers that lag', () => {
     expect([cluster.log(2), cluster.member(2).entries, cluster.wire]).toEqual(['', [], []]);
   });
 
-  it('keep the log after a snapshot that it continues (S3)', () => {
+  it('keep the entries that follow a matching snapshot (S3)', () => {
     const cluster = new Cluster();
     cluster.give(append(1, undefined, entries(1, 1, 1, 1)));
     expect(cluster.install(2, { index: 3, term: 1 })).toBe('keepLog');
     expect(cluster.raft(2).status()).toMatchObject({ lastIndex: 4, commit: 3, applied: 3 });
   });
 
-  it('flow on after the window was full and flipped a thousand times (R3; TR6)', () => {
+  it('catch up after a thousand writes with a full window and a flapping link (R3; TR6)', () => {
     const cluster = led({ limits: { inflightMessagesMax: 2, appendBytesMax: 1 } });
     for (let flip = 0; flip < 1_000; flip++) {
       cluster.propose(1, 'x');
@@ -296,16 +296,16 @@ describe('followers that lag', () => {
     for (let write = 0; write < 4; write++) cluster.propose(1, `w${write}`);
     cluster.deliver(without(3));
     cluster.drop();
-    const mark = cluster.compact(1);
+    const entryId = cluster.compact(1);
     cluster.run(1_000);
     // While the snapshot is loaded the log goes on and is compacted again.
-    cluster.do(3, (raft) => raft.installSnapshot(cluster.now, mark));
-    cluster.do(1, (raft) => raft.snapshotSent(cluster.now, 3, mark));
+    cluster.do(3, (raft) => raft.installSnapshot(cluster.now, entryId));
+    cluster.do(1, (raft) => raft.snapshotSent(cluster.now, 3, entryId));
     for (let write = 0; write < 4; write++) cluster.propose(1, `v${write}`);
     cluster.run(500);
     const newer = cluster.compact(1);
     cluster.run(500);
-    cluster.do(3, (raft) => raft.snapshotInstalled(cluster.now, mark, cluster.founding));
+    cluster.do(3, (raft) => raft.snapshotInstalled(cluster.now, entryId, cluster.bootstrap));
     cluster.run(500);
     expect(cluster.install(3, newer)).toBe('dropLog');
     cluster.do(1, (raft) => raft.snapshotSent(cluster.now, 3, newer));
@@ -313,7 +313,7 @@ describe('followers that lag', () => {
     expect(cluster.raft(3).status().applied).toBe(cluster.raft(1).status().applied);
   });
 
-  it('that lost what they acknowledged are found out and not counted (I4)', () => {
+  it('are detected and not counted if they lost acknowledged entries (I4)', () => {
     const cluster = led();
     for (let write = 0; write < 3; write++) cluster.propose(1, `w${write}`);
     cluster.run(50);
@@ -334,7 +334,7 @@ describe('followers that lag', () => {
 });
 
 describe('pipelining', () => {
-  it('puts the proposals of one turn into one frame', () => {
+  it('batches the proposals from one turn into one frame', () => {
     const cluster = led();
     for (let write = 0; write < 10; write++) cluster.raft(1).propose(cluster.now, new Uint8Array(8));
     cluster.drain(cluster.member(1));
@@ -351,7 +351,7 @@ describe('pipelining', () => {
     expect(cluster.raft(1).status().commit).toBe(21);
   });
 
-  it('lets several writes be under way, and acknowledges them together', () => {
+  it('allows several writes in flight, and acknowledges them together', () => {
     const cluster = led();
     cluster.member(2).autoSync = false;
     for (let write = 0; write < 3; write++) {
@@ -365,7 +365,7 @@ describe('pipelining', () => {
   });
 });
 
-it('a follower with the whole log is the last heir until it has applied the entries (G9)', () => {
+it('a follower with the whole log is the last choice for leader until it has applied it (G9)', () => {
   const cluster = led();
   const leader = cluster.raft(1);
   const write = (bytes: number) => {
@@ -383,7 +383,7 @@ it('a follower with the whole log is the last heir until it has applied the entr
   expect([replaying(), heirOf(leader)]).toEqual([[], 2]);
 });
 
-it('a follower that replays is a better heir than one that lacks much of the log (G9)', () => {
+it('a replaying follower is a better choice for leader than one missing much of the log (G9)', () => {
   const cluster = led();
   cluster.member(2).autoApply = false;
   cluster.member(3).autoSync = false;

@@ -1,4 +1,4 @@
-/** Slow disks and links delay the protocol, but cost no leader (E2, E10, G4). */
+/** Slow disks and links delay the protocol, but cause no leader change (E2, E10, G4). */
 import { describe, expect, it } from 'vitest';
 import { MIN_BYTES_PER_MS, TIMERS } from '../../src/raft/limits.js';
 import type { MemberId } from '../../src/raft/types.js';
@@ -47,7 +47,7 @@ describe('a cluster with slow disks', () => {
     [1_000, 3],
     [1_000, 4],
     [3_000, 5],
-  ])('elects a leader that stays when each sync takes %d ms (E2; TE15)', (syncMs, seed) => {
+  ])('elects a stable leader when each sync takes %d ms (E2; TE15)', (syncMs, seed) => {
     const random = new SeededRandom(seed);
     const cluster = new Cluster({ draws: Array.from({ length: 1_000 }, () => random.below(1_000) / 1_000) });
     const disks = new SlowDisks(cluster, syncMs);
@@ -90,7 +90,7 @@ describe('a cluster with slow disks', () => {
   });
 });
 
-it('elects a leader soon after a long suspension, also if a write was under way (E2)', () => {
+it('elects a leader soon after a long suspension, even with a write in flight (E2)', () => {
   const cluster = new Cluster();
   cluster.elect(1);
   cluster.run(400);
@@ -112,7 +112,7 @@ it('elects a leader soon after a long suspension, also if a write was under way 
 });
 
 describe('a leader', () => {
-  it('stays while its disk takes no writes, because another one could not commit either (E10)', () => {
+  it('keeps leading while its disk accepts no writes, because no other leader could commit (E10)', () => {
     const cluster = new Cluster();
     cluster.elect(1);
     cluster.run(400);
@@ -125,7 +125,7 @@ describe('a leader', () => {
     expect(cluster.member(2).applied).toEqual(['x']);
   });
 
-  it('stays while the bytes of a large value travel (E10; TE16)', () => {
+  it('keeps leading while a large value is in transit (E10; TE16)', () => {
     const cluster = new Cluster();
     cluster.elect(1);
     cluster.run(400);
@@ -154,22 +154,22 @@ describe('a leader whose majority needs a snapshot (E10)', () => {
     cluster.disconnect(3);
     cluster.propose(1, 'missed');
     cluster.run(100);
-    const mark = cluster.compact(1);
+    const entryId = cluster.compact(1);
     cluster.connect(3);
     cluster.disconnect(2);
     cluster.propose(1, 'waiting');
     cluster.run(4 * LIMIT_MS);
-    expect(cluster.raft(1).status()).toMatchObject({ role: 'leader', term: 1, commit: mark.index });
-    return { cluster, mark };
+    expect(cluster.raft(1).status()).toMatchObject({ role: 'leader', term: 1, commit: entryId.index });
+    return { cluster, entryId };
   };
 
-  it('stays until the follower has received and loaded it, also in a second attempt', () => {
-    const { cluster, mark } = copying();
+  it('keeps leading until the follower has received and loaded it, even on a retry', () => {
+    const { cluster, entryId } = copying();
     cluster.do(1, (raft) => raft.snapshotFailed(cluster.now, 3));
     cluster.run(2 * LIMIT_MS);
-    cluster.install(3, mark);
+    cluster.install(3, entryId);
     cluster.run(LIMIT_MS);
-    expect(cluster.raft(1).status()).toMatchObject({ role: 'leader', term: 1, commit: mark.index + 1 });
+    expect(cluster.raft(1).status()).toMatchObject({ role: 'leader', term: 1, commit: entryId.index + 1 });
   });
 
   it('resigns if the transfers keep failing, because another leader may succeed', () => {

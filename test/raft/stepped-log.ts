@@ -18,7 +18,7 @@ const DEFAULTS: NativeLogOptions = {
   heartbeatMs: TIMERS.heartbeatMs,
   timeoutMs: 5_000,
   isUnsynced: false,
-  isGuest: false,
+  isNonHost: false,
   // The first two bytes of any text count as a cluster version. If it were unknown, the log would leave the frame to the core.
   oldestVersion: 0,
   newestVersion: 0xffff,

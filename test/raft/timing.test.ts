@@ -31,13 +31,13 @@ describe('the commit index (R10)', () => {
     return cluster.deliver().length;
   };
 
-  it('of a single write reaches all followers at once, without replies', () => {
+  it('of a single write is sent to all followers immediately, and needs no reply', () => {
     const cluster = led();
     expect(write(cluster)).toBe(6);
     expect(applied(cluster)).toEqual([1, 1, 1]);
   });
 
-  it('travels with the next entry of a series, and alone after the last one', () => {
+  it('piggybacks on the next entry in a series, and is sent alone after the last', () => {
     const cluster = led();
     expect([write(cluster), write(cluster), write(cluster)]).toEqual([6, 4, 4]);
     expect(applied(cluster)).toEqual([3, 2, 2]);
@@ -84,10 +84,10 @@ describe('a leader without a lease (E12)', () => {
   });
 });
 
-describe('a peer is isolated (2.17)', () => {
+describe('isolation (2.17)', () => {
   const isolated = ({ members }: Cluster) => members.filter(({ raft }) => raft.isolated).map(({ id }) => id);
 
-  it.each([1, 2])('as long as its connections are closed: peer %i', (id) => {
+  it.each([1, 2])("lasts as long as a peer's connections are closed: peer %i", (id) => {
     const cluster = led();
     cluster.disconnect(id);
     expect(isolated(cluster)).toEqual([id]);
@@ -95,7 +95,7 @@ describe('a peer is isolated (2.17)', () => {
     expect(isolated(cluster)).toEqual([]);
   });
 
-  it.each([1, 2])('when its messages are lost, and the others never are: peer %i', (id) => {
+  it.each([1, 2])('is reported only by the peer whose messages are lost: peer %i', (id) => {
     const cluster = led();
     for (let passed = 0; passed < 3 * electionTimeoutMs; passed += 5) {
       runWith(cluster, 5, without(id));
@@ -106,7 +106,7 @@ describe('a peer is isolated (2.17)', () => {
     expect(isolated(cluster)).toEqual([]);
   });
 
-  it('not after its own pause', () => {
+  it('is not reported by a peer that was merely paused', () => {
     const cluster = led();
     cluster.pass(heartbeatMs);
     cluster.deliver(from(1));

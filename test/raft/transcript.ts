@@ -29,7 +29,7 @@ export class Transcript {
     const id = Number(first);
     const { now } = this.#cluster;
     const actions: Readonly<Record<string, () => void>> = {
-      cluster: () => this.#found(words),
+      cluster: () => this.#bootstrapCluster(words),
       campaign: () => this.#cluster.do(id, (raft) => raft.campaign(now)),
       propose: () => this.#lines.push(`-> ${this.#cluster.propose(id, words[1] ?? '')}`),
       read: () => this.#cluster.do(id, (raft) => raft.readIndex(now, Number(words[1]))),
@@ -49,7 +49,7 @@ export class Transcript {
       restart: () => this.#cluster.restart(id),
       disconnect: () => this.#cluster.disconnect(id),
       connect: () => this.#cluster.connect(id),
-      compact: () => this.#lines.push(`-> ${mark(this.#cluster.compact(id))}`),
+      compact: () => this.#lines.push(`-> ${entryId(this.#cluster.compact(id))}`),
       install: () => this.#install(id, Number(words[1])),
       wire: () => {
         for (const message of this.#cluster.wire) this.#lines.push(describe(message));
@@ -61,7 +61,7 @@ export class Transcript {
     action();
   }
 
-  #found(words: readonly string[]): void {
+  #bootstrapCluster(words: readonly string[]): void {
     this.#cluster = new Cluster({ peers: Number(option(words, 'peers') ?? 3) });
   }
 
@@ -123,7 +123,7 @@ function filter(words: readonly string[]): Filter {
     (without === undefined || (message.from !== Number(without) && message.to !== Number(without)));
 }
 
-function mark({ index, term }: { readonly index: number; readonly term: number }): string {
+function entryId({ index, term }: { readonly index: number; readonly term: number }): string {
   return `${index}/${term}`;
 }
 
@@ -144,7 +144,9 @@ function describe(message: FullMessage): string {
     case 'heartbeatReply':
       return `${head} round=${message.readRound}`;
     case 'append': {
-      const entries = message.entries.map((entry) => `${mark(entry)}${entry.kind === 'noop' ? ' noop' : ''}`);
+      const entries = message.entries.map(
+        (entry) => `${entryId(entry)}${entry.kind === 'noop' ? ' noop' : ''}`,
+      );
       const content = message.quiet ? 'quiet' : `[${entries.join(', ')}]`;
       return `${head} prev=${message.prevIndex}/${message.prevTerm} commit=${message.commit} ${content}`;
     }
@@ -153,7 +155,7 @@ function describe(message: FullMessage): string {
         ? `${head} ok ${message.index}`
         : `${head} refused ${message.index} hint=${message.hintIndex}/${message.hintTerm}`;
     case 'snapshotChunk':
-      return `${head} ${mark(message.mark)}`;
+      return `${head} ${entryId(message.entryId)}`;
     case 'snapshotReply':
       return `${head} ${message.ok ? 'ok' : 'refused'} ${message.index}`;
     case 'readIndexReply':

@@ -117,7 +117,7 @@ describe.each([
     using keyspace = new Keyspace({ ...options, notifyKeyspaceEvents: 'En' });
     keyspace.set('lasting', 'old', { ex: 100 });
     keyspace.sadd('expiring', 'old');
-    const [changes, created] = [keyspace.changes(), await keyspace.subscribe('__keyevent@0__:new')];
+    const [changes, created] = [await keyspace.changes(), await keyspace.subscribe('__keyevent@0__:new')];
     const reported = Promise.all([changes.next(), changes.next(), changes.next()]);
     const popped = keyspace.blpop('queue');
     await keyspace.load(small);

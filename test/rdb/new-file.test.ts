@@ -146,3 +146,16 @@ test.runIf(process.getuid?.() === 0)(
     expect(ownerOf('dump.rdb')).toEqual([1234, 5678, 0o640]);
   },
 );
+
+test('an abort during the final write keeps the old file', async () => {
+  using temporary = new Temporary();
+  const path = temporary.path('dump.rdb');
+  writeFileSync(path, 'older');
+  const controller = new AbortController();
+  const keys = function* (): Generator<RdbWrittenKey> {
+    yield { key: 'k', type: 'string', value: 'v' };
+    setImmediate(() => controller.abort(new Error('enough')));
+  };
+  await expect(writeRdb(path, keys(), { signal: controller.signal })).rejects.toThrow('enough');
+  expect([readdirSync(temporary.folder), readFileSync(path, 'utf8')]).toEqual([['dump.rdb'], 'older']);
+});

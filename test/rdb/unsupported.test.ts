@@ -237,7 +237,7 @@ test.each(['error', 'parts'] as const)('a large stream is skipped with oversized
 test('a later RDB version is not supported, but in the snapshot of a shard it is damage', async () => {
   using temporary = new Temporary();
   using keyspace = new Keyspace();
-  const [path, shard] = [temporary.path('later.rdb'), native.replicaCreate()];
+  const [path, shard] = [temporary.path('later.rdb'), native.machineCreate()];
   onTestFinished(() => void native.keyspaceClose(shard));
   writeFileSync(path, edited('REDIS0014', 'REDIS0034'));
   await expect(keyspace.load(path, SKIP)).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });

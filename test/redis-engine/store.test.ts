@@ -60,7 +60,7 @@ describe.skipIf(redisVersion() === undefined)('a store on Redis', { timeout: 60_
     await using server = await startRedis();
     await using store = await open({ redis: urlOf(server.port) });
     const calls = [
-      [() => store.local.get('k'), () => store.leased.bytes.hgetall('k'), () => store.changes().next()],
+      [() => store.local.get('k'), () => store.leased.bytes.hgetall('k'), () => store.changes()],
       [
         () => store.members.list(),
         () => store.members.add('d'),

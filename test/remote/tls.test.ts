@@ -62,7 +62,7 @@ describe.skipIf(!isReady)('a Redis behind TLS', () => {
     await using store = await open();
     await store.upstream.follow(url, { tls });
     await primary.set('followed', 'yes');
-    await store.upstream.takeOver();
+    await store.upstream.cutOver();
     expect(await store.get('followed')).toBe('yes');
   });
 

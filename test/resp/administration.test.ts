@@ -245,7 +245,7 @@ describe('a store in memory', () => {
 
   test('has no files to write', async () => {
     for (const line of ['SAVE', 'BGSAVE', 'SHUTDOWN SAVE'])
-      expect(await ask(remote, line)).toMatch(/^ERR .* option dir/);
+      expect(await ask(remote, line)).toMatch(/^ERR .* dir option/);
     expect(await ask(remote, 'BGREWRITEAOF')).toMatch(/^ERR there is no log/);
   });
 

@@ -13,7 +13,7 @@ const PROGRAM = `
   await store.lock('job', { ttlMs: 600_000 });
   const pending = Promise.allSettled([
     (await store.subscribe('news')).next(),
-    store.changes('none').next(),
+    (await store.changes('none')).next(),
     store.lock('job', { ttlMs: 1, waitMs: Infinity }),
     store.transaction(async (tx) => tx.set('key', String(await tx.get('key')))),
     blocked.blpop('jobs', 0),

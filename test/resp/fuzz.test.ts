@@ -1,6 +1,6 @@
 /**
  * Random and damaged input in random pieces. One store runs pipelines, and another runs each request through the
- * dispatcher, because it has a monitor. Replies and data must be equal. `npm run fuzz:resp` runs many more cases.
+ * dispatcher, because it has a monitor. Replies and data must be equal. `HOLDFAST_FUZZ_RUNS=10000 npx vitest run test/resp/fuzz.test.ts` runs many more cases.
  */
 import { once } from 'node:events';
 import type { Duplex } from 'node:stream';

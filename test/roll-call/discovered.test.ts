@@ -1,4 +1,7 @@
-/** Identical processes that a function lists: founding, deployments, and two clusters that meet (rules C8, C13, C16, C19 and L7). */
+/**
+ * Identical processes listed by a function: bootstrap, rollouts, and two clusters that meet (rules C8, C13,
+ * C16, C19 and L7).
+ */
 import { mkdirSync, renameSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { type OpenOptions, open, type Store } from 'holdfast';
@@ -70,13 +73,13 @@ test.each(variants([false], [true]))(
   },
 );
 
-test('the first start waits for the voters and then for the lag, says so, and does not time out', async () => {
+test('the first start waits for the voters and then the list lag, says so, and does not time out', async () => {
   const platform = new Platform({ listLagMs: 12_000, voters: 2 });
   const reasons: string[] = [];
   const first = platform.start({ on: { waiting: ({ reason }) => reasons.push(reason) } });
   await expect
     .poll(() => reasons.at(-1), SOON)
-    .toMatch(/^a new or restored cluster needs 2 processes that may vote, but the option peers has 1/);
+    .toMatch(/^a new or restored cluster needs 2 processes that may vote, but the peers option has 1/);
   const [store] = await Promise.all([first, platform.start({ openTimeoutMs: 9_000 })]);
   expect(reasons.at(-1)).toMatch(/has just started may not be listed yet \(at most \d+ s left\)/);
   expect(await votersOf(store)).toHaveLength(2);
@@ -94,9 +97,9 @@ test('a listed address without a process prevents the first start, and is named'
   await expect(platform.start({ signal: named.signal, on: { waiting } })).rejects.toThrow(/^named$/);
 });
 
-test('open() waits until the list has the process, also after listLagMs', async () => {
+test('open() waits until the process is listed, even beyond listLagMs', async () => {
   const platform = new Platform({ voters: 1 });
-  const founder = await platform.start();
+  const bootstrapper = await platform.start();
   const [listen, events] = [await freeAddress(), [] as string[]];
   const on = { leader: () => void events.push('joined') };
   const late = platform.start({ listen, listLagMs: 60_000, on }, false).finally(() => events.push('open'));
@@ -106,21 +109,21 @@ test('open() waits until the list has the process, also after listLagMs', async 
   };
   await Promise.all([
     expect(platform.start({ signal: overdue.signal, on: { waiting } }, false)).rejects.toThrow(
-      /peers does not list it, so it cannot get a vote.*replica: true/,
+      /peers option does not list it, so it cannot get a vote.*replica: true/,
     ),
     // The wait does not turn into "ready" when it times out.
     expect(platform.start({ openTimeoutMs: 500 }, false)).rejects.toThrow(/the value of openTimeoutMs/),
   ]);
-  // The founder has just started, so its address could be a leftover until it lists the late process (rule I5).
+  // The initial member has just started, so its address could be a leftover until it lists the late process (rule I5).
   expect(events).toEqual([]);
   platform.listed.add(listen);
   const heir = await late;
-  await founder.close();
+  await bootstrapper.close();
   expect(await votersOf(heir)).toEqual([heir.name]);
 });
 
 describe('the last voter without a directory', () => {
-  test('hands the data to a process that starts after all have begun to close', async () => {
+  test('hands the data to a process that starts while all the others are closing', async () => {
     const platform = new Platform({ shards: 2 });
     const reasons: string[] = [];
     const waiting = ({ reason }: { reason: string }) => reason.includes('close()') && reasons.push(reason);
@@ -139,7 +142,7 @@ describe('the last voter without a directory', () => {
   test.each([
     ['after closeTimeoutMs', { closeTimeoutMs: 500 }, 1],
     ['immediately on a loopback address', {}, 0],
-  ])('is not safe to stop, and warns %s if no successor comes', async (_, options, waits) => {
+  ])('is not safe to stop, and warns %s if no successor appears', async (_, options, waits) => {
     const store = await new Platform({ voters: 1 }).start(options);
     const waiting = vi.fn();
     store.on('waiting', waiting);
@@ -160,7 +163,7 @@ describe('the last voter without a directory', () => {
       peers: () => [address],
       secret: 'a secret of the test',
     };
-    const options = { ...exposed, backup: { to: archive.path }, on: { emptyArchive() {} } };
+    const options = { ...exposed, backup: { archive: archive.path }, on: { emptyArchive() {} } };
     const store = await new Platform({ voters: 1 }).start(options);
     const waiting = vi.fn();
     store.on('waiting', waiting);
@@ -173,15 +176,15 @@ describe('the last voter without a directory', () => {
     expect(await restored.get('k')).toBe('kept');
   });
 
-  test('warns if another cluster has taken its archive', async () => {
+  test('warns if another cluster has taken over its archive', async () => {
     using parent = temporaryDirectory();
     const [own, other, to] = [join(parent.path, 'own'), join(parent.path, 'other'), join(parent.path, 'to')];
     for (const path of [own, other]) mkdirSync(path);
     const on = { emptyArchive() {}, backupFailed() {} };
-    await (await open({ backup: { to: other }, on })).close();
+    await (await open({ backup: { archive: other }, on })).close();
     symlinkSync(own, to);
-    const store = await new Platform({ voters: 1 }).start({ backup: { to, intervalMs: 100 }, on });
-    await expect.poll(async () => (await store.status()).backup?.ageMs, SOON).toBeDefined();
+    const store = await new Platform({ voters: 1 }).start({ backup: { archive: to, intervalMs: 100 }, on });
+    await expect.poll(async () => (await store.status()).backup?.lagMs, SOON).toBeDefined();
     // Replacing a link is atomic, so the store never sees a missing or half-copied archive.
     symlinkSync(other, `${to}-next`);
     renameSync(`${to}-next`, to);
@@ -194,7 +197,7 @@ describe('the last voter without a directory', () => {
     expect(warnings).toEqual([expect.stringMatching(isForeign)]);
   });
 
-  test('warns only beyond loopback if the peers have names', async () => {
+  test('warns only on non-loopback addresses if the peers are named', async () => {
     for (const host of ['127.0.0.1', '0.0.0.0']) {
       const peers = await freePeers(['a', 'b']);
       const [first, last] = await Promise.all(
@@ -212,16 +215,16 @@ describe('the last voter without a directory', () => {
   });
 });
 
-test('a process gets no vote if only its own constant list has it', async () => {
+test('a process gets no vote if it appears only in its own constant list', async () => {
   const [first, second] = [await freeAddress(), await freeAddress()];
   const platform = new Platform({ voters: 1 });
   await platform.start({ peers: [first], listen: first });
   const added = await platform.start({ peers: [first, second], listen: second });
-  expect(warnings).toEqual([expect.stringContaining(`lacks ${second}, the address of ${added.name}`)]);
+  expect(warnings).toEqual([expect.stringContaining(`is missing ${second}, the address of ${added.name}`)]);
   await added.close();
 });
 
-test('a deployment can raise the number of voters', async () => {
+test('a rollout can raise the number of voters', async () => {
   const platform = new Platform({ voters: 1 });
   const old = await platform.start();
   const next = await platform.startThree(() => ({ voters: 3 }));
@@ -231,7 +234,7 @@ test('a deployment can raise the number of voters', async () => {
 
 // With the longer lag, the older process is the last to list its rival, so the younger one yields in the same handshake.
 test.each(variants([0], [11_000]))(
-  'of two clusters with directories that list each other, the younger one refuses all calls (lag: %d)',
+  'when two clusters with directories list each other, the younger refuses all calls (lag: %d)',
   async (listLagMs) => {
     using directory = temporaryDirectory();
     const platform = new Platform({ voters: 1 });

@@ -1,4 +1,4 @@
-/** Clusters without directories and with a fixed list continue by a roll call, with real processes (rules L1 to L6). */
+/** Memory-only clusters with a fixed list heal by roll call (rules L1 to L6). Uses real processes. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StoreEvents, StoreStatus } from 'holdfast';
 import { expect, test, vi } from 'vitest';
@@ -12,7 +12,7 @@ const timers = { electionTimeoutMs: 150 };
 const votersOf = async (peer: PeerProcess) =>
   (await peer.ask<StoreStatus>('status')).peers.filter(({ hasVote }) => hasVote).map(({ name }) => name);
 
-test('a cluster continues after one member has closed and another one was killed', async () => {
+test('a cluster heals after one member closes and another is killed', async () => {
   await using cluster = await ProcessCluster.open({ durable: false, shards: 3, timers });
   const keys = ['k1', 'k2', 'k3', 'k4'];
   for (const key of keys) await cluster.peer('c').ask('call', 'SET', key, 'kept');
@@ -28,7 +28,7 @@ test('a cluster continues after one member has closed and another one was killed
   expect(new Set(await cluster.settled()).size).toBe(1);
 });
 
-test('the writes of a survivor take effect once across two roll calls, and none fails', async () => {
+test("a survivor's writes take effect exactly once across two roll calls, and none fails", async () => {
   await using cluster = await ProcessCluster.open({ durable: false, timers, timeoutMs: 60_000 });
   const survivor = cluster.peer('c');
   await survivor.ask('startHammer', { key: '{x}n', list: '{x}list', width: 4, tag: 'c', pauseMs: 2 });
@@ -58,11 +58,11 @@ test('a paused process blocks the roll call, because silence proves nothing', as
   expect(await cluster.peer('c').ask('rollCalls')).toEqual([]);
 });
 
-test("with recovery: 'manual', a cluster that has lost its majority waits for an operator", async () => {
+test('with autoHeal: false, a cluster that has lost its majority waits for an operator', async () => {
   await using cluster = await ProcessCluster.open({
     durable: false,
     timers,
-    recovery: 'manual',
+    autoHeal: false,
     own: { a: { openTimeoutMs: 5_000 } },
   });
   await Promise.all(['a', 'b'].map((name) => cluster.peer(name).kill()));

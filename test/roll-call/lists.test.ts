@@ -1,4 +1,7 @@
-/** Who gets a vote beside a fixed list, and which cluster continues when two meet (rules C8, C12 and C16). */
+/**
+ * Which processes become voters with a fixed list, and which cluster survives when two meet (rules C8, C12
+ * and C16).
+ */
 import { join } from 'node:path';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterEach, expect, test, vi } from 'vitest';
@@ -31,17 +34,17 @@ const startAll = (names: readonly string[], options: (name: string) => OpenOptio
 const votersOf = async (store: Store) =>
   (await store.members.list()).filter(({ hasVote }) => hasVote).map(({ name }) => name);
 
-test('a process gets no vote until the lists of all voters have it', async () => {
+test('a process gets no vote until every voter lists it', async () => {
   const peers = await freePeers(NAMES);
-  const founders = await startAll(NAMES, () => ({ peers, timeoutMs: 2_000 }));
+  const initialMembers = await startAll(NAMES, () => ({ peers, timeoutMs: 2_000 }));
   const longer = { ...peers, d: await freeAddress() };
   const d = await start({ name: 'd', peers: longer });
-  const reason = new RegExp(`the option peers of . lacks ${longer.d}, the address of d`);
+  const reason = new RegExp(`the peers option of . is missing ${longer.d}, the address of d`);
   expect(warnings).toEqual([expect.stringMatching(reason)]);
-  expect(warnings[0]).toMatch(/DNS name or a function.*recovery: 'manual'/);
-  await expect(founders[0].members.add('d')).rejects.toThrow(reason);
+  expect(warnings[0]).toMatch(/DNS name or a function.*autoHeal: false/);
+  await expect(initialMembers[0].members.add('d')).rejects.toThrow(reason);
 
-  for (const old of founders) {
+  for (const old of initialMembers) {
     expect(await votersOf(d)).not.toContain('d');
     await old.close();
     await start({ name: old.name, peers: longer });
@@ -49,18 +52,18 @@ test('a process gets no vote until the lists of all voters have it', async () =>
   await expect.poll(() => votersOf(d), SOON).toContain('d');
 });
 
-test('a member with a list that lacks a voter does not open', async () => {
+test('a member whose list omits a voter does not open', async () => {
   const peers = await freePeers(NAMES);
   const [a, , c] = await startAll(NAMES, () => ({ peers }));
   await c.close();
   const { b: _, ...shorter } = peers;
   await expect(start({ name: 'c', peers: shorter })).rejects.toThrow(
-    `the option peers of c lacks ${peers.b}, the address of b, which has a vote. To shrink`,
+    `the peers option of c is missing ${peers.b}, the address of b, which has a vote. To shrink`,
   );
   expect(await votersOf(a)).toEqual(['a', 'b']);
 });
 
-test('an unlisted process holds no roll call without the voters, although all of its own list answer', async () => {
+test('an unlisted process holds no roll call without the voters, even if everyone it lists answers', async () => {
   await using cluster = await ProcessCluster.open({ durable: false, timers: { electionTimeoutMs: 150 } });
   const added = await freePeers(['d', 'e']);
   const guide = await start({ name: 'e', peers: { a: cluster.address('a'), e: added.e as string } });
@@ -71,7 +74,7 @@ test('an unlisted process holds no roll call without the voters, although all of
   await expect(d.incr('n')).rejects.toMatchObject({ code: 'NO_QUORUM' });
 });
 
-test('the last of the old processes reports that only unlisted ones stay behind', async () => {
+test('the last old process reports that only unlisted processes remain', async () => {
   const peers = await freePeers(NAMES);
   const old = await startAll(NAMES, () => ({ peers, closeTimeoutMs: 5_000 }));
   const added = await freePeers(['d', 'e', 'f']);
@@ -79,11 +82,11 @@ test('the last of the old processes reports that only unlisted ones stay behind'
   warnings.length = 0;
   await Promise.all(old.map((store) => store.close()));
   expect(warnings).toEqual([
-    expect.stringMatching(/closes without handing over its vote: the option peers of/),
+    expect.stringMatching(/closes without handing over its vote: the peers option of/),
   ]);
 });
 
-test('a listed spare takes the vote of a member without a directory that closes', async () => {
+test('a listed spare inherits the vote when a member without a directory closes', async () => {
   const peers = await freePeers([...NAMES, 'd']);
   const [a, b] = await startAll(Object.keys(peers), () => ({ peers }));
   await a.members.remove('d');
@@ -101,7 +104,7 @@ test('a member with a directory is refused by voters without one', async () => {
   );
 });
 
-test('successors of members that were all killed name both ways out, and one of them can be recovered', async () => {
+test('after all members are killed, their successors suggest both fixes, and one can be recovered', async () => {
   await using cluster = await ProcessCluster.open();
   using directory = temporaryDirectory();
   await cluster.peer('a').ask('call', 'SET', 'k', 'kept');
@@ -120,7 +123,7 @@ test('successors of members that were all killed name both ways out, and one of 
   expect(await a.get('k')).toBe('kept');
 });
 
-test('a member that restarts at an address which a member of another cluster has had keeps working', async () => {
+test('a member keeps working after restarting at an address that another cluster used', async () => {
   using directory = temporaryDirectory();
   const [first, second] = [await freePeers(NAMES), await freePeers(NAMES)];
   const refusals: string[] = [];

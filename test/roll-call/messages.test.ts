@@ -75,7 +75,7 @@ test('a long first start is explained by one warning, and by holdfast status', a
 });
 
 test.each(variants(['secret'], ['dir']))(
-  'a process that is refused for its %s is not told to shorten peers',
+  'a process refused for its %s is not told to shorten the peers list',
   async (option) => {
     using directory = temporaryDirectory();
     const [first, second] = [await freeAddress(), await freeAddress()];
@@ -95,7 +95,7 @@ test.each(variants(['secret'], ['dir']))(
   },
 );
 
-test('a new process at the address of a dead one causes no warning', async () => {
+test("a new process at a dead process's address causes no warning", async () => {
   using directory = temporaryDirectory();
   const peers = [await freeAddress(), await freeAddress()];
   const refusals: string[] = [];
@@ -121,19 +121,25 @@ test.each(
   using archive = temporaryDirectory();
   const [listen, dead] = [await freeAddress(), await freeAddress()];
   const reason = firstReason(
-    { peers: [listen, dead], listen, voters, backup: { to: archive.path } },
+    { peers: [listen, dead], listen, voters, backup: { archive: archive.path } },
     'ECONN',
   );
   expect(await reason).toBe(
-    'no cluster was found, and the archive is read when every process in the option peers has answered, ' +
+    'no cluster was found, and the archive is read when every process in the peers option has answered, ' +
       `but no answer comes from ${dead} (connect ECONNREFUSED). Start a process at each of these addresses, or ${advice}`,
   );
 });
 
-test('a peer with a name also says when the archive is read', async () => {
+test('a named peer also reports when it is reading the archive', async () => {
   using archive = temporaryDirectory();
   const peers = { a: await freeAddress(), b: await freeAddress() };
-  const options = { name: 'a', peers, backup: { to: archive.path }, voters: undefined, listLagMs: undefined };
+  const options = {
+    name: 'a',
+    peers,
+    backup: { archive: archive.path },
+    voters: undefined,
+    listLagMs: undefined,
+  };
   expect(await firstReason(options, 'ECONN')).toContain(
     'the archive is read only when all peers are connected',
   );
@@ -143,7 +149,7 @@ test('a list without a lag is not blamed for a wait', () => {
   const list = new FixedList([], { name: 'a', address: '127.0.0.1:1' }, { now: () => 0 });
   const settings = { voters: 3, listLagMs: 0, backup: undefined };
   const wait = describeWait(
-    { for: 'lag', isFounding: true, untilMs: 1 },
+    { for: 'lag', isBootstrapping: true, untilMs: 1 },
     list,
     settings,
     () => undefined,
@@ -153,7 +159,7 @@ test('a list without a lag is not blamed for a wait', () => {
   expect(wait.untilMs).toBe(1);
 });
 
-test('a port that is in use comes with the next step', async () => {
+test('the error for a port in use says what to do next', async () => {
   const listen = await freeAddress();
   await start({ peers: [listen], listen });
   await expect(start({ peers: [listen], listen })).rejects.toThrow(/EADDRINUSE.*the same dir.*set listen/);

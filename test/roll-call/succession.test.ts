@@ -1,4 +1,4 @@
-/** The choice of voters in a discovered cluster (rule C8), and the decoding of the messages of a roll call. */
+/** Voter selection in a discovered cluster (rule C8), and decoding of roll call messages. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type RunningProcess, Succession } from '../../src/cluster/members/succession.js';
@@ -16,7 +16,7 @@ function process(id: number, more: Partial<RunningProcess> = {}): RunningProcess
   return {
     id,
     name: `p${id}`,
-    role: 'member',
+    peerKind: 'member',
     runId: 'r',
     listing: { address, isTrusted: true },
     address,
@@ -65,18 +65,18 @@ const [p1, p2, p3, p4, p5] = [process(1), process(2), process(3), process(4), pr
 const members = [p1, p2, p3];
 const closing = (isDurable: boolean) => [{ id: 3, runId: 'r', isDurable }];
 
-describe('the votes of a discovered cluster', () => {
-  test('stay while nothing is gained by a change', () => {
+describe('voter selection in a discovered cluster', () => {
+  test('keeps the current voters if a change gains nothing', () => {
     expect(idsOf({ members, running: [...members, p4, p5] })).toEqual([1, 2, 3]);
     expect(idsOf({ members, running: [p1, p2, p4] })).toEqual([1, 2, 3]);
   });
 
-  test('leave a voter that is overdue, for a spare if there is one', () => {
+  test('drops an overdue voter, and promotes a spare if there is one', () => {
     expect(idsOf({ members, running: [p1, p2, p4], overdue: [3] })).toEqual([1, 2, 4]);
     expect(idsOf({ members, running: [p1, p2], overdue: [3] })).toEqual([1, 2]);
   });
 
-  test('rise only when all voters want more, so that no new process waits for a vote in vain', () => {
+  test('adds voters only when all voters want more, so that no new process waits in vain', () => {
     const wanting = (id: number, voters: number) =>
       process(id, { listing: { address: `h${id}:1`, isTrusted: true, voters } });
     const running = [wanting(1, 5), wanting(2, 3), wanting(3, 5), wanting(4, 5)];
@@ -84,7 +84,7 @@ describe('the votes of a discovered cluster', () => {
     expect(idsOf({ members, running: running.with(1, wanting(2, 5)), voters: 5 })).toEqual([1, 2, 3, 4]);
   });
 
-  test('leave a directory only for another one that has the data', () => {
+  test('replaces a voter with a directory only once its successor has the data', () => {
     expect(idsOf({ members, running: [p1, p2], overdue: [3], isVolatile: false })).toEqual([1, 2, 3]);
     const departures = closing(true);
     expect(idsOf({ members, departures, running: [...members, p4] })).toEqual([1, 2, 4]);
@@ -92,17 +92,17 @@ describe('the votes of a discovered cluster', () => {
     expect(idsOf({ members, departures: closing(false), running: members })).toEqual([1, 2]);
   });
 
-  test('go to no replica, and to no process that has not found itself in the list', () => {
-    const running = [p1, p2, process(4, { role: 'replica' }), process(5, { address: '' })];
+  test('skips replicas, and processes that have not found themselves in the list', () => {
+    const running = [p1, p2, process(4, { peerKind: 'replica' }), process(5, { address: '' })];
     expect(idsOf({ members: [p1, p2], running })).toEqual([1, 2]);
   });
 
-  test('follow the option voters, and the leader keeps its own', () => {
+  test('follows the voters option, and keeps the leader', () => {
     expect(idsOf({ members, running: [...members, p4, p5], voters: 5 })).toEqual([1, 2, 3, 4, 5]);
     expect(idsOf({ members: [p1, p2], running: [p1, p2], voters: 1 })).toEqual([1]);
   });
 
-  test('end in as many zones and on as many hosts as possible, and then rest', () => {
+  test('converges on as many zones and hosts as possible', () => {
     const places = fc.array(fc.tuple(fc.nat(2), fc.nat(2)), { minLength: 3, maxLength: 8 });
     fc.assert(
       fc.property(places, (drawn) => {
@@ -127,25 +127,25 @@ describe('the votes of a discovered cluster', () => {
   });
 });
 
-describe('a message of a roll call', () => {
+describe('a roll call message', () => {
   const position = { term: 2_000_000_000, last: { index: 7, term: 3 } };
   const answer = {
     hasRecord: true,
     isOpen: true,
     mayLead: true,
-    founding: null,
+    bootstrap: null,
     shards: [position, null],
     addresses: ['a:1'],
   };
   const messages: RollCallMessage[] = [
     { type: 'ask', round: 1 },
     { type: 'answer', round: 1, answer },
-    { type: 'call', subject: 'founding', term: 1_000_000_000, position, roll: [1, 2] },
+    { type: 'call', subject: 'bootstrap', term: 1_000_000_000, position, roll: [1, 2] },
     { type: 'vote', subject: 3, term: 1_000_000_000 },
   ];
   const decoded = (value: unknown) => decodeRollCall(Buffer.from(JSON.stringify(value)));
 
-  test.each(messages)('$type arrives as it was sent', (message) => {
+  test.each(messages)('$type survives a round trip', (message) => {
     expect(decodeRollCall(encodeRollCall(message).subarray(frameHeaderBytes))).toEqual(message);
   });
 

@@ -6,7 +6,7 @@ import { RequestWriter } from '../../dist/cluster/entry-payload.js';
 import { native } from '../../dist/native/addon.js';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { variants } from '../support/effort.js';
-import { encodeControl, encodePayload, encodeRun } from '../support/payloads.js';
+import { encodeBatch, encodeControl, encodePayload } from '../support/payloads.js';
 
 const MIB = 1024 * 1024;
 const LIMIT = 16 * MIB;
@@ -225,8 +225,8 @@ test('shards share the free memory', TIMEOUT, async () => {
 test('a read in a transaction does not change the random numbers of a later write', () => {
   /** Returns the members that `SPOP` removes on a peer that has not freed this number of expired keys. */
   const popped = (expired: number) => {
-    const id = native.replicaCreate();
-    onTestFinished(() => native.replicaClose(id));
+    const id = native.machineCreate();
+    onTestFinished(() => native.machineClose(id));
     const apply = (index: number, commands: (string | number)[][]) => {
       const writer = new RequestWriter();
       writer.writeTransaction(commands);
@@ -239,9 +239,9 @@ test('a read in a transaction does not change the random numbers of a later writ
       };
       const runs = [
         encodeControl('HOLDFAST.SESSION', 'OPEN', 7, 0),
-        encodeRun({ session: 7, firstSeq: index, lowestUnacked: index, count: 1 }, [writer.take()]),
+        encodeBatch({ session: 7, firstSeq: index, lowestUnacked: index, count: 1 }, [writer.take()]),
       ];
-      return String(native.replicaApply(id, index, encodePayload(1, time, [1, 2], runs), 7, 100_000));
+      return String(native.machineApply(id, index, encodePayload(1, time, [1, 2], runs), 7, 100_000));
     };
     const members = Array.from({ length: 100 }, (_, i) => `member${i}`);
     const expiring = Array.from({ length: expired }, (_, i) => ['SET', i, 1, 'PX', 50]);
@@ -254,9 +254,9 @@ test('a read in a transaction does not change the random numbers of a later writ
 
 test('entries under way share the free memory, also on a peer that has loaded a snapshot', TIMEOUT, () => {
   const time = { groupMs: 1, wallMs: 1, trustedMs: 1, addedMs: 0, outagePending: false };
-  const [replica, restored] = [native.replicaCreate(), native.replicaCreate()];
+  const [replica, restored] = [native.machineCreate(), native.machineCreate()];
   onTestFinished(() => {
-    for (const id of [replica, restored]) native.replicaClose(id);
+    for (const id of [replica, restored]) native.machineClose(id);
   });
   /** Applies an entry that adds 10 MB. The leader had 25 MB after the entry `measuredAt`, or has no limit. */
   const isRefused = (id: number, index: number, measuredAt?: number) => {
@@ -265,14 +265,14 @@ test('entries under way share the free memory, also on a peer that has loaded a 
     const runs = [
       encodeControl('HOLDFAST.SESSION', 'OPEN', 7, 0),
       ...(measuredAt === undefined ? [] : [encodeControl('HOLDFAST.ROOM', 25e6, measuredAt)]),
-      encodeRun({ session: 7, firstSeq: index, lowestUnacked: index, count: 1 }, [writer.take()]),
+      encodeBatch({ session: 7, firstSeq: index, lowestUnacked: index, count: 1 }, [writer.take()]),
     ];
-    return String(native.replicaApply(id, index, encodePayload(1, time, [0, 0], runs), 7, 100_000)).includes(
+    return String(native.machineApply(id, index, encodePayload(1, time, [0, 0], runs), 7, 100_000)).includes(
       'OOM',
     );
   };
   expect([isRefused(replica, 1, 0), isRefused(replica, 2, 0)]).toEqual([false, false]);
-  native.replicaRestore(restored, 2, native.replicaSave(replica));
+  native.machineRestore(restored, 2, native.machineSave(replica));
   for (const id of [replica, restored])
     expect([isRefused(id, 3, 0), isRefused(id, 4), isRefused(id, 5, 4)]).toEqual([true, false, false]);
 });

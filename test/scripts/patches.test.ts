@@ -106,7 +106,7 @@ test(REPLACED_WHILE_RUNNING, async () => {
 
 test('the documentation lists the same patches', () => {
   const page = readFileSync(new URL('../../docs/guides/scripts.md', import.meta.url), 'utf8');
-  const table = page.slice(page.indexOf('## Patches of Redis')).match(/^\| [^|]+/gm) ?? [];
+  const table = page.slice(page.indexOf('## Lua patches')).match(/^\| [^|]+/gm) ?? [];
   expect(table.slice(1).map((cell) => cell.slice(2).trim())).toEqual([
     ...PATCHES.map(([name]) => name),
     REPLACED_WHILE_RUNNING,

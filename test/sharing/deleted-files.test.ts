@@ -1,4 +1,4 @@
-/** People delete what looks stale beside a running store (rule I8). */
+/** Someone deletes files that look stale while the store is running (rule I8). */
 
 import fs, { appendFileSync, existsSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { open } from 'holdfast';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { DirectoryLock } from '../../dist/disk/directory-lock.js';
-import { readFounding } from '../../dist/disk/identity.js';
+import { readBootstrap } from '../../dist/disk/identity.js';
 import { LogFile } from '../../dist/disk/log-file.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { variants } from '../support/effort.js';
@@ -47,7 +47,7 @@ test.each(
   await expectEachWriteOnce(writers);
 });
 
-test('a tool keeps the directory after its lock file is deleted', () => {
+test('a tool keeps the directory locked after its lock file is deleted', () => {
   using dir = temporaryDirectory();
   const lock = DirectoryLock.acquire(dir.path);
   rmSync(join(dir.path, 'lock'));
@@ -58,14 +58,14 @@ test('a tool keeps the directory after its lock file is deleted', () => {
 test('an open log keeps other writers out without any other lock, as on Windows or from another host', async () => {
   using dir = temporaryDirectory();
   await (await open({ dir: dir.path })).close();
-  const clusterId = readFounding(dir.path)?.logId ?? '';
+  const clusterId = readBootstrap(dir.path)?.logId ?? '';
   const { log } = LogFile.open(join(dir.path, 'shard-0'), { shard: 0, clusterId });
   await expect(open({ dir: dir.path, openTimeoutMs: 300 })).rejects.toThrow('is in use by');
   log.close();
   await (await open({ dir: dir.path })).close();
 });
 
-test('a process that has got past the lock cannot recover or replace a log that another writer has open', () => {
+test('a process that bypassed the lock cannot recover or replace a log that another writer has open', () => {
   using dir = temporaryDirectory();
   const options = { shard: 0, clusterId: 'a'.repeat(32) };
   LogFile.create(dir.path, options);
@@ -119,7 +119,7 @@ test('a new store opens in an emptied directory only after the old one has stopp
   expect(await old.ask('fault')).toMatchObject({ code: 'IO' });
 });
 
-test('a socket for Redis clients in the data directory does not wait for the lock of its own store', async () => {
+test("a RESP socket in the data directory does not wait for its own store's lock", async () => {
   using dir = temporaryDirectory();
   const path = join(dir.path, 'redis.sock');
   const { listenOnPath } = await import('../../dist/resp-server/endpoint/listen.js');

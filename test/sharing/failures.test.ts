@@ -1,4 +1,4 @@
-/** What keeps one process from taking over must not end all processes of its directory (rules W3 and W7). */
+/** One failed promotion must not bring down every process in the directory (rules W3 and W7). */
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -14,10 +14,10 @@ import { SOON, threeMembers, Workers } from './workers.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 
-/** Waits until `worker` has reported a failed take-over, and checks that its store still works. */
-async function expectFailedTakeOver(worker: PeerProcess, code: string, text: string): Promise<void> {
+/** Waits until `worker` has reported a failed promotion, and checks that its store still works. */
+async function expectFailedPromotion(worker: PeerProcess, code: string, text: string): Promise<void> {
   const event = { code, message: expect.stringContaining(text) };
-  await vi.waitFor(async () => expect(await worker.ask('failedTakeOvers')).toContainEqual(event), SOON);
+  await vi.waitFor(async () => expect(await worker.ask('failedPromotions')).toContainEqual(event), SOON);
   expect(await worker.ask('fault')).toBeUndefined();
 }
 
@@ -28,9 +28,9 @@ async function occupy(port: number): Promise<AsyncDisposable> {
   return server.unref();
 }
 
-describe('a process that cannot take over', () => {
+describe('a standby that cannot be promoted', () => {
   test.each(variants(['log'], ['identity']))(
-    'stays a replica until a new one has repaired the %s',
+    'stays a replica until a new process has repaired the %s',
     async (damaged) => {
       await using cluster = await threeMembers();
       const { a, b, c } = cluster;
@@ -42,7 +42,7 @@ describe('a process that cannot take over', () => {
       const path = damaged === 'log' ? join(a.dir, 'shard-0', segment) : join(a.dir, 'identity');
       writeFileSync(path, readFileSync(path).fill('x', 20, 40));
       await a.end(first, 'kill');
-      await expectFailedTakeOver(second, 'CORRUPT', path);
+      await expectFailedPromotion(second, 'CORRUPT', path);
       await second.ask('call', 'SET', 'k', 'w');
 
       const repairing = await a.start();
@@ -63,20 +63,20 @@ describe('a process that cannot take over', () => {
     {
       await using _ = await occupy(Number(peers.a?.split(':')[1]));
       second.signal('SIGCONT');
-      await expectFailedTakeOver(second, 'IO', 'EADDRINUSE');
+      await expectFailedPromotion(second, 'IO', 'EADDRINUSE');
       await second.ask('call', 'SET', 'k', 'v');
     }
     expect(await a.withLock()).toBe(second);
   });
 
-  test('serves its application while the port for Redis clients is in use, and opens it later', async () => {
+  test('serves its application while the RESP port is in use, and binds it later', async () => {
     const port = await freePort();
     await using workers = new Workers();
     const [first, second] = [await workers.start(), await workers.start({ resp: { port } })];
     {
       await using _ = await occupy(port);
       await workers.end(first, 'kill');
-      await expectFailedTakeOver(second, 'IO', 'EADDRINUSE');
+      await expectFailedPromotion(second, 'IO', 'EADDRINUSE');
       await second.ask('call', 'SET', 'k', 'v');
     }
     await vi.waitFor(async () => expect(await second.ask('respPort')).toBe(port), SOON);
@@ -86,7 +86,7 @@ describe('a process that cannot take over', () => {
 
   // Closed connections free their descriptors, so the second process has to lose them before it takes all the others.
   test.each(variants([0], [2]))(
-    'tries again after a lack of descriptors, with %i free ones',
+    'retries after running out of file descriptors, with %i free',
     async (spared) => {
       await using workers = new Workers();
       const [first, second] = [await workers.start(), await workers.start()];
@@ -95,7 +95,7 @@ describe('a process that cannot take over', () => {
       await vi.waitFor(isCutOff, SOON);
       await second.ask('hoardDescriptors', spared);
       await workers.end(first, 'kill');
-      await vi.waitFor(async () => expect(await second.ask('failedTakeOvers')).not.toEqual([]), SOON);
+      await vi.waitFor(async () => expect(await second.ask('failedPromotions')).not.toEqual([]), SOON);
       await second.ask('freeDescriptors');
       expect(await workers.withLock()).toBe(second);
       await second.ask('call', 'SET', 'k', 'v');
@@ -118,14 +118,14 @@ describe.skipIf(!canMount)('on a full disk (needs unshare)', () => {
       disk.fill();
       for (let n = 0; n < 20; n++) await second.ask('setLong', `long${n % 4}`, 16 * 1024);
       await disk.peer.kill();
-      await expectFailedTakeOver(second, 'IO', 'free or enlarge the disk');
+      await expectFailedPromotion(second, 'IO', 'free or enlarge the disk');
       await second.ask('call', 'SET', 'k', 'v');
       disk.free();
       await vi.waitFor(async () => expect(await second.ask('hasLock')).toBe(true), SOON);
     },
   );
 
-  test('a faulted store leaves the lock to a process that waits, also with the option copies', async () => {
+  test('a faulted store releases the lock to a waiting process, even with the copies option', async () => {
     await using disk = await SmallDisk.create();
     const options = { dir: disk.dir, shards: 2, copies: 1 };
     await disk.peer.ask('open', options);
@@ -141,7 +141,7 @@ describe.skipIf(!canMount)('on a full disk (needs unshare)', () => {
   });
 });
 
-test('the last process of a directory passes the vote to a successor, if all close almost together', async () => {
+test("a directory's last process passes the vote to a successor if all close at about the same time", async () => {
   await using cluster = await threeMembers();
   const { a, b, c, options, peers } = cluster;
   const [first, other] = await Promise.all([a.start(), b.start(), c.start()]);
@@ -164,7 +164,7 @@ test('the last process of a directory passes the vote to a successor, if all clo
   expect(existsSync(mark)).toBe(false);
 });
 
-test('calls name the process with the lock while it is paused', async () => {
+test('call errors name the active process while it is paused', async () => {
   await using workers = new Workers();
   const first = await workers.start();
   await using store = await open({ dir: workers.dir, timeoutMs: 2_000, readLeases: false });

@@ -1,4 +1,4 @@
-/** Processes that stop in the middle of a hand-over of the lock (rule W7). */
+/** Processes that stop in the middle of a lock handover (rule W7). */
 
 import { type OpenOptions, open, type StoreStatus } from 'holdfast';
 import { expect, test, vi } from 'vitest';
@@ -9,16 +9,16 @@ import { expectEachWriteOnce, SOON, startWriting, untilAllWrite, Workers } from 
 
 vi.setConfig({ testTimeout: 60_000 });
 
-/** Starts the heir and pauses it, so that it cannot take the lock. Resolves when `holder` has begun to hand over. */
+/** Starts the heir and pauses it, so that it cannot take the lock. Resolves when `active` has begun to hand over. */
 async function beginHandOver(
   workers: Workers,
-  holder: PeerProcess,
+  active: PeerProcess,
   lastWrite?: () => Promise<unknown>,
 ): Promise<PeerProcess> {
   const heir = await workers.start({ snapshotLogBytes: '1gb' });
   await lastWrite?.();
   heir.signal('SIGSTOP');
-  await vi.waitFor(async () => expect(await holder.ask('hasLock')).toBe(false), { ...SOON, interval: 1 });
+  await vi.waitFor(async () => expect(await active.ask('hasLock')).toBe(false), { ...SOON, interval: 1 });
   return heir;
 }
 
@@ -26,17 +26,17 @@ test.each(
   variants(
     [
       ['heir', 'kill'],
-      ['holder', 'kill'],
+      ['active', 'kill'],
     ],
-    [['holder', 'close']],
+    [['active', 'close']],
   ),
-)('no write fails or is lost if the %s stops during a hand-over (%s)', async (who, how) => {
+)('no write fails or is lost if the %s stops during a handover (%s)', async (who, how) => {
   await using workers = new Workers();
-  const [holder, writer] = [await workers.start(), await workers.start()];
+  const [active, writer] = [await workers.start(), await workers.start()];
   await startWriting(writer);
-  const heir = await beginHandOver(workers, holder);
-  const ended = workers.end(who === 'heir' ? heir : holder, how);
-  if (who === 'holder') heir.signal('SIGCONT');
+  const heir = await beginHandOver(workers, active);
+  const ended = workers.end(who === 'heir' ? heir : active, how);
+  if (who === 'active') heir.signal('SIGCONT');
   await ended;
   await untilAllWrite([writer]);
   await expectEachWriteOnce([writer]);
@@ -45,18 +45,18 @@ test.each(
   expect(await (await workers.start()).ask('digest')).toBe(digest);
 });
 
-test('the archive has the last write if all processes stop during a hand-over', async () => {
+test('the archive has the last write if all processes stop during a handover', async () => {
   using archive = temporaryDirectory();
-  const backup: OpenOptions['backup'] = { to: archive.path, intervalMs: 60_000 };
+  const backup: OpenOptions['backup'] = { archive: archive.path, intervalMs: 60_000 };
   await using workers = new Workers({ backup });
-  const holder = await workers.start();
+  const active = await workers.start();
   // The first upload does not wait for the interval.
   await vi.waitFor(
-    async () => expect((await holder.ask<StoreStatus>('status')).backup?.ageMs).toBeDefined(),
+    async () => expect((await active.ask<StoreStatus>('status')).backup?.lagMs).toBeDefined(),
     SOON,
   );
-  const heir = await beginHandOver(workers, holder, () => holder.ask('call', 'SET', 'k', 'last'));
-  await Promise.all([workers.end(holder, 'close'), workers.end(heir, 'kill')]);
+  const heir = await beginHandOver(workers, active, () => active.ask('call', 'SET', 'k', 'last'));
+  await Promise.all([workers.end(active, 'close'), workers.end(heir, 'kill')]);
   await using restored = await open({ backup: { ...backup, readOnly: true } });
   expect(await restored.get('k')).toBe('last');
 });

@@ -58,12 +58,12 @@ test('no snapshot is written while the data is as large as the log', async () =>
   expect((await firstShard(first)).snapshotIndex).toBe(0);
 });
 
-test('a consumer of changes continues at its position in a new process, also after a restart of the others', async () => {
+test('a change consumer resumes at its position in a new process, even after the others restart', async () => {
   await using workers = new Workers();
   const first = await workers.start();
   const nextChange = async (after?: string) => {
     await using store = await open({ dir: workers.dir });
-    const feed = store.changes('*', { after })[Symbol.asyncIterator]();
+    const feed = (await store.changes('*', { after }))[Symbol.asyncIterator]();
     const next = feed.next();
     if (after === undefined) await store.set('start', 1);
     return (await next).value;

@@ -1,4 +1,4 @@
-/** A deploy that runs `npm ci` removes the package for a moment, while its processes keep running. */
+/** A deploy that runs `npm ci` briefly removes the package while its processes keep running. */
 import { cpSync, renameSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -32,7 +32,7 @@ function installation(options: object = {}) {
   return { root, start };
 }
 
-test('a process takes over, opens its port, writes a snapshot and closes without its package', async () => {
+test('without its package, a standby is promoted, serves RESP, writes a snapshot and closes', async () => {
   const port = Number((await freeAddress()).split(':')[1]);
   const { root, start } = installation({ resp: { port }, snapshotLogBytes: 100_000 });
   const [first, second] = [await start(), await start()];
@@ -46,17 +46,17 @@ test('a process takes over, opens its port, writes a snapshot and closes without
     expect(await second.ask('status')).not.toHaveProperty('shards.0.snapshotIndex', 0);
   }, SOON);
   await second.ask('close');
-  expect([await second.ask('fault'), await second.ask('failedTakeOvers')]).toEqual([undefined, []]);
+  expect([await second.ask('fault'), await second.ask('failedPromotions')]).toEqual([undefined, []]);
   renameSync(`${root}-removed`, root);
   expect(await (await start()).ask('call', 'GET', 'k')).toBe('v');
 });
 
-test('a process takes over and uploads to the archive without its package', async () => {
+test('without its package, a standby is promoted and uploads to the archive', async () => {
   using archive = temporaryDirectory();
-  const { root, start } = installation({ backup: { to: archive.path } });
+  const { root, start } = installation({ backup: { archive: archive.path } });
   const [first, second] = [await start(), await start()];
   await first.ask('call', 'SET', 'k', 'old');
-  await vi.waitFor(async () => expect(await first.ask('status')).toHaveProperty('backup.ageMs'), SOON);
+  await vi.waitFor(async () => expect(await first.ask('status')).toHaveProperty('backup.lagMs'), SOON);
   renameSync(root, `${root}-removed`);
   await first.ask('close');
   await second.ask('call', 'SET', 'k', 'new');

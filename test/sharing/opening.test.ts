@@ -1,4 +1,4 @@
-/** What `open()` does if another process has the lock of its directory (rules W1 to W7). */
+/** What `open()` does when another process holds the directory lock (rules W1 to W7). */
 import { execFile } from 'node:child_process';
 import {
   chmodSync,
@@ -17,7 +17,7 @@ import { open } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import { storedToken } from '../../dist/console/token.js';
 import { DirectoryLock } from '../../dist/disk/directory-lock.js';
-import { readFounding } from '../../dist/disk/identity.js';
+import { readBootstrap } from '../../dist/disk/identity.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { SOON, threeMembers, Workers } from './workers.js';
 
@@ -70,7 +70,7 @@ describe('a second process', () => {
     expect(await (await workers.start()).ask('call', 'GET', 'k')).toBe('w');
   });
 
-  test('is refused only for options that contradict the directory', async () => {
+  test('is refused only for options that conflict with the directory', async () => {
     await using workers = new Workers();
     const first = await workers.start();
     const { dir } = workers;
@@ -93,7 +93,7 @@ describe('a second process', () => {
     await vi.waitFor(async () => expect((await store.status()).peers[0]?.name).toBe('renamed'), SOON);
   });
 
-  test('says that the first one does not reply, and opens the directory itself when that one dies', async () => {
+  test('reports an unresponsive active process, and opens the directory itself when that process dies', async () => {
     await using workers = new Workers();
     const first = await workers.start();
     await first.ask('call', 'SET', 'k', 'v');
@@ -105,7 +105,7 @@ describe('a second process', () => {
     expect(await store.get('k')).toBe('v');
   });
 
-  test('waits for a tool that has the lock, and for the other process with the option copies', async () => {
+  test('waits for a tool that holds the lock, and for the active process if copies is set', async () => {
     await using workers = new Workers({ shards: 2, copies: 1 });
     const lock = DirectoryLock.acquire(workers.dir);
     const refused = workers.start({ openTimeoutMs: 200 });
@@ -116,14 +116,14 @@ describe('a second process', () => {
     const options = { dir: workers.dir, shards: 2, copies: 1 };
     await expect(open({ ...options, openTimeoutMs: 100 })).rejects.toMatchObject({
       code: 'IO',
-      message: expect.stringContaining('with the option copies, only one process'),
+      message: expect.stringContaining('with the copies option, only one process'),
     });
     const opening = open(options);
     await workers.end(first, 'close');
     await (await opening).close();
   });
 
-  test('is faulted instead of taking over if the identity is missing', async () => {
+  test('is faulted instead of promoted if the identity is missing', async () => {
     await using workers = new Workers();
     const [first, second] = [await workers.start(), await workers.start()];
     first.signal('SIGSTOP');
@@ -135,7 +135,7 @@ describe('a second process', () => {
 });
 
 describe('a process that is opening', () => {
-  test('names the process with the lock if its socket cannot be reached, even if other members can', async () => {
+  test('names the active process if its socket is unreachable, even if other members are reachable', async () => {
     await using cluster = await threeMembers();
     const { a, b, c } = cluster;
     const [first] = await Promise.all([a.start(), b.start(), c.start()]);
@@ -148,7 +148,7 @@ describe('a process that is opening', () => {
     });
   });
 
-  test('refuses a folder for the socket that others control, and both sides repair its mode', async () => {
+  test('refuses a socket folder that others control, and both sides repair its mode', async () => {
     await using workers = new Workers();
     const { dir } = workers;
     await workers.start();
@@ -185,7 +185,7 @@ describe('a process that is opening', () => {
     // The damaged identity stays for a moment after the folder for the old files has appeared.
     const isRepaired = () => {
       try {
-        return readFounding(a.dir) !== undefined;
+        return readBootstrap(a.dir) !== undefined;
       } catch {
         return false;
       }
@@ -207,7 +207,7 @@ describe('a process that is opening', () => {
     expect(repairs()).toHaveLength(1);
   });
 
-  test('starts again if the directory has got another cluster before the data has arrived', async () => {
+  test('starts over if the directory switches to another cluster before the data arrives', async () => {
     await using workers = new Workers();
     const { dir } = workers;
     const other = await open({ dir: `${dir}-other` });
@@ -224,7 +224,7 @@ describe('a process that is opening', () => {
     expect(await store.get('k')).toBe('other');
   });
 
-  test('can create the token of its console while another one has the lock', async () => {
+  test('can create its console token while another process holds the lock', async () => {
     await using workers = new Workers();
     await workers.start();
     expect(await storedToken(workers.dir)).toBe(await storedToken(workers.dir));
@@ -240,7 +240,7 @@ test.each([
   expect(/HOLDFAST_PRIVATE_STORE.*peers is undefined/.test(stderr)).toBe(warns);
 });
 
-test('a worker of node:cluster warns once of a store that only it can see', async () => {
+test('a node:cluster worker warns once about a store that only it can see', async () => {
   using directory = temporaryDirectory();
   const script = join(directory.path, 'app.mjs');
   writeFileSync(

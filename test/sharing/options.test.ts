@@ -28,7 +28,7 @@ test('the lock returns to a restarted application, and no write of its queue wor
   const options = {
     resp: { port },
     maxMemory: '4mb',
-    backup: { to: archive.path, intervalMs: 100 },
+    backup: { archive: archive.path, intervalMs: 100 },
   } as const;
   await using workers = new Workers({ shards: 2 });
   let app = await workers.start(options);
@@ -37,7 +37,7 @@ test('the lock returns to a restarted application, and no write of its queue wor
   for (const how of ['close', 'kill'] as const) {
     await workers.end(app, how);
     const heir = await workers.withLock();
-    const lost = `has taken over .*: only process ${app.pid} on .* sets resp, maxMemory, backup`;
+    const lost = `is now the active process of .*: only process ${app.pid} on .* sets resp, maxMemory, backup`;
     await vi.waitFor(
       async () => expect((await warningsOf(heir)).at(-1)?.message).toMatch(RegExp(lost)),
       SOON,
@@ -50,7 +50,7 @@ test('the lock returns to a restarted application, and no write of its queue wor
   await expectEachWriteOnce(queues);
   await vi.waitFor(async () => expect(await app.ask('respPort')).toBe(port), SOON);
   await vi.waitFor(
-    async () => expect((await app.ask<StoreStatus>('status')).backup?.ageMs).toBeDefined(),
+    async () => expect((await app.ask<StoreStatus>('status')).backup?.lagMs).toBeDefined(),
     SOON,
   );
   const fill = async () => {
@@ -64,7 +64,7 @@ test('the lock returns to a restarted application, and no write of its queue wor
   expect(await (await workers.start()).ask('digest')).toBe(digest);
 });
 
-test('the leader of a cluster hands the lock over, and keeps its Redis clients', async () => {
+test('a cluster leader hands over the lock, and keeps its Redis clients', async () => {
   await using cluster = await threeMembers();
   const { a, b, c } = cluster;
   const directory = vi.fn();
@@ -112,16 +112,18 @@ test('both processes report a difference while it lasts, and a script that evict
   expect(await warningsOf(app)).toHaveLength(1);
 });
 
-test('a process reports the options of an heir that has exited right after the hand-over', () => {
+test('a process reports the options of a successor that exited right after the handover', () => {
   using dir = temporaryDirectory();
   const watchOf = (options: OpenOptions) => {
     const { storeOptions } = checkOpenOptions({ dir: dir.path, ...options });
     return new OptionWatch(dir.path, storeOptions, {}, { onDifferences() {}, onWarning() {} });
   };
   const worker = watchOf({});
-  worker.tookOver(undefined);
-  worker.tookOver(watchOf({ maxMemory: '4mb' }).holderText());
-  expect(worker.differences).toEqual([expect.stringMatching(/has taken over .* sets maxMemory$/)]);
+  worker.lockAcquired(undefined);
+  worker.lockAcquired(watchOf({ maxMemory: '4mb' }).lockFileText());
+  expect(worker.differences).toEqual([
+    expect.stringMatching(/is now the active process of .* sets maxMemory$/),
+  ]);
 });
 
 test('a start that drops options warns, and an eviction policy gets the lock back after all have restarted', async () => {
@@ -137,7 +139,7 @@ test('a start that drops options warns, and an eviction policy gets the lock bac
   await untilLocked(workers, await workers.start({ ...cache, maxMemory: '128mb' }));
 });
 
-test('a restart warns only if it drops an option or can lose data, also after the lock file was deleted', async () => {
+test('a restart warns only if it drops an option or can lose data, even after the lock file is deleted', async () => {
   using dir = temporaryDirectory();
   const restart = async (options: OpenOptions) => {
     const warnings: StoreEvents['optionsDiffer'][0][] = [];
@@ -162,7 +164,7 @@ test('a restart warns only if it drops an option or can lose data, also after th
   expect(await restart({ ...cache, name: 'main', peers: { main: address }, listen: address })).toEqual([]);
 });
 
-test('running processes report different passwords, and so does the one that takes over', async () => {
+test('running processes report mismatched passwords, and so does a promoted standby', async () => {
   await using workers = new Workers();
   const port = await freePort();
   const withPassword = (password: string) => ({ secret: 'same', resp: { port, password } });
@@ -171,17 +173,20 @@ test('running processes report different passwords, and so does the one that tak
   for (const each of [app, worker])
     await vi.waitFor(async () => expect(await warningsOf(each)).toMatchObject([{ options: ['resp'] }]), SOON);
   await workers.end(app, 'kill');
-  const takeOver = { options: ['resp'], message: expect.stringMatching(/has taken over .* differ in resp/) };
-  await vi.waitFor(async () => expect((await warningsOf(worker))[1]).toEqual(takeOver), SOON);
+  const promotion = {
+    options: ['resp'],
+    message: expect.stringMatching(/is now the active process of .* differ in resp/),
+  };
+  await vi.waitFor(async () => expect((await warningsOf(worker))[1]).toEqual(promotion), SOON);
 });
 
 const storeOptions = (options: OpenOptions) => checkOpenOptions({ dir: '/data', ...options }).storeOptions;
-const backup = { to: '/archive' };
+const backup = { archive: '/archive' };
 const cache = { maxMemory: '64mb', maxMemoryPolicy: 'allkeys-lru' } as const;
 
-test.each<[string, holder: OpenOptions, before: OpenOptions, waiter: OpenOptions, boolean]>([
+test.each<[string, active: OpenOptions, before: OpenOptions, waiter: OpenOptions, boolean]>([
   ['a first backup', {}, {}, { backup }, true],
-  ['another archive', { backup }, { backup }, { backup: { to: '/other' }, zone: 'z' }, false],
+  ['another archive', { backup }, { backup }, { backup: { archive: '/other' }, zone: 'z' }, false],
   ['no uploads', { backup }, { backup }, { backup: { ...backup, readOnly: true }, zone: 'z' }, false],
   ['a shorter retention', {}, { backup }, { backup: { ...backup, retentionMs: 1_000 } }, false],
   ['another interval', {}, { backup }, { backup: { ...backup, intervalMs: 500 } }, true],
@@ -193,8 +198,8 @@ test.each<[string, holder: OpenOptions, before: OpenOptions, waiter: OpenOptions
   ['no rollback window', {}, {}, { rollbackWindowMs: 0 }, false],
   ['notifications', {}, {}, { notifyKeyspaceEvents: 'Ex' }, true],
   ['a backup without the notifications', { notifyKeyspaceEvents: 'Ex' }, {}, { backup }, false],
-])('whether the lock is handed over for %s', (_, holder, before, waiter, expected) => {
-  expect(shouldReplace(storeOptions(holder), storeOptions(waiter), storeOptions(before))).toBe(expected);
+])('whether the lock is handed over for %s', (_, active, before, waiter, expected) => {
+  expect(shouldReplace(storeOptions(active), storeOptions(waiter), storeOptions(before))).toBe(expected);
 });
 
 test('what the directory records does not depend on any secret', () => {
@@ -205,7 +210,7 @@ test('what the directory records does not depend on any secret', () => {
   expect(recorded('one')).toEqual(recorded('two'));
 });
 
-test('with copies, a process that waits in open() warns, also without a listener', async () => {
+test('with copies, a process waiting in open() warns even without a listener', async () => {
   await using workers = new Workers({ shards: 2, copies: 1 });
   await workers.start({ maxMemory: '64mb' });
   const warned = new Promise((resolve) => process.once('warning', resolve));
@@ -215,7 +220,7 @@ test('with copies, a process that waits in open() warns, also without a listener
   expect(await warned).toMatchObject({ code: 'HOLDFAST_OPTIONS_DIFFER', message: /sets maxMemory/ });
 });
 
-test('other spellings of the same options are no difference', () => {
+test('equivalent spellings of an option do not count as a difference', () => {
   const digests = (options: OpenOptions) =>
     checkOpenOptions({ dir: '/data', name: 'a', ...options }).storeOptions;
   const [a, b] = ['127.0.0.1:1', '127.0.0.1:2'];
@@ -226,10 +231,10 @@ test('other spellings of the same options are no difference', () => {
   expect(digests({ peers: () => [], secret })).toEqual(digests({ peers: async () => [a], secret }));
 });
 
-test('the guide lists the options of the store', () => {
+test('the guide lists the store-wide options', () => {
   const names = Object.entries(OPTIONS).flatMap(([name, { scope }]) =>
     scope === 'store' ? `\`${name}\`` : [],
   );
-  const guide = readFileSync(new URL('../../docs/operations/applications.md', import.meta.url), 'utf8');
+  const guide = readFileSync(new URL('../../docs/reference/deployment.md', import.meta.url), 'utf8');
   expect(guide).toContain(`\n${names.join(', ')}\n`);
 });

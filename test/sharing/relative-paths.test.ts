@@ -29,7 +29,7 @@ test('production warns of a new store and of an archive under a relative path', 
     { dir: join(cwd, 'absolute') },
     { dir: pathToFileURL(join(cwd, 'url')).href },
   ];
-  const archived = { backup: { to: 'archive' } };
+  const archived = { backup: { archive: 'archive' } };
   expect(await warnedPaths('production', ...silent, { dir: 'data' }, archived, archived)).toEqual([
     join(cwd, 'data'),
     join(cwd, 'archive'),

@@ -95,14 +95,14 @@ describe.runIf(process.getuid?.() === 0)('another user (needs root)', () => {
     expect(await (await openAs(SERVICE, { dir })).ask('call', 'GET', 'k')).toBe('v');
   });
 
-  test('root is refused in the empty private directory of the service', async () => {
+  test("root is refused in the service's empty private directory", async () => {
     const dir = directoryOf(SERVICE, 0o700);
     await expect(open({ dir })).rejects.toThrow(refusal);
     expect(namesIn(dir)).toEqual([]);
   });
 
   test('root uses a bind mount, which belongs to another user, for its store and its archive', async () => {
-    const options = { dir: directoryOf(SERVICE), backup: { to: directoryOf(SERVICE) } };
+    const options = { dir: directoryOf(SERVICE), backup: { archive: directoryOf(SERVICE) } };
     const warned = vi.fn();
     process.on('warning', warned);
     onTestFinished(() => void process.off('warning', warned));
@@ -118,7 +118,7 @@ describe.runIf(process.getuid?.() === 0)('another user (needs root)', () => {
     expect([await again.get('k'), await restored.get('k')]).toEqual(['v', 'v']);
   });
 
-  test('a volume of root that is shared through its group serves one user, also after the next mount', async () => {
+  test('a root-owned, group-shared volume serves one user, even after a remount', async () => {
     const dir = directoryOf(0, 0o2770);
     mkdirSync(join(dir, 'lost+found'), 0o700);
     const both = [await openAs(SERVICE, { dir }), await openAs(SERVICE, { dir })];
@@ -130,7 +130,7 @@ describe.runIf(process.getuid?.() === 0)('another user (needs root)', () => {
     expect(await (await openAs(SERVICE, { dir })).ask('call', 'GET', 'k')).toBe('v');
   });
 
-  test('the files of root can be used once their group has access, and the error says how otherwise', async () => {
+  test('root-owned files are usable once their group has access, and the error explains how to grant it', async () => {
     const dir = directoryOf(0, 0o2770);
     await (await open({ dir })).close();
     await expect(openAs(SERVICE, { dir })).rejects.toThrow('chown -R');
@@ -138,9 +138,9 @@ describe.runIf(process.getuid?.() === 0)('another user (needs root)', () => {
     await (await openAs(SERVICE, { dir })).ask('call', 'SET', 'k', 'v');
   });
 
-  test('root adds no object to the archive of the service', async () => {
+  test("root adds no object to the service's archive", async () => {
     const to = directoryOf(0, 0o2770);
-    const service = await openAs(SERVICE, { backup: { to } });
+    const service = await openAs(SERVICE, { backup: { archive: to } });
     await service.ask('call', 'SET', 'k', 'v');
     await service.ask('close');
     const id = grantIdOf({ newest: undefined }, 'a'.repeat(32));
@@ -160,7 +160,7 @@ describe('a symbolic link', () => {
     return { path, folder: folder.path, expectIntact };
   }
 
-  test('is not followed in the place of any file of a store, but may lead to its directory', async () => {
+  test('is not followed in place of any store file, but may point to the directory', async () => {
     using parent = temporaryDirectory();
     const [original, dir] = [join(parent.path, 'original'), join(parent.path, 'copy')];
     mkdirSync(original);
@@ -181,7 +181,7 @@ describe('a symbolic link', () => {
     }
   });
 
-  test('is not followed by a save into a data directory, nor by the token of the console', async () => {
+  test('is not followed for a save into a data directory, or for the console token', async () => {
     using dir = temporaryDirectory();
     const { path, expectIntact } = victim();
     await using store = await open({ dir: dir.path });
@@ -196,7 +196,7 @@ describe('a symbolic link', () => {
     using archive = temporaryDirectory();
     const { folder, expectIntact } = victim();
     symlinkSync(folder, join(archive.path, 'timelines'));
-    const put = (await openStorage({ to: archive.path })).put('timelines/1', Buffer.from('x'));
+    const put = (await openStorage({ archive: archive.path })).put('timelines/1', Buffer.from('x'));
     await expect(put).rejects.toThrow('is a symbolic link');
     expectIntact();
   });

@@ -1,4 +1,7 @@
-/** The processes of a directory are one peer in each view (rule W8). `libraries/pm2.test.ts` has the console under PM2. */
+/**
+ * Processes that share a directory appear as one peer in every view (rule W8). `libraries/pm2.test.ts` covers
+ * the console under PM2.
+ */
 import { createServer } from 'node:net';
 import { formatPrometheus, open, type StoreStatus } from 'holdfast';
 import { serveConsole } from 'holdfast/console';
@@ -11,14 +14,14 @@ import { SOON, threeMembers, Workers } from './workers.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 
-test('in a cluster, each process sees the same peers, and the processes of each', async () => {
+test('every process in a cluster sees the same peers and their processes', async () => {
   await using members = await threeMembers();
-  const holders = await Promise.all([members.a.start(), members.b.start(), members.c.start()]);
-  const [a, b] = holders;
+  const actives = await Promise.all([members.a.start(), members.b.start(), members.c.start()]);
+  const [a, b] = actives;
   const ofB = await members.b.start();
   await using store = await open({ ...members.options, name: 'a', dir: members.a.dir });
-  const shared = (holder = 0, other = 0) => [
-    { pid: holder, hasLock: true },
+  const shared = (active = 0, other = 0) => [
+    { pid: active, hasLock: true },
     { pid: other, hasLock: false },
   ];
   const expected = [
@@ -27,7 +30,7 @@ test('in a cluster, each process sees the same peers, and the processes of each'
     ['c', undefined],
   ];
   await vi.waitFor(async () => {
-    const statuses = await Promise.all([...holders, ofB].map((one) => one.ask<StoreStatus>('status')));
+    const statuses = await Promise.all([...actives, ofB].map((one) => one.ask<StoreStatus>('status')));
     for (const { peers, shards } of [...statuses, await store.status()]) {
       expect(peers.map(({ name, processes }) => [name, processes])).toEqual(expected);
       expect(Object.keys(shards[0]?.followers ?? {})).toHaveLength(2);
@@ -39,12 +42,12 @@ test('in a cluster, each process sees the same peers, and the processes of each'
   const env = { HOLDFAST_SECRET: String(members.options.secret) };
   const { stdout } = await run(['status', '--dir', members.a.dir, '--json'], env);
   expect(JSON.parse(stdout)).toMatchObject({
-    peers: expected.map(([name]) => ({ name, up: true })),
+    peers: expected.map(([name]) => ({ name, isConnected: true })),
     problems: [],
   });
 });
 
-test('the metrics of any process contain all others, except one that is paused', async () => {
+test("each process's metrics include all other processes except a paused one", async () => {
   await using workers = new Workers();
   const [first, second] = [await workers.start(), await workers.start()];
   await using store = await open({ dir: workers.dir });
@@ -65,7 +68,7 @@ test('the metrics of any process contain all others, except one that is paused',
   expect(formatPrometheus(await store.metrics())).toContain(`process="${process.pid}-`);
 });
 
-test('status --dir reaches a store that was never shared, and says when none runs', async () => {
+test('status --dir reaches a store that was never shared, and reports when none is running', async () => {
   await using workers = new Workers();
   const status = () => run(['status', '--dir', workers.dir, '--timeout-ms', '3000']);
   expect(await status()).toMatchObject({ stderr: expect.stringContaining('contains no store') });
@@ -75,7 +78,7 @@ test('status --dir reaches a store that was never shared, and says when none run
   expect(await status()).toMatchObject({ stderr: expect.stringContaining('no process replies') });
 });
 
-test('serveConsole waits only for a console of the same directory, and fails if a stranger has the port', async () => {
+test("serveConsole waits only for the same directory's console, and fails if anything else has the port", async () => {
   await using workers = new Workers();
   await using store = await open({ dir: workers.dir });
   const stranger = createServer();
@@ -104,7 +107,7 @@ test('the link to a read-only console opens no other console of the directory', 
   }
 });
 
-test('a process whose store is closed leaves the port of the console to another one', async () => {
+test('a process whose store is closed releases the console port to another process', async () => {
   await using workers = new Workers();
   await using store = await open({ dir: workers.dir });
   const port = await freePort();

@@ -102,7 +102,7 @@ export const CHECKS = {
     const to = join(directory, 'archive');
     mkdirSync(to);
     for (const expected of [1, 2]) {
-      const store = await open({ backup: { to }, on: { emptyArchive() {}, restore() {} } });
+      const store = await open({ backup: { archive: to }, on: { emptyArchive() {}, restore() {} } });
       assertEqual(await store.incr('n'), expected);
       await store.close();
     }

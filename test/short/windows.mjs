@@ -154,7 +154,7 @@ export const CHECKS = {
       const [, url] = dev.found;
       const client = new Redis(url);
       assertEqual(await client.incr('n'), expected);
-      await rejects(holdfast(...args), /holdfast dev already runs/);
+      await rejects(holdfast(...args), /holdfast dev is already running/);
       await holdfast('rdb', 'save', dump, '--from', url);
       await holdfast('rdb', 'convert', dump, copy);
       await holdfast('rdb', 'check', copy);

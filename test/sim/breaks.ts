@@ -20,11 +20,11 @@ import { type Defect, receives, replace, replaceGetter, rules } from './defect.j
 import { EVENT_DEFECTS } from './events/breaks.js';
 import { LIST_DEFECTS } from './lists/breaks.js';
 import { LOG_DEFECTS } from './log-breaks.js';
+import { PARTIAL_MODE_DEFECTS } from './partial-breaks.js';
 import { READ_LEASE_DEFECTS } from './read-lease-breaks.js';
 import { REPLAY_DEFECTS } from './replay-breaks.js';
 import { SCENARIOS } from './scenarios.js';
 import { SHARING_DEFECTS } from './sharing-breaks.js';
-import { SPREAD_DEFECTS } from './spread-breaks.js';
 import { switchOn } from './switches.js';
 
 /** Replies to heartbeats are sent before the disk has their term. */
@@ -126,7 +126,7 @@ const defects = {
     symptom: /equal states/,
     install: () =>
       replace(StateMachine.prototype, 'save', (original) => {
-        const sessions = native.replicaSave(native.replicaCreate()).sessions;
+        const sessions = native.machineSave(native.machineCreate()).sessions;
         return function (this: StateMachine) {
           return { ...original.call(this), sessions };
         };
@@ -136,7 +136,7 @@ const defects = {
   'snapshot-keeps-conflict': {
     text: 'S3: a snapshot is published without dropping the log that contradicts it',
     symptom: /log on disk/,
-    install: switchOn('markKeepsConflict'),
+    install: switchOn('baseKeepsConflict'),
     scenario: SCENARIOS.snapshotWithinLog,
   },
   'install-refused-snapshot': {
@@ -144,8 +144,8 @@ const defects = {
     symptom: /S3: only an accepted snapshot/,
     install: () =>
       replace(Raft.prototype, 'installSnapshot', (original) => {
-        return function (this: Raft, now, mark) {
-          const verdict = original.call(this, now, mark);
+        return function (this: Raft, now, entryId) {
+          const verdict = original.call(this, now, entryId);
           return verdict === 'refused' ? 'keepLog' : verdict;
         };
       }),
@@ -242,8 +242,8 @@ const defects = {
     symptom: /a change of the members does not end/,
     install: () =>
       replace(Raft.prototype, 'snapshotInstalled', (original) => {
-        return function (this: Raft, now, mark) {
-          original.call(this, now, mark, this.members.configuration);
+        return function (this: Raft, now, entryId) {
+          original.call(this, now, entryId, this.members.configuration);
         };
       }),
     scenario: SCENARIOS.changeInSnapshot,
@@ -282,7 +282,8 @@ const defects = {
     install: () =>
       replace(ShardWorker.prototype, 'change', (original) => {
         return function (this: ShardWorker, request) {
-          const isExempt = request.action === 'leave' && !this.host(0)?.status().voters.includes(request.id);
+          const isExempt =
+            request.action === 'leave' && !this.driver(0)?.status().voters.includes(request.id);
           return isExempt ? { done: true } : original.call(this, request);
         };
       }),
@@ -302,7 +303,7 @@ const defects = {
   ...READ_LEASE_DEFECTS,
   ...REPLAY_DEFECTS,
   ...SHARING_DEFECTS,
-  ...SPREAD_DEFECTS,
+  ...PARTIAL_MODE_DEFECTS,
   ...EVENT_DEFECTS,
   ...LIST_DEFECTS,
   ...ARCHIVE_DEFECTS,

@@ -1,6 +1,6 @@
 import { HoldfastError } from '../../src/base/errors.js';
 import { decodeText } from '../../src/cluster/app/client.js';
-import { spreadClientOf } from '../../src/cluster/spread/app/read-path.js';
+import { partialModeClientOf } from '../../src/cluster/partial/app/read-path.js';
 import { check } from './checkers/violation.js';
 import type { Peer } from './peer.js';
 import type { Process } from './process.js';
@@ -110,7 +110,7 @@ export class Client {
     const { scheduler } = this.#world;
     const start = scheduler.now;
     try {
-      if (this.#world.spread !== undefined) return await this.#readAtLeader(shard, key);
+      if (this.#world.partialMode !== undefined) return await this.#readAtLeader(shard, key);
       await this.#process.clients[shard]?.barrier();
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
@@ -125,7 +125,7 @@ export class Client {
     const { scheduler, random } = this.#world;
     const read = async () => {
       const start = scheduler.now;
-      const { reads } = spreadClientOf(this.#process.clients, shard);
+      const { reads } = partialModeClientOf(this.#process.clients, shard);
       const length = Number(await reads.request(['LLEN', key], decodeText));
       this.#world.checked(() =>
         this.#world.list(`${shard}/${key}`).read('leader', start, scheduler.now, length),
@@ -146,7 +146,7 @@ export class Client {
   /** The lease is compared with the clock before the read, and the thread may stop in between (§2.6.4). */
   #leasedRead(shard: number, key: string): void {
     const { random, scheduler } = this.#world;
-    if (this.#process.now >= (this.#process.replicas[shard]?.leaseUntil ?? 0)) return;
+    if (this.#process.now >= (this.#process.machines[shard]?.leaseUntil ?? 0)) return;
     const start = scheduler.now;
     const read = () => this.#read('leased', shard, key, start);
     if (random.chance(0.1)) this.#process.after(random.around(50), 'io', read);

@@ -70,7 +70,7 @@ export function receives(change: (message: FullMessage, raft: Raft, now: Millise
   return () =>
     replace(Process.prototype, 'message', (original) => {
       return function (this: Process, shard, message, frame) {
-        const raft = this.worker.host(shard)?.raft;
+        const raft = this.worker.driver(shard)?.raft;
         const changed = raft ? packMessage(change(unpackMessage(message), raft, this.now)) : message;
         original.call(this, shard, changed, frame && encodeMessage(shard, changed));
       };

@@ -73,7 +73,7 @@ export class VirtualDiskThread extends DiskThread {
       if (this.#native !== disk) return;
       this.#run(() => disk.settle(this.#device));
       this.takeEvents();
-      this.process.worker.driver.wake();
+      this.process.worker.logDriver.wake();
     });
   }
 

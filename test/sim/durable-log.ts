@@ -1,11 +1,11 @@
-import type { Entry, HardState, LogIndex, SnapshotMark, Term } from '../../src/raft/types.js';
+import type { Entry, EntryId, HardState, LogIndex, Term } from '../../src/raft/types.js';
 import { recordsOf, type WrittenRecord } from '../support/devices.js';
 import { check } from './checkers/violation.js';
 
 /** What the log of one shard holds on a disk, for the checkers. Writes count after {@link synced}. */
 export class DurableLog {
   hardState: HardState = { term: 0, vote: 0 };
-  mark: SnapshotMark = { index: 0, term: 0 };
+  base: EntryId = { index: 0, term: 0 };
   readonly #terms = new Map<LogIndex, Term>();
   #lastIndex: LogIndex = 0;
   #written: WrittenRecord[] = [];
@@ -13,15 +13,15 @@ export class DurableLog {
   /** A process has opened the log. */
   recover(recovered: {
     readonly hardState: HardState;
-    readonly mark: SnapshotMark;
+    readonly base: EntryId;
     readonly entries: readonly Entry[];
   }): void {
     this.hardState = recovered.hardState;
-    this.mark = recovered.mark;
+    this.base = recovered.base;
     this.#written = [];
     this.#terms.clear();
-    this.#lastIndex = recovered.mark.index;
-    let before = recovered.mark.term;
+    this.#lastIndex = recovered.base.index;
+    let before = recovered.base.term;
     for (const { index, term } of recovered.entries) {
       check(term >= before, 'ascending terms', () => `entry ${index} of term ${term} follows term ${before}`);
       before = term;
@@ -43,34 +43,34 @@ export class DurableLog {
     for (const record of this.#written.splice(0)) {
       if ('entry' in record) this.#put(record.entry.index, record.entry.term);
       else if ('hardState' in record) this.hardState = record.hardState;
-      else this.#setMark(record.snapshot, record.keepsLog);
+      else this.#setBase(record.snapshot, record.keepsLog);
     }
   }
 
   /** Rule S3: a log that does not contain the last entry of the snapshot is dropped. */
-  #setMark(mark: SnapshotMark, keepsLog: boolean): void {
-    const term = mark.index === this.mark.index ? this.mark.term : this.termAt(mark.index);
+  #setBase(base: EntryId, keepsLog: boolean): void {
+    const term = base.index === this.base.index ? this.base.term : this.termAt(base.index);
     const describe = () =>
-      `a snapshot at ${mark.index}/${mark.term} meets term ${term}, and keepsLog is ${keepsLog}`;
-    check(keepsLog === (term === mark.term), 'log on disk', describe);
+      `a snapshot at ${base.index}/${base.term} meets term ${term}, and keepsLog is ${keepsLog}`;
+    check(keepsLog === (term === base.term), 'log on disk', describe);
     if (!keepsLog) {
       this.#terms.clear();
-      this.#lastIndex = mark.index;
+      this.#lastIndex = base.index;
     }
-    this.mark = mark;
+    this.base = base;
   }
 
   get lastIndex(): LogIndex {
     return this.#lastIndex;
   }
 
-  /** The term of an entry after the mark; undefined if the log does not contain it. */
+  /** The term of an entry after the base; undefined if the log does not contain it. */
   termAt(index: LogIndex): Term | undefined {
     return this.#terms.get(index);
   }
 
   holds(index: LogIndex, term: Term): boolean {
-    return index <= this.mark.index || this.termAt(index) === term;
+    return index <= this.base.index || this.termAt(index) === term;
   }
 
   #put(index: LogIndex, term: Term): void {

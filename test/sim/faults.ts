@@ -66,26 +66,26 @@ export class Faults {
       peer.disk.syncMs = Math.min(3_000, syncMs);
     },
     transfer: (peer) => this.#transfer(peer, this.#random.pick(this.#world.ids)),
-    campaign: (peer) => peer.run(this.#shard, (host) => host.campaign()),
-    stepDown: (peer) => peer.run(this.#shard, (host) => host.stepDown()),
+    campaign: (peer) => peer.run(this.#shard, (driver) => driver.campaign()),
+    stepDown: (peer) => peer.run(this.#shard, (driver) => driver.stepDown()),
     usurp: () => this.#usurp(),
     bypass: () => this.#bypass(),
-    transferPast: (holder) => {
-      // The holder receives neither the recall of its lease nor the votes of the next term (rule F6).
+    transferPast: (leaseholder) => {
+      // The leaseholder receives neither the recall of its lease nor the votes of the next term (rule F6).
       const leader = this.#world.leader(this.#shard);
-      this.#isolate(holder.id);
+      this.#isolate(leaseholder.id);
       if (leader !== undefined) this.#transfer(leader, this.#random.pick(this.#world.ids));
     },
     returnLease: (peer) =>
-      peer.run(this.#shard, (host) => {
-        host.raft.wantReadLease(peer.process?.now ?? 0, false);
-        host.tick();
+      peer.run(this.#shard, (driver) => {
+        driver.raft.wantReadLease(peer.process?.now ?? 0, false);
+        driver.tick();
       }),
     reshard: () => {
-      const request = this.#world.spread?.nextRequest();
+      const request = this.#world.partialMode?.nextRequest();
       if (request !== undefined) this.#change(request);
     },
-    borrow: (peer) => this.#world.spread?.borrow(peer, this.#shard),
+    borrow: (peer) => this.#world.partialMode?.borrow(peer, this.#shard),
     exile: () => this.#exile(),
     duel: () => this.#duel(this.#random.shuffle(this.#world.peers)),
     tug: () => this.#tug(this.#random.shuffle(this.#world.peers).slice(0, 2), this.#random.int(3, 8)),
@@ -200,7 +200,7 @@ export class Faults {
     }
     const rival = this.#random.pick(rivals);
     const delay = this.#random.between(this.#random.pick([0, 0.8]), 1.2) * swarm.timers.leaseMs;
-    scheduler.after(delay, () => rival.run(shard, (host) => host.campaign()));
+    scheduler.after(delay, () => rival.run(shard, (driver) => driver.campaign()));
     const trip = swarm.network.delayMs + swarm.disk.syncMs;
     const handOver = this.#random.chance(0.3) ? this.#random.between(3, 20) * trip : undefined;
     if (handOver !== undefined)
@@ -223,7 +223,7 @@ export class Faults {
       if (this.#world.isCalm) return;
       network.heal();
       for (const { id } of others) this.#cut(rival.id, id);
-      scheduler.after(3 * swarm.network.reconnectMs, () => rival.run(shard, (host) => host.campaign()));
+      scheduler.after(3 * swarm.network.reconnectMs, () => rival.run(shard, (driver) => driver.campaign()));
     });
   }
 
@@ -246,7 +246,7 @@ export class Faults {
       network.heal();
       for (const id of ids) if (id !== source.id) this.#cut(exile.id, id);
       if (this.#random.chance(0.5)) this.#bounce(source);
-      for (const ms of [20, 100, 200]) later(ms, () => exile.run(shard, (host) => host.campaign()));
+      for (const ms of [20, 100, 200]) later(ms, () => exile.run(shard, (driver) => driver.campaign()));
     });
     later(5_000, () => {
       network.heal();
@@ -280,8 +280,8 @@ export class Faults {
     const shard = this.#shard;
     for (const campaign of [2, 6]) {
       scheduler.after(campaign * trip, () => {
-        active.run(shard, (host) => {
-          if (host.raft.status().role === 'follower') host.campaign();
+        active.run(shard, (driver) => {
+          if (driver.raft.status().role === 'follower') driver.campaign();
         });
       });
     }
@@ -296,7 +296,7 @@ export class Faults {
     const shard = this.#shard;
     peers.forEach((peer, at) => {
       const delay = this.#random.between(0, 8) * trip;
-      if (at < 2) scheduler.after(delay, () => peer.run(shard, (host) => host.campaign()));
+      if (at < 2) scheduler.after(delay, () => peer.run(shard, (driver) => driver.campaign()));
       else if (this.#random.chance(0.5)) scheduler.after(delay, () => this.#bounce(peer));
     });
   }
@@ -321,8 +321,8 @@ export class Faults {
   }
 
   #transfer(from: Peer, to: MemberId): void {
-    from.run(this.#shard, (host) => {
-      if (host.transfer(to)) this.#buggify(from);
+    from.run(this.#shard, (driver) => {
+      if (driver.transfer(to)) this.#buggify(from);
     });
   }
 }

@@ -57,7 +57,7 @@ async function disturb(world: World): Promise<void> {
 /** Runs one cluster. Each election after its start is a failure. */
 export function runHarmless(seed: number, options: WorldOptions = {}): Promise<Report> {
   const world = new World(seed, { ...options, swarm: drawSwarm(new Random(~seed)) });
-  const term = () => world.leader(0)?.host(0)?.raft.status().term ?? Number.NaN;
+  const term = () => world.leader(0)?.driver(0)?.raft.status().term ?? Number.NaN;
   return reportOf(seed, world, async () => {
     for (const peer of world.peers) world.start(peer);
     await world.run(5_000);

@@ -10,7 +10,7 @@ import { FixedList } from '../../src/cluster/discovery/peer-list.js';
 import { KnownMembers } from '../../src/cluster/members/known-members.js';
 import { joined, type LifeCycleDeps, leave } from '../../src/cluster/members/life-cycle.js';
 import { Mesh, type MeshDeps } from '../../src/cluster/members/mesh.js';
-import { OWN_ROWS } from '../../src/cluster/spread/vote-rules.js';
+import { OWN_ROWS } from '../../src/cluster/partial/vote-rules.js';
 import type { MemberChange, MemberReply, MemberRequest } from '../../src/engine/member-requests.js';
 import type { MemberId } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
@@ -67,11 +67,11 @@ export class LifeCycles {
     while (!this.#world.isCalm) {
       const old = (await this.#beginMoves()) ?? random.pick([...this.#states.keys()]);
       // Two directories of three are a majority. Of fewer, none may be discarded before its successor runs.
-      const isNewFirst = Math.min(swarm.peers, swarm.spread?.copies ?? 3) < 3 || random.chance(0.5);
+      const isNewFirst = Math.min(swarm.peers, swarm.partialMode?.copies ?? 3) < 3 || random.chance(0.5);
       if (isNewFirst) await this.#open(this.#world.add(old.name));
       await this.#close(old);
       if (!isNewFirst) await this.#open(this.#world.add(old.name));
-      this.#world.spread?.deployed(old, isNewFirst);
+      this.#world.partialMode?.deployed(old, isNewFirst);
     }
   }
 
@@ -80,20 +80,23 @@ export class LifeCycles {
    * a process that is about to lose a shard, because its successor then receives no vote there (rule C13).
    */
   async #beginMoves(): Promise<Peer | undefined> {
-    const { spread, swarm, random } = this.#world;
-    if (spread === undefined || !swarm.spread?.membersMax || spread.unfinished !== undefined)
+    const { partialMode, swarm, random } = this.#world;
+    if (partialMode === undefined || !swarm.partialMode?.membersMax || partialMode.unfinished !== undefined)
       return undefined;
-    const names = spread.decided.members.map(({ name }) => name);
+    const names = partialMode.decided.members.map(({ name }) => name);
     const request: MemberChange =
-      names.length < swarm.spread.membersMax
+      names.length < swarm.partialMode.membersMax
         ? { action: 'add', name: await this.#spareBeside(names) }
         : { action: 'remove', name: random.pick(names) };
     const asker = random.pick([...this.#states.keys()]);
-    const before = spread.decided.placement;
+    const before = partialMode.decided.placement;
     // A change can end without a move, if the member needs no shard or has none.
-    while (isDeepStrictEqual(spread.decided.placement, before) && !(await this.#ask(asker, request)).done)
+    while (
+      isDeepStrictEqual(partialMode.decided.placement, before) &&
+      !(await this.#ask(asker, request)).done
+    )
       await this.#sleep(10);
-    return spread.sources.find((peer) => this.#states.has(peer));
+    return partialMode.sources.find((peer) => this.#states.has(peer));
   }
 
   /** Returns the name of an open process that is no member. Opens one if necessary. */
@@ -194,7 +197,7 @@ export class LifeCycles {
       limits,
     );
     check(unsafe === undefined, 'liveness', () => `${peer.id} cannot leave: ${unsafe}`);
-    const holds = process.replicas.some((_, shard) => process.hasReadLease(shard));
+    const holds = process.machines.some((_, shard) => process.hasReadLease(shard));
     check(
       !holds,
       'returned read lease',
@@ -210,9 +213,9 @@ export class LifeCycles {
   #depsOf(peer: Peer, process: Process): LifeCycleDeps {
     const { network, worker, clock } = process;
     const self = { id: peer.id, name: peer.name, address: '' };
-    const known = new KnownMembers(self, new FixedList([], self, clock), this.#world.founding.members);
+    const known = new KnownMembers(self, new FixedList([], self, clock), this.#world.bootstrap.members);
     return {
-      rules: this.#world.spread && OWN_ROWS,
+      rules: this.#world.partialMode && OWN_ROWS,
       clock,
       status: async () => worker.status(),
       peers: () => {
@@ -234,11 +237,11 @@ export class LifeCycles {
   /** Sends a request to the process that `asker` takes for the leader of shard 0. */
   async #ask(asker: Peer, request: MemberRequest): Promise<MemberReply> {
     const { network, random, swarm } = this.#world;
-    const id = asker.host(0)?.raft.status().leader ?? 0;
+    const id = asker.driver(0)?.raft.status().leader ?? 0;
     if (id === 0 || (id !== asker.id && !network.isUp(asker.id, id))) return NO_LEADER;
     const leader = this.#world.peer(id);
     await this.#sleep(random.around(swarm.network.delayMs));
-    const reply = leader.host(0)?.leads ? leader.process?.worker.change(request) : undefined;
+    const reply = leader.driver(0)?.leads ? leader.process?.worker.change(request) : undefined;
     await this.#sleep(random.around(swarm.network.delayMs));
     return reply ?? NO_LEADER;
   }

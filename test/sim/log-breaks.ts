@@ -1,5 +1,5 @@
 /** Deliberate defects in the rules of the native log, and in what the Raft core and that log tell each other. */
-import { ShardHost } from '../../src/cluster/shard/shard-host.js';
+import { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
 import { ByteReader, ByteWriter } from '../../src/disk/byte-cursor.js';
 import { FrameKind } from '../../src/net/codec/frame.js';
 import { Core } from '../../src/raft/core.js';
@@ -23,9 +23,9 @@ function durableAtOnce(role: 'leader' | 'follower'): () => () => void {
     replace(VirtualDiskThread.prototype, 'written', () => {
       return function (this: VirtualDiskThread, { shard, writer: { queue }, durable }) {
         const { worker } = this.process;
-        if (worker.host(shard)?.leads !== (role === 'leader') || durable.hasUnsyncedHardState) return;
+        if (worker.driver(shard)?.leads !== (role === 'leader') || durable.hasUnsyncedHardState) return;
         queue.finish(queue.added());
-        worker.driver.advanceSoon();
+        worker.logDriver.advanceSoon();
       };
     });
 }
@@ -42,7 +42,7 @@ function commitsWith(choose: (voters: Ids, outgoing: Ids) => Ids): () => () => v
   );
 }
 
-/** The leader assigns a new session to a repeated session run, so it is executed again. */
+/** The leader assigns a new session to a repeated session batch, so it is executed again. */
 function forgetfulLeader(): () => void {
   const known = new Set<string>();
   let session = 0;
@@ -61,8 +61,8 @@ function forgetfulLeader(): () => void {
         return frame.readUInt8(5) !== FrameKind.propose && original.call(this, from, frame);
       };
     }),
-    replace(ShardHost.prototype, 'proposal', (original) => {
-      return function (this: ShardHost, from, body) {
+    replace(ShardDriver.prototype, 'proposal', (original) => {
+      return function (this: ShardDriver, from, body) {
         const runs: Uint8Array[] = [];
         for (const reader = new ByteReader(body); reader.remaining > 0; )
           runs.push(...renamed(reader.bytes(reader.u32())));
@@ -143,7 +143,7 @@ export const LOG_DEFECTS = {
     text: 'X2: a request that occurs twice is executed twice',
     symptom: /exactly once/,
     install: forgetfulLeader,
-    flavour: 'returningHolders',
+    flavour: 'returningLeaseholders',
   },
   'truncate-without-compare': {
     text: 'R1: an append truncates what it overlaps, equal or not',

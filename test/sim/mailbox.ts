@@ -1,24 +1,24 @@
 import { Mailbox } from '../../src/cluster/app/mailbox.js';
+import { PartialModeClient } from '../../src/cluster/partial/app/read-path.js';
 import { CallerId } from '../../src/cluster/protocol.js';
-import { SpreadClient } from '../../src/cluster/spread/app/read-path.js';
 import type { Process } from './process.js';
 
 /** The native queues of a process, with wake-ups in virtual time. The process takes the replies after each of its steps. */
 export class VirtualMailbox extends Mailbox {
   readonly #process: Process;
 
-  constructor(process: Process, replicas: readonly number[], isSpread: boolean) {
+  constructor(process: Process, machines: readonly number[], isPartialMode: boolean) {
     super(
-      replicas,
+      machines,
       CallerId.application,
       (message) => process.after(0, 'io', () => process.application(message)),
-      isSpread ? SpreadClient : undefined,
+      isPartialMode ? PartialModeClient : undefined,
     );
     this.#process = process;
   }
 
   protected override wake(): void {
-    this.#process.after(0, 'io', () => this.#process.worker.driver.wake());
+    this.#process.after(0, 'io', () => this.#process.worker.logDriver.wake());
   }
 
   override now(): number {

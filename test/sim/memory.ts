@@ -1,6 +1,6 @@
 /** The memory of simulated shards, and the checks of rule H10. */
-import { targetOf } from '../../src/cluster/spread/placement-table.js';
-import type { ShardMemory } from '../../src/native/addon-spread.js';
+import { targetOf } from '../../src/cluster/partial/placement-table.js';
+import type { ShardMemory } from '../../src/native/addon-partial.js';
 import { type Configuration, isNew, type PlacementTable, rowOf } from '../../src/raft/configuration.js';
 import { check } from './checkers/violation.js';
 import type { World } from './world.js';
@@ -23,14 +23,14 @@ function partsIn(table: PlacementTable = []): number {
 
 /** Returns the most parts that a table may have now. At the end, the operator deletes keys, so that all moves can end. */
 function partsAllowed({ swarm, isCalm }: World): number {
-  const memory = swarm.spread?.memory;
+  const memory = swarm.partialMode?.memory;
   const isLimited = memory !== undefined && !memory.policy.startsWith('allkeys-') && !isCalm;
   return isLimited ? memory.partsMax : Number.POSITIVE_INFINITY;
 }
 
 /** Returns what the native replica of a shard would report. With an `allkeys` policy, the large shard stays large. */
 export function memoryOf({ swarm, isCalm }: World, shard: number): ShardMemory | null {
-  const { policy, partsMax = 1 } = swarm.spread?.memory ?? {};
+  const { policy, partsMax = 1 } = swarm.partialMode?.memory ?? {};
   if (policy === undefined) return null;
   const budgetBytes = Math.floor(MAX_MEMORY / partsMax);
   const isLarge = shard === swarm.shards - 1 && (!isCalm || policy.startsWith('allkeys-'));

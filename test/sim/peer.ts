@@ -1,10 +1,10 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { HoldfastError } from '../../src/base/errors.js';
-import type { Founded } from '../../src/cluster/protocol.js';
-import type { ShardHost } from '../../src/cluster/shard/shard-host.js';
+import type { Bootstrapped } from '../../src/cluster/protocol.js';
+import type { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
 import { Identity, type SettledTerms, shardDirectory } from '../../src/disk/identity.js';
-import type { PeerRole } from '../../src/net/handshake.js';
+import type { PeerKind } from '../../src/net/handshake.js';
 import { electorateOf } from '../../src/raft/configuration.js';
 import type { Raft } from '../../src/raft/raft.js';
 import type { LogIndex, MemberId, Term } from '../../src/raft/types.js';
@@ -51,7 +51,7 @@ export class Peer {
   readonly hasDirectory: boolean;
   /** Set for a replica that waits for the lock of this other peer. It has only one process, on the same host. */
   readonly sharesWith: Peer | undefined;
-  readonly role: PeerRole;
+  readonly peerKind: PeerKind;
   /** The id in its directory. It differs from `id` in a copy of the directory of another peer. */
   memberId: MemberId;
   /** The platform that runs it, in a schedule with a list of peers. */
@@ -76,7 +76,7 @@ export class Peer {
   constructor(world: World, id: MemberId, name: string, sharesWith?: Peer, hasDirectory?: boolean) {
     this.#world = world;
     this.sharesWith = sharesWith;
-    this.role = sharesWith === undefined ? 'member' : 'replica';
+    this.peerKind = sharesWith === undefined ? 'member' : 'replica';
     this.id = id;
     this.memberId = id;
     this.name = name;
@@ -121,9 +121,9 @@ export class Peer {
   start(): void {
     const identity = this.#identity();
     if (identity === undefined) return;
-    const founded = this.#found(identity);
+    const bootstrapped = this.#bootstrapCluster(identity);
     this.#world.releases.install(this);
-    this.newProcess().start(founded);
+    this.newProcess().start(bootstrapped);
   }
 
   /** Creates a process. Its shards open when it belongs to a cluster. */
@@ -134,19 +134,27 @@ export class Peer {
   }
 
   /** W4: makes a process that has got or handed over the lock the next run of this peer. Returns what it finds in the directory. */
-  adopt(process: Process): Founded {
-    const founded = this.#found(this.#identity() as Identity);
+  adopt(process: Process): Bootstrapped {
+    const bootstrapped = this.#bootstrapCluster(this.#identity() as Identity);
     this.#runs++;
     this.process = process;
-    return founded;
+    return bootstrapped;
   }
 
-  #found(identity: Identity): Founded {
-    const { founding } = this.#world;
-    identity.found(founding);
+  #bootstrapCluster(identity: Identity): Bootstrapped {
+    const { bootstrap } = this.#world;
+    identity.bootstrapCluster(bootstrap);
     const { restarted, isSameBoot, incomplete } = identity;
     const settledTerms = this.#settledTerms;
-    return { type: 'founded', founding, self: this.id, restarted, settledTerms, isSameBoot, incomplete };
+    return {
+      type: 'bootstrapped',
+      bootstrap,
+      self: this.id,
+      restarted,
+      settledTerms,
+      isSameBoot,
+      incomplete,
+    };
   }
 
   #identity(): Identity | undefined {
@@ -168,7 +176,7 @@ export class Peer {
 
   /** The newest configuration in the log of a shard, also while no process runs. */
   members(shard: number): Members | undefined {
-    return this.isGone ? undefined : (this.host(shard)?.raft.members ?? this.#membersAtEnd[shard]);
+    return this.isGone ? undefined : (this.driver(shard)?.raft.members ?? this.#membersAtEnd[shard]);
   }
 
   /** Whether this peer has a vote in a shard, as far as it knows. */
@@ -180,14 +188,14 @@ export class Peer {
   /** Whether an entry is as durable as this peer can make it. Without a directory, that is in its memory. */
   holds(shard: number, index: LogIndex, term: Term): boolean {
     if (this.hasDirectory) return this.disk.log(shard).holds(index, term);
-    const raft = this.host(shard)?.raft ?? this.#termsAtEnd[shard];
+    const raft = this.driver(shard)?.raft ?? this.#termsAtEnd[shard];
     return raft !== undefined && (index <= raft.base.index || raft.termAt(index) === term);
   }
 
   /** The process stops being this peer. After a hand-over it lives on as another one. */
   detach(): void {
     if (!this.hasDirectory && this.process !== undefined)
-      this.#termsAtEnd = this.process.replicas.map((_, shard) => copyTerms(this.host(shard)?.raft));
+      this.#termsAtEnd = this.process.machines.map((_, shard) => copyTerms(this.driver(shard)?.raft));
     this.#membersAtEnd = Array.from({ length: this.#world.swarm.shards }, (_, shard) => this.members(shard));
     this.#servedBeforeMs = this.servedMs;
     if (this.#runs % 2 === 1) this.#settledTerms = this.process?.worker.settledTerms() ?? this.#settledTerms;
@@ -214,15 +222,15 @@ export class Peer {
   }
 
   /** The host of a shard; undefined while there is none. */
-  host(shard: number): ShardHost | undefined {
-    return this.process?.worker.host(shard);
+  driver(shard: number): ShardDriver | undefined {
+    return this.process?.worker.driver(shard);
   }
 
   /** Calls `work` with the host of a shard, as other callbacks of the process are called. */
-  run(shard: number, work: (host: ShardHost) => void): void {
+  run(shard: number, work: (driver: ShardDriver) => void): void {
     this.process?.enter('io', () => {
-      const host = this.host(shard);
-      if (host !== undefined) work(host);
+      const driver = this.driver(shard);
+      if (driver !== undefined) work(driver);
     });
   }
 }

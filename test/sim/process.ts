@@ -1,9 +1,9 @@
 import type { ShardClient } from '../../src/cluster/app/client.js';
 import type { Clock } from '../../src/cluster/clock.js';
-import type { Founded, FromWorker, ToShard, WorkerSetup } from '../../src/cluster/protocol.js';
+import type { PartialModePlatform } from '../../src/cluster/partial/worker/partial-machine.js';
+import type { Bootstrapped, FromWorker, ToShard, WorkerSetup } from '../../src/cluster/protocol.js';
 import type { Platform } from '../../src/cluster/shard/platform.js';
-import type { KeptShard } from '../../src/cluster/sharing/take-over.js';
-import type { SpreadPlatform } from '../../src/cluster/spread/worker/spread-machine.js';
+import type { KeptShard } from '../../src/cluster/sharing/promotion.js';
 import type { ConnectedPeer, Network } from '../../src/cluster/transport.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { type NativeHandle, native } from '../../src/native/addon.js';
@@ -33,7 +33,7 @@ export const TIMEOUT_MS = 10_000;
 /** One run of a peer: its real shards, with the time, disk and network of the simulation. */
 export class Process {
   readonly #world: World;
-  /** The peer, its worker and its connections are replaced in a take-over. */
+  /** The peer, its worker and its connections are replaced in a promotion. */
   #peer: Peer;
   worker: ShardWorker;
   network: Network;
@@ -48,7 +48,7 @@ export class Process {
   /** The shards for which `open()` no longer waits. With `copies`, these include the ones that the process does not hold. */
   readonly readyShards = new Set<number>();
   readonly clients: readonly ShardClient[];
-  readonly replicas: readonly VirtualStateMachine[];
+  readonly machines: readonly VirtualStateMachine[];
   readonly reads: readonly NativeHandle<string>[];
   /** Handles that read under a read lease, and handles that read without conditions. */
   readonly linearizable: readonly NativeHandle<string>[];
@@ -64,7 +64,7 @@ export class Process {
   #files: VirtualSnapshotFiles;
   /** While the process is held back: continues each shard that has begun an entry. */
   #heldBack: (() => void)[] | undefined;
-  /** During a take-over: the messages of the application for the next worker. */
+  /** During a promotion: the messages of the application for the next worker. */
   #postponed: ToShard[] | undefined;
   #hasBegun = false;
   #isFaulted = false;
@@ -79,13 +79,13 @@ export class Process {
     this.freshness = new Float64Array(shards.length);
     this.#files = new VirtualSnapshotFiles(this, peer.disk);
     this.events = world.messages && new ProcessEvents(world, world.messages, peer, this);
-    this.replicas = shards.map((shard) => this.#newReplica(shard));
-    this.reads = this.replicas.map(({ id }) => native.attach([id], 'local', false));
-    this.linearizable = this.replicas.map(({ id }) => native.attach([id], 'linearizable', false));
-    this.plain = this.replicas.map(({ id }) => native.attach([id], 'plain', false));
+    this.machines = shards.map((shard) => this.#newMachine(shard));
+    this.reads = this.machines.map(({ id }) => native.attach([id], 'local', false));
+    this.linearizable = this.machines.map(({ id }) => native.attach([id], 'linearizable', false));
+    this.plain = this.machines.map(({ id }) => native.attach([id], 'plain', false));
     this.#mailbox = new VirtualMailbox(
       this,
-      this.replicas.map(({ id }) => id),
+      this.machines.map(({ id }) => id),
       this.#copies !== undefined,
     );
     this.clients = this.#mailbox.clients;
@@ -120,10 +120,10 @@ export class Process {
         readsWaitForSyncs: peer.id % 3 !== 0,
         versions: { oldest: 1, newest: peer.newest },
         raft: { rules: world.rules, limits: world.swarm.limits },
-        logs: (replica) => native.logsOpen(replica, true),
+        logs: (machine) => native.logsOpen(machine, true),
         disk: this.#newDisk,
-        machine: (id) => this.replicas.find((replica) => replica.id === id) as VirtualStateMachine,
-      } satisfies SpreadPlatform as Platform,
+        machine: (id) => this.machines.find((machine) => machine.id === id) as VirtualStateMachine,
+      } satisfies PartialModePlatform as Platform,
     );
   }
 
@@ -133,8 +133,8 @@ export class Process {
   }
 
   get #copies(): number | undefined {
-    const { spread, lists } = this.#world.swarm;
-    return (spread ?? lists)?.copies;
+    const { partialMode, lists } = this.#world.swarm;
+    return (partialMode ?? lists)?.copies;
   }
 
   get hasEnded(): boolean {
@@ -151,7 +151,7 @@ export class Process {
   }
 
   hasReadLease(shard: number): boolean {
-    return this.now < (this.replicas[shard]?.readLeaseUntil ?? 0);
+    return this.now < (this.machines[shard]?.readLeaseUntil ?? 0);
   }
 
   /** The real time at which the lease clock showed `leaseMs`. */
@@ -159,8 +159,8 @@ export class Process {
     return this.#peer.clocks.real(leaseMs);
   }
 
-  start(founded: Founded, kept?: readonly KeptShard[]): void {
-    void this.worker.begin(founded, kept).then(() => {
+  start(bootstrapped: Bootstrapped, kept?: readonly KeptShard[]): void {
+    void this.worker.begin(bootstrapped, kept).then(() => {
       // B5: a process that has lost the race for the archive never starts its shards, and is faulted a moment later.
       this.#hasBegun = this.worker.backups.report?.outdated === undefined;
     });
@@ -172,7 +172,7 @@ export class Process {
     else this.#postponed.push(message);
   }
 
-  /** W4: continues as another peer after a take-over or a hand-over. `adopt` returns that peer when the shards have stopped. */
+  /** W4: continues as another peer after a promotion or a hand-over. `adopt` returns that peer when the shards have stopped. */
   async continueAs(adopt: () => Peer): Promise<void> {
     const [lockedAtMs, postponed] = [this.now, [] as ToShard[]];
     this.#postponed = postponed;
@@ -182,7 +182,7 @@ export class Process {
     this.#files.end();
     this.#disk?.end();
     const peer = adopt();
-    const founded = peer.adopt(this);
+    const bootstrapped = peer.adopt(this);
     this.#world.network.started(peer.id);
     this.#world.onRare(peer);
     this.#peer = peer;
@@ -195,7 +195,7 @@ export class Process {
       () => {},
       { ...previous.platform, io: this.#files, disk: this.#newDisk },
     );
-    this.start(founded, previous.kept);
+    this.start(bootstrapped, previous.kept);
     this.#postponed = undefined;
     for (const message of postponed) this.application(message);
   }
@@ -220,7 +220,7 @@ export class Process {
 
   /** Offers a frame to the native log, as a connection does. Returns whether the log has handled it. */
   takes(from: MemberId, frame: Buffer): boolean {
-    return this.worker.driver.receive(from, frame, 0, frame.length) > 0;
+    return this.worker.logDriver.receive(from, frame, 0, frame.length) > 0;
   }
 
   /** Handles a frame that is no Raft message. */
@@ -246,7 +246,7 @@ export class Process {
     if (this.#hasEnded || this.#isFaulted || !this.#hasBegun || this.#world.violation !== undefined) return;
     const { atMs } = this.worker.alarm;
     for (const shard of this.clients.keys()) {
-      const wakeAt = this.worker.host(shard)?.wakeAt ?? atMs;
+      const wakeAt = this.worker.driver(shard)?.wakeAt ?? atMs;
       check(atMs <= wakeAt, 'wake-up', () => `${this.#peer.id}/${shard} sleeps ${atMs - wakeAt} ms too long`);
     }
   }
@@ -275,13 +275,13 @@ export class Process {
 
   end(): void {
     this.#hasEnded = true;
-    this.worker.driver.stop();
-    this.worker.driver.logs.close();
+    this.worker.logDriver.stop();
+    this.worker.logDriver.logs.close();
     this.#files.end();
     this.#disk?.end();
     this.events?.wakeUps.end();
     for (const handle of [...this.reads, ...this.linearizable, ...this.plain]) handle.release();
-    for (const { id } of this.replicas) native.replicaClose(id);
+    for (const { id } of this.machines) native.machineClose(id);
   }
 
   readonly #newDisk: Platform['disk'] = (options) => {
@@ -289,25 +289,25 @@ export class Process {
     return this.#disk;
   };
 
-  #newReplica(shard: number): VirtualStateMachine {
+  #newMachine(shard: number): VirtualStateMachine {
     const { state } = this.#world.truths[shard] ?? {};
-    const term = () => this.worker.host(shard)?.raft.status().term ?? 0;
-    return new VirtualStateMachine(this.events?.createReplica() ?? native.replicaCreate(), {
-      onApplied: (entry, replica) => this.#world.applied(this.#peer, shard, entry, replica),
-      onRestored: (mark, replica) => {
-        this.events?.restored(shard, mark.index);
-        this.#world.checked(() => this.#world.archive?.restored(this.#peer, shard, mark, replica));
+    const term = () => this.worker.driver(shard)?.raft.status().term ?? 0;
+    return new VirtualStateMachine(this.events?.createMachine() ?? native.machineCreate(), {
+      onApplied: (entry, machine) => this.#world.applied(this.#peer, shard, entry, machine),
+      onRestored: (entryId, machine) => {
+        this.events?.restored(shard, entryId.index);
+        this.#world.checked(() => this.#world.archive?.restored(this.#peer, shard, entryId, machine));
         this.#world.onRare(this.#peer);
       },
-      onDropped: (replica) => {
-        this.#world.spread?.dropped(this.#peer, shard);
-        this.#world.archive?.dropped(this.#peer, shard, replica);
+      onDropped: (machine) => {
+        this.#world.partialMode?.dropped(this.#peer, shard);
+        this.#world.archive?.dropped(this.#peer, shard, machine);
       },
       memory: () => memoryOf(this.#world, shard),
       onLease: (untilMs, begins) => {
         if (this.#peer.isNeighbour) return;
         // No read lease may rely on the long lease of rule E14.
-        if (this.worker.host(shard)?.raft.followers().length !== 0)
+        if (this.worker.driver(shard)?.raft.followers().length !== 0)
           state?.leased(term(), this.realTime(untilMs));
         if (begins) this.#readAll(shard);
       },
@@ -370,7 +370,7 @@ export class Process {
       settings: {
         ...workerSettingsOf(checkOpenOptions({})),
         self,
-        role: this.#peer.role,
+        peerKind: this.#peer.peerKind,
         peers: [],
         timers: swarm.timers,
         shards: swarm.shards,
@@ -388,7 +388,7 @@ export class Process {
       },
       runId: this.#peer.runId,
       lockedAtMs: this.now,
-      shards: this.replicas.map(({ id }, shard) => ({ shard, keyspace: id })),
+      shards: this.machines.map(({ id }, shard) => ({ shard, keyspace: id })),
       freshness: this.freshness,
       lostData: false,
     };
@@ -444,7 +444,7 @@ export class Process {
   #receive(message: FromWorker): void {
     const world = this.#world;
     // No reader of the simulator asks whether its process holds a shard.
-    if ('shard' in message && message.type !== 'holds' && this.clients[message.shard]?.receive(message))
+    if ('shard' in message && message.type !== 'hosting' && this.clients[message.shard]?.receive(message))
       return;
     if (message.type === 'fault') world.faulted(this.#peer, message.failure);
     else if (message.type === 'ready') this.#ready(message.shard);
@@ -452,6 +452,6 @@ export class Process {
   }
 }
 
-function connectedPeer({ id, runId, name, newest, role }: Peer): ConnectedPeer {
-  return { id, runId, name, address: `${name}:1`, role, newest };
+function connectedPeer({ id, runId, name, newest, peerKind }: Peer): ConnectedPeer {
+  return { id, runId, name, address: `${name}:1`, peerKind, newest };
 }

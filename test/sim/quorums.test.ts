@@ -43,7 +43,7 @@ function remove(world: World, { name }: Peer): void {
 }
 
 it('the source of a move is needed until its removal is committed (C5)', UNTIMED, async () => {
-  const world = await started({ peers: 3, shards: 2, spread: { copies: 1, zones: 0, membersMax: 0 } });
+  const world = await started({ peers: 3, shards: 2, partialMode: { copies: 1, zones: 0, membersMax: 0 } });
   const source = world.leader(1) as Peer;
   const status = () => source.process?.worker.status()[1];
   remove(world, source);
@@ -53,11 +53,11 @@ it('the source of a move is needed until its removal is committed (C5)', UNTIMED
   const leader = world.leader(1) as Peer;
   kill(world, leader);
   await world.run(world.scheduler.now + 1_000, () => !source.process?.network.isUp(leader.id));
-  expect(status()).toMatchObject({ standing: 'guest', isEligible: true });
+  expect(status()).toMatchObject({ voteState: 'nonHost', isEligible: true });
 });
 
 describe('recover()', UNTIMED, () => {
-  const three = () => started({ peers: 3, shards: 1, spread: undefined });
+  const three = () => started({ peers: 3, shards: 1, partialMode: undefined });
   const recoverOn = ({ id, name, process }: Peer, shards = (process as Process).worker.status()) => {
     return () =>
       refuseIfWorking(name, shards, (other) => other === id || process?.network.isUp(other) === true);
@@ -103,7 +103,9 @@ describe('recover()', UNTIMED, () => {
       const members = withOnlyVoter(previous.members, { id: survivor.id, name: survivor.name, address: '' });
       survivor.run(0, () => worker.recover({ ...previous, members, revision: revisionOf(previous) + 1 }));
       await world.run(world.scheduler.now + 2_000);
-      expect(worker.status()).toMatchObject([{ role: 'leader', leased: true, current: [survivor.id] }]);
+      expect(worker.status()).toMatchObject([
+        { role: 'leader', hasLeaderLease: true, current: [survivor.id] },
+      ]);
     },
   );
 
@@ -111,19 +113,19 @@ describe('recover()', UNTIMED, () => {
     const [peer] = (await three()).peers as [Peer];
     const early = peer.process?.worker
       .status()
-      .map((shard) => ({ ...shard, ready: false, hasMajority: false }));
+      .map((shard) => ({ ...shard, isReady: false, hasMajority: false }));
     for (const shards of [undefined, early])
       expect(recoverOn(peer, shards)).toThrow(/needs no recovery\. If a peer is missing, start it$/);
   });
 });
 
 it(
-  'a guest counts the source of a move as a voter, until the shard has lost its majority',
+  'a non-host counts the source of a move as a voter, until the shard has lost its majority',
   UNTIMED,
   async () => {
-    const world = await started({ peers: 5, shards: 2, spread: { copies: 3, zones: 0, membersMax: 0 } });
+    const world = await started({ peers: 5, shards: 2, partialMode: { copies: 3, zones: 0, membersMax: 0 } });
     const row = () => {
-      const names = rowOf(world.spread?.decided as Configuration, 1);
+      const names = rowOf(world.partialMode?.decided as Configuration, 1);
       return world.peers.filter(({ name }) => names.includes(name));
     };
     const before = row();
@@ -137,17 +139,16 @@ it(
       !rowOf(process?.network.members as Configuration, 1).includes(source.name);
     await world.run(world.scheduler.now + 500, () => others.every(knowsMove));
     expect(others.every(knowsMove)).toBe(true);
-    const [target, guest] = others.sort((a, b) => Number(row().includes(b)) - Number(row().includes(a))) as [
-      Peer,
-      Peer,
-    ];
+    const [target, nonHost] = others.sort(
+      (a, b) => Number(row().includes(b)) - Number(row().includes(a)),
+    ) as [Peer, Peer];
     expect(row()).toContain(target);
     const isIsolatedAfter = async (...lost: Peer[]) => {
       for (const peer of lost) kill(world, peer);
-      const hasNoticed = () => lost.every(({ id }) => !guest.process?.network.isUp(id));
+      const hasNoticed = () => lost.every(({ id }) => !nonHost.process?.network.isUp(id));
       await world.run(world.scheduler.now + 5_000, hasNoticed);
-      expect(guest.process?.network.isUp(guest.host(1)?.raft.status().leader ?? 0)).toBe(false);
-      return guest.host(1)?.role.isIsolated;
+      expect(nonHost.process?.network.isUp(nonHost.driver(1)?.raft.status().leader ?? 0)).toBe(false);
+      return nonHost.driver(1)?.hooks.isIsolated;
     };
     expect(await isIsolatedAfter(leader, target)).toBe(false);
     expect(await isIsolatedAfter(source)).toBe(true);

@@ -23,7 +23,7 @@ import {
 import { Process } from './process.js';
 import { SCENARIOS } from './scenarios.js';
 
-/** Holders mark the keys of another payload than the one that they apply. This function does so in the place of the log. */
+/** Leaseholders mark the keys of another payload than the one that they apply. This function does so in the place of the log. */
 function marksInstead(change: (payload: Buffer) => Uint8Array): () => () => void {
   const marking = new WeakMap<Log, boolean>();
   return () =>
@@ -31,14 +31,14 @@ function marksInstead(change: (payload: Buffer) => Uint8Array): () => () => void
       withoutCondition(Condition.marking, (log, holds) => marking.set(log, holds))(),
       replace(Process.prototype, 'message', (original) => {
         return function (this: Process, shard, message, frame) {
-          const { id = 0, log } = this.replicas[shard] ?? {};
+          const { id = 0, log } = this.machines[shard] ?? {};
           const isStored = ({ index, term }: Entry) => log?.term(index) === term;
           const full = unpackMessage(message);
           const missing = full.type === 'append' ? full.entries.filter((entry) => !isStored(entry)) : [];
           original.call(this, shard, message, frame);
           if (log === undefined || !marking.get(log)) return;
           for (const { index, kind, data } of missing.filter(isStored))
-            if (kind !== 'configuration') native.replicaMark(id, index, change(Buffer.from(data)));
+            if (kind !== 'configuration') native.machineMarkDirty(id, index, change(Buffer.from(data)));
         };
       }),
     );
@@ -63,19 +63,19 @@ export const READ_LEASE_DEFECTS = {
     text: 'F1: a read lease counts from the arrival of the grant',
     symptom: /length of a read lease/,
     rules: rules({ readLeaseEnd: (_repliedAt, durationMs, arrivedAt) => arrivedAt + durationMs }),
-    flavour: 'holders',
+    flavour: 'leaseholders',
   },
   'grant-too-long': {
     text: 'F1: a read lease lasts as long as the lease of the leader, without regard to clock rates',
     symptom: /length of a read lease/,
     rules: rules({ grantDuration: (restMs) => restMs }),
-    flavour: 'holders',
+    flavour: 'leaseholders',
   },
   'commit-without-holders': {
     text: 'F2: a quorum commits an entry that a holder has not acknowledged',
     symptom: /fresh read under a read lease/,
-    install: eachLog((log) => replace(log.native, 'setHolders', () => () => {})),
-    flavour: 'holders',
+    install: eachLog((log) => replace(log.native, 'setLeaseholders', () => () => {})),
+    flavour: 'leaseholders',
   },
   'grant-ends-with-connection': {
     text: 'F2: the leader forgets a grant when the connection to its holder closes',
@@ -86,67 +86,67 @@ export const READ_LEASE_DEFECTS = {
           this.onReturn({ type: 'leaseReturn', from, to: 0, term: 0, returnedAt: Number.POSITIVE_INFINITY });
         };
       }),
-    flavour: 'holders',
+    flavour: 'leaseholders',
   },
   'no-marks': {
     text: 'F3: a holder acknowledges entries without marking their keys',
     symptom: /fresh read under a read lease/,
     install: withoutCondition(Condition.marking),
-    flavour: 'holders',
+    flavour: 'leaseholders',
   },
   'script-marks-declared-keys': {
     text: 'F3: a script marks only the keys in its arguments',
     symptom: /fresh read under a read lease/,
     install: marksInstead(rewritten('EVAL', 'SADD')),
-    flavour: 'holders',
+    flavour: 'leaseholders',
   },
   'script-marks-first-key': {
     text: 'F3: a script that writes only its keys marks just the first of them',
     symptom: /fresh read under a read lease/,
     install: marksInstead(rewritten('ARGV[1])\r\n$1\r\n2', 'ARGV[1])\r\n$1\r\n1')),
-    flavour: 'holders',
+    flavour: 'leaseholders',
   },
   'script-misses-prefix': {
     text: 'F3: a script does not mark each prefix that its user may access',
     symptom: /fresh read under a read lease/,
     install: marksInstead(rewritten('~c*', '~z*')),
-    flavour: 'holders',
+    flavour: 'leaseholders',
   },
   'eviction-marks-nothing': {
     text: 'F3: an eviction does not mark the keys that it removes',
     symptom: /fresh read under a read lease/,
     install: marksInstead(rewritten('\0\r\n$1\r\na\r\n', '\0\r\n$1\r\nz\r\n')),
-    flavour: 'holders',
+    flavour: 'leaseholders',
   },
   'time-marks-nothing': {
     text: 'F3: a holder reads keys and fields that the time of a received entry has ended',
     symptom: /fresh read under a read lease/,
     install: marksInstead(withoutTime),
-    flavour: 'holders',
+    flavour: 'leaseholders',
   },
   'ignore-grant-index': {
     text: 'F4: a holder reads before it has the entries that were committed without it',
     symptom: /fresh read under a read lease/,
     rules: rules({ readLeaseBound: (_grantIndex, lastIndex) => lastIndex }),
-    flavour: 'returningHolders',
+    flavour: 'returningLeaseholders',
   },
   'ignore-unmarked-entries': {
     text: 'F4: a holder reads before it has applied the entries that it received without a lease',
     symptom: /fresh read under a read lease/,
     rules: rules({ readLeaseBound: (grantIndex) => grantIndex }),
-    flavour: 'holders',
+    flavour: 'leaseholders',
   },
   'vote-hides-grants': {
     text: 'F5: the vote of a former leader does not report the read leases that it has granted',
     symptom: /lease exclusivity/,
     install: () => replace(Promises.prototype, 'cover', () => () => {}),
-    scenario: SCENARIOS.electionPastHolder,
+    scenario: SCENARIOS.electionPastLeaseholder,
   },
   'transfer-ignores-grants': {
     text: 'F6: leadership is handed over while followers hold read leases',
     symptom: /lease exclusivity/,
     install: () => replaceGetter(Grants.prototype, 'isEmpty', () => true),
-    scenario: SCENARIOS.handOverPastHolder,
+    scenario: SCENARIOS.handOverPastLeaseholder,
   },
   'return-keeps-lease': {
     text: 'F6: a holder continues to read, and to accept grants, after it has returned its lease',
@@ -159,7 +159,7 @@ export const READ_LEASE_DEFECTS = {
           restore();
         };
       }),
-    flavour: 'holders',
+    flavour: 'leaseholders',
   },
   'return-cancels-later-grants': {
     text: 'F6: a delayed return also cancels the grants for later requests',
@@ -167,7 +167,7 @@ export const READ_LEASE_DEFECTS = {
     install: receives((message) =>
       message.type === 'leaseReturn' ? { ...message, returnedAt: Number.MAX_VALUE } : message,
     ),
-    flavour: 'returningHolders',
+    flavour: 'returningLeaseholders',
   },
   'wait-without-lease': {
     text: 'F8: a former holder waits for its own entries instead of asking the leader',
@@ -177,6 +177,6 @@ export const READ_LEASE_DEFECTS = {
         if (until > 0) original.call(log.native, Number.MAX_VALUE, bound);
       }),
     ),
-    flavour: 'holders',
+    flavour: 'leaseholders',
   },
 } as const satisfies Readonly<Record<string, Defect>>;

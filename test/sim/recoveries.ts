@@ -1,12 +1,12 @@
 /** Schedules in which a shard loses its majority, and operators recover it (rule H11). */
 
 import { HoldfastError } from '../../src/base/errors.js';
-import { gapOf, planRecoveries } from '../../src/cluster/spread/recovery-plan.js';
-import type { PlannedRecovery, Survey } from '../../src/engine/spread-requests.js';
+import { gapOf, planRecoveries } from '../../src/cluster/partial/recovery-plan.js';
+import type { PlannedRecovery, Survey } from '../../src/engine/partial-requests.js';
 import type { Configuration, ShardRecovery } from '../../src/raft/configuration.js';
 import { rowOf } from '../../src/raft/configuration.js';
+import { generationOf } from '../../src/raft/partial/generation.js';
 import { majority } from '../../src/raft/quorum.js';
-import { generationOf } from '../../src/raft/spread/generation.js';
 import { check } from './checkers/violation.js';
 import type { Peer } from './peer.js';
 import type { Process } from './process.js';
@@ -77,7 +77,7 @@ export class Recoveries {
   }
 
   #row(shard: number): Peer[] {
-    const names = rowOf(this.#world.spread?.decided as Configuration, shard);
+    const names = rowOf(this.#world.partialMode?.decided as Configuration, shard);
     return this.#world.peers.filter(({ name }) => names.includes(name));
   }
 
@@ -244,7 +244,7 @@ export class Recoveries {
 
 /** Returns the generation of a shard that a process has reached. Its calls run in this one or in a later one. */
 export function generationIn({ worker }: Process, shard: number): number {
-  return generationOf(worker.host(shard)?.raft.status().term ?? 0);
+  return generationOf(worker.driver(shard)?.raft.status().term ?? 0);
 }
 
 /** Returns the key that callers use in a generation. */

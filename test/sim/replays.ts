@@ -94,9 +94,9 @@ const ACTS: Readonly<Record<HandOver, (world: World, leader: Peer) => Promise<vo
 async function gatherShards(world: World, leader: Peer): Promise<void> {
   await until(world, 'the start', () => {
     const shards = [...world.truths.keys()];
-    const areReady = world.peers.every((peer) => shards.every((shard) => peer.host(shard)?.ready));
+    const areReady = world.peers.every((peer) => shards.every((shard) => peer.driver(shard)?.ready));
     for (const shard of areReady ? shards : [])
-      world.leader(shard)?.run(shard, (host) => host.transfer(leader.id));
+      world.leader(shard)?.run(shard, (driver) => driver.transfer(leader.id));
     return areReady && ledBy(world, leader).length === shards.length;
   });
 }
@@ -108,7 +108,7 @@ function ledBy(world: World, peer: Peer): number[] {
 /** Whether `peer` exceeds `replayBytesMax` in all shards. The log of the checkers decides, not the flag that is tested. */
 function hasBacklog({ truths, swarm }: World, peer: Peer): boolean {
   const bytes = swarm.limits.replayBytesMax ?? 0;
-  return truths.every(({ logs }, shard) => (peer.host(shard)?.applied ?? 0) < logs.before(2 * bytes).index);
+  return truths.every(({ logs }, shard) => (peer.driver(shard)?.applied ?? 0) < logs.before(2 * bytes).index);
 }
 
 async function watchFor(world: World, ms: number): Promise<void> {

@@ -15,8 +15,8 @@ function votesAmong(...peers: Peer[]): (message: FullMessage) => boolean {
 async function usurpLate(stage: Stage, a: Peer, b: Peer, c: Peer): Promise<void> {
   stage.allow(among(b, c));
   await stage.wait(60);
-  const { now = 0, replicas = [] } = a.process ?? {};
-  await stage.wait(Math.max(0, (replicas[0]?.leaseUntil ?? 0) - now - 20));
+  const { now = 0, machines = [] } = a.process ?? {};
+  await stage.wait(Math.max(0, (machines[0]?.leaseUntil ?? 0) - now - 20));
   await stage.elect(b);
   await stage.wait(300);
 }
@@ -28,7 +28,7 @@ const SHORT_LOG = { snapshotLogBytes: 3_000 } as const;
 
 /** Writes until the leader has compacted its present entries. */
 async function outrunLog(stage: Stage, leader: Peer): Promise<void> {
-  const { raft } = leader.host(0) ?? {};
+  const { raft } = leader.driver(0) ?? {};
   const last = raft?.status().lastIndex ?? 0;
   for (let i = 0; i < 100 && (raft?.base.index ?? 0) <= last; i++) await stage.write(leader, 1, 1_000);
 }
@@ -74,10 +74,10 @@ export const SCENARIOS = {
     },
   },
   /** A sole voter gains a follower that reads, and restarts while that follower hears nothing. */
-  lateHolder: {
+  lateActive: {
     swarm: { peers: 1, readers: { thinkMs: 30, writeShare: 0.02 } },
     async play(stage, a) {
-      stage.world.join('holder');
+      stage.world.join('leaseholder');
       await stage.wait(1_000);
       stage.allow(among(a));
       await stage.restart(a);
@@ -90,16 +90,16 @@ export const SCENARIOS = {
       stage.allow(among(b, c));
       await stage.elect(b);
       await stage.wait(10);
-      b.run(0, (host) => host.transfer(c.id));
+      b.run(0, (driver) => driver.transfer(c.id));
       await stage.wait(300);
     },
   },
-  /** The holder `c` learns nothing of a hand-over. */
-  handOverPastHolder: {
+  /** The leaseholder `c` learns nothing of a hand-over. */
+  handOverPastLeaseholder: {
     swarm: { readers: { thinkMs: 30, writeShare: 0.02 } },
     async play(stage, a, b) {
       stage.allow(among(a, b));
-      a.run(0, (host) => host.transfer(b.id));
+      a.run(0, (driver) => driver.transfer(b.id));
       await stage.wait(300);
     },
   },
@@ -117,7 +117,7 @@ export const SCENARIOS = {
   replacedMajority: {
     swarm: { limits: { appendBytesMax: 64 } },
     async play(stage, a, b, c) {
-      const oldTerm = a.host(0)?.raft.term;
+      const oldTerm = a.driver(0)?.raft.term;
       const isNew = (message: FullMessage) =>
         message.type === 'append' && message.entries.some(({ term }) => term !== oldTerm);
       stage.allow(votesAmong(b, c));
@@ -158,12 +158,12 @@ export const SCENARIOS = {
   snapshotWithinLog: {
     swarm: SHORT_LOG,
     async play(stage, a, b, c) {
-      const { now = 0, replicas = [], clock } = a.process ?? {};
-      const payload = replicas[0]?.log?.native.emptyPayload(now, clock?.wall() ?? 0, true, false) as Buffer;
+      const { now = 0, machines = [], clock } = a.process ?? {};
+      const payload = machines[0]?.log?.native.emptyPayload(now, clock?.wall() ?? 0, true, false) as Buffer;
       stage.allow(among(b, c));
-      a.run(0, (host) => {
-        for (let i = 0; i < 100; i++) host.raft.propose(now, payload);
-        host.flush();
+      a.run(0, (driver) => {
+        for (let i = 0; i < 100; i++) driver.raft.propose(now, payload);
+        driver.flush();
       });
       await stage.elect(b);
       await outrunLog(stage, b);
@@ -179,7 +179,7 @@ export const SCENARIOS = {
       const release = b.process?.holdBack();
       stage.allow(({ type, from }) => type !== 'appendReply' || from !== b.id);
       // The leader keeps no entries for a follower that it probes. The first probe of a connection still carries them.
-      for (let i = 0; i < 20 && (a.host(0)?.raft.base.index ?? 0) < 2; i++) {
+      for (let i = 0; i < 20 && (a.driver(0)?.raft.base.index ?? 0) < 2; i++) {
         stage.world.network.started(b.id, 0.1);
         await stage.write(a, 1, 1_000);
         await stage.wait(100);
@@ -202,7 +202,7 @@ export const SCENARIOS = {
     },
   },
   /** `b` has promised nothing for a while, and is elected by the leader alone, while `c` holds a read lease. */
-  electionPastHolder: {
+  electionPastLeaseholder: {
     swarm: { readers: { thinkMs: 30, writeShare: 0 } },
     async play(stage, a, b, c) {
       stage.allow(among(a, c));
@@ -229,7 +229,7 @@ export const SCENARIOS = {
     async play(stage, a, b) {
       const release = b.process?.holdBack();
       await stage.wait(100);
-      a.run(0, (host) => host.transfer(b.id));
+      a.run(0, (driver) => driver.transfer(b.id));
       await stage.wait(200);
       release?.();
     },
@@ -237,9 +237,9 @@ export const SCENARIOS = {
   /** The previous leader hears nothing of the term that its hand-over begins. */
   deafPredecessor: {
     async play(stage, a, b) {
-      const oldTerm = a.host(0)?.raft.term;
+      const oldTerm = a.driver(0)?.raft.term;
       stage.allow(({ to, term }) => to !== a.id || term === oldTerm);
-      a.run(0, (host) => host.transfer(b.id));
+      a.run(0, (driver) => driver.transfer(b.id));
       await stage.wait(200);
     },
   },

@@ -29,7 +29,7 @@ export interface Report {
   /** Voters that lost their data and were replaced. */
   readonly replaced: number;
   /** Waiting processes that have continued as the member of their directory. */
-  readonly takeOvers: number;
+  readonly promotions: number;
   readonly handOvers: number;
   /** Copies of shards that were placed on another member. */
   readonly moves: number;
@@ -37,7 +37,7 @@ export interface Report {
   readonly recoveries: number;
   /** Roll calls that were won, in all shards. */
   readonly rollCalls: number;
-  /** Clusters that were founded with the data of an archive. */
+  /** Clusters that were bootstrapped with the data of an archive. */
   readonly restores: number;
   /** Messages that subscribers have received from shards that their process lacked. */
   readonly forwarded: number;
@@ -72,7 +72,7 @@ export function runSchedule(seed: number, options: WorldOptions = {}): Promise<R
     await settle(world, healthy);
     await finishMessages(world, healthy);
     await checkLists(world, healthy);
-    if (world.swarm.spread?.isFaultless || world.swarm.sharing?.isGentle) checkNoFailure(world);
+    if (world.swarm.partialMode?.isFaultless || world.swarm.sharing?.isGentle) checkNoFailure(world);
   });
 }
 
@@ -111,17 +111,19 @@ async function checkFaultless(world: World, running: readonly Peer[]): Promise<v
 
 /** When all members run, each move ends, the table fits them, and the sources free their data (rules H4 to H7). */
 export async function finishMoves(world: World, healthy: readonly Peer[]): Promise<void> {
-  const { spread, swarm, scheduler } = world;
-  if (spread === undefined || healthy.length < world.ids.length) return;
+  const { partialMode, swarm, scheduler } = world;
+  if (partialMode === undefined || healthy.length < world.ids.length) return;
   // A change that a leader has appended can still commit.
   const left = () =>
-    spread.unfinished ?? spread.surplus(healthy) ?? (world.isSettled ? undefined : 'a change does not end');
-  const patienceMs = (swarm.spread?.isFaultless ? 0 : 3 * TIMEOUT_MS) + swarm.shards * 3_000;
+    partialMode.unfinished ??
+    partialMode.surplus(healthy) ??
+    (world.isSettled ? undefined : 'a change does not end');
+  const patienceMs = (swarm.partialMode?.isFaultless ? 0 : 3 * TIMEOUT_MS) + swarm.shards * 3_000;
   await runUntil(world, scheduler.now + patienceMs, () => left() === undefined);
   check(left() === undefined, 'liveness', () => `${left()}`);
-  spread.checkTable();
+  partialMode.checkTable();
   const mayMove = swarm.weights.reshard + swarm.weights.exile > 0 || world.recoveries !== undefined;
-  check(mayMove || spread.moves === 0, 'no move after a restart', () => `${spread.moves} moves`);
+  check(mayMove || partialMode.moves === 0, 'no move after a restart', () => `${partialMode.moves} moves`);
 }
 
 /**
@@ -172,9 +174,9 @@ export async function reportOf(seed: number, world: World, schedule: () => Promi
     calls: world.clients.reduce((sum, client) => sum + client.finished, 0),
     leaseReads: world.leaseReads,
     replaced: world.replaced,
-    takeOvers: world.sharing?.takeOvers ?? 0,
+    promotions: world.sharing?.promotions ?? 0,
     handOvers: world.sharing?.handOvers ?? 0,
-    moves: world.spread?.moves ?? 0,
+    moves: world.partialMode?.moves ?? 0,
     recoveries: world.archive?.recoveries ?? world.recoveries?.count ?? 0,
     rollCalls: (world.archive ?? world.deployment?.lineage)?.rollCalls ?? 0,
     restores: world.archive?.restores ?? 0,
@@ -202,10 +204,10 @@ function heal(world: World, faults: Faults): Peer[] {
   if (world.swarm.rollbackWindowMs !== undefined) return peers;
   if (lost.length > 0 || !world.isSettled || world.voters < 3) return peers;
   if (
-    world.spread?.unfinished !== undefined ||
-    (world.swarm.spread?.copies ?? 3) < 3 ||
+    world.partialMode?.unfinished !== undefined ||
+    (world.swarm.partialMode?.copies ?? 3) < 3 ||
     world.swarm.sharing?.isGentle ||
-    world.swarm.spread?.isFaultless
+    world.swarm.partialMode?.isFaultless
   )
     return peers;
   // A peer in trouble would not learn that an added member gets its vote.
@@ -247,7 +249,7 @@ async function settle(world: World, healthy: readonly Peer[]): Promise<void> {
   const lagging = () =>
     healthy.find((peer) =>
       world.truths.some(
-        ({ logs }, shard) => world.holds(peer, shard) && peer.host(shard)?.applied !== logs.committed,
+        ({ logs }, shard) => world.holds(peer, shard) && peer.driver(shard)?.applied !== logs.committed,
       ),
     );
   // A read waits for the one before it, and then as long itself.
@@ -290,7 +292,7 @@ export async function checkLists(world: World, healthy: readonly Peer[]): Promis
     const [shard = '', key = ''] = name.split('/');
     const peer = reader ?? world.leader(Number(shard));
     // A short schedule can be settled before the connections are back. Until then, `failFast` rightly rejects the read.
-    const isConnected = () => peer?.host(Number(shard))?.role.isIsolated === false;
+    const isConnected = () => peer?.driver(Number(shard))?.hooks.isIsolated === false;
     await runUntil(world, world.scheduler.now + TIMEOUT_MS, isConnected);
     const read = () => readList(world, peer, Number(shard), key);
     let elements = await read();

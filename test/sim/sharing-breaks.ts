@@ -1,8 +1,8 @@
-/** Deliberate defects in the take-over of a directory (rules W1 to W7). */
+/** Deliberate defects in the promotion of a directory (rules W1 to W7). */
 
 import { Barriers } from '../../src/cluster/shard/barriers.js';
-import { ShardHost } from '../../src/cluster/shard/shard-host.js';
-import { TakeOver } from '../../src/cluster/sharing/take-over.js';
+import { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
+import { Promotion } from '../../src/cluster/sharing/promotion.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { Lease } from '../../src/raft/lease.js';
 import { Raft } from '../../src/raft/raft.js';
@@ -12,13 +12,17 @@ import { SCENARIOS } from './scenarios.js';
 const SINGLE = { peers: 1, sharing: { waiting: 2, noticeMs: 1, isGentle: false } } as const;
 
 export const SHARING_DEFECTS = {
-  'take-over-without-barrier': {
+  'promotion-without-barrier': {
     text: 'W3: the process that takes over reports no promise, as if its id were new',
     symptom: /lease exclusivity|read lease/,
     install: () =>
       replace(ShardWorker.prototype, 'begin', (original) => {
-        return function (this: ShardWorker, founded, kept) {
-          return original.call(this, kept === undefined ? founded : { ...founded, restarted: false }, kept);
+        return function (this: ShardWorker, bootstrapped, kept) {
+          return original.call(
+            this,
+            kept === undefined ? bootstrapped : { ...bootstrapped, restarted: false },
+            kept,
+          );
         };
       }),
     flavour: 'sharing',
@@ -34,7 +38,7 @@ export const SHARING_DEFECTS = {
         return wasAlone.has(lease) ? until + 1_000 : until;
       });
     },
-    scenario: SCENARIOS.lateHolder,
+    scenario: SCENARIOS.lateActive,
   },
   'settled-despite-grants': {
     text: 'E15: a leader records its term as settled while its read leases still run',
@@ -55,12 +59,12 @@ export const SHARING_DEFECTS = {
     flavour: 'sharing',
     swarm: SINGLE,
   },
-  'take-over-forgets-reads': {
+  'promotion-forgets-reads': {
     text: 'W4: the open read barriers end with the run as a replica',
     symptom: /liveness: .* reads/,
     install: () =>
-      replace(ShardHost.prototype, 'suspend', (original) => {
-        return function (this: ShardHost) {
+      replace(ShardDriver.prototype, 'suspend', (original) => {
+        return function (this: ShardDriver) {
           return { ...original.call(this), barriers: new Barriers(1) };
         };
       }),
@@ -68,26 +72,26 @@ export const SHARING_DEFECTS = {
     // The reads pile up while no process has the lock.
     swarm: { peers: 1, pendingMax: 8, faultsMs: 1_000, sharing: { ...SINGLE.sharing, noticeMs: 50 } },
   },
-  'take-over-forgets-vote': {
+  'promotion-forgets-vote': {
     text: 'W3: the member continues with the term of the replica, even if the disk has a higher one with a vote',
     symptom: /one vote per term|monotone term|higher term than the stored|follows term/,
-    install: () => replace(TakeOver.prototype, 'hardStateOf', () => (_, term) => ({ term, vote: 0 })),
+    install: () => replace(Promotion.prototype, 'hardStateOf', () => (_, term) => ({ term, vote: 0 })),
     flavour: 'sharing',
     swarm: { peers: 3 },
   },
-  'take-over-keeps-older-term': {
+  'promotion-keeps-older-term': {
     text: 'W5: the term on the disk is not raised to that of the replica',
     symptom: /higher term than the stored/,
-    install: () => replace(TakeOver.prototype, 'hardStateOf', () => (stored) => stored),
+    install: () => replace(Promotion.prototype, 'hardStateOf', () => (stored) => stored),
     flavour: 'sharing',
     swarm: { peers: 3 },
   },
-  'take-over-drops-later-entries': {
+  'promotion-drops-later-entries': {
     text: 'W5: the log continues after the last applied entry, although the disk has acknowledged later ones',
     symptom: /state machine safety|leader completeness|LOST_STATE/,
     install: () =>
-      replace(TakeOver.prototype, 'storeApplied', (original) => {
-        return async function (this: TakeOver, kept, storage) {
+      replace(Promotion.prototype, 'storeApplied', (original) => {
+        return async function (this: Promotion, kept, storage) {
           const { stored, state } = await original.call(this, kept, storage);
           const entries = stored.entries.filter(({ index }) => index <= kept.replicated.applied);
           return { stored: { ...stored, entries }, state };
@@ -96,10 +100,10 @@ export const SHARING_DEFECTS = {
     flavour: 'sharing',
     swarm: SINGLE,
   },
-  'take-over-stores-nothing': {
+  'promotion-stores-nothing': {
     text: 'W5: the applied entries that the disk lacks are not written',
     symptom: /W5: the log contains the last applied entry/,
-    install: () => replace(TakeOver.prototype, 'missingEntries', () => () => []),
+    install: () => replace(Promotion.prototype, 'missingEntries', () => () => []),
     flavour: 'sharing',
     swarm: { peers: 3 },
   },
@@ -107,13 +111,13 @@ export const SHARING_DEFECTS = {
     text: 'W7: the replica continues after the last entry of the member, although it has not applied all of them',
     symptom: /an entry cannot be applied/,
     install: () =>
-      replace(TakeOver.prototype, 'continueInMemory', (original) => {
-        return async function (this: TakeOver, kept, empty, machine) {
+      replace(Promotion.prototype, 'continueInMemory', (original) => {
+        return async function (this: Promotion, kept, empty, machine) {
           const { stored, state } = await original.call(this, kept, empty, machine);
-          const term = kept.replicated.term(stored.mark.index + 1);
-          const mark = term === undefined ? stored.mark : { index: stored.mark.index + 1, term };
-          await stored.log.setMark(mark);
-          return { stored: { ...stored, mark }, state };
+          const term = kept.replicated.term(stored.base.index + 1);
+          const base = term === undefined ? stored.base : { index: stored.base.index + 1, term };
+          await stored.log.setBase(base);
+          return { stored: { ...stored, base }, state };
         };
       }),
     flavour: 'sharing',

@@ -54,7 +54,7 @@ const HAND_OVER_EVERY_MS = 700;
 
 /** The kernel's locks of all directories, and the process manager that keeps some processes waiting for each. */
 export class Sharing {
-  takeOvers = 0;
+  promotions = 0;
   handOvers = 0;
   readonly #world: World;
   readonly #swarm: SharingSwarm;
@@ -121,7 +121,7 @@ export class Sharing {
   }
 
   #hasData(peer: Peer): boolean {
-    return this.#world.truths.every((_, shard) => peer.host(shard)?.ready);
+    return this.#world.truths.every((_, shard) => peer.driver(shard)?.ready);
   }
 
   /** W7: the process of `member` continues as a replica. Leadership is not transferred first, as if that had timed out. */
@@ -141,14 +141,14 @@ export class Sharing {
     switched.catch((error) => this.#world.failed(error));
   }
 
-  /** Does what `src/cluster/app/peer.ts` and `src/cluster/worker/worker.ts` do around the real take-over of the shards. */
+  /** Does what `src/cluster/app/peer.ts` and `src/cluster/worker/worker.ts` do around the real promotion of the shards. */
   #tryLock(replica: Peer, member: Peer): void {
     const { network, isCalm } = this.#world;
     const { process } = replica;
     const hasData = this.#hasData(replica);
     if (isCalm || process === undefined || !hasData || member.isAlive || this.isLocked(member)) return;
     this.#world.trace(() => `${replica.id} takes over from ${member.id}`);
-    this.takeOvers++;
+    this.promotions++;
     this.#switching.set(member, process);
     process.worker.endReadLeases();
     // Both ends notice at once that the connections are closed. They do not return, because the replica is gone.

@@ -36,16 +36,17 @@ describe('simulated clusters', UNTIMED, () => {
   it('let a deposed leader apply its commits while its read leases run', async () => {
     const { world, leader } = await started({ readers: { thinkMs: 30, writeShare: 0.5 } });
     const process = leader.process ?? expect.fail('no process');
-    const { raft } = leader.host(0) ?? expect.fail('no shard');
+    const { raft } = leader.driver(0) ?? expect.fail('no shard');
     const release = process.holdBack();
     await world.run(2_000, () => raft.status().commit > raft.status().applied);
     const { term, commit, applied } = raft.status();
     expect(applied).toBeLessThan(commit);
-    const holder = world.peers.find((peer) => peer.process?.hasReadLease(0)) ?? expect.fail('no read lease');
+    const leaseholder =
+      world.peers.find((peer) => peer.process?.hasReadLease(0)) ?? expect.fail('no read lease');
     // The leader learns of a later term before it applies the entry. That is no commit of the later term.
     process.worker.message(0, {
       type: 'voteReply',
-      from: holder.id,
+      from: leaseholder.id,
       to: leader.id,
       term: term + 1,
       granted: false,
@@ -54,7 +55,7 @@ describe('simulated clusters', UNTIMED, () => {
     release();
     await world.run(2_000, () => raft.status().applied >= commit);
     expect(raft.status()).toMatchObject({ term: term + 1, applied: commit });
-    expect(holder.process?.hasReadLease(0)).toBe(true);
+    expect(leaseholder.process?.hasReadLease(0)).toBe(true);
   });
 
   it('replace a member after its silent connection has closed', async () => {
@@ -63,7 +64,7 @@ describe('simulated clusters', UNTIMED, () => {
     follower.end('kill');
     world.network.ended(follower.id);
     const successor = world.join(follower.name);
-    await until(() => successor.host(0)?.ready);
+    await until(() => successor.driver(0)?.ready);
     expect(world.network.isUp(leader.id, follower.id)).toBe(true);
     world.network.calm(1e9);
     await until(() => successor.votes(0) && world.isSettled);
@@ -78,7 +79,7 @@ describe('simulated clusters', UNTIMED, () => {
       world.network.cut(id, follower.id);
       world.network.cut(follower.id, id);
     }
-    await until(() => follower.host(0)?.role.isIsolated);
+    await until(() => follower.driver(0)?.hooks.isIsolated);
     world.network.heal();
     await checkLists(world, [follower]);
   });
@@ -119,7 +120,7 @@ describe('simulated clusters', UNTIMED, () => {
     );
   });
 
-  it.each(['holders', 'returningHolders', 'bypassedHolders'] as const)(
+  it.each(['leaseholders', 'returningLeaseholders', 'bypassedLeaseholders'] as const)(
     'serve no stale read under a read lease: %s',
     async (flavour) => {
       const reports = [await runSchedule(1, { flavour })];
@@ -138,27 +139,27 @@ describe('simulated clusters', UNTIMED, () => {
     variants(
       [
         ['moves', 6_000],
-        ['guests', 4_000],
+        ['nonHosts', 4_000],
       ],
       [
         ['calmMoves', 2_000],
         ['fullMoves', 1_500],
         ['stalledMoves', 3_000],
         ['exiles', 8_000],
-        ['spreadLifeCycles', 1_500],
+        ['partialModeLifeCycles', 1_500],
         ['deployedMoves', 1_500],
       ],
     ),
-  )('lose nothing with spread data: %s', async (flavour, faultsMsMax) => {
+  )('lose nothing with partial replication: %s', async (flavour, faultsMsMax) => {
     // A schedule can end without a move, for example if all of its requests are refused.
     let moves = 0;
-    for (let seed = flavour === 'guests' ? 1 : 2; seed < 10; seed++) {
+    for (let seed = flavour === 'nonHosts' ? 1 : 2; seed < 10; seed++) {
       const report = await runSchedule(seed, { flavour, faultsMsMax });
       expect(report.failure).toBeUndefined();
       moves += report.moves;
-      if (moves > 0 || flavour === 'guests') break;
+      if (moves > 0 || flavour === 'nonHosts') break;
     }
-    expect(moves > 0).toBe(flavour !== 'guests');
+    expect(moves > 0).toBe(flavour !== 'nonHosts');
   });
 
   it.each(HAND_OVERS)('pass no shard to a follower that replays it: %s (G9)', async (replayDuring) => {
@@ -168,15 +169,15 @@ describe('simulated clusters', UNTIMED, () => {
   });
 
   it('lose nothing when waiting processes take over their directories (W3 to W5)', async () => {
-    let takeOvers = 0;
+    let promotions = 0;
     let handOvers = 0;
     for (let seed = 1; seed <= repetitions(2, 30); seed++) {
       const report = await runSchedule(seed, { flavour: 'sharing', faultsMsMax: repetitions(1_500, 3_000) });
       expect(report.failure).toBeUndefined();
-      takeOvers += report.takeOvers;
+      promotions += report.promotions;
       handOvers += report.handOvers;
     }
-    expect(takeOvers).toBeGreaterThan(0);
+    expect(promotions).toBeGreaterThan(0);
     expect(handOvers).toBeGreaterThan(0);
   });
 
@@ -197,7 +198,7 @@ describe('simulated clusters', UNTIMED, () => {
     await until(() => status()?.joint !== undefined);
     await until(() => leader.members(0)?.committed);
     const commit = status()?.commit ?? 0;
-    await until(() => (other.host(0)?.applied ?? 0) >= commit);
+    await until(() => (other.driver(0)?.applied ?? 0) >= commit);
     expect(status()).toMatchObject({ role: 'leader', term, voters });
     expect(status()?.joint).toBeUndefined();
   });

@@ -1,4 +1,4 @@
-/** Prints what spread data costs and gains for clusters that are too large for one test machine. */
+/** Prints what partial replication costs and gains for clusters that are too large for one test machine. */
 import { TIMERS } from '../../src/raft/limits.js';
 import { check } from './checkers/violation.js';
 import { finishMoves } from './schedule.js';
@@ -19,7 +19,7 @@ const percent = (share: number) => `${Math.round(100 * share)} %`;
 
 /** Returns the number of entries that each process has applied. */
 function appliedBy({ peers, truths }: World): number[] {
-  return peers.map((peer) => truths.reduce((sum, _, shard) => sum + (peer.host(shard)?.applied ?? 0), 0));
+  return peers.map((peer) => truths.reduce((sum, _, shard) => sum + (peer.driver(shard)?.applied ?? 0), 0));
 }
 
 /** Runs a cluster under an even load, and then adds a member. Returns its row of the table. */
@@ -31,7 +31,7 @@ async function measure(world: World): Promise<(string | number)[]> {
   const [appliedBefore, entriesBefore] = [appliedBy(world), entries()];
   await world.run(500 + MEASURED_MS);
   const applied = Math.max(...appliedBy(world).map((count, at) => count - (appliedBefore[at] ?? 0)));
-  const held = world.peers.map((peer) => world.truths.filter((_, shard) => peer.host(shard)?.ready).length);
+  const held = world.peers.map((peer) => world.truths.filter((_, shard) => peer.driver(shard)?.ready).length);
   const shares = [percent(Math.max(...held) / shards), percent(applied / (entries() - entriesBefore))];
   const { name } = world.join(`p${peers + 1}`);
   world.leader(0)?.process?.worker.change({ action: 'add', name });
@@ -40,7 +40,7 @@ async function measure(world: World): Promise<(string | number)[]> {
   await finishMoves(world, world.peers);
   const { failure } = world.clients.find((client) => client.failure !== undefined) ?? {};
   check(failure === undefined, 'no failed call', () => `${failure?.message}`);
-  return [peers, shards, ...shares, world.spread?.moves ?? 0];
+  return [peers, shards, ...shares, world.partialMode?.moves ?? 0];
 }
 
 console.log(
@@ -48,11 +48,11 @@ console.log(
 );
 console.log('|---|---|---|---|---|');
 for (const [peers, shards] of SIZES) {
-  const spread = { copies: COPIES, zones: 0, membersMax: peers + 1, isFaultless: true };
+  const partialMode = { copies: COPIES, zones: 0, membersMax: peers + 1, isFaultless: true };
   const load = { clients: 1, keys: 1, thinkMs: peers / 3, pendingMax: 50, snapshotLogBytes: 1e9 };
   const world = new World(1, {
     flavour: 'calmMoves',
-    swarm: { peers, shards, spread, timers: TIMERS, ...load },
+    swarm: { peers, shards, partialMode, timers: TIMERS, ...load },
   });
   try {
     console.log(`| ${(await measure(world)).join(' | ')} |`);

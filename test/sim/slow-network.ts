@@ -92,7 +92,7 @@ class Operations {
   async keepLeaders(): Promise<void> {
     const world = this.#world;
     const terms = () =>
-      this.#shards.map((shard) => world.leader(shard)?.host(shard)?.raft.status().term).join();
+      this.#shards.map((shard) => world.leader(shard)?.driver(shard)?.raft.status().term).join();
     const before = terms();
     await world.run(world.scheduler.now + DELAY.halfLifeMs);
     check(terms() === before, 'needless elections', () => `the terms rose from ${before} to ${terms()}`);
@@ -105,7 +105,7 @@ class Operations {
   async transfer(): Promise<void> {
     const world = this.#world;
     const target = this.#follower();
-    world.leader(0)?.run(0, (host) => host.transfer(target.id));
+    world.leader(0)?.run(0, (driver) => driver.transfer(target.id));
     await this.#until('a transfer', () => world.leader(0) === target);
     await this.#serve('a transfer');
   }
@@ -114,7 +114,7 @@ class Operations {
   async restartWithSnapshot(): Promise<void> {
     const world = this.#world;
     const peer = this.#follower();
-    const lastIndex = peer.host(0)?.raft.status().lastIndex ?? 0;
+    const lastIndex = peer.driver(0)?.raft.status().lastIndex ?? 0;
     this.#kill(peer);
     const value = 'x'.repeat(SNAPSHOT_LOG_BYTES);
     await this.#until('a compaction', () => {
@@ -158,7 +158,7 @@ class Operations {
     const world = this.#world;
     world.network.latencyMs = 0;
     world.isCalm = true;
-    const hosts = this.running.flatMap((peer) => this.#shards.flatMap((shard) => peer.host(shard) ?? []));
+    const hosts = this.running.flatMap((peer) => this.#shards.flatMap((shard) => peer.driver(shard) ?? []));
     const haveShrunk = () => hosts.every(({ raft }) => raft.electionTimeoutMs === TIMERS.electionTimeoutMs);
     const halvings = Math.log2(DELAY.growthMax) + 1;
     await this.#until('the return to short timeouts', haveShrunk, halvings * DELAY.halfLifeMs);
@@ -168,7 +168,8 @@ class Operations {
   async #serve(after: string): Promise<void> {
     const world = this.#world;
     const isServed = (peer: Peer, shard: number) =>
-      peer.host(shard)?.ready === true && peer.host(shard)?.raft.status().leader === world.leader(shard)?.id;
+      peer.driver(shard)?.ready === true &&
+      peer.driver(shard)?.raft.status().leader === world.leader(shard)?.id;
     const areReady = () => this.running.every((peer) => this.#shards.every((shard) => isServed(peer, shard)));
     await this.#until(`the wait for ready peers after ${after}`, areReady);
     const clients = this.running.flatMap(({ process }) => process?.clients ?? []);
@@ -223,7 +224,7 @@ class Operations {
 
 /** The start, the commit index and the end of a peer's log in shard 0. */
 function logOf(peer: Peer | undefined): { base: number; commit: number; last: number } {
-  const raft = peer?.host(0)?.raft;
+  const raft = peer?.driver(0)?.raft;
   const { commit = 0, lastIndex = 0 } = raft?.status() ?? {};
   return { base: raft?.base.index ?? 0, commit, last: lastIndex };
 }

@@ -75,8 +75,8 @@ export class Stage {
   async elect(peer: Peer): Promise<void> {
     const leads = () => this.world.leader(0) === peer;
     for (let round = 0; round < 4 && !leads(); round++) {
-      peer.run(0, (host) => host.stepDown());
-      peer.run(0, (host) => host.campaign());
+      peer.run(0, (driver) => driver.stepDown());
+      peer.run(0, (driver) => driver.campaign());
       await this.wait(20, leads);
     }
   }

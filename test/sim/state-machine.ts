@@ -1,19 +1,19 @@
+import { PartialModeMachine } from '../../src/cluster/partial/worker/partial-machine.js';
 import type { ReplicatedLog } from '../../src/cluster/shard/replicated-log.js';
 import type { MachineState } from '../../src/cluster/shard/state-machine.js';
-import { SpreadMachine } from '../../src/cluster/spread/worker/spread-machine.js';
 import { native } from '../../src/native/addon.js';
-import type { ShardMemory } from '../../src/native/addon-spread.js';
+import type { ShardMemory } from '../../src/native/addon-partial.js';
 import { Field } from '../../src/raft/native-log.js';
-import type { Entry, LogIndex, SnapshotMark } from '../../src/raft/types.js';
+import type { Entry, EntryId, LogIndex } from '../../src/raft/types.js';
 
 /** What a {@link VirtualStateMachine} reports, and how long entries take. */
 export interface MachineOptions {
   /** Called after each entry. */
-  readonly onApplied: (entry: Entry, replica: VirtualStateMachine) => void;
+  readonly onApplied: (entry: Entry, machine: VirtualStateMachine) => void;
   /** Called when the keys of a snapshot are in the keyspace. */
-  readonly onRestored: (mark: SnapshotMark, replica: VirtualStateMachine) => void;
+  readonly onRestored: (entryId: EntryId, machine: VirtualStateMachine) => void;
   /** Called when the process frees the keys of the shard. */
-  readonly onDropped: (replica: VirtualStateMachine) => void;
+  readonly onDropped: (machine: VirtualStateMachine) => void;
   /** Returns the size and the limit of the shard. */
   readonly memory: () => ShardMemory | null;
   /** Called when the lease of a leader is published. `begins`: there was none before. */
@@ -40,7 +40,7 @@ function withNativeVersion(payload: Uint8Array): Uint8Array {
 }
 
 /** The native state machine, in virtual time. */
-export class VirtualStateMachine extends SpreadMachine {
+export class VirtualStateMachine extends PartialModeMachine {
   protected override readonly readWaitMs = WAIT_MS;
   readonly #options: MachineOptions;
   /** Until when the lease serves reads, on the lease clock. */
@@ -67,7 +67,7 @@ export class VirtualStateMachine extends SpreadMachine {
     const log = this.log as ReplicatedLog;
     const entry = log.entry(log.applied + 1);
     const payload = entry.kind === 'configuration' ? null : withNativeVersion(entry.data);
-    const outcomes = native.replicaApply(this.id, entry.index, payload, log.get(Field.executing), WAIT_MS);
+    const outcomes = native.machineApply(this.id, entry.index, payload, log.get(Field.executing), WAIT_MS);
     log.native.finishEntry(now, outcomes || undefined);
     this.#options.onApplied(entry, this);
     // A real memory limit would evict the lists, and its choice of keys does not follow from the seed.
@@ -84,9 +84,9 @@ export class VirtualStateMachine extends SpreadMachine {
     });
   }
 
-  override restore(mark: SnapshotMark, state: MachineState): void {
-    super.restore(mark, state);
-    this.#options.onRestored(mark, this);
+  override restore(entryId: EntryId, state: MachineState): void {
+    super.restore(entryId, state);
+    this.#options.onRestored(entryId, this);
   }
 
   override drop(): void {

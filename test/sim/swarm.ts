@@ -4,13 +4,13 @@ import type { Limits, Timers } from '../../src/raft/types.js';
 import { type ArchiveSwarm, archive } from './archive/swarm.js';
 import type { Storage } from './life-cycles.js';
 import { LIST_FLAVOURS, type ListSwarm } from './lists/swarm.js';
+import type { PartialModeSwarm } from './partial.js';
+import { partialModeFlavours } from './partial-swarm.js';
 import type { Random } from './random.js';
 import type { Readers } from './reader.js';
 import { type HandOver, replays } from './replays.js';
 import { type SharingSwarm, sharing } from './sharing.js';
 import { slowNetwork } from './slow-network.js';
-import type { SpreadSwarm } from './spread.js';
-import { spreadFlavours } from './spread-swarm.js';
 import type { Scenario } from './stage.js';
 
 /** What one schedule is like. Drawn per seed, so that each kind of trouble meets each other kind undiluted. */
@@ -73,8 +73,8 @@ export interface Swarm {
   readonly storage?: Storage;
   /** If it is set, further processes wait for the lock of each directory. See `sharing.ts`. */
   readonly sharing?: SharingSwarm;
-  /** If it is set, each shard is on only some members. See `spread.ts`. */
-  readonly spread?: SpreadSwarm | undefined;
+  /** If it is set, each shard is on only some members. See `partial.ts`. */
+  readonly partialMode?: PartialModeSwarm | undefined;
   /** If it is set, a platform starts processes that find each other by a list of peers. See `lists/`. */
   readonly lists?: ListSwarm;
   /** If it is set, those processes have the option `backup`. See `archive/`. */
@@ -137,17 +137,18 @@ export function addHostFaults(swarm: Swarm, random: Random): Swarm {
 /** Faults that only concern read leases, see {@link withReaders}. */
 const READER_FAULTS = ['bypass', 'transferPast', 'returnLease'] as const;
 
-/** Faults that only concern spread data. */
-const SPREAD_FAULTS = ['reshard', 'borrow', 'exile'] as const;
+/** Faults that only concern partial replication. */
+const PARTIAL_MODE_FAULTS = ['reshard', 'borrow', 'exile'] as const;
 
 /** Lets the followers of most schedules hold read leases. */
 export function withReaders(swarm: Swarm, random: Random): Swarm {
-  // Checking them takes most of the time in the long schedules with spread data.
-  if (swarm.readers !== undefined || random.chance(swarm.spread === undefined ? 0.25 : 0.75)) return swarm;
+  // Checking them takes most of the time in the long schedules with partial replication.
+  if (swarm.readers !== undefined || random.chance(swarm.partialMode === undefined ? 0.25 : 0.75))
+    return swarm;
   const weights = { ...swarm.weights };
   for (const kind of READER_FAULTS) weights[kind] = random.chance(0.5) ? random.between(0, 0.5) : 0;
   // These two cut peers off, and the checks of a faultless schedule rely on working connections.
-  if (swarm.spread?.isFaultless) Object.assign(weights, { bypass: 0, transferPast: 0 });
+  if (swarm.partialMode?.isFaultless) Object.assign(weights, { bypass: 0, transferPast: 0 });
   const readers = { thinkMs: random.pick([10, 30, 100]), writeShare: random.pick([0.05, 0.5]) };
   return { ...swarm, weights, readers };
 }
@@ -155,7 +156,9 @@ export function withReaders(swarm: Swarm, random: Random): Swarm {
 function weights(random: Random): Record<FaultKind, number> {
   const drawn = {} as Record<FaultKind, number>;
   for (const kind of FAULTS) {
-    const isAddedLater = [...HOST_FAULTS, ...READER_FAULTS, ...SPREAD_FAULTS].some((fault) => fault === kind);
+    const isAddedLater = [...HOST_FAULTS, ...READER_FAULTS, ...PARTIAL_MODE_FAULTS].some(
+      (fault) => fault === kind,
+    );
     drawn[kind] = !isAddedLater && random.chance(0.6) ? random.next() : 0;
   }
   drawn.endAll *= 0.15;
@@ -408,7 +411,7 @@ const busyUsurpers = (random: Random): Partial<Swarm> => ({
   buggify: 0,
 });
 
-const holders = (random: Random) => ({
+const leaseholders = (random: Random) => ({
   ...brisk(random),
   timers: TIMERS,
   limits: {},
@@ -425,10 +428,10 @@ const holders = (random: Random) => ({
 });
 
 /** Followers with read leases. */
-const HOLDER_FLAVOURS = {
-  /** Holders lose their connections, lag, and return their leases, while entries are applied slowly. */
-  holders: (random: Random): Partial<Swarm> => {
-    const swarm = holders(random);
+const LEASEHOLDER_FLAVOURS = {
+  /** Leaseholders lose their connections, lag, and return their leases, while entries are applied slowly. */
+  leaseholders: (random: Random): Partial<Swarm> => {
+    const swarm = leaseholders(random);
     const network = {
       ...swarm.network,
       delayMs: random.pick([1, 3, 8]),
@@ -444,15 +447,15 @@ const HOLDER_FLAVOURS = {
       weights: only({ oneWay: 1, cutPair: 1, pause: 1, slowDisk: 0.2, returnLease: 4, kill: 0.2, heal: 3 }),
     };
   },
-  /** Holders return their leases all the time, while returns, grants and entries overtake each other or are lost. */
-  returningHolders: (random: Random): Partial<Swarm> => {
-    const swarm = holders(random);
+  /** Leaseholders return their leases all the time, while returns, grants and entries overtake each other or are lost. */
+  returningLeaseholders: (random: Random): Partial<Swarm> => {
+    const swarm = leaseholders(random);
     const network = { ...swarm.network, delayMs: 8, reorder: true, loss: 0.03, duplication: 0.3 };
     return { ...swarm, network, peers: 3, faultEveryMs: 20, buggify: 0, weights: only({ returnLease: 1 }) };
   },
-  /** The leader changes while holders hear nothing of it. Few writes keep the logs of the candidates up to date. */
-  bypassedHolders: (random: Random): Partial<Swarm> => ({
-    ...holders(random),
+  /** The leader changes while leaseholders hear nothing of it. Few writes keep the logs of the candidates up to date. */
+  bypassedLeaseholders: (random: Random): Partial<Swarm> => ({
+    ...leaseholders(random),
     faultEveryMs: 400,
     thinkMs: 2_000,
     readers: { thinkMs: 30, writeShare: 0.02 },
@@ -463,9 +466,9 @@ const HOLDER_FLAVOURS = {
 const ALL_FLAVOURS = {
   ...FLAVOURS,
   ...MEMBER_FLAVOURS,
-  ...HOLDER_FLAVOURS,
+  ...LEASEHOLDER_FLAVOURS,
   ...LIST_FLAVOURS,
-  ...spreadFlavours({
+  ...partialModeFlavours({
     brisk,
     only,
     lifeCycles: MEMBER_FLAVOURS.lifeCycles,

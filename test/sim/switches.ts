@@ -6,7 +6,7 @@ import { makers } from '../../src/native/reply-makers.js';
 import { buildWithCargo } from '../support/cargo.js';
 
 /** In the order of `Break` in `native/src/log/breaks.rs`. */
-const SWITCHES = ['commitOldTerm', 'truncateWithoutCompare', 'outcomeAfterGap', 'markKeepsConflict'] as const;
+const SWITCHES = ['commitOldTerm', 'truncateWithoutCompare', 'outcomeAfterGap', 'baseKeepsConflict'] as const;
 
 type BreakableAddon = typeof native & { logsBreak(rule: number | undefined): void };
 
@@ -14,7 +14,7 @@ let addon: BreakableAddon | undefined;
 
 function load(): BreakableAddon {
   const module = { exports: {} as BreakableAddon };
-  process.dlopen(module, buildWithCargo('build:breaks'));
+  process.dlopen(module, buildWithCargo('breaks'));
   module.exports.register(HoldfastError, makers, isMainThread);
   return module.exports;
 }

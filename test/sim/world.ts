@@ -4,17 +4,17 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { crc32 } from 'node:zlib';
 import { newestTime } from '../../src/cluster/entry-payload.js';
-import type { Failure, HostEvent } from '../../src/cluster/protocol.js';
-import { firstPlacement } from '../../src/cluster/spread/placement-table.js';
-import type { FoundingRecord } from '../../src/disk/identity.js';
+import { firstPlacement } from '../../src/cluster/partial/placement-table.js';
+import type { Failure, WorkerEvent } from '../../src/cluster/protocol.js';
+import type { BootstrapRecord } from '../../src/disk/identity.js';
 import { native } from '../../src/native/addon.js';
 import { FrameKind, frameHeaderBytes, shardOfFrame } from '../../src/net/codec/frame.js';
 import { decodeMessage } from '../../src/net/codec/message-codec.js';
 import type { PeerConnection } from '../../src/net/peer-link.js';
 import { type Configuration, electorateOf, quorumOf, votersOf } from '../../src/raft/configuration.js';
+import { generationOf } from '../../src/raft/partial/generation.js';
 import type { Raft } from '../../src/raft/raft.js';
 import { Rules } from '../../src/raft/rules.js';
-import { generationOf } from '../../src/raft/spread/generation.js';
 import type { Entry, MemberId, Message } from '../../src/raft/types.js';
 import { ENTRY_BYTES, unpackMessage } from '../support/log-messages.js';
 import { ArchiveWatch } from './archive/watch.js';
@@ -30,6 +30,7 @@ import { Deployment } from './lists/deployment.js';
 import { Neighbour } from './lists/neighbour.js';
 import { listFlavourOf } from './lists/swarm.js';
 import { Network } from './network.js';
+import { PartialMode } from './partial.js';
 import { NEIGHBOUR_IDS, Peer } from './peer.js';
 import type { Process } from './process.js';
 import { Random } from './random.js';
@@ -38,7 +39,6 @@ import { Recoveries } from './recoveries.js';
 import { Releases } from './releases.js';
 import { Scheduler } from './scheduler.js';
 import { Sharing } from './sharing.js';
-import { Spread } from './spread.js';
 import { swarmOf } from './stage.js';
 import type { VirtualStateMachine } from './state-machine.js';
 import { addHostFaults, drawSwarm, type Flavour, type Swarm, withReaders } from './swarm.js';
@@ -74,8 +74,8 @@ export class World {
   readonly scheduler = new Scheduler();
   readonly truths: readonly ShardTruth[];
   readonly lists = new Map<string, ListHistory>();
-  readonly founding: FoundingRecord;
-  readonly spread: Spread | undefined;
+  readonly bootstrap: BootstrapRecord;
+  readonly partialMode: PartialMode | undefined;
   readonly recoveries: Recoveries | undefined;
   readonly messages: Messages | undefined;
   readonly deployment: Deployment | undefined;
@@ -118,7 +118,7 @@ export class World {
     const drawn = drawSwarm(this.random, isPlain ? (flavour ?? defect?.flavour) : listFlavourOf(seed));
     const varied = isPlain || drawn.lists !== undefined ? drawn : addHostFaults(drawn, new Random(~seed));
     const mayAddReaders =
-      broken === undefined && swarm === undefined && !drawn.spread?.losesMajority && !drawn.lists;
+      broken === undefined && swarm === undefined && !drawn.partialMode?.losesMajority && !drawn.lists;
     const whole = {
       failFast: !isPlain && seed % 4 === 0,
       ...(mayAddReaders ? withReaders(varied, new Random(seed ^ 0x5bd1e995)) : varied),
@@ -131,10 +131,10 @@ export class World {
     this.#restore = installed?.install?.();
     this.#trace = trace;
     this.dir = mkdtempSync(join(FILES, 'holdfast-sim-'));
-    this.founding = this.#found();
-    this.spread = this.swarm.spread && new Spread(this, this.swarm.spread);
-    this.recoveries = this.swarm.spread?.losesMajority ? new Recoveries(this) : undefined;
-    this.messages = this.swarm.spread?.hasEvents ? new Messages(this) : undefined;
+    this.bootstrap = this.#bootstrapCluster();
+    this.partialMode = this.swarm.partialMode && new PartialMode(this, this.swarm.partialMode);
+    this.recoveries = this.swarm.partialMode?.losesMajority ? new Recoveries(this) : undefined;
+    this.messages = this.swarm.partialMode?.hasEvents ? new Messages(this) : undefined;
     this.deployment = this.swarm.lists && new Deployment(this, this.swarm.lists);
     const second = this.swarm.lists?.neighbour;
     this.neighbour = second && this.deployment && new Neighbour(this, second, this.deployment);
@@ -145,9 +145,9 @@ export class World {
       logs: new Logs(),
       state: new NewestState(),
     }));
-    const founding = this.founding.members;
+    const bootstrap = this.bootstrap.members;
     const { neighbours } = this;
-    const idsOf = () => (this.peers.length === 0 ? founding.map(({ id }) => id) : this.ids);
+    const idsOf = () => (this.peers.length === 0 ? bootstrap.map(({ id }) => id) : this.ids);
     this.network = new Network(this.scheduler, this.random, this.swarm.network, {
       get ids() {
         return [...idsOf(), ...neighbours.map(({ id }) => id)];
@@ -157,17 +157,17 @@ export class World {
       down: (id, other) => this.peer(id).process?.enter('io', () => this.peer(id).process?.down(other)),
       up: (id, other) => this.peer(id).process?.enter('io', () => this.peer(id).process?.worker.up(other)),
     });
-    for (const { id, name } of founding) this.peers.push(new Peer(this, id, name));
+    for (const { id, name } of bootstrap) this.peers.push(new Peer(this, id, name));
   }
 
-  #found(): FoundingRecord {
+  #bootstrapCluster(): BootstrapRecord {
     const id = () => this.random.hex32();
     const clusterId = id();
     const members = Array.from({ length: this.swarm.peers }, (_, at) => {
       const name = `p${at + 1}`;
       return { id: at + 1, name, address: `${name}:1`, ...this.zoneOf(name) };
     });
-    const { spread, shards } = this.swarm;
+    const { partialMode, shards } = this.swarm;
     return {
       clusterId,
       logId: clusterId,
@@ -176,16 +176,16 @@ export class World {
       version: 1,
       members,
       shards,
-      ...(spread && {
-        copies: spread.copies,
-        placement: spread.scripted?.table ?? firstPlacement(members, shards, spread.copies),
+      ...(partialMode && {
+        copies: partialMode.copies,
+        placement: partialMode.scripted?.table ?? firstPlacement(members, shards, partialMode.copies),
       }),
       timers: this.swarm.timers,
     };
   }
 
   zoneOf(name: string): { zone?: string } {
-    const { zones = 0, hasNewZone } = this.swarm.spread ?? {};
+    const { zones = 0, hasNewZone } = this.swarm.partialMode ?? {};
     const number = Number(name.slice(1));
     if (hasNewZone) return { zone: number > this.swarm.peers ? 'new' : 'old' };
     return zones === 0 ? {} : { zone: `z${number % zones}` };
@@ -193,7 +193,7 @@ export class World {
 
   /** Whether a peer has to follow the log of a shard. */
   holds(peer: Peer, shard: number): boolean {
-    return this.spread?.holds(peer, shard) ?? true;
+    return this.partialMode?.holds(peer, shard) ?? true;
   }
 
   get ids(): readonly MemberId[] {
@@ -208,8 +208,8 @@ export class World {
 
   /** The leader of the highest term. */
   leader(shard: number): Peer | undefined {
-    const leaders = this.peers.filter((peer) => peer.host(shard)?.leads);
-    const termOf = (peer: Peer) => peer.host(shard)?.raft.status().term ?? 0;
+    const leaders = this.peers.filter((peer) => peer.driver(shard)?.leads);
+    const termOf = (peer: Peer) => peer.driver(shard)?.raft.status().term ?? 0;
     return leaders.sort((a, b) => termOf(b) - termOf(a))[0];
   }
 
@@ -219,7 +219,7 @@ export class World {
     peer.start();
     const { process } = peer;
     if (process === undefined) return;
-    this.spread?.report(peer, process);
+    this.partialMode?.report(peer, process);
     this.recoveries?.watch(peer, process);
     this.startCallers(peer, process);
   }
@@ -258,7 +258,7 @@ export class World {
     shard: number,
     peers: readonly Peer[] = this.peers,
   ): readonly { configuration: Configuration; committed: boolean }[] {
-    return peers.flatMap((peer) => peer.host(shard)?.raft.members ?? []);
+    return peers.flatMap((peer) => peer.driver(shard)?.raft.members ?? []);
   }
 
   /** Whether all peers know the same members, no change is in progress, and each voter still has its data. */
@@ -279,7 +279,7 @@ export class World {
       const isEqual = ({ configuration }: (typeof known)[number]) =>
         isDeepStrictEqual(configuration, known[0]?.configuration);
       return (
-        (known.length > 0 || (this.spread !== undefined && shard > 0)) &&
+        (known.length > 0 || (this.partialMode !== undefined && shard > 0)) &&
         known.every((one) => isDone(one) && isEqual(one))
       );
     });
@@ -349,7 +349,7 @@ export class World {
       });
     };
     // Sessions cope with any loss (X2, X3). The transfer of a snapshot relies on its connection.
-    if (kind === FrameKind.propose || kind === FrameKind.guestPropose)
+    if (kind === FrameKind.propose || kind === FrameKind.nonHostPropose)
       this.network.send(from, to, connection, body.length, deliver);
     else this.network.sendReliably(from, to, connection, body.length, deliver);
   }
@@ -401,7 +401,7 @@ export class World {
     this.violation ??= new Violation('no fault', `${peer.id}: ${code}: ${message}`);
   }
 
-  event(peer: Peer, event: HostEvent): void {
+  event(peer: Peer, event: WorkerEvent): void {
     if (peer.isNeighbour) return;
     this.archive?.event(peer, event);
     if (event.event !== 'role' || this.archive !== undefined) return;
@@ -421,9 +421,9 @@ export class World {
     const { index, term, data } = entry;
     const truth = this.truths[shard];
     if (truth === undefined || this.archive !== undefined) return;
-    const digest = native.replicaDigestSlice(replica.id, index);
+    const digest = native.machineDigestSlice(replica.id, index);
     const applied = { index, term, bytes: ENTRY_BYTES + data.length, checksum: crc32(data), digest };
-    const current = peer.host(shard)?.raft.status().term ?? 0;
+    const current = peer.driver(shard)?.raft.status().term ?? 0;
     // H11: a survivor applies its whole log, also the entries that were never committed.
     if (generationOf(current) > generationOf(term)) return;
     const groupMs = newestTime([entry])?.groupMs;
@@ -434,7 +434,7 @@ export class World {
       if (!truth.logs.applies(peer.id, applied, current)) return this.checkReadLease(peer, shard);
       this.releases.committed(shard, entry);
       this.messages?.committed(shard, index, peer);
-      if (index === truth.logs.committed) this.spread?.committed(shard, entry, peer);
+      if (index === truth.logs.committed) this.partialMode?.committed(shard, entry, peer);
       truth.logs.durable(applied, lineage?.isInherited(shard, term) || this.#isOnQuorum(peer, shard, entry));
       for (const other of this.peers) this.#checkLease(peer, other, shard, commitTermOf(peer, shard));
       const handle = peer.process?.plain[shard];
@@ -454,7 +454,7 @@ export class World {
 
   /** Whether a quorum has the entry on disk, by the configuration with which `peer` could commit it. */
   #isOnQuorum(peer: Peer, shard: number, { index, term, kind }: Entry): boolean {
-    const raft = peer.host(shard)?.raft;
+    const raft = peer.driver(shard)?.raft;
     if (raft === undefined) return true;
     const own = raft.configurationAt(index);
     const newer = [raft.status().commit, raft.status().lastIndex].map((at) => raft.configurationAt(at));
@@ -468,10 +468,10 @@ export class World {
   /** While a leader commits, no peer has a lease or a read lease of an earlier term. */
   #checkLease(leader: Peer, other: Peer, shard: number, term: number): void {
     const { process } = other;
-    const { leaseUntil = 0, readLeaseUntil = 0 } = process?.replicas[shard] ?? {};
+    const { leaseUntil = 0, readLeaseUntil = 0 } = process?.machines[shard] ?? {};
     const until = Math.max(leaseUntil, readLeaseUntil);
     if (other === leader || process === undefined || process.now >= until) return;
-    const leased = other.host(shard)?.raft.status().term ?? 0;
+    const leased = other.driver(shard)?.raft.status().term ?? 0;
     check(
       leased >= term || generationOf(leased) < generationOf(term),
       'lease exclusivity',
@@ -483,10 +483,10 @@ export class World {
 /**
  * Returns the term of the newest entry that `peer` knows to be committed. A leader commits only with an entry of its own
  * term, so this is the term of its commit. The current term can be later: a leader commits an entry, applies it slowly,
- * and votes for another peer meanwhile. The read leases that it has granted still run, and their holders have the entry.
+ * and votes for another peer meanwhile. The read leases that it has granted still run, and their leaseholders have the entry.
  */
 function commitTermOf(peer: Peer, shard: number): number {
-  const raft = peer.host(shard)?.raft;
+  const raft = peer.driver(shard)?.raft;
   return raft?.termAt(raft.status().commit) ?? 0;
 }
 

@@ -4,10 +4,25 @@ import { cpSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { ROOT } from './markdown.js';
 
-/** Runs a script of `package.json` that calls cargo, and returns the path of the program or library that it builds. */
-export function buildWithCargo(script: 'build:next' | 'build:breaks' | 'build:porcupine'): string {
-  const args = ['run', '--silent', script, '--', '--quiet', '--message-format=json-render-diagnostics'];
-  const lines = execFileSync('npm', args, { cwd: ROOT, encoding: 'utf8' }).trim().split('\n');
+const ADDON = 'rustc --manifest-path native/Cargo.toml --lib --crate-type cdylib';
+
+/** The cargo command for each program. */
+const PROGRAMS = {
+  /** The addon of a future release, for upgrade tests. */
+  next: `${ADDON} --features node,next-version`,
+  /** An addon with deliberate defects that the simulator can switch on. */
+  breaks: `${ADDON} --features node,breaks --target-dir native/target/breaks`,
+  /** The linearizability checker. */
+  porcupine: 'build --locked --manifest-path test/chaos/porcupine/Cargo.toml',
+};
+
+export type TestProgram = keyof typeof PROGRAMS;
+
+/** Builds a program or library if it is outdated, and returns its path. */
+export function buildWithCargo(program: TestProgram): string {
+  const flags = '--config native/test-programs.toml --quiet --message-format=json-render-diagnostics';
+  const args = `${PROGRAMS[program]} ${flags}`.split(' ');
+  const lines = execFileSync('cargo', args, { cwd: ROOT, encoding: 'utf8' }).trim().split('\n');
   return lines.map((line) => JSON.parse(line)).findLast(({ filenames }) => filenames).filenames[0];
 }
 

@@ -127,7 +127,7 @@ export class TestCluster implements AsyncDisposable {
     for (;;) {
       for (const store of this.stores) {
         const { shards } = await store.status();
-        if (shards[shard]?.leased) return store;
+        if (shards[shard]?.hasLeaderLease) return store;
       }
       await sleep(5);
     }

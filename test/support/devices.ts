@@ -2,7 +2,7 @@
 import { fdatasyncSync, writeSync } from 'node:fs';
 import { ByteReader } from '../../src/disk/byte-cursor.js';
 import type { TestDevice } from '../../src/native/addon-disk.js';
-import type { HardState, SnapshotMark } from '../../src/raft/types.js';
+import type { EntryId, HardState } from '../../src/raft/types.js';
 
 /** Returns the result of a system call, or its negative error number. */
 export function orErrno(call: () => number | undefined): number {
@@ -21,9 +21,9 @@ export const realDevice: TestDevice = {
 
 /** A record of a block, without the data of an entry. */
 export type WrittenRecord =
-  | { readonly entry: SnapshotMark }
+  | { readonly entry: EntryId }
   | { readonly hardState: HardState }
-  | { readonly snapshot: SnapshotMark; readonly keepsLog: boolean };
+  | { readonly snapshot: EntryId; readonly keepsLog: boolean };
 
 const BLOCK_HEADER_BYTES = 20;
 

@@ -9,7 +9,8 @@ export const PATIENT = { timeout: 20_000, interval: 20 };
 
 /** Waits until each status knows `count` ports for Redis clients. */
 export async function portsKnown(statuses: () => Promise<StoreStatus>[], count: number): Promise<void> {
-  const known = ({ peers }: StoreStatus) => peers.filter(({ up, resp }) => up && resp).length;
+  const known = ({ peers }: StoreStatus) =>
+    peers.filter(({ isConnected, resp }) => isConnected && resp).length;
   await vi.waitFor(async () => {
     for (const status of await Promise.all(statuses())) expect(known(status)).toBe(count);
   }, PATIENT);

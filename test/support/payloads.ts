@@ -1,4 +1,4 @@
-/** Encodes session runs and entry payloads for tests, independently of the native code that does it in production. */
+/** Encodes session batches and entry payloads for tests, independently of the native code that does it in production. */
 
 import type { GroupTime } from '../../src/cluster/entry-payload.js';
 import { RequestWriter, type SessionId } from '../../src/cluster/entry-payload.js';
@@ -13,7 +13,7 @@ const OUTAGE_PENDING = 2;
 const PAYLOAD_HEADER_BYTES = 48;
 const KIND_OFFSET = 2;
 const FLAGS_OFFSET = 3;
-const RUN_HEADER_BYTES = 28;
+const BATCH_HEADER_BYTES = 28;
 const LENGTH_BYTES = 4;
 
 const writeU64 = (view: DataView, value: number, at: number): void => {
@@ -22,8 +22,8 @@ const writeU64 = (view: DataView, value: number, at: number): void => {
   view.setUint32(at + 4, value / 0x1_0000_0000, true);
 };
 
-/** The header of a session run. */
-interface SessionRunHeader {
+/** The header of a session batch. */
+interface SessionBatchHeader {
   readonly session: SessionId;
   readonly firstSeq: number;
   /** All requests below this number are acknowledged. */
@@ -31,44 +31,44 @@ interface SessionRunHeader {
   readonly count: number;
 }
 
-/** Encodes a session run from one or more request chunks. */
-export function encodeRun(header: SessionRunHeader, requests: readonly Uint8Array[]): Buffer {
-  const run = Buffer.concat([Buffer.alloc(RUN_HEADER_BYTES), ...requests]);
-  const view = viewOf(run);
+/** Encodes a session batch from one or more request chunks. */
+export function encodeBatch(header: SessionBatchHeader, requests: readonly Uint8Array[]): Buffer {
+  const batch = Buffer.concat([Buffer.alloc(BATCH_HEADER_BYTES), ...requests]);
+  const view = viewOf(batch);
   writeU64(view, header.session, 0);
   writeU64(view, header.firstSeq, 8);
   writeU64(view, header.lowestUnacked, 16);
   view.setUint32(24, header.count, true);
-  return run;
+  return batch;
 }
 
 /** Encodes a run with one request of the leader, or one that manages a session. */
 export function encodeControl(...argv: readonly Argument[]): Buffer {
   const writer = new RequestWriter();
   writer.write(argv);
-  return encodeRun({ session: 0, firstSeq: 0, lowestUnacked: 0, count: 1 }, [writer.take()]);
+  return encodeBatch({ session: 0, firstSeq: 0, lowestUnacked: 0, count: 1 }, [writer.take()]);
 }
 
-/** Encodes the frame that sends session runs to the leader. */
-export function encodeProposal(shard: number, runs: readonly Uint8Array[], isGuest = false): Buffer {
-  const bytes = runs.reduce((sum, run) => sum + LENGTH_BYTES + run.byteLength, 0);
-  const writer = beginFrame(isGuest ? FrameKind.guestPropose : FrameKind.propose, shard, bytes);
-  for (const run of runs) writer.u32(run.byteLength).bytes(run);
+/** Encodes the frame that sends session batches to the leader. */
+export function encodeProposal(shard: number, batches: readonly Uint8Array[], isNonHost = false): Buffer {
+  const bytes = batches.reduce((sum, batch) => sum + LENGTH_BYTES + batch.byteLength, 0);
+  const writer = beginFrame(isNonHost ? FrameKind.nonHostPropose : FrameKind.propose, shard, bytes);
+  for (const batch of batches) writer.u32(batch.byteLength).bytes(batch);
   return endFrame(writer);
 }
 
 /**
  * Encodes an entry payload: the cluster version with the rules for its execution, the leader's clocks, a seed and
- * session runs. `full`: requests that need memory are refused.
+ * session batches. `full`: requests that need memory are refused.
  */
 export function encodePayload(
   version: number,
   time: GroupTime,
   seed: readonly [number, number],
-  runs: readonly Uint8Array[],
+  batches: readonly Uint8Array[],
   full = false,
 ): Buffer {
-  const payload = Buffer.concat([Buffer.alloc(PAYLOAD_HEADER_BYTES), ...runs]);
+  const payload = Buffer.concat([Buffer.alloc(PAYLOAD_HEADER_BYTES), ...batches]);
   const view = viewOf(payload);
   view.setUint16(0, version, true);
   payload[KIND_OFFSET] = REQUESTS;
@@ -79,7 +79,7 @@ export function encodePayload(
   writeU64(view, time.addedMs, 28);
   view.setUint32(36, seed[0], true);
   view.setUint32(40, seed[1], true);
-  view.setUint32(44, runs.length, true);
+  view.setUint32(44, batches.length, true);
   return payload;
 }
 
@@ -90,17 +90,17 @@ export function encodeTime(version: number, time: GroupTime): Uint8Array {
   return new Uint8Array(encodePayload(version, time, [0, 0], []));
 }
 
-/** Returns the session runs in the body of a proposal. */
+/** Returns the session batches in the body of a proposal. */
 export function decodeProposal(body: Uint8Array): Buffer[] {
   const reader = new ByteReader(body);
-  const runs: Buffer[] = [];
-  while (reader.remaining > 0) runs.push(Buffer.from(reader.bytes(reader.u32())));
-  return runs;
+  const batches: Buffer[] = [];
+  while (reader.remaining > 0) batches.push(Buffer.from(reader.bytes(reader.u32())));
+  return batches;
 }
 
-/** Decodes a session run. Each of `names` has the words of a request, with spaces between them. */
-export function decodeRun(run: Uint8Array): Omit<SessionRunHeader, 'count'> & { names: string[] } {
-  const reader = new ByteReader(run);
+/** Decodes a session batch. Each of `names` has the words of a request, with spaces between them. */
+export function decodeBatch(batch: Uint8Array): Omit<SessionBatchHeader, 'count'> & { names: string[] } {
+  const reader = new ByteReader(batch);
   const header = { session: reader.count(), firstSeq: reader.count(), lowestUnacked: reader.count() };
   const words = () => decodeReply(Buffer.from(reader.bytes(reader.u32())), false, 0) as string[];
   return { ...header, names: Array.from({ length: reader.u32() }, () => words().join(' ')) };

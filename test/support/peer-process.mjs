@@ -25,7 +25,7 @@ const disconnects = [];
 const failovers = [];
 const diskEvents = [];
 const unsafeCloses = [];
-const failedTakeOvers = [];
+const failedPromotions = [];
 const optionWarnings = [];
 const rollCalls = [];
 const hoarded = [];
@@ -52,13 +52,13 @@ const answers = {
   async open(options, { sendsLog = false, listed } = {}) {
     if (listed !== undefined) options.peers = () => listed;
     const on = { failover: (event) => failovers.push(event), disk: (event) => diskEvents.push(event) };
-    on.peer = ({ name, up }) => up || disconnects.push(name);
+    on.peer = ({ name, isConnected }) => isConnected || disconnects.push(name);
     on.unsafeClose = ({ message }) => unsafeCloses.push(message);
     on.emptyArchive = () => {};
     on.restore = () => {};
     on.rollCall = (event) => rollCalls.push(event);
     on.directory = (event) => ({ hasLock } = event);
-    on.directoryFailed = (event) => failedTakeOvers.push(event);
+    on.directoryFailed = (event) => failedPromotions.push(event);
     on.optionsDiffer = (event) => optionWarnings.push(event);
     on.fault = ({ code, message }) => (fault = { code, message });
     openedFromMs = nowMs();
@@ -86,14 +86,14 @@ const answers = {
   digest: () => store.digest(),
   save: (path) => store.save(path),
   // Of the first shard, whose replica is the next keyspace of the process.
-  parts: () => Array.from({ length: PARTS }, (_, part) => native.replicaDigestSlice(firstId + 1, part)),
+  parts: () => Array.from({ length: PARTS }, (_, part) => native.machineDigestSlice(firstId + 1, part)),
   // Of what is in the memory of this process, whatever its status reports. Null if that is nothing.
   shardDigest(shard) {
     const digest = native.digest(firstId + 1 + shard);
     return digest === emptyDigest ? null : digest;
   },
   hasLock: () => hasLock,
-  failedTakeOvers: () => failedTakeOvers,
+  failedPromotions: () => failedPromotions,
   optionWarnings: () => optionWarnings,
   problems: async () => (await store.metrics()).problems,
   fault: () => fault,

@@ -1,4 +1,4 @@
-import { movesTo, type PlannedMove, targetOf } from '../../src/cluster/spread/placement-table.js';
+import { movesTo, type PlannedMove, targetOf } from '../../src/cluster/partial/placement-table.js';
 import type { Placed } from '../../src/raft/configuration.js';
 
 /** Returns the moves to a table that fits the members. */

@@ -74,8 +74,8 @@ export class S3Server implements AsyncDisposable {
   }
 
   /** Returns the options of an archive in the bucket. The process also needs {@link S3_ENV}. */
-  archive(prefix: string): { to: string; endpoint: string; region: string } {
-    return { to: `s3://${this.bucket}/${prefix}`, endpoint: this.endpoint, region: 'us-east-1' };
+  archive(prefix: string): { archive: string; endpoint: string; region: string } {
+    return { archive: `s3://${this.bucket}/${prefix}`, endpoint: this.endpoint, region: 'us-east-1' };
   }
 
   /** Kills the server. Its data stays. */

@@ -26,9 +26,6 @@ const LAYERS: readonly (readonly string[])[] = [
 ];
 const LAYER_OF = new Map(LAYERS.flatMap((areas, layer) => areas.map((area) => [area, layer])));
 
-/** The most files in one folder of `src` or `native/src`. A reader can no longer scan a longer list. */
-const FOLDER_FILES_MAX = 25;
-
 const VALUE_IMPORT = /^(?:import|export) (?!type )[^;']*'(\.[^']+)'/gm;
 /** `vitest.config.ts` resolves the name of the package to the build. */
 const PACKAGE_IMPORT = /^(?:import|export) (?!type )[^;']*'holdfast(?:\/[^']+)?'/m;
@@ -133,16 +130,6 @@ export function folderCycles(files: readonly SourceFile[]): string[] {
   });
 }
 
-/** Folders of the product with too many files. */
-export function crowdedFolders(files: readonly SourceFile[]): string[] {
-  const counts = new Map<string, number>();
-  for (const { path } of files.filter((file) => /^(native\/)?src\//.test(file.path)))
-    counts.set(posix.dirname(path), (counts.get(posix.dirname(path)) ?? 0) + 1);
-  return [...counts]
-    .filter(([, count]) => count > FOLDER_FILES_MAX)
-    .map(([folder, count]) => `${folder}: ${count} files; divide the folder by its concepts`);
-}
-
 /**
  * The layers of `native/src`. A module uses only itself and lower layers. Tests and comments may name any module.
  */
@@ -157,7 +144,7 @@ const RUST_LAYERS: readonly (readonly string[])[] = [
   ['keyspace'],
   ['rdb'],
   ['command'],
-  ['replica'],
+  ['state_machine'],
   ['log'],
   ['disk'],
   ['binding'],

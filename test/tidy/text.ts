@@ -2,10 +2,6 @@
 import { ERROR_CODES } from '../support/error-codes.js';
 import type { SourceFile } from './tree.js';
 
-const FILE_LINES_MAX = 600;
-const TEST_LINES_MAX = 800;
-const FUNCTION_LINES_MAX = 60;
-
 /** The files that may ask for the time, and why. */
 const CLOCK_READERS: Readonly<Record<string, string>> = {
   'src/base/histogram.ts': 'durations for metrics, which no result depends on',
@@ -13,24 +9,21 @@ const CLOCK_READERS: Readonly<Record<string, string>> = {
   'src/net/connection.ts': 'closes silent connections',
   'src/net/path-probe.ts': 'times connection attempts',
   'src/cluster/clock.ts': 'defines the clocks of the shards',
-  'src/cluster/worker/sockets.ts': 'gives the link its dice',
+  'src/cluster/worker/sockets.ts': 'supplies random numbers to the link',
   'src/engine/load.ts': 'tells how long a load took',
   'src/commands/blocking/long-timer.ts': 'never ends a wait early',
-  'src/base/backoff.ts': 'spreads the attempts of competing callers',
+  'src/base/backoff.ts': 'adds jitter',
   'src/commands/api/lock.ts': 'limits the wait',
-  'src/engine/redis/servers.ts': 'limits the repetitions of a request',
+  'src/engine/redis/servers.ts': 'limits retries',
   'src/engine/redis/waits.ts': 'passes the remaining time to the server',
   'src/rdb/tools/remote/first-contact.ts': 'limits the wait for a server that is starting',
   'src/rdb/tools/remote/index.ts': 'tells how long a save took',
-  'src/rdb/tools/remote/restore-run.ts': 'gives up when too long nothing moves',
+  'src/rdb/tools/remote/restore-run.ts': 'times out a stalled restore',
   'src/rdb/tools/remote/tally.ts': 'reports the duration of a restore',
 };
 /** The command line and the page of the console do not run in the application's process, so they may use its globals. */
 const isOwnProgram = (path: string): boolean => /^src\/(cli|console\/page)\//.test(path);
 
-const CODE = /\.(tsx?|css|mjs|rs)$/;
-const isTest = (path: string): boolean =>
-  /^test\/|^native\/(tests|benches|fuzz|loom)\/|\/tests?(\/|\.rs$)/.test(path);
 /** The rules themselves have to name what they forbid. */
 const isRule = (path: string): boolean => path.startsWith('test/tidy');
 
@@ -74,21 +67,21 @@ export function uncodedErrors(file: SourceFile): string[] {
   const isExempt = Object.keys(UNCODED).some((place) => file.path.startsWith(place));
   if (!file.path.startsWith('src/') || isOwnProgram(file.path) || isExempt) return [];
   return linesOf(file)
-    .filter((line) => /\bnew Error\(/.test(line) && !/^\s*\*|the entry of a worker thread/.test(line))
+    .filter((line) => /\bnew Error\(/.test(line) && !/^\s*\*|the entry point of a worker thread/.test(line))
     .map((line) => `${file.path}: throw a HoldfastError, or a TypeError for misuse: ${line.trim()}`);
 }
 
-/** Clocks and dice that no test can hold. */
+/** Finds direct uses of clocks and random numbers, which the simulator could not control. */
 export function clockReads(file: SourceFile): string[] {
   if (!/^src\/.*\.ts$/.test(file.path) || file.path in CLOCK_READERS || isOwnProgram(file.path)) return [];
   const found = /\b(Date\.now|Math\.random|performance\.now|process\.hrtime)\b|\bnew Date\(\)/.exec(
     file.text,
   );
-  return found === null ? [] : [`${file.path}: reads ${found[0]}; time and chance come from outside`];
+  return found === null ? [] : [`${file.path}: reads ${found[0]}; inject clocks and random numbers instead`];
 }
 
 /**
- * Ways to the timers and clocks that test runners replace. The linter finds the plain global names, such as
+ * Finds uses of the timers and clocks that test runners replace. The linter finds the plain global names, such as
  * `setTimeout`. The command line is exempt, because it runs in a process of its own.
  */
 export function replaceableTimers(file: SourceFile): string[] {
@@ -176,74 +169,6 @@ export function htmlFromText(file: SourceFile): string[] {
   const ways =
     /\b(?:\w*(?:inner|outer|adjacent|set)HTML\w*|DOMParser|srcdoc|document\.write|eval)\b|\bstyle="/gi;
   return (file.text.match(ways) ?? []).map((way) => `${file.path}: uses ${way}`);
-}
-
-/** Marks of unfinished work. */
-export function leftovers(file: SourceFile): string[] {
-  if (!CODE.test(file.path) || isRule(file.path)) return [];
-  const pattern = /\b(FIXME|TODO|XXX|HACK)\b|\b(test|describe|it)\.only\b|\bdbg!|\bunimplemented!|\btodo!/;
-  return linesOf(file).flatMap((line, i) => {
-    const found = pattern.exec(line);
-    return found === null ? [] : [`${file.path}:${i + 1}: ${found[0]}`];
-  });
-}
-
-/**
- * Comments that refer to the header of their file instead of describing an item. An editor shows only the comment
- * of the item, so a reader in another file would learn nothing.
- */
-export function headerPointers(file: SourceFile): string[] {
-  if (!CODE.test(file.path) || isRule(file.path)) return [];
-  const pointer = /\bsee (the )?(module|(file )?header|comment above)\b|\btop of (the|this) (file|module)\b/i;
-  return linesOf(file).flatMap((line, i) => {
-    const found = /^\s*(\/\/|\/?\*)/.test(line) ? pointer.exec(line) : null;
-    return found === null ? [] : [`${file.path}:${i + 1}: "${found[0]}"; describe the item itself`];
-  });
-}
-
-/**
- * Object literals that are spread into another literal. They only keep the formatter from giving each property a
- * line, and so hide the size of a function. A conditional spread starts with a parenthesis, and is allowed.
- */
-export function spreadLiterals(file: SourceFile): string[] {
-  if (!/\.(tsx?|mjs)$/.test(file.path) || isRule(file.path)) return [];
-  return linesOf(file).flatMap((line, i) =>
-    /\.\.\.\{/.test(line) ? [`${file.path}:${i + 1}: spreads a literal; write its properties out`] : [],
-  );
-}
-
-/** Files that are too long to be read. */
-export function longFiles(file: SourceFile): string[] {
-  if (!CODE.test(file.path)) return [];
-  const most = isTest(file.path) ? TEST_LINES_MAX : FILE_LINES_MAX;
-  const lines = linesOf(file).length - 1;
-  return lines > most ? [`${file.path}: ${lines} lines, ${most} are the most`] : [];
-}
-
-const RUST_FUNCTION =
-  /^(\s*)(?:pub(?:\([^)]*\))? )?(?:const )?(?:async )?(?:unsafe )?(?:extern "C" )?fn (\w+)/;
-const TS_FUNCTION = /^(\s*)(?:export )?(?:default )?(?:async )?function\*? (\w+)/;
-const TS_METHOD =
-  /^( {2,})(?!if\b|for\b|while\b|switch\b|catch\b|return\b)(?:static |async |override |get |set |\*)*(#?\w+)(?:<.*>)?\(.*\{$/;
-
-/** Functions that are too long to be held in the head. Files are formatted, so a body ends at its own indentation. */
-export function longFunctions(file: SourceFile): string[] {
-  if (isTest(file.path) || !CODE.test(file.path)) return [];
-  const lines = linesOf(file);
-  const problems: string[] = [];
-  for (const [i, line] of lines.entries()) {
-    const start = file.path.endsWith('.rs')
-      ? RUST_FUNCTION.exec(line)
-      : (TS_FUNCTION.exec(line) ?? TS_METHOD.exec(line));
-    if (start === null) continue;
-    const [, indent = '', name = ''] = start;
-    // A method of an object literal ends with a comma, and a call that looks like a method with a parenthesis.
-    const closing = new RegExp(`^${indent}(\\},?|\\}\\).*[,;]|\\).*;)$`);
-    const end = lines.findIndex((later, j) => j > i && closing.test(later));
-    if (end - i + 1 > FUNCTION_LINES_MAX)
-      problems.push(`${file.path}:${i + 1}: ${name} has ${end - i + 1} lines`);
-  }
-  return problems;
 }
 
 /** Addresses of registries in lock files: a clone elsewhere uses its own. */

@@ -88,7 +88,7 @@ describe('an acceptor', WITHIN, () => {
 it.each([
   ['has expired', () => authority.issue({ untilMs: Date.now() - DAY_MS })],
   ['is not from a trusted authority', () => other.issue()],
-  ['lacks the subject alternative name', () => authority.issue({ names: LOCAL_NAMES })],
+  ['is missing the subject alternative name', () => authority.issue({ names: LOCAL_NAMES })],
 ])('a peer refuses a server with a certificate that %s', WITHIN, async (reason, issue) => {
   const { address } = await listen({}, pemOf(issue()));
   const socket = connectTo(address, { ...pem, peerName: 'holdfast-peer' });

@@ -73,7 +73,8 @@ describe('peers with TLS', WITHIN, () => {
     const { files, update } = mount(dir, tls);
     await using cluster = await TestCluster.open({ tls: files });
     const disconnects: unknown[] = [];
-    for (const store of cluster.stores) store.on('peer', ({ name, up }) => up || disconnects.push(name));
+    for (const store of cluster.stores)
+      store.on('peer', ({ name, isConnected }) => isConnected || disconnects.push(name));
     const onAll = (event: 'certificate' | 'certificateFailed') =>
       Promise.all(cluster.stores.map((store) => next(store, event)));
     const expiresAtMs = new Date(Date.now() + 9 * DAY_MS).setMilliseconds(0);

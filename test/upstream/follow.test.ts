@@ -18,7 +18,7 @@ describe.for(repetitions(['redis-server'], SERVERS))('following %s', { timeout: 
   const test = anyTest.skipIf(redisVersion(program) === undefined);
   const start = (...flags: string[]) => startPrimary(flags, program);
 
-  test('copies functions and messages, and refuses writes until it takes over', async () => {
+  test('copies functions and messages, and refuses writes until it cuts over', async () => {
     await using primary = await start();
     const lines: unknown[] = [];
     const info = (fields: Record<string, unknown>) => fields.event === 'follow' && lines.push(fields);
@@ -39,14 +39,14 @@ describe.for(repetitions(['redis-server'], SERVERS))('following %s', { timeout: 
     await fails(store.call('EVAL', "redis.call('INCR', 'k')", 0), 'READONLY');
     await fails(store.functionFlush(), 'READONLY');
     await fails(store.load('test/cli/demo.rdb'), 'READONLY');
-    await store.upstream.takeOver();
+    await store.upstream.cutOver();
     expect(await primary.differences(store)).toEqual([]);
     expect([await store.incr('k'), store.upstream.status()]).toEqual([1, undefined]);
-    expect(await store.upstream.takeOver({ force: true })).toBe(false);
+    expect(await store.upstream.cutOver({ force: true })).toBe(false);
     const server = `127.0.0.1:${primary.port}`;
     expect(lines).toMatchObject([
       ...['connecting', 'receiving', 'loading', 'streaming'].map((state) => ({ state, server })),
-      { state: 'takenOver', force: false },
+      { state: 'cutOver', force: false },
     ]);
   });
 
@@ -66,10 +66,10 @@ describe.for(repetitions(['redis-server'], SERVERS))('following %s', { timeout: 
     await first.close();
     await using store = await open({ dir: dir.path });
     await fails(store.set('k', 1), 'READONLY');
-    await fails(store.upstream.takeOver(), 'DETACHED');
-    await expect(store.upstream.takeOver()).rejects.toThrow('the server. Call follow() first');
+    await fails(store.upstream.cutOver(), 'DETACHED');
+    await expect(store.upstream.cutOver()).rejects.toThrow('the server. Call follow() first');
     await store.upstream.follow(primary.url);
-    await store.upstream.takeOver();
+    await store.upstream.cutOver();
     expect([await store.exists('a'), await store.exists('b'), await primary.stat('sync_full')]).toEqual([
       persisted,
       0,
@@ -98,7 +98,7 @@ describe.for(repetitions(['redis-server'], SERVERS))('following %s', { timeout: 
     const overflow = client.multi().client('KILL', 'TYPE', 'REPLICA').del('n');
     for (let i = 0; i < 30; i++) overflow.set(`k${i}`, 'x'.repeat(20_000));
     await overflow.exec();
-    await store.upstream.takeOver();
+    await store.upstream.cutOver();
     expect([await primary.differences(store), await primary.stat('sync_full')]).toEqual([[], 2]);
   });
 
@@ -111,7 +111,7 @@ describe.for(repetitions(['redis-server'], SERVERS))('following %s', { timeout: 
     await store.upstream.follow(replica.url);
     // The replica passes on the stream of its primary, which has sent `SELECT 5` before the copy and does not repeat it.
     await primary.client.pipeline().set('after', 1).wait(1, 0).exec();
-    await store.upstream.takeOver();
+    await store.upstream.cutOver();
     expect(await replica.differences(store)).toEqual([]);
   });
 
@@ -133,7 +133,7 @@ describe.for(repetitions(['redis-server'], SERVERS))('following %s', { timeout: 
       .flushall()
       .exec();
     expect(await failure).toMatchObject({ code: 'NOT_EMPTY' });
-    await store.upstream.takeOver({ force: true });
+    await store.upstream.cutOver({ force: true });
     expect([await store.keys('*'), await store.incr('k')]).toEqual([['k'], 2]);
   });
 
@@ -156,7 +156,7 @@ describe.for(repetitions(['redis-server'], SERVERS))('following %s', { timeout: 
       .exec();
     expect(await failure).toEqual({ code, message: expect.stringContaining(`${name} ${args[0]}`) });
     expect(await store.keys('*')).toEqual(['a']);
-    await fails(store.upstream.takeOver(), 'DETACHED');
+    await fails(store.upstream.cutOver(), 'DETACHED');
   });
 
   test('stops at the memory limit instead of evicting', async () => {
@@ -177,7 +177,7 @@ describe.for(repetitions(['redis-server'], SERVERS))('following %s', { timeout: 
     await primary.client.incr('n');
     expect(await primary.client.wait(1, 1500)).toBe(0);
     await until(() => store.upstream.status()?.lagBytes);
-    await fails(store.upstream.takeOver({ timeoutMs: 50 }), 'TIMEOUT');
+    await fails(store.upstream.cutOver({ timeoutMs: 50 }), 'TIMEOUT');
     await cluster.start('b');
     await primary.client.wait(1, 0);
     expect(store.local.get('n')).toBe('1');
@@ -206,7 +206,7 @@ describe.for(repetitions(['redis-server'], SERVERS))('following %s', { timeout: 
     await cluster.peer(first).kill();
     const client = await connect(second);
     await expect(client.replicaof('NO', 'ONE')).rejects.toThrow(
-      new RegExp(`^DETACHED .* Take over on peer ${first},`),
+      new RegExp(`^DETACHED .* Cut over on peer ${first},`),
     );
     await client.replicaof('127.0.0.1', primary.port);
     await stop();

@@ -94,7 +94,7 @@ describe.for(repetitions(['redis-server'], SERVERS))('%s', { timeout: 60_000 }, 
     await Promise.all([first.close(), refusal]);
     expect(temporaryFiles(dir.path)).toEqual([]);
     await using store = await open({ dir: dir.path });
-    await fails(store.upstream.takeOver(), 'DETACHED');
+    await fails(store.upstream.cutOver(), 'DETACHED');
   });
 
   test('stops if it cannot write the file', async () => {
@@ -109,14 +109,14 @@ describe.for(repetitions(['redis-server'], SERVERS))('%s', { timeout: 60_000 }, 
     expect(await primary.stat('sync_full')).toBe(2);
   });
 
-  test('takes over while messages continue, but not while writes do', async () => {
+  test('cuts over while messages continue, but not while writes do', async () => {
     await using primary = await startPrimary([], program);
     using dir = temporaryDirectory();
     await using store = await open({ dir: dir.path });
     await store.upstream.follow(await neverIdle(primary, 'INCR n'));
-    await fails(store.upstream.takeOver({ timeoutMs: 300 }), 'TIMEOUT');
+    await fails(store.upstream.cutOver({ timeoutMs: 300 }), 'TIMEOUT');
     await store.upstream.follow(await neverIdle(primary, 'PUBLISH news hi'));
-    await store.upstream.takeOver({ timeoutMs: 10_000 });
+    await store.upstream.cutOver({ timeoutMs: 10_000 });
     expect(await primary.differences(store)).toEqual([]);
   });
 
@@ -128,7 +128,7 @@ describe.for(repetitions(['redis-server'], SERVERS))('%s', { timeout: 60_000 }, 
     await using replica = await replicaOf(store, program);
     await replica.caughtUp();
     await primary.client.pipeline().mset('a', 1, 'b', 2).swapdb(0, 1).incr('a').wait(1, 0).exec();
-    await store.upstream.takeOver();
+    await store.upstream.cutOver();
     await replica.expectEqual();
     expect(await primary.differences(store)).toEqual([]);
   });

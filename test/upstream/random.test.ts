@@ -117,7 +117,7 @@ for (const program of SERVERS) {
           await expectEqual(primary, replica, store);
         }
         await write();
-        expect(await store.upstream.takeOver()).toBe(true);
+        expect(await store.upstream.cutOver()).toBe(true);
         await expectEqual(primary, replica, cluster?.store('b') ?? store);
         expect(await primary.stat('sync_full')).toBe(2);
       },

@@ -160,7 +160,7 @@ test('a batch that has reached only some shards takes effect once, and its write
   expect([shards[2]?.get('a'), shards[0]?.get('b')]).toEqual(['2', '2']);
 });
 
-test('a take-over that has reached only some shards asks for force, which completes it', async () => {
+test('a cutover that has reached only some shards asks for force, which completes it', async () => {
   using first = new Keyspace();
   using second = new Keyspace();
   let isCut = true;
@@ -175,7 +175,7 @@ test('a take-over that has reached only some shards asks for force, which comple
   await writer.commit([], decode(''), true);
   await expect(release(access, false)).rejects.toMatchObject({
     code: 'NO_QUORUM',
-    message: expect.stringContaining('take over with force'),
+    message: expect.stringContaining('cut over with force'),
   });
   isCut = false;
   await release(access, true);

@@ -21,7 +21,7 @@ const NEXT_RELEASE: readonly Patch[] = [
     '$& nextLimit: entries(2),',
   ],
   ['cluster/members/membership.ts', 'versions: this.#deps.versions,', '$& nextField: 1,'],
-  ['cluster/members/founding.ts', 'logId: clusterId,', '$& nextField: 1,'],
+  ['cluster/members/bootstrap.ts', 'logId: clusterId,', '$& nextField: 1,'],
   ['cluster/snapshot/snapshot-store.ts', "'holdfast-exact',", "$& 'holdfast-next',"],
   [
     'cluster/snapshot/snapshot-store.ts',
@@ -42,9 +42,9 @@ const NEXT_RELEASE: readonly Patch[] = [
   ],
 ];
 
-/** The lowest id founds a cluster (rule L7). With this patch, the present release gets a record with unknown fields. */
+/** The lowest id bootstraps a cluster (rule L7). With this patch, the present release gets a record with unknown fields. */
 const LOW_IDS: Patch = [
-  'log/identity.ts',
+  'disk/identity.ts',
   "incarnation: randomBytes(16).toString('hex'),",
   "incarnation: randomBytes(13).toString('hex').padStart(32, '0'),",
 ];
@@ -59,7 +59,7 @@ export interface Builds {
 export function createBuilds(dir: string): Builds {
   const present = copyPackage(join(dir, 'present'), [FREQUENT_COMPARISONS]);
   const next = copyPackage(join(dir, 'next'), [FREQUENT_COMPARISONS, LOW_IDS, ...NEXT_RELEASE]);
-  const addon = buildWithCargo('build:next');
+  const addon = buildWithCargo('next');
   for (const name of readdirSync(join(next, 'build')))
     if (name.endsWith('.node')) copyFileSync(addon, join(next, 'build', name));
   return { present, next };

@@ -65,13 +65,13 @@ async function recordDirectory(): Promise<Pick<Golden, 'files' | 'digest'>> {
 }
 
 function recordFrames(): string {
-  const [data, mark] = [Buffer.from('data'), { index: 5, term: 4 }];
+  const [data, entryId] = [Buffer.from('data'), { index: 5, term: 4 }];
   const sample = <T>(values: fc.Arbitrary<T>, numRuns: number) => fc.sample(values, { seed: 1, numRuns });
   return Buffer.concat([
     new Handshake({ ...NO_SECRET, hello: helloOf(1), dial: 'control' }).start(),
     ...sample(message, 80).map((one) => encodeFullMessage(1, one)),
     messages.encodeHeartbeats(sample(heartbeat, 2).map((one, shard) => ({ shard, message: one }))),
-    snapshots.encodeSnapshotOffer(1, { transfer: 2, from: 3, term: 6, mark, sizeBytes: 7 }),
+    snapshots.encodeSnapshotOffer(1, { transfer: 2, from: 3, term: 6, entryId, sizeBytes: 7 }),
     snapshots.encodeSnapshotChunk(1, { transfer: 2, offset: 3, last: true, data }),
     snapshots.encodeSnapshotAck(1, { transfer: 2, offset: 3, creditBytes: 4, state: 'done', reason: '' }),
   ]).toString('base64');

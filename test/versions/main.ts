@@ -3,7 +3,7 @@ import { temporaryDirectory } from '../support/cluster.js';
 import { createBuilds } from './builds.js';
 import { roll } from './rolling.js';
 
-const options = new Command('test:releases')
+const options = new Command('npx tsx test/versions/main.ts')
   .description(
     'Replaces peers under load, alternating between this build and a test build of the next release.',
   )
@@ -12,7 +12,9 @@ const options = new Command('test:releases')
   .parse()
   .opts<{ replacements: number; seed: number }>();
 
-console.log(`repeat: npm run test:releases -- --replacements ${options.replacements} --seed ${options.seed}`);
+console.log(
+  `repeat: npx tsx test/versions/main.ts --replacements ${options.replacements} --seed ${options.seed}`,
+);
 using dir = temporaryDirectory();
 const transactions = await roll(createBuilds(dir.path), { ...options, log: console.log });
 console.log(`${transactions} transactions, no failed call, nothing lost, equal digests`);

@@ -5,7 +5,7 @@ import { open as openFile } from 'node:fs/promises';
 import { open, type Store } from 'holdfast';
 import { OBJECT_BYTES } from '../../../dist/cluster/archive/layout.js';
 import { openStorage } from '../../../dist/cluster/archive/storage/index.js';
-import type { StorageOptions } from '../../../dist/cluster/archive/storage/storage.js';
+import type { StorageOptions } from '../../../dist/options/backup.js';
 import { serve } from '../../../test/support/script.js';
 import { fill } from '../../applications/data.js';
 

@@ -35,7 +35,7 @@ const EXTENTS: Readonly<Record<Size, Extent>> = {
 /** A cluster whose uploads fail would look as fast as one without any. */
 async function checkUploads({ servers, site }: Deployment): Promise<void> {
   const connection = servers.connection(site.names[0] ?? '');
-  const to = connection.kind === 'holdfast' ? connection.options.backup?.to : undefined;
+  const to = connection.kind === 'holdfast' ? connection.options.backup?.archive : undefined;
   if (to === undefined) return;
   await until('the archive has a log object', async () =>
     readdirSync(to, { recursive: true, encoding: 'utf8' }).some((name) => /log.\d/.test(name)),
@@ -82,7 +82,7 @@ async function measureRestore(context: Context): Promise<number> {
   const { rounds, keys } = EXTENTS[context.size];
   await using s3 = hasS3() ? await S3Server.start() : undefined;
   if (s3 === undefined) context.missing('a restore from S3', `${S3_MISSING}, so the archive is a directory`);
-  const location = s3?.archive('bench') ?? { to: mkdtempSync(join(context.scratch, 'archive-')) };
+  const location = s3?.archive('bench') ?? { archive: mkdtempSync(join(context.scratch, 'archive-')) };
   const system = (name: string): System => ({
     name,
     version: holdfastVersion(),

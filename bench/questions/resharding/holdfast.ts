@@ -1,4 +1,4 @@
-/** holdfast with spread data. `store.members` moves the shards. */
+/** holdfast with partial replication. `store.members` moves the shards. */
 import { holdfastVersion } from '../../harness/machine.js';
 import { majorityOf } from '../../systems/contender.js';
 import type { Site } from '../../systems/site.js';
@@ -24,11 +24,11 @@ async function start(site: Site, processes: Processes): Promise<Cluster> {
   };
   const heldOn = async (machine: string) =>
     (await processes.on(machine).call('status')).shards
-      .filter(({ isHeld }) => isHeld)
+      .filter(({ isHosted }) => isHosted)
       .map(({ shard }) => shard);
   const isSettled = async () => {
-    const { spread } = await processes.on('a').call('status');
-    if (spread?.moves.length) return false;
+    const { placement } = await processes.on('a').call('status');
+    if (placement?.moves.length) return false;
     // Shard 0 is on each process. More copies of the others show that a process has not yet dropped one.
     const held = await Promise.all(site.names.map(heldOn));
     return held.flat().filter((shard) => shard !== 0).length === COPIES * (SHARDS - 1);

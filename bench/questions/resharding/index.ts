@@ -189,10 +189,14 @@ class Measurement {
     const holds = await this.#cluster.holds?.('a');
     const all = Array.from({ length: this.#groups }, (_, group) => group);
     for (const kind of ['read', 'write'] as const) {
-      for (const isHeld of [true, false]) {
-        const groups = all.filter((group) => holds === undefined || holds(tagOf(0, group)) === isHeld);
+      for (const isHosted of [true, false]) {
+        const groups = all.filter((group) => holds === undefined || holds(tagOf(0, group)) === isHosted);
         const ms = await this.#processes.on('a').call('timeCalls', kind, groups, this.#extent.seconds / 5);
-        this.#figures.single(this.#system, `${kind}, shard that the peer ${isHeld ? 'holds' : 'lacks'}`, ms);
+        this.#figures.single(
+          this.#system,
+          `${kind}, shard that the peer ${isHosted ? 'holds' : 'lacks'}`,
+          ms,
+        );
       }
     }
   }

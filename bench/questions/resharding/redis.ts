@@ -25,7 +25,7 @@ import {
 } from './cluster.js';
 
 const SETTINGS = [
-  // holdfast needs a directory for spread data, so both systems write a log and sync it once a second.
+  // holdfast needs a directory for partial replication, so both systems write a log and sync it once a second.
   'appendonly yes',
   'appendfsync everysec',
   // The default. With a shorter time, the load on this computer could cause a failover.

@@ -168,8 +168,8 @@ export class LiveDemo implements AsyncDisposable {
         if (shard === 0) this.#history.mark(`${leader} leads`);
       },
     };
-    const founding = await this.#cluster.founding();
-    this.#store = await open({ ...founding, name: OWN_NAME, replica: true, signal, health, on });
+    const clusterOptions = await this.#cluster.clusterOptions();
+    this.#store = await open({ ...clusterOptions, name: OWN_NAME, replica: true, signal, health, on });
     await prepareKeys(this.#store, this.#rounds.current.keys);
     await receiveMessages(this.#store, OWN_NAME, this.#tell);
   }

@@ -3,7 +3,7 @@
 
 use arbitrary::{Arbitrary, Unstructured};
 use holdfast::disk::{Content, Id, Position};
-use holdfast::log::{EntryKind, HardState, Mark, StoredEntry};
+use holdfast::log::{EntryId, EntryKind, HardState, StoredEntry};
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
@@ -26,7 +26,7 @@ pub type Files = BTreeMap<String, Vec<u8>>;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct State {
     pub hard_state: HardState,
-    pub mark: Mark,
+    pub base: EntryId,
     pub entries: Vec<StoredEntry>,
 }
 
@@ -34,14 +34,14 @@ impl State {
     pub fn of(content: &Content) -> State {
         State {
             hard_state: content.hard_state,
-            mark: content.mark,
+            base: content.base,
             entries: content.entries.clone(),
         }
     }
 
-    /// The last entry, or the mark if there is none.
-    pub fn last(&self) -> Mark {
-        self.entries.last().map_or(self.mark, |entry| entry.mark)
+    /// The last entry, or the base if there is none.
+    pub fn last(&self) -> EntryId {
+        self.entries.last().map_or(self.base, |entry| entry.entry_id)
     }
 }
 
@@ -92,7 +92,7 @@ impl Encoder<'_, '_> {
     fn encode(&mut self) {
         // As after a compaction, the log can begin with any segment and any snapshot.
         self.end.sequence = self.first_count();
-        self.state.mark.index = self.first_count();
+        self.state.base.index = self.first_count();
         self.add_segment();
         self.set_watermark();
         for _ in 0..self.below(STEPS_MAX as u64) {
@@ -142,7 +142,7 @@ impl Encoder<'_, '_> {
     }
 
     fn add_segment(&mut self) {
-        let (previous, State { hard_state, mark, .. }) = (self.end, self.state.clone());
+        let (previous, State { hard_state, base, .. }) = (self.end, self.state.clone());
         let sequence = self.forge(previous.sequence.wrapping_add(1));
         self.salt = self.below(256) as u32 * 0x0101_0101;
         let mut out = b"HOLDFLOG".to_vec();
@@ -156,8 +156,8 @@ impl Encoder<'_, '_> {
             (hard_state.term, 8),
             (hard_state.vote, 8),
             (previous.crc.into(), 4),
-            (mark.index, 8),
-            (mark.term, 8),
+            (base.index, 8),
+            (base.term, 8),
             (previous.bytes, 8),
         ];
         self.put(&mut out, &fields);
@@ -174,7 +174,7 @@ impl Encoder<'_, '_> {
             let (code, mut record) = match self.below(8) {
                 0..=4 => (1, self.entry()),
                 5 => (2, self.hard_state()),
-                _ => (3, self.mark()),
+                _ => (3, self.base()),
             };
             self.forge_size(&mut record);
             self.put(&mut body, &[(code, 1), (record.len() as u64, 4)]);
@@ -212,8 +212,8 @@ impl Encoder<'_, '_> {
         let mut out = [index.to_le_bytes(), term.to_le_bytes()].concat();
         self.put(&mut out, &[(kind as u64, 1)]);
         out.extend(&data);
-        let (mark, data) = (Mark { index, term }, data.into());
-        self.state.entries.push(StoredEntry { mark, kind, data });
+        let (entry_id, data) = (EntryId { index, term }, data.into());
+        self.state.entries.push(StoredEntry { entry_id, kind, data });
         out
     }
 
@@ -225,18 +225,18 @@ impl Encoder<'_, '_> {
         [term.to_le_bytes(), vote.to_le_bytes()].concat()
     }
 
-    /// Encodes the mark of a snapshot that either covers some entries or replaces the log.
-    fn mark(&mut self) -> Vec<u8> {
+    /// Encodes the entry id of a snapshot that either covers some entries or replaces the log.
+    fn base(&mut self) -> Vec<u8> {
         let at = self.below(6);
-        let covered = self.state.entries.get(at as usize).map(|entry| entry.mark);
+        let covered = self.state.entries.get(at as usize).map(|entry| entry.entry_id);
         let covered = covered.filter(|_| self.below(4) < 3);
-        let Mark { index, term } = covered.unwrap_or(Mark {
-            index: self.state.mark.index.wrapping_add(at),
+        let EntryId { index, term } = covered.unwrap_or(EntryId {
+            index: self.state.base.index.wrapping_add(at),
             term: self.state.hard_state.term,
         });
         let (index, term) = (self.forge(index), self.forge(term));
-        self.state.mark = Mark { index, term };
-        let is_kept = |entry: &StoredEntry| covered.is_some() && entry.mark.index > index;
+        self.state.base = EntryId { index, term };
+        let is_kept = |entry: &StoredEntry| covered.is_some() && entry.entry_id.index > index;
         self.state.entries.retain(is_kept);
         let mut out = [index.to_le_bytes(), term.to_le_bytes()].concat();
         self.put(&mut out, &[(covered.is_some().into(), 1)]);

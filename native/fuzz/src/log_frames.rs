@@ -2,8 +2,8 @@
 
 use arbitrary::Arbitrary;
 use holdfast::log::{Entries, Term};
-use holdfast::replica::{Clocks, Control, PayloadHeader, PayloadWriter, RunHeader, SessionId};
 use holdfast::resp::encode_request;
+use holdfast::state_machine::{BatchHeader, Clocks, Control, PayloadHeader, PayloadWriter, SessionId};
 use holdfast::version;
 
 /// The id of the receiver.
@@ -61,7 +61,7 @@ fn numbers(values: &[u64], out: &mut Vec<u8>) {
     out.extend(values.iter().flat_map(|value| value.to_le_bytes()));
 }
 
-/// A session run.
+/// A session batch.
 #[derive(Debug, Arbitrary)]
 pub enum Run {
     Open(Number, Number),
@@ -84,7 +84,7 @@ impl Run {
                 measured_at: index.near(applied),
             },
             Run::Requests([session, first, lowest], choices) => {
-                let header = RunHeader {
+                let header = BatchHeader {
                     session: session.near(scene.session),
                     first_seq: first.near(scene.seq),
                     lowest_unacked: lowest.near(scene.seq),
@@ -95,7 +95,7 @@ impl Run {
                 return run;
             }
         };
-        control.to_run()
+        control.to_batch()
     }
 }
 

@@ -6,7 +6,7 @@ use holdfast::disk::{
     Error, Location, LogFile, Position, SystemDevice, WriteOptions, has_records, log_files, read_log,
     read_salvage, read_watermark, write_salvage,
 };
-use holdfast::log::{EntryKind, HardState, Index, Mark, Record, StoredEntry};
+use holdfast::log::{EntryId, EntryKind, HardState, Index, Record, StoredEntry};
 use holdfast_fuzz::log_files::{BOOT, CLUSTER, COUNT_MAX, Files, Log, SHARD, State};
 use libfuzzer_sys::fuzz_target;
 use std::fs;
@@ -38,7 +38,7 @@ struct Run {
 enum Write {
     Entry,
     Vote,
-    MarkFirstEntry,
+    BaseAtFirstEntry,
     Compact,
     Erase,
 }
@@ -80,7 +80,7 @@ impl Write {
             Write::Entry => {
                 let index = state.last().index + 1;
                 let entry = StoredEntry {
-                    mark: Mark { index, term },
+                    entry_id: EntryId { index, term },
                     kind: EntryKind::Normal,
                     data: b"new".as_slice().into(),
                 };
@@ -94,12 +94,12 @@ impl Write {
                 };
                 file.append(device, [Record::HardState(state.hard_state)])
             }
-            Write::MarkFirstEntry if state.entries.is_empty() => Ok(()),
-            Write::MarkFirstEntry => {
-                state.mark = state.entries.remove(0).mark;
-                file.set_mark(device, state.mark)
+            Write::BaseAtFirstEntry if state.entries.is_empty() => Ok(()),
+            Write::BaseAtFirstEntry => {
+                state.base = state.entries.remove(0).entry_id;
+                file.set_base(device, state.base)
             }
-            Write::Compact => file.compact(device, state.mark.index),
+            Write::Compact => file.compact(device, state.base.index),
             Write::Erase => file.compact(device, Index::MAX),
         }
     }
@@ -128,8 +128,8 @@ fn assert_unchanged(dir: &Path, files: &Files) {
 }
 
 fn assert_consecutive(state: &State) {
-    for (entry, index) in state.entries.iter().zip(state.mark.index + 1..) {
-        assert_eq!(entry.mark.index, index, "{state:?}");
+    for (entry, index) in state.entries.iter().zip(state.base.index + 1..) {
+        assert_eq!(entry.entry_id.index, index, "{state:?}");
     }
 }
 
@@ -176,19 +176,19 @@ fn check_recovery(location: &Location, Input { run, log, .. }: &Input) -> Option
     Some(state)
 }
 
-fn check_salvage(location: &Location, input: &Input, mark: Mark) {
+fn check_salvage(location: &Location, input: &Input, entry_id: EntryId) {
     let closed_at = input.closed_at.map(|(sequence, bytes)| Position {
         sequence: sequence.into(),
         bytes: bytes.into(),
         crc: 0,
     });
-    let salvaged = read_salvage(location, mark, closed_at).inspect_err(assert_refusal);
+    let salvaged = read_salvage(location, entry_id, closed_at).inspect_err(assert_refusal);
     assert_unchanged(&location.dir, &input.log.files);
     let Ok(Some(salvaged)) = salvaged else {
         return;
     };
     let state = State::of(&salvaged.content);
-    assert_eq!(state.mark, mark);
+    assert_eq!(state.base, entry_id);
     assert!(state.hard_state.term >= state.last().term);
     assert_consecutive(&state);
     if has_free_sequences(&location.dir) {
@@ -214,6 +214,6 @@ fuzz_target!(|input: Input| {
         write_files(&location.dir, &input.log.files);
     }
     let (index, term) = (u64::from(input.snapshot.0 % 16), u64::from(input.snapshot.1 % 4));
-    check_salvage(location, &input, Mark { index, term });
+    check_salvage(location, &input, EntryId { index, term });
     fs::remove_dir_all(&location.dir).expect("the directory can be removed");
 });

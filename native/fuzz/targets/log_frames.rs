@@ -1,4 +1,4 @@
-//! Passes any frames to the log of a leader, a follower or a guest, which applies its entries to a real replica.
+//! Passes any frames to the log of a leader, a follower or a non-host, which applies its entries to a real state machine.
 #![no_main]
 
 use arbitrary::{Arbitrary, Unstructured};
@@ -6,10 +6,10 @@ use holdfast::keyspace::Keyspace;
 use holdfast::keyspace::registry::{self, Registered};
 use holdfast::log::frames::{self, Frame, Message};
 use holdfast::log::{
-    AT_ONCE, AbandonCode, Call, Condition, Conditions, DiskQueue, EntryKind, Fault, Index, Limits, Logs,
-    Machine, Mailbox, Mark, Options, Room, ShardLog, Submission, Supply, Time, Voters,
+    AT_ONCE, AbandonCode, Call, Condition, Conditions, DiskQueue, EntryId, EntryKind, Fault, Index, Limits,
+    Logs, Machine, Mailbox, Options, Room, ShardLog, Submission, Supply, Time, Voters,
 };
-use holdfast::replica::{EntryPayload, Outcome, Outcomes, Replica, SessionId, mark_entry};
+use holdfast::state_machine::{EntryPayload, Outcome, Outcomes, SessionId, StateMachine, mark_entry};
 use holdfast::version;
 use holdfast_fuzz::log_frames::{Body, Number, SELF, Scene, WALL_MS, request, sized};
 use libfuzzer_sys::fuzz_target;
@@ -19,14 +19,14 @@ use std::sync::Arc;
 const PEERS: [u64; 2] = [2, 3];
 const STEPS_MAX: usize = 40;
 
-struct State(Replica, Arc<Registered>);
+struct State(StateMachine, Arc<Registered>);
 
 impl Machine for State {
     fn is_malformed(&self, payload: &[u8]) -> bool {
         EntryPayload::is_malformed(payload)
     }
 
-    fn begin_term(&mut self, _: Mark, _: &[u8]) -> Result<(), Fault> {
+    fn begin_term(&mut self, _: EntryId, _: &[u8]) -> Result<(), Fault> {
         Ok(())
     }
 
@@ -46,7 +46,7 @@ impl Machine for State {
         Ok(Some(outcomes))
     }
 
-    fn mark(&mut self, index: Index, payload: &[u8]) -> Result<(), Fault> {
+    fn mark_dirty(&mut self, index: Index, payload: &[u8]) -> Result<(), Fault> {
         mark_entry(&self.1, index, payload);
         Ok(())
     }
@@ -71,7 +71,7 @@ enum Step {
     /// A frame with a correct checksum. `damage` replaces a byte of the body, or cuts the body off there.
     Frame {
         is_from_other: bool,
-        through_host: bool,
+        through_driver: bool,
         index: Number,
         damage: Option<(u16, Option<u8>)>,
         body: Body,
@@ -87,21 +87,21 @@ enum Step {
 }
 
 /// The part of the shard worker that the log needs.
-struct Host {
+struct Driver {
     logs: Logs<State>,
     mailbox: Arc<Mailbox>,
     term: u64,
     now: f64,
 }
 
-impl Host {
-    fn new(is_stored: bool, is_unsynced: bool, is_guest: bool) -> Host {
+impl Driver {
+    fn new(is_stored: bool, is_unsynced: bool, is_non_host: bool) -> Driver {
         let (id, registered) = registry::register(Keyspace::with_log_clock(0));
         registry::close(id);
         let options = Options {
             shard: 0,
             id: SELF,
-            base: Mark::default(),
+            base: EntryId::default(),
             limits: Limits {
                 append_bytes: 300,
                 inflight_bytes: 600,
@@ -112,25 +112,26 @@ impl Host {
             timeout_ms: 5_000.0,
             queue: is_stored.then(|| Arc::new(DiskQueue::new(u64::MAX, None))),
             is_unsynced,
-            outcome_source: holdfast::log::OutcomeSource::new(is_guest),
+            outcome_source: holdfast::log::OutcomeSource::new(is_non_host),
             versions: version::OLDEST..=version::NEWEST,
             seed: 1,
         };
         let mailbox = Arc::<Mailbox>::default();
-        let mut host = Host {
+        let mut driver = Driver {
             logs: Logs::new(mailbox.clone()),
             mailbox,
             term: 2,
             now: 0.0,
         };
-        host.logs
-            .open(options, State(Replica::new(registered.clone()), registered));
+        driver
+            .logs
+            .open(options, State(StateMachine::new(registered.clone()), registered));
         for term in [1, 1, 2] {
-            host.log().entries.append_recovered(term, EntryKind::Noop, &[]);
+            driver.log().entries.append_recovered(term, EntryKind::Noop, &[]);
         }
-        host.log().conditions =
+        driver.log().conditions =
             Conditions(1 << Condition::LeaderConnected as u32 | 1 << Condition::Marking as u32);
-        host
+        driver
     }
 
     fn log(&mut self) -> &mut ShardLog<State> {
@@ -179,7 +180,7 @@ impl Host {
         Ok(is_taken)
     }
 
-    /// Tries each parser that the host calls for the frames that the log has left to it.
+    /// Tries each parser that the driver calls for the frames that the log has left to it.
     fn dispatch(&mut self, from: u64, index: Number, body: &[u8]) -> Result<(), Fault> {
         let (now, term, log) = (self.now, self.term, self.log());
         if let Ok((envelope, message)) = log.parse(body) {
@@ -188,7 +189,7 @@ impl Host {
                 Message::Reply(_) => log.leader.is_some(),
             };
             let is_known = log
-                .entries_for_host(&message)
+                .entries_for_driver(&message)
                 .all(|entry| entry.kind == EntryKind::Configuration);
             if fits_role && is_known && envelope.term == term && envelope.to == SELF {
                 log.receive_message(now, envelope, &message)?;
@@ -229,7 +230,7 @@ impl Host {
         match step {
             Step::Frame {
                 is_from_other,
-                through_host,
+                through_driver,
                 index,
                 damage,
                 body,
@@ -241,7 +242,7 @@ impl Host {
                 };
                 let (body, mut frame) = (self.encode(from, &body, damage), Vec::new());
                 frames::write_frame(&mut frame, kind, 0, |out| out.extend(&body));
-                if through_host || !self.offer(from, &frame)? {
+                if through_driver || !self.offer(from, &frame)? {
                     self.dispatch(from, index, &body)?;
                 }
             }
@@ -312,7 +313,7 @@ fn draw(input: &mut Unstructured) -> arbitrary::Result<Step> {
     }
     Ok(Step::Frame {
         is_from_other: false,
-        through_host: false,
+        through_driver: false,
         index: input.arbitrary()?,
         damage: None,
         body: input.arbitrary()?,
@@ -321,15 +322,15 @@ fn draw(input: &mut Unstructured) -> arbitrary::Result<Step> {
 
 fuzz_target!(|bytes: &[u8]| {
     let mut input = Unstructured::new(bytes);
-    let [leads, is_stored, is_unsynced, is_guest] = input.arbitrary().unwrap_or_default();
-    let mut host = Host::new(is_stored, is_unsynced, is_guest);
+    let [leads, is_stored, is_unsynced, is_non_host] = input.arbitrary().unwrap_or_default();
+    let mut driver = Driver::new(is_stored, is_unsynced, is_non_host);
     let drawn = std::iter::from_fn(|| draw(&mut input).ok().filter(|_| !input.is_empty()));
     let mut steps = [Step::NextTerm { leads }]
         .into_iter()
         .chain(drawn)
         .take(STEPS_MAX);
     // A leader that contradicts a commit looks like one after a power failure of a majority (rule P4).
-    if let Err(fault) = steps.try_for_each(|step| host.step(step)) {
+    if let Err(fault) = steps.try_for_each(|step| driver.step(step)) {
         assert_eq!(fault.code, "LOST_STATE", "{}", fault.message);
     }
 });

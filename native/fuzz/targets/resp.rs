@@ -1,8 +1,8 @@
 //! Parses any bytes as requests, replies and payloads of log entries.
 #![no_main]
 
-use holdfast::replica::EntryPayload;
 use holdfast::resp::{Progress, Protocol, decode_reply, encode_reply, encode_request, parse_request};
+use holdfast::state_machine::EntryPayload;
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
@@ -22,7 +22,7 @@ fuzz_target!(|bytes: &[u8]| {
         encode_reply(&reply, Protocol::Resp3, &mut again);
     }
     if let Ok(payload) = EntryPayload::parse(bytes) {
-        let requests = payload.runs.iter().map(|run| run.requests.len());
+        let requests = payload.batches.iter().map(|batch| batch.requests.len());
         assert!(requests.sum::<usize>() <= bytes.len());
     }
 });

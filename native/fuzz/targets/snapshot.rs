@@ -12,7 +12,7 @@ mod requests;
 
 use holdfast::command::{Spec, table};
 use holdfast::keyspace::Keyspace;
-use holdfast::rdb::write::Role;
+use holdfast::rdb::write::ThreadKind;
 use holdfast::rdb::{Snapshot, WriteOptions};
 use holdfast::version::LOCAL;
 use instant::{Change, loaded, repeat};
@@ -116,20 +116,20 @@ impl Taken<'_> {
         false
     }
 
-    /// Encodes a chunk in a role that the input selects.
+    /// Encodes a chunk as the kind of thread that the input selects.
     fn encode(&self, choice: usize) {
-        let role = match choice % 3 {
-            0 => Role::Copier,
-            1 => Role::Helper,
-            _ => Role::Only,
+        let thread_kind = match choice % 3 {
+            0 => ThreadKind::Copier,
+            1 => ThreadKind::Helper,
+            _ => ThreadKind::Only,
         };
-        self.snapshot.encode(role);
+        self.snapshot.encode(thread_kind);
     }
 
     /// Encodes and reads the rest, and compares the result with the expected content.
     fn check(mut self, reference: &Keyspace) {
         while !self.read() {
-            self.snapshot.encode(Role::Copier);
+            self.snapshot.encode(ThreadKind::Copier);
         }
         reference.reclaim(usize::MAX);
         // Loads at a time before all expiries, so that keys which the file must not contain would be visible.

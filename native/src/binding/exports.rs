@@ -1,7 +1,7 @@
 //! The addon's exports.
 
 use super::calls::handle::{Handle, Mode, registered};
-use super::calls::spread::KeyFilter;
+use super::calls::partial::KeyFilter;
 use super::command_table::{command_table, key_flags};
 use super::runtime::argument::{self, Accept, ArgBuffer, Requests, each_element};
 use super::runtime::env::{make, remember, text, throw};

@@ -16,12 +16,12 @@ mod exports;
 mod files;
 mod log;
 mod memory_limit;
+mod partial;
 mod peer_socket;
 mod permissions;
 mod read_lease;
-mod replica;
 mod runtime;
-mod spread;
+mod state_machine;
 mod subscriber;
 mod test_time;
 

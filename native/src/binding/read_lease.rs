@@ -1,39 +1,39 @@
 //! What the shard worker publishes for reads under a read lease (rules F3, F4 and F7). None of these functions
-//! needs the lock of the replica, so they also work while a long entry is executed.
+//! needs the lock of the state machine, so they also work while a long entry is executed.
 
-use super::replica::{NS_PER_MS, registered};
 use super::runtime::guard::Refused;
+use super::state_machine::{NS_PER_MS, registered};
 use crate::keyspace::ReadProof;
-use crate::replica::mark_entry;
+use crate::state_machine::mark_entry;
 use napi::bindgen_prelude::Uint8Array;
 use napi_derive::napi;
 
 /// Publishes the end of the read lease, in milliseconds of the lease clock; 0 for none.
 #[napi(catch_unwind)]
-pub fn replica_set_read_lease(id: u32, until_ms: f64) -> Result<(), Refused> {
+pub fn machine_set_read_lease(id: u32, until_ms: f64) -> Result<(), Refused> {
     let until_ns = (until_ms * NS_PER_MS) as u64;
-    registered(id)?.replica.set_read_lease_until(until_ns);
+    registered(id)?.machine.set_read_lease_until(until_ns);
     Ok(())
 }
 
-/// Marks all keys up to `index`, and forgets the marks of later entries.
+/// Marks all keys dirty up to `index`, and forgets the dirty keys of later entries.
 #[napi(catch_unwind)]
-pub fn replica_restart_marks(id: u32, index: f64) -> Result<(), Refused> {
-    registered(id)?.replica.marks().restart(index as u64);
+pub fn machine_restart_dirty_keys(id: u32, index: f64) -> Result<(), Refused> {
+    registered(id)?.machine.dirty_keys().restart(index as u64);
     Ok(())
 }
 
 /// Marks the keys that the entry at `index` can change.
 #[napi(catch_unwind)]
-pub fn replica_mark(id: u32, index: f64, payload: Uint8Array) -> Result<(), Refused> {
+pub fn machine_mark_dirty(id: u32, index: f64, payload: Uint8Array) -> Result<(), Refused> {
     mark_entry(&*registered(id)?, index as u64, &payload);
     Ok(())
 }
 
 /// Whether a read has needed a read lease since the last call.
 #[napi(catch_unwind)]
-pub fn replica_take_demand(id: u32) -> Result<bool, Refused> {
-    Ok(registered(id)?.replica.take_demand())
+pub fn machine_take_demand(id: u32) -> Result<bool, Refused> {
+    Ok(registered(id)?.machine.take_demand())
 }
 
 /// The linearizable reads of a shard in this process.
@@ -47,11 +47,11 @@ pub struct ReadCounts {
     pub barrier: f64,
 }
 
-/// Returns the number of linearizable reads since the replica was created.
+/// Returns the number of linearizable reads since the state machine was created.
 #[napi(catch_unwind)]
-pub fn replica_reads(id: u32) -> Result<ReadCounts, Refused> {
+pub fn machine_reads(id: u32) -> Result<ReadCounts, Refused> {
     let registered = registered(id)?;
-    let count = |proof| registered.replica.reads(proof) as f64;
+    let count = |proof| registered.machine.reads(proof) as f64;
     Ok(ReadCounts {
         leader_lease: count(ReadProof::LeaderLease),
         read_lease: count(ReadProof::ReadLease),

@@ -228,7 +228,7 @@ static FAMILIES: &[(Option<Category>, &[Spec])] = &[
     (Some(Category::PubSub), families::pubsub::COMMANDS),
     (Some(Category::Keyspace), families::rdb::COMMANDS),
     (None, families::server::COMMANDS),
-    (None, families::spread::COMMANDS),
+    (None, families::partial::COMMANDS),
     (Some(Category::Scripting), script::COMMANDS),
     (Some(Category::Admin), upstream::COMMANDS),
 ];

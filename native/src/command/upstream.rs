@@ -69,7 +69,7 @@ fn follow(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         _ => return Err(Status::Syntax),
     };
     if position != expected {
-        let conflict = Status::Text("CONFLICT another call of follow() or takeOver() has replaced this one");
+        let conflict = Status::Text("CONFLICT another call of follow() or cutOver() has replaced this one");
         return (position == next).then_some(Reply::OK).ok_or(conflict);
     }
     if position.is_empty() && !replaces && has_data(db) {

@@ -3,10 +3,10 @@
 //! ```text
 //! block:  length u32, version u16, shard u16, CRC of the previous block u32, CRC of these fields u32, CRC u32, body
 //! body:   record*, zeros up to the next multiple of 8
-//! record: type u8, length u32, entry | hard state | mark
+//! record: type u8, length u32, entry | hard state | base
 //! entry:  index u64, term u64, kind u8, data
 //! hard state: term u64, vote u64
-//! mark:   index u64, term u64, whether the log is kept u8
+//! base:   index u64, term u64, whether the log is kept u8
 //! ```
 //!
 //! Both CRCs start from the salt of the segment. So a value that contains bytes of another log file never looks like a
@@ -14,7 +14,7 @@
 
 use super::error::{Error, Result};
 use crate::heap;
-use crate::log::{EntryKind, HardState, Mark, Record, StoredEntry};
+use crate::log::{EntryId, EntryKind, HardState, Record, StoredEntry};
 use crc_fast::{CrcAlgorithm, Digest};
 use std::path::Path;
 
@@ -28,7 +28,7 @@ const ALIGN_BYTES: usize = 8;
 const PADDING: u8 = 0;
 const ENTRY: u8 = 1;
 const HARD_STATE: u8 = 2;
-const MARK: u8 = 3;
+const BASE: u8 = 3;
 
 /// Returns the CRC-32 of `bytes`, continued from the CRC `before`.
 pub fn crc32(before: u32, bytes: &[u8]) -> u32 {
@@ -68,9 +68,9 @@ impl<'a> Fields<'a> {
             .filter(|count| *count < 1 << 53)
     }
 
-    pub fn mark(&mut self) -> Option<Mark> {
+    pub fn entry_id(&mut self) -> Option<EntryId> {
         let (index, term) = (self.count()?, self.count()?);
-        Some(Mark { index, term })
+        Some(EntryId { index, term })
     }
 
     pub fn hard_state(&mut self) -> Option<HardState> {
@@ -89,20 +89,23 @@ pub fn put_counts(out: &mut Vec<u8>, counts: &[u64]) {
 pub enum Change {
     /// An entry, or a term and a vote.
     Raft(Record),
-    /// The mark of a snapshot. Unless `keeps_log` is set, the log is empty after the mark (rule S3).
-    Snapshot { mark: Mark, keeps_log: bool },
+    /// The entry id of a snapshot. Unless `keeps_log` is set, the log is empty after the base (rule S3).
+    Snapshot { entry_id: EntryId, keeps_log: bool },
 }
 
 impl Change {
     fn encode(&self, out: &mut Vec<u8>) {
         let (code, counts, flag, data): (_, _, Option<u8>, &[u8]) = match self {
-            Change::Raft(Record::Entry(StoredEntry { mark, kind, data })) => {
-                (ENTRY, [mark.index, mark.term], Some(*kind as u8), data)
+            Change::Raft(Record::Entry(StoredEntry { entry_id, kind, data })) => {
+                (ENTRY, [entry_id.index, entry_id.term], Some(*kind as u8), data)
             }
             Change::Raft(Record::HardState(state)) => (HARD_STATE, [state.term, state.vote], None, &[]),
-            Change::Snapshot { mark, keeps_log } => {
-                (MARK, [mark.index, mark.term], Some((*keeps_log).into()), &[])
-            }
+            Change::Snapshot { entry_id, keeps_log } => (
+                BASE,
+                [entry_id.index, entry_id.term],
+                Some((*keeps_log).into()),
+                &[],
+            ),
         };
         let length = size_of_val(&counts) + flag.iter().len() + data.len();
         heap::reserve(out, length + HEADER_BYTES);
@@ -116,14 +119,14 @@ impl Change {
     fn decode(code: u8, mut fields: Fields<'_>) -> Option<Change> {
         let change = match code {
             ENTRY => {
-                let (mark, kind) = (fields.mark()?, EntryKind::from_code(fields.u8()?)?);
+                let (entry_id, kind) = (fields.entry_id()?, EntryKind::from_code(fields.u8()?)?);
                 heap::check();
                 let data = std::mem::take(&mut fields.0).into();
-                Change::Raft(Record::Entry(StoredEntry { mark, kind, data }))
+                Change::Raft(Record::Entry(StoredEntry { entry_id, kind, data }))
             }
             HARD_STATE => Change::Raft(Record::HardState(fields.hard_state()?)),
-            MARK => Change::Snapshot {
-                mark: fields.mark()?,
+            BASE => Change::Snapshot {
+                entry_id: fields.entry_id()?,
                 keeps_log: fields.u8().filter(|flag| *flag <= 1)? == 1,
             },
             _ => return None,

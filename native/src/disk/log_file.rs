@@ -8,7 +8,7 @@ use super::segment::{Header, Segment, create_segment, draft_path, remove_leftove
 use super::state::LogState;
 use super::watermark::WatermarkFile;
 use super::{Content, Id, Location, Position, Watermark, read_watermark};
-use crate::log::{Index, Mark, Record};
+use crate::log::{EntryId, Index, Record};
 use crate::platform;
 use std::io::{self, ErrorKind};
 
@@ -78,7 +78,7 @@ impl LogFile {
 
     /// Makes all content durable, including writes that the last run did not sync, and removes what a crash has left.
     ///
-    /// Without the snapshot of the mark, old segments stay, because `holdfast recover` needs them to continue an older one.
+    /// If the base snapshot is missing, old segments stay, because `holdfast recover` needs them to continue an older one.
     pub fn start(&mut self, device: &mut dyn Device, has_snapshot: bool) -> Result<()> {
         self.attempt(|log| {
             let Some(repairs) = &log.repairs else {
@@ -124,7 +124,7 @@ impl LogFile {
         self.file.sync(device)
     }
 
-    /// The index of the last entry, or that of the mark.
+    /// The index of the last entry, or that of the base.
     pub fn last_index(&self) -> Index {
         self.tail.state.last_index
     }
@@ -139,11 +139,11 @@ impl LogFile {
         self.attempt(|log| log.write_block(device, &changes))
     }
 
-    /// Writes the mark of the newest snapshot, which must already be durable (rule S2). If the log does not contain the last
+    /// Writes the entry id of the newest snapshot, which must already be durable (rule S2). If the log does not contain the last
     /// entry of the snapshot, the same record removes all entries (rule S3). Durable after [`LogFile::sync`].
-    pub fn set_mark(&mut self, device: &mut dyn Device, mark: Mark) -> Result<()> {
-        let keeps_log = self.tail.state.contains(mark);
-        self.attempt(|log| log.write_block(device, &[Change::Snapshot { mark, keeps_log }]))
+    pub fn set_base(&mut self, device: &mut dyn Device, entry_id: EntryId) -> Result<()> {
+        let keeps_log = self.tail.state.contains(entry_id);
+        self.attempt(|log| log.write_block(device, &[Change::Snapshot { entry_id, keeps_log }]))
     }
 
     /// Nothing moves until the whole block is written. While a write waits for disk space, the previous blocks are synced,
@@ -162,7 +162,7 @@ impl LogFile {
                 .apply(change)
                 .map_err(|reason| Error::Invalid(self.file.path.clone(), reason))?;
             if let Change::Raft(Record::Entry(entry)) = change {
-                max_index = max_index.max(entry.mark.index);
+                max_index = max_index.max(entry.entry_id.index);
             }
         }
         let (tail, mut block) = (&mut self.tail, Vec::new());
@@ -267,22 +267,22 @@ impl LogFile {
         })
     }
 
-    /// Removes the segments that contain only entries up to `index` and up to the mark. Term and vote remain, because each
+    /// Removes the segments that contain only entries up to `index` and up to the base. Term and vote remain, because each
     /// header contains them. The newest segment stays, unless `index` is `Index::MAX`.
     pub fn compact(&mut self, device: &mut dyn Device, index: Index) -> Result<()> {
         self.attempt(|log| match index {
             Index::MAX => log.erase(device),
-            _ => log.remove_segments(device, index.min(log.tail.state.mark.index)),
+            _ => log.remove_segments(device, index.min(log.tail.state.base.index)),
         })
     }
 
-    /// Removes all entries from the files, unless one follows the mark. Otherwise the newest segment would stay until it is
+    /// Removes all entries from the files, unless one follows the base. Otherwise the newest segment would stay until it is
     /// full, which never happens in a log that receives no further entries.
     fn erase(&mut self, device: &mut dyn Device) -> Result<()> {
-        if self.last_index() > self.tail.state.mark.index {
+        if self.last_index() > self.tail.state.base.index {
             return Ok(());
         }
-        // A segment can also contain truncated entries after the mark. The older ones go first, in case the disk is full.
+        // A segment can also contain truncated entries after the base. The older ones go first, in case the disk is full.
         self.remove_segments(device, Index::MAX)?;
         if self.tail.segments.iter().all(|segment| segment.max_index == 0) {
             return Ok(());
@@ -297,8 +297,8 @@ impl LogFile {
         if !is_obsolete(&self.tail.segments) {
             return Ok(());
         }
-        // Recovery needs the segment of the watermark, and all entries after the mark. If a power failure kept the removal
-        // but lost the newest mark or watermark, the log would be refused as damaged. So both are synced first.
+        // Recovery needs the segment of the watermark, and all entries after the base. If a power failure kept the removal
+        // but lost the newest base or watermark, the log would be refused as damaged. So both are synced first.
         self.sync(device)?;
         self.sync_watermark(device)?;
         let (dir, segments) = (&self.location.dir, &mut self.tail.segments);

@@ -6,7 +6,7 @@ use super::error::{Context, Error, Result};
 use super::segment::{Header, Listing, Segment, draft_path, segment_path};
 use super::state::{LogState, replace_from};
 use super::{Id, Location, Position, hex, read_watermark};
-use crate::log::{HardState, Mark, Record, StoredEntry};
+use crate::log::{EntryId, HardState, Record, StoredEntry};
 use std::path::{Path, PathBuf};
 
 /// What a log contains.
@@ -15,8 +15,8 @@ pub struct Content {
     /// The term and the vote.
     pub hard_state: HardState,
     /// The newest snapshot.
-    pub mark: Mark,
-    /// The entries after the mark, in ascending order and without gaps.
+    pub base: EntryId,
+    /// The entries after the base, in ascending order and without gaps.
     pub entries: Vec<StoredEntry>,
     /// The size of the incomplete writes at the end, which are not part of the log.
     pub dropped_bytes: u64,
@@ -75,11 +75,11 @@ pub fn recover(location: &Location, boot: Option<Id>) -> Result<(Content, Tail, 
         mut repairs,
         ..
     } = recovery;
-    (content.hard_state, content.mark) = (tail.state.hard_state, tail.state.mark);
-    if content.entries.len() as u64 != tail.state.last_index - content.mark.index {
+    (content.hard_state, content.base) = (tail.state.hard_state, tail.state.base);
+    if content.entries.len() as u64 != tail.state.last_index - content.base.index {
         let reason = format!(
             "the log file is missing, with the entries from {}",
-            content.mark.index + 1
+            content.base.index + 1
         );
         return Err(Error::corrupt(&segment_path(dir, needed[0] - 1), 0, reason));
     }
@@ -211,12 +211,12 @@ impl Recovery<'_> {
                 .map_err(|reason| Error::corrupt(path, offset, reason))?;
             match change {
                 Change::Raft(Record::Entry(entry)) => {
-                    segment.max_index = segment.max_index.max(entry.mark.index);
+                    segment.max_index = segment.max_index.max(entry.entry_id.index);
                     replace_from(entries, entry);
                 }
                 Change::Raft(Record::HardState(_)) => {}
-                Change::Snapshot { mark, keeps_log } => {
-                    entries.retain(|entry| keeps_log && entry.mark.index > mark.index);
+                Change::Snapshot { entry_id, keeps_log } => {
+                    entries.retain(|entry| keeps_log && entry.entry_id.index > entry_id.index);
                 }
             }
         }

@@ -2,7 +2,7 @@
 //!
 //! A copy of a running store has no damaged byte, but its files are from different moments. The watermark can be ahead of
 //! the log, the log can refer to a snapshot that was written after the copy had listed the directory, and older files can
-//! have been removed before the copy reached them. So the result is the newest intact snapshot, which the host picks, and
+//! have been removed before the copy reached them. So the result is the newest intact snapshot, which the driver picks, and
 //! the entries that follow it without a gap.
 
 use super::block::{Block, Change, SegmentKey, encode_block};
@@ -12,7 +12,7 @@ use super::segment::{Header, Listing, create_segment, segment_bytes, segment_pat
 use super::state::{LogState, replace_from};
 use super::watermark::WatermarkFile;
 use super::{Content, Location, Position, Watermark, read_watermark};
-use crate::log::{HardState, Index, Mark, Record, StoredEntry};
+use crate::log::{EntryId, HardState, Index, Record, StoredEntry};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -36,10 +36,12 @@ struct Run {
 
 impl Run {
     /// Whether the entries contain the last entry of the snapshot, or begin right after it.
-    fn continues(&self, mark: Mark) -> bool {
-        let is_next =
-            |first: &StoredEntry| first.mark.index == mark.index + 1 && first.mark.term >= mark.term;
-        self.entries.first().is_some_and(is_next) || self.entries.iter().any(|entry| entry.mark == mark)
+    fn continues(&self, entry_id: EntryId) -> bool {
+        let is_next = |first: &StoredEntry| {
+            first.entry_id.index == entry_id.index + 1 && first.entry_id.term >= entry_id.term
+        };
+        self.entries.first().is_some_and(is_next)
+            || self.entries.iter().any(|entry| entry.entry_id == entry_id)
     }
 
     /// Moves this run to `finished`, and begins a new one at the same position.
@@ -52,8 +54,8 @@ impl Run {
         finished.push(std::mem::replace(self, next));
     }
 
-    /// Adds the valid blocks of a segment. A normal start drops the entries that a mark covers. They are kept here, because
-    /// the snapshot of that mark may be missing.
+    /// Adds the valid blocks of a segment. A normal start drops the entries up to a base record. They are kept here, because
+    /// that record's snapshot may be missing.
     fn read(&mut self, path: &Path, file: &[u8], key: SegmentKey, finished: &mut Vec<Run>) -> Result<()> {
         while let Some(block) = Block::find(file, self.end.bytes, key) {
             // A damaged block was skipped. If a snapshot covers its entries, nothing is lost.
@@ -64,18 +66,18 @@ impl Run {
                 match change {
                     Change::Raft(Record::Entry(entry)) => {
                         // Recovery refuses a gap even between valid blocks, so the result must not contain one.
-                        if entry.mark.index > self.last_index.saturating_add(1) {
+                        if entry.entry_id.index > self.last_index.saturating_add(1) {
                             self.restart(Index::MAX, finished);
                         }
-                        self.last_index = entry.mark.index;
+                        self.last_index = entry.entry_id.index;
                         replace_from(&mut self.entries, entry);
                     }
                     Change::Raft(Record::HardState(hard_state)) => self.hard_state = hard_state,
                     // A snapshot of the leader has replaced the log, so later entries do not continue it (rule S3).
                     Change::Snapshot {
-                        mark,
+                        entry_id,
                         keeps_log: false,
-                    } => self.restart(mark.index, finished),
+                    } => self.restart(entry_id.index, finished),
                     Change::Snapshot { .. } => {}
                 }
             }
@@ -85,27 +87,27 @@ impl Run {
     }
 }
 
-/// Returns what continues the snapshot at `mark`, whose index is 0 if there is none. Returns `None` if neither a snapshot
+/// Returns what continues the snapshot at `entry_id`, whose index is 0 if there is none. Returns `None` if neither a snapshot
 /// nor the start of the log is left. `closed_at` is the end of the log at the last clean shutdown. Changes no file.
 pub fn read_salvage(
     location: &Location,
-    mark: Mark,
+    entry_id: EntryId,
     closed_at: Option<Position>,
 ) -> Result<Option<Salvaged>> {
     let mut runs = read_runs(location)?;
     let newest = runs.last().map(|run| run.hard_state).unwrap_or_default();
-    let (mut entries, end) = match runs.iter().rposition(|run| run.continues(mark)) {
+    let (mut entries, end) = match runs.iter().rposition(|run| run.continues(entry_id)) {
         Some(at) => (std::mem::take(&mut runs[at].entries), Some(runs[at].end)),
-        None if mark.index == 0 => return Ok(None),
+        None if entry_id.index == 0 => return Ok(None),
         None => (
             Vec::new(),
             runs.iter()
-                .rfind(|run| run.last_index <= mark.index)
+                .rfind(|run| run.last_index <= entry_id.index)
                 .map(|run| run.end),
         ),
     };
-    entries.retain(|entry| entry.mark.index > mark.index);
-    let term = entries.last().map_or(mark, |entry| entry.mark).term;
+    entries.retain(|entry| entry.entry_id.index > entry_id.index);
+    let term = entries.last().map_or(entry_id, |entry| entry.entry_id).term;
     let hard_state = if newest.term >= term {
         newest
     } else {
@@ -114,7 +116,7 @@ pub fn read_salvage(
     Ok(Some(Salvaged {
         content: Content {
             hard_state,
-            mark,
+            base: entry_id,
             entries,
             dropped_bytes: 0,
         },
@@ -182,7 +184,7 @@ pub fn write_salvage(device: &mut dyn Device, location: &Location, content: Cont
     let synced = unless_corrupt(read_watermark(dir))?.map_or(0, |watermark| watermark.position.sequence);
     // The gap in the numbers makes the next start remove the previous files, as it does after an interrupted compaction.
     let sequence = Listing::of(dir)?.segments.into_iter().fold(synced, u64::max) + 1;
-    let state = LogState::new(content.hard_state, content.mark, content.mark.index);
+    let state = LogState::new(content.hard_state, content.base, content.base.index);
     let (mut bytes, key, mut position) = Header::encode(
         location,
         &state,

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! "HOLDFLOG", version u16, shard u16, salt u32, cluster 16 bytes, sequence u64, last index u64, term u64, vote u64,
-//! previous CRC u32, mark index u64, mark term u64, previous size u64, 16 zeros, CRC u32
+//! previous CRC u32, base index u64, base term u64, previous size u64, 16 zeros, CRC u32
 //! ```
 
 use super::block::{Fields, SegmentKey, crc32, put_counts};
@@ -70,7 +70,7 @@ impl Header {
             ],
         );
         out.extend(previous.crc.to_le_bytes());
-        put_counts(&mut out, &[state.mark.index, state.mark.term, previous.bytes]);
+        put_counts(&mut out, &[state.base.index, state.base.term, previous.bytes]);
         out.resize(CRC_OFFSET, 0);
         let (bytes, crc) = (HEADER_BYTES as u64, crc32(0, &out));
         out.extend(crc.to_le_bytes());
@@ -101,11 +101,11 @@ impl Header {
     fn of(mut fields: Fields<'_>, crc: u32) -> Option<Header> {
         let (shard, salt, cluster) = (fields.u16()?, fields.u32()?, fields.array()?);
         let (sequence, last_index, hard_state) = (fields.count()?, fields.count()?, fields.hard_state()?);
-        let (previous_crc, mark, previous_bytes) = (fields.u32()?, fields.mark()?, fields.count()?);
-        (mark.index <= last_index).then_some(Header {
+        let (previous_crc, base, previous_bytes) = (fields.u32()?, fields.entry_id()?, fields.count()?);
+        (base.index <= last_index).then_some(Header {
             key: SegmentKey { shard, salt },
             cluster,
-            state: LogState::new(hard_state, mark, last_index),
+            state: LogState::new(hard_state, base, last_index),
             previous: Position {
                 sequence: sequence.checked_sub(1)?,
                 bytes: previous_bytes,

@@ -181,9 +181,9 @@ impl ShardWriter {
                 self.is_started = true;
                 self.reserve.fill();
             }
-            Some(&DiskRequest::SetMark(mark)) => {
-                file.set_mark(device, mark)?;
-                // The host removes the previous snapshot next. After a power failure, a log with the previous mark would
+            Some(&DiskRequest::SetBase(entry_id)) => {
+                file.set_base(device, entry_id)?;
+                // The driver removes the previous snapshot next. After a power failure, a log with the previous base would
                 // refer to a file that no longer exists (rule S2).
                 (done.needs_sync, self.is_busy) = (true, true);
             }
@@ -200,7 +200,7 @@ impl ShardWriter {
         Ok(())
     }
 
-    /// Closes the files, and only then reports that, because the host may open the log again immediately.
+    /// Closes the files, and only then reports that, because the driver may open the log again immediately.
     fn release(&mut self) {
         (self.file, self.is_closed) = (None, true);
         self.shared.report(Event::Closed(self.id));

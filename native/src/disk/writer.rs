@@ -11,10 +11,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
-/// The number of measured syncs that wait for the host. Further ones are not recorded.
+/// The number of measured syncs that wait for the driver. Further ones are not recorded.
 const DURATIONS_MAX: usize = 65_536;
 
-/// The number by which the host knows a log.
+/// The number by which the driver knows a log.
 pub type LogId = u32;
 
 /// A request to open a log.
@@ -29,7 +29,7 @@ pub struct Opening {
     pub queue: Arc<DiskQueue>,
 }
 
-/// What the host has to know. Ordinary writes cause no event.
+/// What the driver has to know. Ordinary writes cause no event.
 #[derive(Debug)]
 pub enum Event {
     /// The log is locked and read, and waits for `DiskRequest::Start`.
@@ -46,12 +46,12 @@ pub enum Event {
     Crashed,
 }
 
-/// What the host and the [`Writer`] share, besides the queue of each log.
+/// What the driver and the [`Writer`] share, besides the queue of each log.
 #[derive(Default)]
 pub struct Shared {
-    /// For the host.
+    /// For the driver.
     pub events: Queue<Event>,
-    /// The duration of each round of syncs, until the host takes them for the metrics.
+    /// The duration of each round of syncs, until the driver takes them for the metrics.
     pub sync_durations: Mutex<Vec<Ms>>,
     pub(super) signal: Arc<Signal>,
     openings: Queue<Opening>,
@@ -183,7 +183,7 @@ impl Writer {
         self.shortage.is_some()
     }
 
-    /// Whether the host has ended the writer, and all logs are closed.
+    /// Whether the driver has ended the writer, and all logs are closed.
     pub fn has_ended(&self) -> bool {
         self.is_ending && self.logs.is_empty()
     }

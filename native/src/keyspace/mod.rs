@@ -12,12 +12,12 @@
 //!
 //! - `entry`: a key and its value in one allocation; `hasher`, `segment`: the hash table; `stripe`: databases.
 //! - `db`, `strings`: the interface for commands; `scan`, `digest`: operations on all keys.
-//! - `registry`, `replica_state`, `marks`: how threads find a keyspace, and whether they may read it.
+//! - `registry`, `machine_state`, `dirty_keys`: how threads find a keyspace, and whether they may read it.
 //! - [`blocking`]: blocked clients; [`snapshot`]: point-in-time snapshots; `staging`, `merging`: loads.
 //! - `notify`: reports changed keys to the subscribers of the [`broker`], and to the [`history`].
 //! - `effects`, [`backlog`]: the command stream for Redis replicas.
 //! - `access`, `budget`, `eviction`: limited memory; `time`: the clock; `cron`: background work.
-//! - The modules named `spread` do nothing by default, so a first reading can skip them.
+//! - The modules named `partial` do nothing by default, so a first reading can skip them.
 
 pub mod blocking;
 pub mod browse;
@@ -27,17 +27,17 @@ mod counters;
 mod cron;
 mod db;
 mod digest;
+mod dirty_keys;
 mod duplicate;
-mod marks;
+mod machine_state;
 mod memory;
+mod partial;
 pub mod registry;
-mod replica_state;
 mod scan;
 mod scripts;
 mod settings;
 pub mod slot;
 pub mod snapshot;
-mod spread;
 mod statistics;
 mod strings;
 mod table;
@@ -49,7 +49,8 @@ pub use changes::notify::{Class, Classes, Listeners};
 pub use changes::watch::Watch;
 pub use comparison::ComparisonCursor;
 pub use db::{Db, Expiry};
-pub use marks::Marks;
+pub use dirty_keys::DirtyKeys;
+pub use machine_state::{MachineState, ReadProof};
 pub use memory::budget::{Budget, MemoryLimit, Policy, Pressure, ROOM_BYTES_MIN};
 pub use memory::eviction::OUT_OF_MEMORY;
 pub use memory::extent::Extent;
@@ -59,7 +60,6 @@ pub use memory::meter::{
 };
 pub use memory::size::{Footprint, GROUP_BYTES, PACKED_BYTES, SLOT_BYTES, size_within};
 pub use memory::usage::{NO_TOUCH, Usage};
-pub use replica_state::{ReadProof, ReplicaState};
 pub use scan::SCAN_CURSOR_BITS;
 pub use scripts::Scripts;
 pub use settings::{SettingTexts, check_settings};

@@ -1,6 +1,6 @@
 //! The process-wide registry of keyspaces by id. All threads share it.
 
-use super::{Keyspace, ReplicaState, cron};
+use super::{Keyspace, MachineState, cron};
 use crate::activity::Activity;
 use crate::heap;
 use parking_lot::RwLock;
@@ -9,13 +9,13 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, LazyLock, Weak};
 
-/// A keyspace, and the state of its replica if it belongs to a cluster.
+/// A keyspace, and the state of its state machine if it belongs to a cluster.
 #[derive(Debug, Default)]
 pub struct Registered {
     /// The keyspace.
     pub keyspace: Keyspace,
-    /// Decides whether the handles of a replica may read.
-    pub replica: ReplicaState,
+    /// Decides whether the handles of a state machine may read.
+    pub machine: MachineState,
     /// The statistics of Redis clients. All shards of a store have the same ones.
     pub activity: Arc<Activity>,
 }
@@ -45,7 +45,7 @@ pub fn register(keyspace: Keyspace) -> (u32, Arc<Registered>) {
     let registered = Arc::new(Registered {
         activity: keyspace.listeners().activity.clone(),
         keyspace,
-        replica: ReplicaState::default(),
+        machine: MachineState::default(),
     });
     REGISTRY.write().insert(id, State::Open(registered.clone()));
     cron::watch(&registered);
@@ -126,11 +126,11 @@ mod tests {
             };
             execute_now(&registered.keyspace, request).expect("nothing is refused");
             let now_ns = rng.next_u64();
-            registered.replica.set_ready(now_ns.is_multiple_of(2));
-            registered.replica.set_lease_until(now_ns);
+            registered.machine.set_ready(now_ns.is_multiple_of(2));
+            registered.machine.set_lease_until(now_ns);
             let _ = (
-                registered.replica.is_ready(),
-                registered.replica.lease_valid(now_ns / 2),
+                registered.machine.is_ready(),
+                registered.machine.lease_valid(now_ns / 2),
             );
         }
     }

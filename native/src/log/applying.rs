@@ -1,8 +1,9 @@
-//! Applies the committed entries of one shard in order, and passes their outcomes to the session.
+//! Applies the committed entries of one shard in order, and passes the results of this process's requests to its
+//! session.
 
-use super::{Condition, Entry, EntryKind, Fault, Machine, Mark, Ms, ShardLog, Term, invariant};
+use super::{Condition, Entry, EntryId, EntryKind, Fault, Machine, Ms, ShardLog, Term, invariant};
 use crate::heap;
-use crate::replica::{PayloadHeader, SessionId};
+use crate::state_machine::{PayloadHeader, SessionId};
 use std::borrow::Cow;
 
 #[derive(Debug, Default)]
@@ -10,11 +11,11 @@ enum State {
     /// The next entry starts as soon as it is committed.
     #[default]
     Idle,
-    /// Another thread is executing the next entry, and collects the outcomes for this session. Meanwhile, the host
-    /// keeps handling heartbeats and votes (rule G4).
+    /// Another thread is executing the next entry, and collects the results of this session's requests. Meanwhile, the
+    /// driver keeps handling heartbeats and votes (rule G4).
     Executing(SessionId),
-    /// The host must inspect the state after the last entry before the next one starts. The entry's outcomes are held
-    /// back until then, so that anything the host sends for the entry goes out before the replies.
+    /// The driver must inspect the state after the last entry before the next one starts. The entry's results are held
+    /// back until then, so that anything the driver sends for the entry goes out before the replies.
     Paused(SessionId, Vec<u8>),
 }
 
@@ -22,12 +23,12 @@ enum State {
 #[derive(Debug, Default)]
 pub struct Applying {
     state: State,
-    /// The term of the last entry that the host has seen.
+    /// The term of the last applied entry reported to the shard driver. Used to detect a new term's first entry.
     reported_term: Term,
 }
 
 impl Applying {
-    /// While an entry is executing, returns the session whose outcomes are collected, or 0 if none are needed.
+    /// While an entry is executing, returns the session whose request results are collected, or 0 if none are needed.
     pub fn executing(&self) -> Option<SessionId> {
         match self.state {
             State::Executing(session) => Some(session),
@@ -62,7 +63,7 @@ impl<M: Machine> ShardLog<M> {
                 .filter(|term| *term > self.applying.reported_term)
             {
                 let data = self.entries.get(index).map_or(&[][..], |entry| &entry.data);
-                self.machine.begin_term(Mark { index, term }, data)?;
+                self.machine.begin_term(EntryId { index, term }, data)?;
             }
             let payload = self.entries.get(index).and_then(Entry::payload);
             let outcomes = self.machine.apply(index, payload, session)?;
@@ -86,7 +87,11 @@ impl<M: Machine> ShardLog<M> {
         self.proposing.applied(now);
         self.has_report |= self.conditions.has(Condition::ReportsApplied);
         let index = self.entries.applied();
-        if let Some(entry) = self.entries.get(index).filter(|entry| self.concerns_host(entry)) {
+        if let Some(entry) = self
+            .entries
+            .get(index)
+            .filter(|entry| self.concerns_driver(entry))
+        {
             self.applying.reported_term = entry.term;
             let outcomes = match outcomes {
                 Cow::Owned(bytes) => bytes,
@@ -98,24 +103,24 @@ impl<M: Machine> ShardLog<M> {
         self.own.applied(now, index, session, &outcomes)
     }
 
-    /// Whether to pause after `entry` so that the host can inspect the state. For example, the first entry of a term
+    /// Whether to pause after `entry` so that the driver can inspect the state. For example, the first entry of a term
     /// starts the lease and completes a failover, and a digest comparison needs the digest at exactly its index
     /// (rule D6).
-    fn concerns_host(&self, entry: &Entry) -> bool {
+    fn concerns_driver(&self, entry: &Entry) -> bool {
         self.conditions.has(Condition::ReportsEntries)
             || entry.term > self.applying.reported_term
             || entry.kind != EntryKind::Normal
             || is_comparison(entry)
     }
 
-    /// Whether the peers compare digests at the last applied entry.
+    /// Whether the last applied entry tells the peers to compare keyspace digests, which detects divergence.
     pub fn is_at_comparison(&self) -> bool {
         self.entries
             .get(self.entries.applied())
             .is_some_and(is_comparison)
     }
 
-    /// Delivers the held-back outcomes and lets the next entry start. Called once the host has inspected the state.
+    /// Delivers the held-back replies and lets the next entry start. Called once the driver has inspected the state.
     pub fn resume(&mut self, now: Ms) -> Result<(), Fault> {
         let State::Paused(session, outcomes) = std::mem::take(&mut self.applying.state) else {
             return invariant(false, "only a paused log is resumed");
@@ -123,7 +128,8 @@ impl<M: Machine> ShardLog<M> {
         self.own.applied(now, self.entries.applied(), session, &outcomes)
     }
 
-    /// Fails if an entry is in progress. Its outcomes would reach the session after those of later entries.
+    /// Fails if an entry is still being applied. If the caller went ahead, that entry's results would reach the session
+    /// after those of later entries.
     pub(super) fn require_rest(&self) -> Result<(), Fault> {
         let is_idle = matches!(self.applying.state, State::Idle);
         invariant(

@@ -9,10 +9,10 @@ pub(crate) enum Break {
     CommitOldTerm,
     /// An `append` truncates the uncommitted entries that it overlaps, even if they match (violates rule R1).
     TruncateWithoutCompare,
-    /// `requests/own/spread.rs` accepts an outcome although an earlier one is missing.
+    /// `requests/own/partial.rs` accepts a request's result although an earlier request's result is missing.
     OutcomeAfterGap,
     /// A log file keeps the entries after a snapshot even though they conflict with it (violates rule S3).
-    MarkKeepsConflict,
+    BaseKeepsConflict,
 }
 
 #[cfg(feature = "breaks")]

@@ -1,6 +1,7 @@
-//! Flags by which the host tells the log about its own state, and subscribes to events.
+//! Flags by which the driver (the TypeScript code that calls this library) tells the log about its own state, and
+//! subscribes to events.
 
-/// A flag set by the host. Must be in the same order as `Condition` in `src/raft/native-log.ts`.
+/// A flag set by the driver. Must be in the same order as `Condition` in `src/raft/native-log.ts`.
 #[derive(Clone, Copy, Debug)]
 pub enum Condition {
     /// The current term is not durable yet, so no `appendReply` may be sent (section 2.11).
@@ -9,24 +10,26 @@ pub enum Condition {
     Transferring,
     /// A snapshot is being loaded, so entries are neither accepted nor applied (rule S3).
     Installing,
-    /// This process has dropped the shard's data. Only set under partial replication: see `spread.rs`.
+    /// This process has dropped the shard's data. Only set under partial replication: see `partial.rs`.
     Dropped,
-    /// This process has a read lease, so it marks the keys of each new entry (rule F3).
+    /// This follower serves reads under a lease, so it marks each new entry's keys dirty: they cannot be read locally
+    /// until the entry is applied (rule F3).
     Marking,
-    /// The disk queue is full, so a leader appends no requests. The log notifies the host when this flag is outdated.
+    /// The disk queue is full, so a leader appends no requests. When the queue fills or drains, the log notifies the
+    /// driver, which updates this flag.
     DiskFull,
-    /// The host needs the state at a single index, so no further entry is started (rule S1).
+    /// Applying is paused, because the driver needs the state at a single index, as for a snapshot (rule S1).
     ApplyHeld,
     /// Another process leads, and the connection to it is open.
     LeaderConnected,
-    /// The host wants to be called after each `appendReply`.
+    /// The driver wants to be called after each `appendReply`.
     ReportsReplies,
-    /// The host wants to be called when entries were applied.
+    /// The driver wants to be called when entries were applied.
     ReportsApplied,
-    /// The host wants to be called after every entry, and to see all `propose` frames. Only set under partial
-    /// replication: see `spread.rs`.
+    /// The driver wants to be called after every entry, and to see all `propose` frames. Only set under partial
+    /// replication: see `partial.rs`.
     ReportsEntries,
-    /// The host wants to be called before new requests from this process are sent.
+    /// The driver wants to be called before new requests from this process are sent.
     ReportsRequests,
     /// The log is larger than the data, so a leader sends a snapshot to a follower with an empty log (rule S6).
     LogExceedsData,

@@ -1,10 +1,10 @@
-//! Copies a range of entries for the archive in one call. `src/cluster/backup/replay.ts` reads the result.
+//! Copies a range of entries for the backup archive in one call. `src/cluster/backup/replay.ts` reads the result.
 //!
 //! Each entry is `u64 term, u32 length, payload`, in little-endian order. A configuration has no payload, because a
 //! restored cluster has other members.
 
 use super::{Entries, Index};
-use crate::replica::PayloadHeader;
+use crate::state_machine::PayloadHeader;
 
 const ENTRY_HEADER_BYTES: usize = 12;
 
@@ -29,7 +29,8 @@ impl Excerpt {
         let all_bytes =
             entries.data_bytes(after, until) as usize + (until - after) as usize * ENTRY_HEADER_BYTES;
         let mut excerpt = Excerpt {
-            // The last entry usually crosses the limit, and must not make the vector grow to twice the size.
+            // The last entry copied usually overshoots `bytes_max`. An extra eighth keeps the vector from doubling for
+            // it.
             bytes: Vec::with_capacity(all_bytes.min(bytes_max + bytes_max / 8)),
             last: after,
             wall_ms: 0,

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! frame:       length of the rest u32, version u8, kind u8, shard u16, crc u32, inverted length u32, body
-//! propose:     (length u32, session run)*
+//! propose:     (length u32, session batch)*
 //! message:     type u8, from u48, to u48, term u64, append | appendReply
 //! append:      prevIndex u64, prevTerm u64, commit u64, sentAt f64, quiet u8, count u32, entry*
 //! entry:       index u64, term u64, kind u8, length u32, data
@@ -11,23 +11,23 @@
 //! Numbers are little endian, and below 2^53. The bytes come from the network, so a parser checks all of a frame
 //! before the log uses any part of it.
 
-use super::{Entry, EntryKind, Index, Mark, MemberId, Ms, Term};
-use crate::replica::{Control, Cursor, MalformedPayload as Malformed, SessionId, SessionRun};
+use super::{Entry, EntryId, EntryKind, Index, MemberId, Ms, Term};
+use crate::state_machine::{Control, Cursor, MalformedPayload as Malformed, SessionBatch, SessionId};
 use crc_fast::{CrcAlgorithm, Digest};
 use smallvec::SmallVec;
 
 /// The frame kind for a Raft message.
 pub const MESSAGE: u8 = 7;
-/// The frame kind for session runs (batches of one session's requests) sent to the leader.
+/// The frame kind for session batches (batches of one session's requests) sent to the leader.
 pub const PROPOSE: u8 = 8;
-/// The frame kind by which a peer rejects session runs. The frame has no body.
+/// The frame kind by which a peer rejects a [`PROPOSE`] frame, so that the sender retries. The frame has no body.
 pub const PROPOSE_REPLY: u8 = 9;
 /// The largest number of entries in one `append`.
 pub const ENTRIES_MAX: u64 = 65_536;
 
-/// Far larger than any run that a correct process sends (rule X6). An entry close to the frame size limit could never
+/// Far larger than any batch that a correct process sends (rule X6). An entry close to the frame size limit could never
 /// be replicated.
-const RUN_BYTES_MAX: usize = 16 * 1024 * 1024;
+const BATCH_BYTES_MAX: usize = 16 * 1024 * 1024;
 const VERSION: u8 = 1;
 const HEADER_BYTES: usize = 16;
 const MEMBER_ID_BYTES: usize = 6;
@@ -49,7 +49,7 @@ pub struct Frame<'a> {
 
 impl<'a> Frame<'a> {
     /// Returns the frame at the start of `bytes`, and the bytes after it. Returns `None` if the frame is incomplete,
-    /// corrupt or of another kind. The host then decodes it and reports any error.
+    /// corrupt or of another kind. The driver then decodes it and reports any error.
     pub fn split(bytes: &'a [u8]) -> Option<(Frame<'a>, &'a [u8])> {
         let &[
             l0,
@@ -108,10 +108,10 @@ pub struct Envelope {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Append {
     /// The follower accepts the entries only if its log contains this one (rule R1).
-    pub previous: Mark,
+    pub previous: EntryId,
     /// The commit index, as far as the leader has applied it (rule R6).
     pub commit: Index,
-    /// The leader's clock. The reply repeats it (rule E8).
+    /// The send time on the leader's clock. The reply echoes it, and the leader's lease runs from it (rule E8).
     pub sent_at: Ms,
     /// If set, the follower replies only to reject the message (rule R10).
     pub is_quiet: bool,
@@ -120,8 +120,8 @@ pub struct Append {
 /// An entry in a received `append`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReceivedEntry<'a> {
-    /// Its index and term.
-    pub mark: Mark,
+    /// The entry's index and term.
+    pub entry_id: EntryId,
     /// What `data` contains.
     pub kind: EntryKind,
     /// The entry's data, borrowed from the frame.
@@ -134,7 +134,7 @@ pub struct AppendReply {
     /// The highest durable index that matches the leader's log. In a rejection, the previous index that did not match.
     pub index: Index,
     /// Set in a rejection: the last entry that may still match (rule R2).
-    pub hint: Option<Mark>,
+    pub hint: Option<EntryId>,
     /// The `sent_at` of the `append`, echoed back.
     pub sent_at: Ms,
 }
@@ -167,9 +167,9 @@ impl Envelope {
     }
 }
 
-fn write_mark(mark: Mark, out: &mut Vec<u8>) {
-    out.extend(mark.index.to_le_bytes());
-    out.extend(mark.term.to_le_bytes());
+fn write_entry_id(entry_id: EntryId, out: &mut Vec<u8>) {
+    out.extend(entry_id.index.to_le_bytes());
+    out.extend(entry_id.term.to_le_bytes());
 }
 
 /// Appends `bytes` with a length prefix.
@@ -189,14 +189,14 @@ impl Append {
     ) {
         write_frame(out, MESSAGE, shard, |out| {
             envelope.write(APPEND, out);
-            write_mark(self.previous, out);
+            write_entry_id(self.previous, out);
             out.extend(self.commit.to_le_bytes());
             out.extend(self.sent_at.to_le_bytes());
             out.push(self.is_quiet.into());
             out.extend((entries.len() as u32).to_le_bytes());
             for (index, entry) in (self.previous.index + 1..).zip(entries) {
                 let term = entry.term;
-                write_mark(Mark { index, term }, out);
+                write_entry_id(EntryId { index, term }, out);
                 out.push(entry.kind as u8);
                 write_sized(&entry.data, out);
             }
@@ -211,7 +211,7 @@ impl AppendReply {
             envelope.write(APPEND_REPLY, out);
             out.push(self.hint.is_none().into());
             out.extend(self.index.to_le_bytes());
-            write_mark(self.hint.unwrap_or_default(), out);
+            write_entry_id(self.hint.unwrap_or_default(), out);
             out.extend(self.sent_at.to_le_bytes());
         });
     }
@@ -255,8 +255,8 @@ impl<'a> Fields<'a> {
         Ok(u64::from_le_bytes(id))
     }
 
-    fn mark(&mut self) -> Result<Mark, Malformed> {
-        Ok(Mark {
+    fn entry_id(&mut self) -> Result<EntryId, Malformed> {
+        Ok(EntryId {
             index: self.count()?,
             term: self.count()?,
         })
@@ -264,7 +264,7 @@ impl<'a> Fields<'a> {
 
     fn append(&mut self, term: Term) -> Result<Message<'a>, Malformed> {
         let append = Append {
-            previous: self.mark()?,
+            previous: self.entry_id()?,
             commit: self.count()?,
             sent_at: self.time()?,
             is_quiet: self.flag()?,
@@ -277,14 +277,14 @@ impl<'a> Fields<'a> {
         self.require(u64::from(count) <= ENTRIES_MAX, "fewer entries")?;
         let (mut entries, mut before) = (SmallVec::new(), append.previous);
         for _ in 0..count {
-            let mark = self.mark()?;
-            self.require(mark.index == before.index + 1, "the next index")?;
+            let entry_id = self.entry_id()?;
+            self.require(entry_id.index == before.index + 1, "the next index")?;
             // An entry with a term above the stored term would make the log fail validation at the next startup.
-            self.require((before.term..=term).contains(&mark.term), "a term in order")?;
+            self.require((before.term..=term).contains(&entry_id.term), "a term in order")?;
             let kind = EntryKind::from_code(self.byte()?).ok_or(self.0.error("a kind of entry"))?;
             let data = self.0.sized("the data of an entry")?;
-            entries.push(ReceivedEntry { mark, kind, data });
-            before = mark;
+            entries.push(ReceivedEntry { entry_id, kind, data });
+            before = entry_id;
         }
         Ok(Message::Append(append, entries))
     }
@@ -293,7 +293,7 @@ impl<'a> Fields<'a> {
         let is_accepted = self.flag()?;
         Ok(Message::Reply(AppendReply {
             index: self.count()?,
-            hint: Some(self.mark()?).filter(|_| !is_accepted),
+            hint: Some(self.entry_id()?).filter(|_| !is_accepted),
             sent_at: self.time()?,
         }))
     }
@@ -320,27 +320,27 @@ pub fn parse_message(body: &[u8]) -> Result<(Envelope, Message<'_>), Malformed> 
 /// The content of a frame of the kind [`PROPOSE`].
 #[derive(Debug, Default)]
 pub struct Proposal<'a> {
-    /// The encoded session runs.
-    pub runs: SmallVec<[&'a [u8]; 2]>,
-    /// The session of the sender, or 0 if no run belongs to it.
+    /// The encoded batches, each with consecutive requests from one client session.
+    pub batches: SmallVec<[&'a [u8]; 2]>,
+    /// The session of the sender, or 0 if no batch belongs to it.
     pub session: SessionId,
 }
 
-/// Parses and validates a proposal, including every request in it. The leader copies the runs into an entry verbatim,
-/// so a malformed run would be committed, and would then fault every peer on every startup.
+/// Parses and validates a proposal, including every request in it. The leader copies the batches into an entry
+/// verbatim, so a malformed batch would be committed, and would then fault every peer on every startup.
 pub fn parse_proposal(body: &[u8]) -> Result<Proposal<'_>, Malformed> {
     let (mut fields, mut proposal) = (Fields(Cursor { bytes: body, at: 0 }), Proposal::default());
     while fields.0.at < body.len() {
-        let bytes = fields.0.sized("a session run")?;
-        fields.require(bytes.len() <= RUN_BYTES_MAX, "a shorter session run")?;
-        let run = SessionRun::parse(bytes).ok_or(fields.0.error("a valid session run"))?;
+        let bytes = fields.0.sized("a session batch")?;
+        fields.require(bytes.len() <= BATCH_BYTES_MAX, "a shorter session batch")?;
+        let batch = SessionBatch::parse(bytes).ok_or(fields.0.error("a valid session batch"))?;
         let is_for_session =
             |control: &Control<'_>| matches!(control, Control::Open { .. } | Control::Touch(_));
-        fields.require(run.control.iter().all(is_for_session), "no request of a leader")?;
-        let largest = run.session.max(run.first_seq).max(run.lowest_unacked);
+        fields.require(batch.control.iter().all(is_for_session), "no request of a leader")?;
+        let largest = batch.session.max(batch.first_seq).max(batch.lowest_unacked);
         fields.require(largest < COUNT_END, "a number below 2^53")?;
-        proposal.session = proposal.session.max(run.session);
-        proposal.runs.push(bytes);
+        proposal.session = proposal.session.max(batch.session);
+        proposal.batches.push(bytes);
     }
     Ok(proposal)
 }

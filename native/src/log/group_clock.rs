@@ -1,8 +1,9 @@
-//! The clock of a shard's log (rule D3). It never runs backwards, and it jumps only after an outage. The leader reads
-//! it for its entries and heartbeats, and the other peers follow these times.
+//! The group clock: the time recorded in a shard's log, by which all peers expire keys (rule D3). It never runs
+//! backwards, and it jumps only after an outage. The leader reads it for its entries and heartbeats, and the other
+//! peers follow these times.
 
 use super::Ms;
-use crate::replica::Clocks;
+use crate::state_machine::Clocks;
 
 /// The maximum slew towards the wall clock, as a fraction of the elapsed time.
 const SLEW: f64 = 0.005;
@@ -10,13 +11,14 @@ const SLEW: f64 = 0.005;
 /// converted with that offset, so they read back exactly as they were set as long as it stays constant. Without
 /// rounding it would not: the clocks of two leaders often differ by a few milliseconds.
 const STEP_MS: f64 = 1_000.0;
-/// The recorded offset changes when it is off by more than this. More than half a step, so that it does not flap.
+/// How far the offset between the wall clock and the log's clock may drift before entries record a new one. More than
+/// half of the rounding unit `STEP_MS`, so that the recorded offset does not flap.
 const TOLERANCE_MS: f64 = 600.0;
 
-/// The clocks of this machine, as the host has read them.
+/// The clocks of this machine, as the driver has read them.
 #[derive(Clone, Copy, Debug)]
 pub struct Time {
-    /// The lease clock, which counts from the boot.
+    /// The monotonic time since boot, which leases also use.
     pub now: Ms,
     /// Unix time in milliseconds.
     pub wall_ms: f64,
@@ -46,26 +48,26 @@ impl From<Clocks> for Exact {
     }
 }
 
-/// The group clock of one peer.
+/// One peer's view of the monotonic time that leaders record in the log.
 #[derive(Debug, Default)]
 pub struct GroupClock {
-    /// The newest known time.
+    /// The latest timestamps that this peer has read as leader, received from a leader, or recovered from disk.
     known: Option<Exact>,
-    /// When `known` was current, on the lease clock.
+    /// When `known` was current, on the local monotonic clock.
     known_at: Ms,
-    /// The offset of the wall clock from the group clock, as recorded in entries.
+    /// Wall-clock time minus the log's monotonic time, rounded as it is recorded in entries.
     offset_ms: f64,
     /// The time in the newest log entry.
     logged: Option<Clocks>,
     /// Whether `known` is from before a restart, and this process has neither led nor heard from a leader since.
     is_recovered: bool,
-    /// Whether the machine has not been rebooted since that run.
+    /// Whether only the process has restarted since the time was stored, and not the machine.
     is_same_boot: bool,
 }
 
 impl GroupClock {
-    /// Resumes from the latest stored time. The length of the outage is not known yet, so [`GroupClock::read`] adds it
-    /// later, unless this process hears from a leader first.
+    /// Resumes from the latest stored time. How long the shard was down is not known yet, so [`GroupClock::read`] adds
+    /// it later, unless this process hears from a leader first.
     pub fn recovered(now: Ms, stored: Clocks, is_same_boot: bool) -> GroupClock {
         let known = Exact {
             outage_pending: stored.trusted_ms > 0,
@@ -128,14 +130,15 @@ impl GroupClock {
         self.rounded(exact)
     }
 
-    /// Whether the followers need a new entry to learn that an outage was added or the wall clock was stepped.
+    /// Whether the followers need a new entry to learn that the log's monotonic clock has jumped to make up for
+    /// downtime, or that the wall clock was stepped.
     pub fn differs_from_log(&self, present: Clocks) -> bool {
         let facts = |clocks: Clocks| (clocks.added_ms, clocks.wall_ms.wrapping_sub(clocks.group_ms));
         self.logged.is_some_and(|logged| facts(logged) != facts(present))
     }
 
-    /// Advances the group clock by the elapsed lease-clock time, and slews it towards the wall clock if that is
-    /// trusted. Following a wall clock that is stepped forward would expire keys early.
+    /// Advances the log's clock, by which keys expire, by the elapsed monotonic time, and slews it towards the wall
+    /// clock if that is trusted. Following a wall clock that is stepped forward would expire keys early.
     fn advanced(&self, before: Exact, time: Time) -> Exact {
         let elapsed_ms = (time.now - self.known_at).max(0.0);
         let missing_ms = self.missing_ms(before, elapsed_ms, time);
@@ -161,7 +164,7 @@ impl GroupClock {
         }
     }
 
-    /// Returns how much of the last outage the group clock has yet to add, as far as that is known.
+    /// Returns how far the group clock must still jump to make up for the shard's last outage, as far as that is known.
     ///
     /// After a boot, the wall clock can be off by years, and a jump would expire keys irreversibly. So the outage is
     /// only added once the wall clock is trusted, measured from the last trusted reading. Without a reboot, the wall

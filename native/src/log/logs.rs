@@ -10,16 +10,16 @@ use super::{
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-/// Returned by [`Logs::advance`] to be called again immediately, once the host has taken the frames and reports.
+/// Returned by [`Logs::advance`] to be called again immediately, once the driver has taken the frames and reports.
 pub const AT_ONCE: Ms = LONG_AGO;
 
 /// The logs of one process.
 pub struct Logs<M> {
-    /// Indexed by shard number. The host may open the shards in any order.
+    /// Indexed by shard number. The driver may open the shards in any order.
     shards: Vec<Option<ShardLog<M>>>,
-    /// The logs between [`Logs::suspend`] and [`Logs::continue_suspended`].
+    /// Closed logs, by shard, kept until their client session and applied index move to the shard's reopened log.
     suspended: BTreeMap<u16, ShardLog<M>>,
-    /// When each shard needs its next step.
+    /// When each shard next needs a call of `ShardLog::step`.
     step_at: Vec<Ms>,
     /// The shard that the next [`Logs::advance`] starts with. Rotates, so that a busy shard cannot keep starving the
     /// same shards of time and outbox space (rule G3).
@@ -27,13 +27,13 @@ pub struct Logs<M> {
     mailbox: Arc<Mailbox>,
     /// Scratch buffer, kept to reuse its allocation.
     calls: VecDeque<Call>,
-    /// The frames that the host has to send after each [`Logs::advance`].
+    /// The frames that the driver has to send after each [`Logs::advance`].
     pub outbox: Outbox,
-    /// The shards that need the host's attention after each [`Logs::advance`].
+    /// The shards that need the driver's attention after each [`Logs::advance`].
     pub reports: VecDeque<u16>,
-    /// The shards that have handed an entry to another thread. The host waits for that entry to finish.
+    /// The shards that have handed an entry to another thread. The driver waits for that entry to finish.
     pub executing: VecDeque<u16>,
-    /// Bitmask of the shards whose state may have changed. The host clears it.
+    /// Bitmask of the shards whose state may have changed. The driver clears it.
     pub changed: u64,
 }
 
@@ -66,8 +66,8 @@ impl<M: Machine> Logs<M> {
         self.changed |= 1 << shard;
     }
 
-    /// Closes a shard between two entries, but keeps this process's session for the shard's next log (rule W4). No
-    /// requests may be taken until [`Logs::continue_suspended`] has been called for that log.
+    /// Closes a shard's log while no entry is being applied, keeping this process's client session for when the shard
+    /// reopens (rule W4). [`Logs::take_requests`] must not run until [`Logs::continue_suspended`] has been called.
     pub fn suspend(&mut self, shard: u16) -> Result<(), Fault> {
         let Some(log) = self.shards.get_mut(usize::from(shard)).and_then(Option::take) else {
             return invariant(false, "only an open log is suspended");
@@ -107,7 +107,7 @@ impl<M: Machine> Logs<M> {
     }
 
     /// Handles the frames at the start of `bytes`, which `peer` has sent. Stops before the first one that is incomplete
-    /// or needs the host, and returns the number of bytes before it.
+    /// or needs the driver, and returns the number of bytes before it.
     pub fn receive(&mut self, now: Ms, peer: MemberId, bytes: &[u8]) -> Result<usize, Fault> {
         let mut rest = bytes;
         while let Some((frame, after)) = Frame::split(rest)
@@ -119,7 +119,7 @@ impl<M: Machine> Logs<M> {
         Ok(bytes.len() - rest.len())
     }
 
-    /// Moves the requests of the callers from the mailbox into the sessions.
+    /// Moves the requests that other threads have queued into each shard's client session.
     pub fn take_requests(&mut self, now: Ms) {
         self.mailbox.requests.take(&mut self.calls);
         while let Some(call) = self.calls.pop_front() {
@@ -156,7 +156,7 @@ impl<M: Machine> Logs<M> {
     }
 
     /// Schedules a step for each shard with newly completed disk writes. The notifications are drained first, so that a
-    /// write that completes after its shard was checked wakes the host again.
+    /// write that completes after its shard was checked wakes the driver again.
     fn find_finished_writes(&mut self) {
         self.mailbox.finished_writes.take(&mut VecDeque::new());
         for (log, step_at) in self.shards.iter().zip(&mut self.step_at) {

@@ -1,34 +1,34 @@
 //! The log's interface to the state machine. The binding implements it, because slow entries need a thread.
 
-use super::{Fault, Index, Mark};
-use crate::replica::{Outcomes, SessionId};
+use super::{EntryId, Fault, Index};
+use crate::state_machine::{Outcomes, SessionId};
 use std::sync::Arc;
 
 /// What a leader must write into its next entry to enforce the memory limit (rule D4).
 #[derive(Clone, Debug, Default)]
 pub struct Room {
-    /// The bytes that requests may add: the free memory and the margin.
+    /// The bytes that requests may add: this shard's share of the free memory and of the margin above the limit.
     pub bytes: u64,
     /// Whether all peers must reject requests that need more memory.
     pub is_full: bool,
-    /// The session run that evicts keys, if that is necessary.
+    /// The encoded request that evicts keys, if any must be evicted.
     pub eviction: Option<Vec<u8>>,
-    /// Whether further keys must be evicted before any request.
+    /// Whether more keys must be evicted after this entry's, in which case the entry carries no client requests.
     pub needs_more: bool,
 }
 
-/// The state of one shard. Each error faults the store.
+/// The state of one shard. Every error is fatal to the store.
 pub trait Machine {
     /// Whether a received payload is invalid in every release. If so, the connection it arrived on is closed.
     fn is_malformed(&self, payload: &[u8]) -> bool;
 
     /// Called before the entry `first` is applied, if it is the first one of its term or the first since the start.
     /// `data` is its content.
-    fn begin_term(&mut self, first: Mark, data: &[u8]) -> Result<(), Fault>;
+    fn begin_term(&mut self, first: EntryId, data: &[u8]) -> Result<(), Fault>;
 
-    /// Applies the next entry, and returns the outcomes for session `own`. Without a payload, only the applied index
-    /// advances. Returns `None` if execution continues on another thread; the host then calls
-    /// [`ShardLog::finish_entry`](super::ShardLog::finish_entry).
+    /// Applies the next entry, and returns the results of its requests from `own`, this process's client session.
+    /// Without a payload, only the applied index advances. Returns `None` if execution continues on another thread; the
+    /// driver then calls [`ShardLog::finish_entry`](super::ShardLog::finish_entry).
     fn apply(
         &mut self,
         index: Index,
@@ -36,17 +36,17 @@ pub trait Machine {
         own: SessionId,
     ) -> Result<Option<Outcomes>, Fault>;
 
-    /// Marks the keys that an entry can change, so that the read lease does not serve them until the entry is applied
-    /// (rule F3).
-    fn mark(&mut self, index: Index, payload: &[u8]) -> Result<(), Fault>;
+    /// Marks the keys that an entry can change as dirty, so that this follower does not serve them under its read lease
+    /// until the entry is applied (rule F3).
+    fn mark_dirty(&mut self, index: Index, payload: &[u8]) -> Result<(), Fault>;
 
     /// Checks the memory limit. Returns `None` if there is none.
     fn room(&mut self) -> Result<Option<Room>, Fault>;
 
-    /// Returns when the next key expires by the group clock.
+    /// Returns when the next key expires on the group clock (the monotonic time recorded in the log).
     fn next_expiry_ms(&self) -> Result<Option<i64>, Fault>;
 
-    /// Returns the cached outcomes of `session` from `first_seq` on. They stand in for the entries after `seen`, which
-    /// a snapshot has replaced.
+    /// Returns the cached results of `session`'s requests from `first_seq` on. Used when a snapshot has replaced the
+    /// entries after `seen`, so this process never executes those requests itself.
     fn remembered(&self, session: SessionId, first_seq: u64, seen: Index) -> Result<Outcomes, Fault>;
 }

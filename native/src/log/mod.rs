@@ -1,20 +1,20 @@
 //! The replicated log: the part of Raft that each write passes through. `docs/consensus.md` has the rules.
 //!
-//! This is a library without threads, sockets or clock. Its *host* is the shard worker, in TypeScript. The host
+//! This is a library without threads, sockets or clock. Its *driver* is the shard worker, in TypeScript. The driver
 //! passes received bytes and the time, and takes the bytes to send. Each variable has one owner:
 //!
-//! | This module | The host |
+//! | This module | The driver |
 //! |---|---|
 //! | entries, storage, `match`, `next`, flow control; durable, commit, applied index | term, vote, role, elections |
-//! | the session of this process, proposals, marks, outcomes, the group clock | promises, leases, grants, heartbeats |
+//! | the local session, proposals, dirty keys, outcomes, the group clock | promises, leases, grants, heartbeats |
 //! | the frames `propose`, `append` and `appendReply` | members, snapshots, connections |
 //!
-//! Nothing runs between calls, so the log cannot change while the host decides on a vote. Only [`Logs::advance`] starts
-//! applying entries and produces frames. All other calls merely record state, so the host can publish the end of a
-//! lease before anything caused by the same event is sent.
+//! Nothing runs between calls, so the log cannot change while the driver decides on a vote. Only [`Logs::advance`]
+//! starts applying entries and produces frames. All other calls merely record state, so the driver can publish the end
+//! of a lease before anything caused by the same event is sent.
 //!
 //! Reading order: [`Logs`] holds all shards of a process, and [`ShardLog`] is one of them. `raft` replicates and
-//! commits entries. `requests` carries callers' requests into entries, and their outcomes back.
+//! commits entries. `requests` carries callers' requests into entries, and their results (*outcomes*) back.
 
 mod applying;
 pub mod breaks;
@@ -26,12 +26,12 @@ mod log_queue;
 mod logs;
 mod machine;
 mod outbox;
+mod partial;
 mod proposing;
 mod raft;
 mod receiving;
 mod requests;
 mod shard;
-mod spread;
 mod storing;
 
 pub use conditions::{Condition, Conditions};
@@ -40,7 +40,7 @@ pub use group_clock::{GroupClock, Time};
 pub use log_queue::LogQueue;
 pub use logs::{AT_ONCE, Logs};
 pub use machine::{Machine, Room};
-pub use raft::{ConfigurationChange, Entries, Entry, EntryKind, Leader, Mark, Progress, Supply, Voters};
+pub use raft::{ConfigurationChange, Entries, Entry, EntryId, EntryKind, Leader, Progress, Supply, Voters};
 pub use requests::{AbandonCode, Abandoned, CALLERS, Call, Mailbox, OutcomeSource, ReadWait, Submission};
 pub use shard::{Options, ShardLog};
 pub use storing::{DiskQueue, DiskRequest, HardState, Record, StoredEntry};
@@ -51,7 +51,7 @@ pub type Index = u64;
 pub type Term = u64;
 /// The id of a process, below 2^48 (rule I2). 0 stands for none.
 pub type MemberId = u64;
-/// Milliseconds of the lease clock, with fractions.
+/// Fractional milliseconds on the local monotonic clock, which counts from boot.
 pub type Ms = f64;
 
 /// A time that never comes.
@@ -72,7 +72,8 @@ pub struct Limits {
     pub uncommitted_bytes: u64,
 }
 
-/// Why the log cannot continue. The host faults the store, and must not advance the log again.
+/// Why the log cannot continue. The driver puts the store into its fatal error state, and must not advance the log
+/// again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
     /// The stable code of the error that the application sees.

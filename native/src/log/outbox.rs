@@ -1,12 +1,12 @@
 //! The frames that one call of [`Logs::advance`](super::Logs::advance) has produced. All shards share one buffer for
-//! each peer, so that the host needs one system call for it.
+//! each peer, so that the driver needs one system call for it.
 
 use super::MemberId;
 
-/// Once this many bytes are buffered for a peer, entries and requests wait for the next call. That lets the host report
-/// a congested connection before a lagging follower has been sent a full window from every shard.
+/// Once this many bytes are buffered for a peer, entries and requests wait for the next call. That lets the driver
+/// report a congested connection before a lagging follower has been sent a full window from every shard.
 const BYTES_MAX: usize = 1024 * 1024;
-/// Enough for the frames of a few short writes, so that most buffers are allocated once.
+/// The initial size of a peer's send buffer. It fits a few short commands, so most buffers are allocated once.
 const FIRST_CAPACITY: usize = 1024;
 
 /// The frames for each peer.
@@ -15,7 +15,8 @@ pub struct Outbox {
     buffers: Vec<(MemberId, Vec<u8>)>,
     /// The peers whose connections are congested, and so take no entries or requests for now.
     pub congested: Vec<MemberId>,
-    /// Set when [`Outbox::has_room`] has returned false because a buffer was full, which lasts until the host takes it.
+    /// Set when [`Outbox::has_room`] has returned false because a buffer was full, which lasts until the driver takes
+    /// it.
     pub was_full: bool,
     /// Set when [`Outbox::has_room`] has returned false because of `congested`.
     pub was_congested: bool,

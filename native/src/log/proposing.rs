@@ -1,39 +1,40 @@
-//! How a leader builds entries from the queued session runs, its clocks, a random seed and its memory limit.
+//! How a leader builds entries from the queued request batches, its clocks, a random seed and its memory limit.
 
 use super::requests::Proposals;
 use super::{Condition, EntryKind, Fault, Index, LONG_AGO, Machine, Ms, ShardLog, Time};
 use crate::random::Rng;
-use crate::replica::{Control, PayloadHeader, PayloadWriter};
+use crate::state_machine::{Control, PayloadHeader, PayloadWriter};
 use crate::version;
 use std::collections::VecDeque;
 
-/// With this many entries proposed but not applied, further runs wait and are batched into the next entry.
+/// With this many entries proposed but not applied, further batches wait and are combined into the next entry.
 const ENTRIES_UNDER_WAY_MAX: u64 = 4;
-/// The maximum size of an entry, unless a single run is larger.
+/// The maximum size of an entry, unless a single batch is larger.
 const ENTRY_BYTES_MAX: u64 = 256 * 1024;
-/// Bounds on the interval between checks for whether the group clock needs an entry (rule D3). The interval depends on
-/// when the next key expires.
+/// Bounds on how often an idle leader checks whether it must append an empty entry to advance the log's clock, by which
+/// keys expire (rule D3). The interval depends on when the next key expires.
 const CLOCK_CHECK_MS_MIN: Ms = 20.0;
 const CLOCK_CHECK_MS_MAX: Ms = 400.0;
-/// How many commit latency samples are buffered for the host. Further samples are dropped.
+/// How many commit latency samples are buffered for the driver. Further samples are dropped.
 const DURATIONS_MAX: usize = 65_536;
 
-/// What a leader needs for its next entry.
+/// The leader's state for building log entries: the queued client requests, rate limit and entries in flight.
 #[derive(Debug)]
 pub struct Proposing {
     pub(super) queue: Proposals,
-    /// The cluster version of the newest configuration (rule V1). The host sets it.
+    /// The version of the command semantics to stamp on new entries, from the newest configuration (rule V1). The
+    /// driver sets it.
     pub version: u16,
-    /// The append rate limit, in bytes per millisecond. The host lowers it while a follower lags.
+    /// The append rate limit, in bytes per millisecond. The driver lowers it while a follower lags.
     pub rate: f64,
-    /// Latencies from proposal to commit, buffered until the host collects them for the metrics.
+    /// Latencies from proposal to commit, buffered until the driver collects them for the metrics.
     pub durations: Vec<Ms>,
     /// The entries of this term that are not committed, with the times of their proposals.
     uncommitted: VecDeque<(Index, Ms)>,
     random: Rng,
     /// When `rate` allows the next entry.
     write_at: Ms,
-    /// When the leader checks the group clock.
+    /// When the leader next checks whether to append an empty entry, whose timestamp lets due keys expire.
     pub(super) clock_at: Ms,
     /// The index of the last entry proposed in this term, and of the last such entry that evicts keys.
     proposed: Index,
@@ -70,7 +71,7 @@ impl Proposing {
         }
     }
 
-    /// Brings the next clock check forward, because the applied entry may have set an earlier expiry.
+    /// Makes the leader check for expired keys soon, because the entry just applied may have set an earlier expiry.
     pub(super) fn applied(&mut self, now: Ms) {
         self.clock_at = self.clock_at.min(now + CLOCK_CHECK_MS_MIN);
     }
@@ -78,7 +79,7 @@ impl Proposing {
 
 impl<M: Machine> ShardLog<M> {
     /// Appends an entry of the current term, and returns its index. The entry cannot commit within this call, so after
-    /// appending a configuration, the host can still set the new voters in time (rule C1).
+    /// appending a configuration, the driver can still set the new voters in time (rule C1).
     pub fn append(&mut self, now: Ms, kind: EntryKind, data: &[u8]) -> Index {
         if let Some(header) = PayloadHeader::peek(data).filter(|_| kind.is_payload(data)) {
             self.clock.observe_entry(now, header.clocks);
@@ -106,10 +107,10 @@ impl<M: Machine> ShardLog<M> {
         }
     }
 
-    /// On a leader, appends the waiting runs, or an empty entry if the group clock needs one.
+    /// On a leader, appends the waiting batches, or an empty entry if the time recorded in the log must advance.
     pub(super) fn propose(&mut self, time: Time) -> Result<(), Fault> {
-        while self.may_propose_runs(time.now) {
-            self.propose_runs(time)?;
+        while self.may_propose_batches(time.now) {
+            self.propose_batches(time)?;
         }
         if self.leader.is_some() && time.now >= self.proposing.clock_at {
             self.check_clock(time)?;
@@ -117,9 +118,9 @@ impl<M: Machine> ShardLog<M> {
         Ok(())
     }
 
-    /// Whether the queued runs may be appended now. Among other limits, they wait until an entry with evictions is
+    /// Whether the queued batches may be appended now. Among other limits, they wait until an entry with evictions is
     /// applied: until then, memory still looks full, and the leader would evict for the same excess twice.
-    fn may_propose_runs(&self, now: Ms) -> bool {
+    fn may_propose_batches(&self, now: Ms) -> bool {
         let (proposing, applied) = (&self.proposing, self.entries.applied());
         proposing
             .queue
@@ -131,10 +132,10 @@ impl<M: Machine> ShardLog<M> {
             && !self.conditions.has(Condition::DiskFull)
     }
 
-    /// Appends an entry with queued runs. Under a memory limit, the entry first lists the keys to evict. Eviction alone
-    /// is not enough, because a short script or a few `COPY` commands can add gigabytes, so the entry also records how
-    /// many bytes its requests may add (rule D4).
-    fn propose_runs(&mut self, time: Time) -> Result<(), Fault> {
+    /// Appends an entry with queued batches. Under a memory limit, the entry first lists the keys to evict. Eviction
+    /// alone is not enough, because a short script or a few `COPY` commands can add gigabytes, so the entry also
+    /// records how many bytes its requests may add (rule D4).
+    fn propose_batches(&mut self, time: Time) -> Result<(), Fault> {
         let (room, index) = (self.machine.room()?, self.entries.last_index() + 1);
         let mut payload = PayloadWriter::new(PayloadHeader {
             seed: self.proposing.random.next_u64(),
@@ -142,28 +143,28 @@ impl<M: Machine> ShardLog<M> {
             ..self.header(time)
         });
         if let Some(room) = &room {
-            // Entries that are appended but not applied will add memory that `room` does not include yet. With the
-            // applied index, each peer can subtract their growth, and all refuse the same commands.
+            // `room` is the memory available as of the applied index, and unapplied entries will use some of it.
+            // Recording that index lets every peer subtract the same growth, and so reject the same commands.
             let (bytes, measured_at) = (room.bytes, self.entries.applied());
-            payload.add(&Control::Room { bytes, measured_at }.to_run());
+            payload.add(&Control::Room { bytes, measured_at }.to_batch());
             if let Some(eviction) = &room.eviction {
                 payload.add(eviction);
                 self.proposing.evicting = index;
             }
         }
         if !room.is_some_and(|room| room.needs_more) {
-            self.take_runs(index, &mut payload);
+            self.take_batches(index, &mut payload);
         }
         self.append_proposal(time.now, &payload.finish());
         Ok(())
     }
 
-    /// Moves at least one run into the entry at `index`, and then as many as fit.
-    fn take_runs(&mut self, index: Index, payload: &mut PayloadWriter) {
+    /// Moves at least one batch into the entry at `index`, and then as many as fit.
+    fn take_batches(&mut self, index: Index, payload: &mut PayloadWriter) {
         let mut bytes = 0;
-        while let Some((sender, run)) = self.proposing.queue.take() {
-            payload.add(&run);
-            bytes += run.len();
+        while let Some((sender, batch)) = self.proposing.queue.take() {
+            payload.add(&batch);
+            bytes += batch.len();
             if let Some(progress) = self
                 .leader
                 .as_mut()
@@ -191,7 +192,7 @@ impl<M: Machine> ShardLog<M> {
     /// the time in the last applied entry, so without writes they would never expire (rule D3).
     fn check_clock(&mut self, time: Time) -> Result<(), Fault> {
         self.proposing.clock_at = time.now + CLOCK_CHECK_MS_MIN;
-        // Pending entries update the clock as well.
+        // Every entry carries a timestamp, so no empty entry is needed to expire keys while another is in flight.
         let is_idle = self.proposing.proposed <= self.entries.applied();
         if !is_idle || !self.accepts(0) || self.conditions.has(Condition::DiskFull) {
             return Ok(());

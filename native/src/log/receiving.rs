@@ -1,19 +1,20 @@
-//! Handles a shard's incoming frames, mostly without involving the host. The host sees a message first if it has to
+//! Handles a shard's incoming frames, mostly without involving the driver. The driver sees a message first if it has to
 //! decide on a term, a leader, the membership or the cluster version, and then passes the same bytes back.
 
 use super::frames::{self, Append, Envelope, Frame, Message, Proposal, ReceivedEntry};
-use super::{Condition, EntryKind, Fault, Index, Machine, MemberId, Ms, ShardLog, invariant, spread};
+use super::{Condition, EntryKind, Fault, Index, Machine, MemberId, Ms, ShardLog, invariant, partial};
 use crate::heap;
-use crate::replica::{MalformedPayload, PayloadHeader};
+use crate::state_machine::{MalformedPayload, PayloadHeader};
 
-/// A summary of the accepted `append` messages. The host reads it before every decision.
+/// A summary of the accepted `append` messages. The driver reads it before every decision.
 #[derive(Debug, Default)]
 pub struct Heard {
-    /// The number of messages, in all terms.
+    /// How many `append` messages this peer has accepted, across all terms.
     pub count: u64,
-    /// When the last `append` was accepted. This process's lease promise to the leader runs from then (rule E4).
+    /// When the last `append` was accepted. Accepting it promises the leader that no successor commits for one lease
+    /// period from then (rule E4).
     pub at: Ms,
-    /// The leader's clock in that message.
+    /// When the leader sent the last accepted `append`, on the leader's clock.
     pub sent_at: Ms,
     /// The highest commit index that a leader has reported, in an `append` or a heartbeat. A log that ends before this
     /// index is missing committed entries, so it must not win an election (rule I4).
@@ -21,7 +22,7 @@ pub struct Heard {
 }
 
 impl<M: Machine> ShardLog<M> {
-    /// Handles a frame from `peer`. Returns false and changes nothing if the host has to handle the frame, as it does
+    /// Handles a frame from `peer`. Returns false and changes nothing if the driver has to handle the frame, as it does
     /// for every malformed one.
     pub(super) fn receive_frame(
         &mut self,
@@ -39,7 +40,7 @@ impl<M: Machine> ShardLog<M> {
         } else if let Ok((envelope, message)) = self.parse(frame.body)
             && envelope.from == peer
             && self.expects(envelope, &message)
-            && self.entries_for_host(&message).next().is_none()
+            && self.entries_for_driver(&message).next().is_none()
         {
             return self.receive_message(now, envelope, &message).map(|()| true);
         }
@@ -59,9 +60,9 @@ impl<M: Machine> ShardLog<M> {
         Ok((envelope, message))
     }
 
-    /// Returns the entries that the host must check before they are stored: configurations, and entries with a cluster
-    /// version that this release does not support (rule V3).
-    pub fn entries_for_host<'a, 'b>(
+    /// Returns the entries that the driver must check before they are stored: configurations, and entries with a
+    /// cluster version that this release does not support (rule V3).
+    pub fn entries_for_driver<'a, 'b>(
         &self,
         message: &'a Message<'b>,
     ) -> impl Iterator<Item = &'a ReceivedEntry<'b>> {
@@ -72,7 +73,7 @@ impl<M: Machine> ShardLog<M> {
         })
     }
 
-    /// Whether a message belongs to the term and the leader that the host has set.
+    /// Whether a message belongs to the term and the leader that the driver has set.
     fn expects(&self, envelope: Envelope, message: &Message<'_>) -> bool {
         let fits_role = match message {
             Message::Append(..) => {
@@ -118,10 +119,10 @@ impl<M: Machine> ShardLog<M> {
     ) -> Result<(), Fault> {
         self.heard.count += 1;
         (self.heard.at, self.heard.sent_at) = (now, append.sent_at);
-        // While the host installs a snapshot, it has already been told whether to keep the log. New entries could
+        // While the driver installs a snapshot, it has already been told whether to keep the log. New entries could
         // invalidate that verdict, or be dropped after being acknowledged. So the message is ignored, and the leader
         // probes again later.
-        if self.conditions.has(Condition::Installing) || !spread::follows_leader(self) {
+        if self.conditions.has(Condition::Installing) || !partial::follows_leader(self) {
             return Ok(());
         }
         self.follower.leader = self.leader_id;
@@ -133,9 +134,10 @@ impl<M: Machine> ShardLog<M> {
             return Ok(());
         };
         for entry in new.iter().filter(|entry| entry.kind.is_payload(entry.data)) {
-            // The keys must be marked before the acknowledgement is sent, which happens in the next step (rule F3).
+            // Mark the keys dirty before the next step acknowledges the entry. The leader may then commit it, and a
+            // local read of an unmarked key would return a stale value (rule F3).
             if self.conditions.has(Condition::Marking) {
-                self.machine.mark(entry.mark.index, entry.data)?;
+                self.machine.mark_dirty(entry.entry_id.index, entry.data)?;
             }
             if let Some(header) = PayloadHeader::peek(entry.data) {
                 self.clock.observe_entry(now, header.clocks);
@@ -155,16 +157,16 @@ impl<M: Machine> ShardLog<M> {
 
     fn follow_commit(&mut self, commit: Index) -> Result<(), Fault> {
         self.heard.commit = self.heard.commit.max(commit);
-        if !spread::follows_leader(self) {
+        if !partial::follows_leader(self) {
             return Ok(());
         }
         self.follower.follow_commit(&mut self.entries, commit)
     }
 
-    /// Queues the session runs from another process, or rejects all of them. An empty proposal signals that a read on
-    /// the sender is waiting for the current entries to commit (rule F8).
+    /// Queues the request batches from another process, or rejects all of them. An empty proposal signals that a read
+    /// on the sender is waiting for the current entries to commit (rule F8).
     pub fn receive_proposal(&mut self, sender: MemberId, proposal: &Proposal<'_>) {
-        if proposal.runs.is_empty() {
+        if proposal.batches.is_empty() {
             if let Some(progress) = self
                 .leader
                 .as_mut()
@@ -175,8 +177,8 @@ impl<M: Machine> ShardLog<M> {
         } else if self.leader.is_none() || !self.proposing.queue.accepts(sender) {
             return self.refuse(sender);
         }
-        for run in &proposal.runs {
-            self.proposing.queue.add(sender, heap::copy(run));
+        for batch in &proposal.batches {
+            self.proposing.queue.add(sender, heap::copy(batch));
         }
     }
 }

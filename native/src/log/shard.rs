@@ -1,4 +1,4 @@
-//! The log of one shard: its parts, the commands of the host, and the order of the work in one step.
+//! The log of one shard: its parts, the commands of the driver, and the order of the work in one step.
 //! `receiving.rs`, `proposing.rs`, `storing.rs` and `applying.rs` have the stages of an entry.
 
 use super::applying::Applying;
@@ -10,11 +10,11 @@ use super::receiving::Heard;
 use super::requests::{OwnRequests, Route};
 use super::storing::Storing;
 use super::{
-    AT_ONCE, Call, Condition, Conditions, DiskQueue, Entries, Fault, GroupClock, Index, Leader, Limits,
-    Machine, Mailbox, Mark, MemberId, Ms, NEVER, OutcomeSource, Term, Time, invariant,
+    AT_ONCE, Call, Condition, Conditions, DiskQueue, Entries, EntryId, Fault, GroupClock, Index, Leader,
+    Limits, Machine, Mailbox, MemberId, Ms, NEVER, OutcomeSource, Term, Time, invariant,
 };
 use crate::random::Rng;
-use crate::replica::Clocks;
+use crate::state_machine::Clocks;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -29,21 +29,22 @@ pub struct Options {
     /// The id of this process.
     pub id: MemberId,
     /// The last entry in the newest snapshot, which is already applied.
-    pub base: Mark,
+    pub base: EntryId,
     /// A leader's flow control limits.
     pub limits: Limits,
     /// The heartbeat interval. The probe interval is derived from it.
     pub heartbeat_ms: Ms,
-    /// How long a request may wait for its outcome.
+    /// How long a request may wait for its result.
     pub timeout_ms: Ms,
     /// The queue to the disk. Without one, the log is only in memory.
     pub queue: Option<Arc<DiskQueue>>,
     /// Whether a power failure can remove acknowledged entries (rule P1).
     pub is_unsynced: bool,
-    /// Where the outcomes of this process's requests initially come from.
+    /// Whether this process gets its requests' results from its own state machine or from the leader. This is the
+    /// value at startup; it changes when the process starts or stops hosting the shard.
     pub outcome_source: OutcomeSource,
-    /// The cluster versions that this release supports. The host sees an entry of any other version before it is stored
-    /// (rule V3).
+    /// The versions of the command semantics that this release supports. The driver sees an entry of any other version
+    /// before it is stored (rule V3).
     pub versions: RangeInclusive<u16>,
     /// Seeds the generator for session ids and for the random seeds in entries.
     pub seed: u64,
@@ -56,32 +57,32 @@ pub struct ShardLog<M> {
     pub entries: Entries,
     /// The state to which committed entries are applied.
     pub machine: M,
-    /// The clock in entries and heartbeats.
+    /// The monotonic time that leaders stamp on entries and heartbeats, and by which keys expire.
     pub clock: GroupClock,
-    /// The flags set by the host.
+    /// The flags set by the driver.
     pub conditions: Conditions,
     /// Set while this process leads.
     pub leader: Option<Leader>,
     /// What this process has accepted from the leader of the current term.
     pub follower: Follower,
-    /// A summary for the host of the `append` messages handled without it.
+    /// A summary of the accepted `append` messages, which the TypeScript election and lease code does not usually see.
     pub heard: Heard,
-    /// The writes of this process.
+    /// The client requests that originate in this process and still await their results.
     pub own: OwnRequests,
     /// The requests of all processes, until this leader has appended them.
     pub proposing: Proposing,
-    /// The writes that are in flight, and how long recent ones took.
+    /// The disk writes that are in flight, and how long recent ones took.
     pub storing: Storing,
-    /// Whether an entry is in progress.
+    /// Whether an entry is being applied.
     pub applying: Applying,
-    /// Set while new requests from this process are held back for the host to see. The host clears it.
+    /// Set while new requests from this process are held back for the driver to see. The driver clears it.
     pub has_new_requests: bool,
-    /// The term and its leader, as the host has set them. This module never changes them.
+    /// The term and its leader, as the driver has set them. This module never changes them.
     pub(super) term: Term,
     pub(super) leader_id: MemberId,
-    /// The processes that must be told that their runs were dropped.
+    /// The processes to ask for a resend, because this peer dropped their forwarded requests without appending them.
     pub(super) refused: Vec<MemberId>,
-    /// Whether an event has occurred that the host subscribed to with a [`Condition`].
+    /// Whether an event has occurred that the driver subscribed to with a [`Condition`].
     pub(super) has_report: bool,
 }
 
@@ -136,7 +137,7 @@ impl<M: Machine> ShardLog<M> {
         self.proposing.begin_term();
     }
 
-    /// Called when the leader or the connection to it has changed. Drops the queued runs and asks their senders to
+    /// Called when the leader or the connection to it has changed. Drops the queued batches and asks their senders to
     /// resend them. This process resends its own requests, too. The sessions deduplicate requests that were already
     /// executed (rule X3).
     pub fn leader_changed(&mut self, now: Ms) {
@@ -179,13 +180,14 @@ impl<M: Machine> ShardLog<M> {
         }
     }
 
-    /// Sets the read lease that waiting reads are checked against (rule F8).
+    /// Sets when this follower's read lease expires, and the index to apply before any local read (rule F8).
     pub fn set_read_lease(&mut self, until: Ms, bound: Option<Index>) {
         self.own.reads.lease_until = until;
         self.own.reads.bound = bound.unwrap_or(self.own.reads.bound);
     }
 
-    /// Does the work caused by the calls since the last step. Returns when the next step is due.
+    /// Does the shard's pending work: acknowledges, commits, applies, proposes and replicates. Returns when to call it
+    /// again.
     pub(super) fn step(
         &mut self,
         time: Time,
@@ -194,7 +196,8 @@ impl<M: Machine> ShardLog<M> {
     ) -> Result<Ms, Fault> {
         let now = time.now;
         self.note_finished_writes(now);
-        // The leader is waiting for the acknowledgement, so let the host send it before this follower applies anything.
+        // The leader is waiting for the acknowledgement, so let the driver send it before this follower applies
+        // anything.
         if !self.send_replies(outbox) {
             self.commit(now)?;
             self.apply(now, is_late)?;
@@ -257,7 +260,7 @@ impl<M: Machine> ShardLog<M> {
             .min(self.own.reads.deadline())
     }
 
-    /// Returns whether this shard needs the host's attention.
+    /// Returns whether this shard needs the driver's attention.
     pub(super) fn take_report(&mut self) -> bool {
         std::mem::take(&mut self.has_report)
             || self.has_new_requests

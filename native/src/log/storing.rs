@@ -3,13 +3,13 @@
 //! Entries, terms and votes enter a single queue as they change, so the disk stores them in that order. An entry
 //! therefore never reaches the disk before its term.
 
-use super::{Condition, EntryKind, Index, LogQueue, Machine, Mark, MemberId, Ms, ShardLog, Term};
+use super::{Condition, EntryId, EntryKind, Index, LogQueue, Machine, MemberId, Ms, ShardLog, Term};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// The factor by which the measured write latency decreases with each faster write.
 const LATENCY_DECAY: f64 = 0.9;
-/// Upper limit of the measured write latency. A write can take much longer if the host was suspended.
+/// Caps the measured disk write latency, which would otherwise include all the time that the thread was suspended.
 const LATENCY_MS_MAX: Ms = 3_000.0;
 /// Approximate memory of a queued record besides its data.
 const RECORD_BYTES: u64 = 64;
@@ -26,8 +26,8 @@ pub struct HardState {
 /// An entry on its way to or from the disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredEntry {
-    /// Its index and term.
-    pub mark: Mark,
+    /// The entry's index and term.
+    pub entry_id: EntryId,
     /// What `data` contains.
     pub kind: EntryKind,
     /// Shared with the log in memory.
@@ -60,10 +60,10 @@ impl Record {
     }
 }
 
-/// A request to the disk. The log adds only records, and the host adds all other requests.
+/// A request to the disk thread. The log itself only queues `Append`; the shard driver queues the other kinds.
 #[derive(Debug)]
 pub enum DiskRequest {
-    /// The host has validated the log's contents, so the files may be modified from now on.
+    /// The driver has validated the log's contents, so the files may be modified from now on.
     Start {
         /// Whether the snapshot that the log refers to exists.
         has_snapshot: bool,
@@ -71,10 +71,10 @@ pub enum DiskRequest {
     /// Stores a record.
     Append(Record),
     /// Stores the index and term of a durable snapshot.
-    SetMark(Mark),
+    SetBase(EntryId),
     /// Removes the files that have only entries up to this index. `Index::MAX` includes the newest file.
     Compact(Index),
-    /// Notifies the host once all earlier requests have completed.
+    /// Notifies the driver once all earlier requests have completed.
     Report,
     /// Syncs and closes the files.
     Close,
@@ -91,20 +91,20 @@ impl DiskQueue {
     }
 }
 
-/// The progress of the disk, as of the last step.
+/// The progress of the disk, as of the last `ShardLog::step`.
 #[derive(Debug, Default)]
 pub struct Storing {
     /// The sequence number of the last completed request.
     pub finished: u64,
     /// The sequence number of the request that stores the current term and vote.
     hard_state: u64,
-    /// For each step whose requests are still in flight, the number of its last request and the time of the step.
+    /// For each in-flight batch of disk requests, its last sequence number and start time. Used to measure latency.
     in_flight: VecDeque<(u64, Ms)>,
     latency_ms: Ms,
 }
 
 impl Storing {
-    /// Returns the slowest recent write latency, or how long the oldest in-flight write has taken if that is longer.
+    /// Returns the slowest recent disk write latency, or the age of the oldest in-flight write if that is longer.
     pub fn latency_ms(&self, now: Ms) -> Ms {
         let oldest_ms = self.in_flight.front().map_or(0.0, |(_, at)| now - at);
         self.latency_ms.max(oldest_ms).min(LATENCY_MS_MAX)
@@ -113,7 +113,7 @@ impl Storing {
 
 impl<M: Machine> ShardLog<M> {
     /// Queues the term and the vote. They are durable when [`Storing::finished`] reaches the returned number, and the
-    /// log then reports to the host.
+    /// log then reports to the driver.
     pub fn store_hard_state(&mut self, hard_state: HardState) -> u64 {
         let store = |queue: &DiskQueue| queue.add_record(Record::HardState(hard_state));
         self.storing.hard_state = self.entries.queue().map_or(0, store);
@@ -138,8 +138,8 @@ impl<M: Machine> ShardLog<M> {
         if finished == storing.finished {
             return;
         }
-        // Notify the host when the term and vote become durable, because it holds messages back until then. A host that
-        // is waiting for replies is also notified of every write, because the leader's own disk counts towards the
+        // Notify the driver when the term and vote become durable, because it holds messages back until then. A driver
+        // that is waiting for replies is also notified of every write, because the leader's own disk counts towards the
         // quorum like a follower (rule R4).
         self.has_report |= (storing.finished + 1..=finished).contains(&storing.hard_state)
             || self.conditions.has(Condition::ReportsReplies);
@@ -152,7 +152,7 @@ impl<M: Machine> ShardLog<M> {
         self.entries.count_finished(finished);
     }
 
-    /// Records the start time of the requests since the last step.
+    /// Records the start time of the newly queued disk requests, to measure their latency.
     pub(super) fn note_new_writes(&mut self, now: Ms) {
         let Some(queue) = self.entries.queue() else {
             return;

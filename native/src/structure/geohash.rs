@@ -47,7 +47,7 @@ pub struct Bounds {
 }
 
 /// Moves the bits of an integer to the even positions.
-fn spread(number: u32) -> u64 {
+fn partial(number: u32) -> u64 {
     let mut bits = u64::from(number);
     bits = (bits | bits << 16) & 0x0000_ffff_0000_ffff;
     bits = (bits | bits << 8) & 0x00ff_00ff_00ff_00ff;
@@ -71,7 +71,7 @@ fn interleave(at: Position, longitude: (f64, f64), latitude: (f64, f64), step: u
     let scaled = |degrees: f64, (min, max): (f64, f64)| {
         ((degrees - min) / (max - min) * f64::from(1u32 << step)) as u32
     };
-    spread(scaled(at.latitude, latitude)) | spread(scaled(at.longitude, longitude)) << 1
+    partial(scaled(at.latitude, latitude)) | partial(scaled(at.longitude, longitude)) << 1
 }
 
 /// Encodes a position as an integer to be stored.
@@ -154,7 +154,7 @@ impl Cell {
         let longitude = shifted(gather(self.bits >> 1), east);
         let latitude = shifted(gather(self.bits), north);
         Cell {
-            bits: spread(latitude) | spread(longitude) << 1,
+            bits: partial(latitude) | partial(longitude) << 1,
             step: self.step,
         }
     }
@@ -350,7 +350,7 @@ mod tests {
             let back = decode(encode(position) as f64);
             assert!(distance(position, back) < 0.6, "{position:?}");
             let number = rng.next_u64() as u32;
-            assert_eq!(gather(spread(number) | spread(!number) << 1), number);
+            assert_eq!(gather(partial(number) | partial(!number) << 1), number);
         }
     }
 

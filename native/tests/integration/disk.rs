@@ -4,7 +4,7 @@
 use holdfast::disk::{DiskThread, Event, Location, LogFile, LogId, Shared, SystemDevice, WriteOptions};
 use holdfast::disk::{is_log_open, log_files, read_log};
 use holdfast::log::{
-    DiskQueue, DiskRequest, EntryKind, HardState, Index, Mailbox, Mark, Record, StoredEntry,
+    DiskQueue, DiskRequest, EntryId, EntryKind, HardState, Index, Mailbox, Record, StoredEntry,
 };
 use holdfast::queue::Signal;
 use std::collections::VecDeque;
@@ -22,14 +22,14 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn entry(log: usize, index: Index) -> StoredEntry {
     StoredEntry {
-        mark: Mark { index, term: 1 },
+        entry_id: EntryId { index, term: 1 },
         kind: EntryKind::Normal,
         data: format!("{log:50}{index:50}").as_bytes().into(),
     }
 }
 
 /// The side of the shard worker.
-struct Host {
+struct Driver {
     thread: Option<DiskThread>,
     shared: Arc<Shared>,
     mailbox: Arc<Mailbox>,
@@ -40,15 +40,15 @@ struct Host {
     dirs: Vec<TempDir>,
 }
 
-impl Host {
+impl Driver {
     /// Starts the thread and new logs. The first log uses `everysec`, and the others are synced together in each round.
-    fn start(tick_interval: Duration) -> Host {
+    fn start(tick_interval: Duration) -> Driver {
         let (mailbox, signal) = (Arc::<Mailbox>::default(), Arc::<Signal>::default());
         let shared = Arc::new(Shared::new(mailbox.clone()));
         let wake = |signal: Arc<Signal>| Box::new(move || signal.raise());
         shared.events.set_wake(Some(wake(signal.clone())));
         mailbox.finished_writes.set_wake(Some(wake(signal.clone())));
-        let mut host = Host {
+        let mut driver = Driver {
             thread: Some(DiskThread::start(shared.clone(), tick_interval).unwrap()),
             shared,
             mailbox,
@@ -58,8 +58,8 @@ impl Host {
             locations: Vec::new(),
             dirs: (0..LOGS).map(|_| TempDir::new().unwrap()).collect(),
         };
-        (0..LOGS).for_each(|log| host.open(log));
-        host
+        (0..LOGS).for_each(|log| driver.open(log));
+        driver
     }
 
     fn open(&mut self, log: usize) {
@@ -88,7 +88,7 @@ impl Host {
     }
 
     /// Sleeps until the disk thread has made `is_done` true. A lost wake-up fails the test.
-    fn wait_until(&mut self, is_done: impl Fn(&Host) -> bool) {
+    fn wait_until(&mut self, is_done: impl Fn(&Driver) -> bool) {
         let started_at = Instant::now();
         loop {
             self.mailbox.finished_writes.take(&mut VecDeque::new());
@@ -109,7 +109,7 @@ impl Host {
     /// Waits for one event from each of `logs`. `log_of` returns `None` for an event of the wrong kind.
     fn expect_from(&mut self, logs: impl IntoIterator<Item = usize>, log_of: fn(&Event) -> Option<LogId>) {
         let expected: Vec<_> = logs.into_iter().map(|log| Some(log as LogId)).collect();
-        self.wait_until(|host| host.events.len() >= expected.len());
+        self.wait_until(|driver| driver.events.len() >= expected.len());
         let mut found: Vec<_> = self.events.iter().map(log_of).collect();
         found.sort_unstable();
         assert_eq!(found, expected, "{:?}", self.events);
@@ -140,68 +140,73 @@ impl Host {
         self.wake_disk();
     }
 
-    fn assert_stored(&self, log: usize, mark_index: Index, last_index: Index) {
+    fn assert_stored(&self, log: usize, base_index: Index, last_index: Index) {
         let location = &self.locations[log];
         assert!(!is_log_open(&location.dir));
         let content = read_log(location, None).unwrap();
-        let entries: Vec<_> = (mark_index + 1..=last_index)
+        let entries: Vec<_> = (base_index + 1..=last_index)
             .map(|index| entry(log, index))
             .collect();
-        assert_eq!((content.hard_state, content.mark.index), (VOTE, mark_index));
+        assert_eq!((content.hard_state, content.base.index), (VOTE, base_index));
         assert_eq!((content.entries, content.dropped_bytes), (entries, 0));
     }
 }
 
 fn write_compact_and_close(tick_interval: Duration) {
-    let mut host = Host::start(tick_interval);
-    let mark = entry(0, ENTRIES - 4).mark;
+    let mut driver = Driver::start(tick_interval);
+    let entry_id = entry(0, ENTRIES - 4).entry_id;
     for index in 1..=ENTRIES {
-        host.wait_until(|host| host.queues.iter().all(|queue| !queue.is_full()));
-        host.add_entry(index);
-        host.wake_disk();
-        host.shared.sync_durations.lock().clear();
+        driver.wait_until(|driver| driver.queues.iter().all(|queue| !queue.is_full()));
+        driver.add_entry(index);
+        driver.wake_disk();
+        driver.shared.sync_durations.lock().clear();
     }
-    host.request(|| DiskRequest::SetMark(mark));
-    host.request(|| DiskRequest::Compact(mark.index));
-    host.request(|| DiskRequest::Report);
-    host.expect_from(0..LOGS, |event| match event {
+    driver.request(|| DiskRequest::SetBase(entry_id));
+    driver.request(|| DiskRequest::Compact(entry_id.index));
+    driver.request(|| DiskRequest::Report);
+    driver.expect_from(0..LOGS, |event| match event {
         Event::Finished(id) => Some(*id),
         _ => None,
     });
-    for (queue, location) in host.queues.iter().zip(&host.locations) {
+    for (queue, location) in driver.queues.iter().zip(&driver.locations) {
         assert_eq!((queue.finished(), queue.queued_bytes()), (queue.added(), 0));
         let (segments, _) = log_files(&location.dir).unwrap();
         assert!(!segments[0].ends_with("0000000000000001.log"), "{segments:?}");
     }
-    host.request(|| DiskRequest::Close);
-    host.expect_closed();
-    (0..LOGS).for_each(|log| host.assert_stored(log, mark.index, ENTRIES));
+    driver.request(|| DiskRequest::Close);
+    driver.expect_closed();
+    (0..LOGS).for_each(|log| driver.assert_stored(log, entry_id.index, ENTRIES));
 }
 
 #[test]
-fn requests_finish_without_the_help_of_a_tick() {
+fn requests_complete_without_a_tick() {
     write_compact_and_close(10 * TIMEOUT);
 }
 
 #[test]
-fn requests_finish_between_frequent_ticks() {
+fn requests_complete_with_frequent_ticks() {
     write_compact_and_close(Duration::from_millis(2));
 }
 
 #[test]
-fn dropping_the_thread_during_writes_keeps_exactly_the_finished_ones() {
-    let mut host = Host::start(10 * TIMEOUT);
-    let before_entries = host.queues[0].added();
+fn dropping_the_thread_persists_exactly_the_completed_writes() {
+    let mut driver = Driver::start(10 * TIMEOUT);
+    let before_entries = driver.queues[0].added();
     for index in 1..=ENTRIES {
-        host.add_entry(index);
-        host.wake_disk();
+        driver.add_entry(index);
+        driver.wake_disk();
         if index == ENTRIES / 2 {
-            host.wait_until(|host| host.queues.iter().all(|queue| queue.finished() > before_entries));
+            driver.wait_until(|driver| {
+                driver
+                    .queues
+                    .iter()
+                    .all(|queue| queue.finished() > before_entries)
+            });
         }
     }
-    drop(host.thread.take());
-    host.expect_closed();
-    for (log, queue) in host.queues.iter().enumerate() {
-        host.assert_stored(log, 0, queue.finished() - before_entries);
+    drop(driver.thread.take());
+    driver.expect_closed();
+    for (log, queue) in driver.queues.iter().enumerate() {
+        driver.assert_stored(log, 0, queue.finished() - before_entries);
     }
 }

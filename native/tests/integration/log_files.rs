@@ -2,7 +2,7 @@
 
 use holdfast::disk::{Content, Error, Location, LogFile, SystemDevice};
 use holdfast::disk::{read_log, read_salvage, write_salvage};
-use holdfast::log::{EntryKind, Mark, StoredEntry};
+use holdfast::log::{EntryId, EntryKind, StoredEntry};
 use std::fs;
 use tempfile::TempDir;
 
@@ -15,7 +15,7 @@ fn location_in(dir: &TempDir) -> Location {
 }
 
 #[test]
-fn a_watermark_with_further_bytes_is_refused() {
+fn watermark_with_trailing_bytes_is_rejected() {
     /// The CRC-32 of any bytes that end with their own CRC-32.
     const RESIDUE: u32 = 0x2144_df1c;
     let dir = TempDir::new().unwrap();
@@ -30,11 +30,11 @@ fn a_watermark_with_further_bytes_is_refused() {
 }
 
 #[test]
-fn a_salvage_ends_at_a_gap_between_valid_blocks() {
+fn salvage_stops_at_a_gap_between_valid_blocks() {
     let dir = TempDir::new().unwrap();
     let location = location_in(&dir);
     let entries = [1, 2, 5].map(|index| StoredEntry {
-        mark: Mark { index, term: 1 },
+        entry_id: EntryId { index, term: 1 },
         kind: EntryKind::Noop,
         data: [].into(),
     });
@@ -44,7 +44,9 @@ fn a_salvage_ends_at_a_gap_between_valid_blocks() {
     };
     write_salvage(&mut SystemDevice, &location, with_gap).unwrap();
     assert!(read_log(&location, None).is_err());
-    let salvaged = read_salvage(&location, Mark::default(), None).unwrap().unwrap();
+    let salvaged = read_salvage(&location, EntryId::default(), None)
+        .unwrap()
+        .unwrap();
     assert!(salvaged.missing_bytes > 0);
     write_salvage(&mut SystemDevice, &location, salvaged.content).unwrap();
     assert_eq!(read_log(&location, None).unwrap().entries, entries[..2]);

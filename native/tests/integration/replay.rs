@@ -331,7 +331,7 @@ fn random_logs_cover_every_write() {
 }
 
 #[test]
-fn a_difference_is_found_and_reduced() {
+fn divergence_is_detected_and_minimized() {
     let apply = |now_ms, argv: &[&str]| Step::Apply {
         now_ms,
         seed: 1,

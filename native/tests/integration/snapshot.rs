@@ -8,7 +8,7 @@ use crate::requests::{Requests, Scene};
 use holdfast::command::{execute, execute_now, execute_transaction_now};
 use holdfast::keyspace::{Budget, Keyspace, MemoryLimit, Policy, SEGMENTS};
 use holdfast::random::Rng;
-use holdfast::rdb::write::{Role, Step};
+use holdfast::rdb::write::{Step, ThreadKind};
 use holdfast::rdb::{Snapshot, WriteOptions};
 use holdfast::reply::Reply;
 use holdfast::value::TYPES;
@@ -119,9 +119,9 @@ impl World<'_> {
                 return None;
             }
             match self.rng.below(6) {
-                0 => _ = snapshot.encode(Role::Only),
-                1 => _ = snapshot.encode(Role::Copier),
-                2 => _ = snapshot.encode(Role::Helper),
+                0 => _ = snapshot.encode(ThreadKind::Only),
+                1 => _ = snapshot.encode(ThreadKind::Copier),
+                2 => _ = snapshot.encode(ThreadKind::Helper),
                 _ => {}
             }
             match snapshot.read() {
@@ -263,7 +263,7 @@ fn saved(keyspace: &Keyspace, gives_up: bool) -> Option<Vec<u8>> {
     let snapshot = Snapshot::take(vec![keyspace], options).expect("one at a time");
     thread::scope(|scope| {
         scope.spawn(|| {
-            while snapshot.encode(Role::Helper) != Step::Over {
+            while snapshot.encode(ThreadKind::Helper) != Step::Over {
                 snapshot.wait(Duration::from_millis(1));
             }
         });
@@ -275,7 +275,7 @@ fn saved(keyspace: &Keyspace, gives_up: bool) -> Option<Vec<u8>> {
                 return None;
             }
             if chunk.is_empty() {
-                snapshot.encode(Role::Copier);
+                snapshot.encode(ThreadKind::Copier);
             }
             snapshot.reuse(chunk);
         }
@@ -402,7 +402,7 @@ fn helpers_copy_nothing_until_writers_are_idle() {
     let set = |value: &[u8]| execute_now(&keyspace, &[b"SET", b"key", value]).expect("can be set");
     set(b"before");
     let snapshot = Snapshot::take(vec![&keyspace], WriteOptions::default()).expect("one at a time");
-    assert_eq!(snapshot.encode(Role::Helper), Step::Wait);
+    assert_eq!(snapshot.encode(ThreadKind::Helper), Step::Wait);
     assert_eq!(snapshot.keys(), 0);
     set(b"after");
     let mut bytes = Vec::new();

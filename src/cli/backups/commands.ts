@@ -50,7 +50,7 @@ async function positionTable(positions: readonly Position[]): Promise<string> {
     rows.push([shard.shard, point.timeline, point.index, written, nextText?.join('\n') ?? '']);
   }
   return tableOf(rows, {
-    head: ['shard', 'timeline', 'last entry', 'written', 'first entry that is left out'],
+    head: ['shard', 'timeline', 'last entry', 'written', 'first entry to be excluded'],
   });
 }
 
@@ -108,7 +108,7 @@ function verdictText({ refusal, problems, objects, snapshots }: Verified): strin
   const count = problems.length === 0 ? '' : `, with ${counted(problems.length, 'problem')}`;
   if (refusal !== undefined) return `damaged${count}: a restore would fail (${checked}).`;
   if (problems.length === 0) return `sound: a restore would succeed (${checked}).`;
-  return `damaged${count}: a restore would succeed, but other moments may be lost (${checked}).`;
+  return `damaged${count}: a restore would succeed, but other restore points may be lost (${checked}).`;
 }
 
 /** Returns the line that tells the operator which loss a command has accepted, without the remedy in the error. */
@@ -162,11 +162,11 @@ export async function rewindCommand(archive: string | undefined, flags: MomentFl
         ...summary,
         ...(laterMs > 0
           ? [
-              `It also leaves out all writes of the unreadable timeline, whose last upload is from ${agedText(laterMs)}.`,
+              `It also excludes all writes in the unreadable timeline, whose last upload is from ${agedText(laterMs)}.`,
             ]
           : []),
         `Timeline ${number} begins with this state. A restore will not include any later write.`,
-        `To undo this before the old backups expire, run: holdfast backups rewind ${archiveArguments({ ...flags, to: timelines.objects.to })} --timeline ${timelines.source.timeline.number} --latest`,
+        `To undo this before the old backups expire, run: holdfast backups rewind ${archiveArguments({ ...flags, archive: timelines.objects.location })} --timeline ${timelines.source.timeline.number} --latest`,
         ...(mayRun(timelines.present) ? [running] : []),
         RESTART_EMPTY,
       ];
@@ -177,7 +177,7 @@ export async function rewindCommand(archive: string | undefined, flags: MomentFl
 
 /** Throws if no store could use a grant for this id, because the operator would wait for its uploads in vain. */
 function refuseUselessGrant({ all, present }: Timelines, id: string): void {
-  const remedy = 'Copy the command from the latest error of the store, or from `holdfast status`';
+  const remedy = "Copy the command from the store's latest error, or from `holdfast status`";
   if (!isGrantId(id))
     throw new UsageError(`--cluster ${id} is mistyped, or is not the id from a take-over command. ${remedy}`);
   const ended = all.find(
@@ -186,7 +186,7 @@ function refuseUselessGrant({ all, present }: Timelines, id: string): void {
   );
   if (ended !== undefined)
     throw archiveError(
-      `--cluster ${id} was valid only for timeline ${ended.timeline.number}, which has ended. If the store still reports an error: ${remedy}`,
+      `--cluster ${id} was valid only for timeline ${ended.timeline.number}, which has been superseded. If the store still reports an error: ${remedy}`,
     );
 }
 
@@ -201,12 +201,12 @@ export async function takeOverCommand(
       return [`Cluster ${flags.cluster} already owns the archive.`];
     refuseUselessGrant(timelines, flags.cluster);
     const number = await timelines.grant(flags.cluster);
-    const { name } = timelines.present.status ?? timelines.present.timeline.owner ?? {};
+    const { name } = timelines.present.manifest ?? timelines.present.timeline.owner ?? {};
     const { timeline: newest } = timelines.present;
     // Two copies of a directory share one permission, and the writer deletes it because it does not need it.
     const isForCopy = flags.cluster === grantIdOf({ newest }, newest.owner?.clusterId ?? '');
     const effect = isForCopy
-      ? 'If so, it can cancel this permission: stop it, and repeat this command'
+      ? 'If so, it can cancel this permission: stop it, and rerun this command'
       : 'Its writes will no longer be archived';
     const displaced = `Peer ${name} may still be running. ${effect}.`;
     return [

@@ -48,7 +48,7 @@ async function searchText(shards: readonly ArchivedShard[], search: EntrySearch)
   const newestMs = entries.at(-1)?.writtenAt.getTime() ?? 0;
   const older = last.find(({ writtenAt }) => newestMs - writtenAt.getTime() > SAME_CALL_MS);
   const hint = older
-    ? `The last of these entries in shard ${older.shard} belongs to an earlier call. If the newest call has not been uploaded there yet, repeat this.`
+    ? `The last of these entries in shard ${older.shard} belongs to an earlier call. If the newest call has not been uploaded there yet, try again.`
     : `The last match in that time is from ${agedText(newestMs)}. If that is the call you mean, get the state before it with: --before ${last.map(({ shard, index }) => `${shard}:${index}`).join(',')}`;
   return `${entryTable(entries)}\n${coverage}\n${hint}`;
 }
@@ -80,11 +80,11 @@ function startText({ timeline: { start, owner } }: StoredTimeline): string {
 }
 
 function ownerText(stored: StoredTimeline, isPresent: boolean): string {
-  const { timeline, status, storedAtMs } = stored;
+  const { timeline, manifest, storedAtMs } = stored;
   if (timeline.owner === undefined) return 'none';
-  const state = status?.isClosed ? 'closed' : isPresent && mayRun(stored) ? 'running' : 'silent';
-  const peer = printable(status?.name ?? timeline.owner.name);
-  return `cluster ${timeline.owner.clusterId}\npeer ${peer}, ${state}\nlast seen ${timeText(status?.storedAtMs ?? storedAtMs)}`;
+  const state = manifest?.isClosed ? 'closed' : isPresent && mayRun(stored) ? 'running' : 'silent';
+  const peer = printable(manifest?.name ?? timeline.owner.name);
+  return `cluster ${timeline.owner.clusterId}\npeer ${peer}, ${state}\nlast seen ${timeText(manifest?.storedAtMs ?? storedAtMs)}`;
 }
 
 /** Returns the spans of a shard and the gaps between them, the oldest first. */

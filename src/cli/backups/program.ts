@@ -8,15 +8,15 @@ import { examples } from '../common/help.js';
 const TIMELINE_MAX = 99_999_999;
 const LISTED_MAX = 10_000;
 
-const ARCHIVE = `s3://bucket/prefix, or a directory (default: ${variableOf('--backup-to')})`;
+const ARCHIVE = `s3://bucket/prefix, or a directory (default: ${variableOf('--backup-archive')})`;
 /** The flags of `serve` that select the server of an archive. */
 const SERVER_FLAGS = flagsOf('backup.endpoint', 'backup.region');
 
 /** The flags with which `holdfast recover` compares a survivor with its archive. */
 export const SURVIVOR_ARCHIVE_FLAGS: readonly Flag[] = [
-  ...flagsOf('backup.to').map((flag) => ({
+  ...flagsOf('backup.archive').map((flag) => ({
     ...flag,
-    help: () => 'the archive of the cluster; refuse a <dir> that is several intervals behind it',
+    help: () => "the cluster's archive; refuse a <dir> that is several intervals behind it",
   })),
   ...SERVER_FLAGS,
 ];
@@ -26,7 +26,7 @@ Each shard ends between two of its entries, so a command, a transaction or a
 script is there completely or not at all. Shards have no common order. Each is
 cut by the times in its own entries, which come from the clock of its leader
 and can be up to a second away from it. So the result can have a write to one
-shard and lack an earlier one to another shard, if they are closer than the
+shard but miss an earlier one to another shard, if they are closer than the
 difference of those clocks. The newest states of two shards can be two upload
 intervals apart.
 
@@ -52,7 +52,7 @@ function withMoment(command: Command): Command {
     .addOption(
       new Option(
         '--at <time>',
-        'in each shard, the state before its clock passed this time; written with its time zone, as 2026-03-01T14:30:00Z',
+        'in each shard, the state before its clock passed this time; include the time zone, as in 2026-03-01T14:30:00Z',
       )
         .argParser(time)
         .conflicts('before'),
@@ -70,7 +70,7 @@ function list(): Command {
   return onTimeline('list', 'show the timelines and the times that can be restored, or find log entries')
     .option(
       '--command <name>',
-      'show the last entries with this command; the calls inside a script are not seen',
+      'show the last entries with this command; calls inside scripts are not searched',
     )
     .option('--around <time>', 'show the entries before and after this time', time)
     .option(
@@ -138,7 +138,7 @@ function rewind(): Command {
 }
 
 function takeOver(): Command {
-  return onArchive('take-over', 'let a cluster that has data upload to the archive of another cluster')
+  return onArchive('take-over', "let a cluster that has data upload to another cluster's archive")
     .requiredOption('--cluster <id>', 'id of that cluster, as its error message shows it', clusterId)
     .addHelpText('after', examples('holdfast backups take-over --cluster 5f0c1d6e8a7b49c2b3d4e5f60718293a'))
     .action(async (archive, options) => (await import('./commands.js')).takeOverCommand(archive, options));
@@ -152,7 +152,7 @@ function clusterId(text: string): string {
 /** Defines `holdfast backups`. */
 export function backups(): Command {
   const command = new Command('backups').description(
-    'list, export, verify and rewind the archive to which a cluster sends its backups',
+    "list, export, verify and rewind a cluster's backup archive",
   );
   for (const sub of [list, exportFile, verify, rewind, takeOver]) command.addCommand(sub());
   return command.addHelpText('after', examples('holdfast backups list s3://orders-backups/production'));

@@ -21,14 +21,14 @@ export interface ArchiveFlags {
 
 /** Checks the location as `open()` does. An empty variable counts as missing. */
 function storageOptionsOf(archive: string | undefined, { endpoint, region }: ArchiveFlags): StorageOptions {
-  const variable = variableOf(BACKUP_OPTIONS.to.flag);
-  const to = archive ?? (process.env[variable] || undefined);
-  if (to === undefined)
+  const variable = variableOf(BACKUP_OPTIONS.archive.flag);
+  const location = archive ?? (process.env[variable] || undefined);
+  if (location === undefined)
     throw new UsageError(
       `name the archive as the first argument, or in ${variable} (see holdfast backups --help)`,
     );
   return {
-    to: BACKUP_OPTIONS.to.kind.check(to, 'the archive', 'data'),
+    archive: BACKUP_OPTIONS.archive.kind.check(location, 'the archive', 'data'),
     endpoint: endpoint ? BACKUP_OPTIONS.endpoint.kind.check(endpoint, '--endpoint', 'data') : undefined,
     region: region ? BACKUP_OPTIONS.region.kind.check(region, '--region', 'data') : undefined,
   };
@@ -42,7 +42,7 @@ export async function withArchive<T>(
   work: (timelines: Timelines, watched: WorkOptions) => Promise<T>,
 ): Promise<T> {
   const options = await asUsage(() => storageOptionsOf(archive, flags));
-  return runTool({ verb, path: options.to }, async (watched) => {
+  return runTool({ verb, path: options.archive }, async (watched) => {
     const storage = await openStorage(options);
     watched.signal.addEventListener('abort', () => storage.close());
     try {
@@ -57,8 +57,8 @@ export async function withArchive<T>(
   });
 }
 
-/** Whether the owner has stored a status lately. It is judged by the local clock, because reading that of the archive is a write. */
-export function mayRun({ timeline, status, storedAtMs }: StoredTimeline): boolean {
-  const silentMs = native.wallMs() - (status?.storedAtMs ?? storedAtMs);
-  return !status?.isClosed && silenceLeftMs({ newest: timeline, status }, silentMs) > 0;
+/** Whether the owner wrote a manifest recently. Uses the local clock, because reading the archive's takes a write. */
+export function mayRun({ timeline, manifest, storedAtMs }: StoredTimeline): boolean {
+  const silentMs = native.wallMs() - (manifest?.storedAtMs ?? storedAtMs);
+  return !manifest?.isClosed && silenceLeftMs({ newest: timeline, manifest }, silentMs) > 0;
 }

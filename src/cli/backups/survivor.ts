@@ -1,19 +1,19 @@
 /** Keeps `holdfast recover` from silently going back behind the archive (rule B6). */
 
 import { HoldfastError } from '../../base/errors.js';
-import { compareMarks } from '../../cluster/archive/layout.js';
-import { judge, requiredMark } from '../../cluster/archive/one-writer.js';
+import { compareEntryIds } from '../../cluster/archive/layout.js';
+import { judge, requiredEntryId } from '../../cluster/archive/one-writer.js';
 import type { Timelines } from '../../cluster/archive/timelines.js';
 import { whoHasContinued } from '../../cluster/backup/ownership-messages.js';
 import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.js';
 import { timeText } from '../../cluster/backup/tools/moments.js';
 import type { RecoveredShard, RecoverOptions } from '../../cluster/offline/recover.js';
-import type { FoundingRecord } from '../../disk/identity.js';
+import type { BootstrapRecord } from '../../disk/identity.js';
 import { withArchive } from './run.js';
 
 /** The flags of `holdfast recover` that name the archive. */
 export interface SurvivorArchiveFlags {
-  backupTo?: string;
+  backupArchive?: string;
   backupEndpoint?: string;
   backupRegion?: string;
   ignoreArchive?: boolean;
@@ -21,24 +21,29 @@ export interface SurvivorArchiveFlags {
 
 /** Returns the check of a survivor, or undefined without an archive. An archive that cannot be read also fails it. */
 export function survivorCheck(flags: SurvivorArchiveFlags): RecoverOptions['check'] {
-  const { backupTo, backupEndpoint: endpoint, backupRegion: region } = flags;
-  if (!backupTo || flags.ignoreArchive) return undefined;
-  return (founding, shards) =>
-    withArchive('reading', backupTo, { endpoint, region }, (timelines) => {
-      refuseSuperseded(timelines, founding);
-      return refuseOlder(timelines, founding, shards);
+  const { backupArchive, backupEndpoint: endpoint, backupRegion: region } = flags;
+  if (!backupArchive || flags.ignoreArchive) return undefined;
+  return (bootstrap, shards) =>
+    withArchive('reading', backupArchive, { endpoint, region }, (timelines) => {
+      refuseSuperseded(timelines, bootstrap);
+      return refuseOlder(timelines, bootstrap, shards);
     }).catch((error) => {
       if (!(error instanceof HoldfastError)) throw error;
-      const remedy = 'To recover this peer regardless of the archive, repeat with --ignore-archive';
+      const remedy = 'To recover this peer regardless of the archive, retry with --ignore-archive';
       throw new HoldfastError(error.code, `${error.message}. ${remedy}`, { cause: error });
     });
 }
 
 /** B5: the recovered peer would refuse to start, so the operator has to learn that before the directory changes. */
-function refuseSuperseded({ objects, present }: Timelines, founding: FoundingRecord): void {
-  const look = { archiveId: objects.id, newest: present.timeline, status: present.status, isGranted: false };
+function refuseSuperseded({ objects, present }: Timelines, bootstrap: BootstrapRecord): void {
+  const look = {
+    archiveId: objects.id,
+    newest: present.timeline,
+    manifest: present.manifest,
+    isGranted: false,
+  };
   const verdict = judge(look, {
-    founding,
+    bootstrap,
     directoryId: undefined,
     knowsRun: () => false,
     descendsFrom: () => undefined,
@@ -46,22 +51,22 @@ function refuseSuperseded({ objects, present }: Timelines, founding: FoundingRec
     renewals: 0,
   });
   if (verdict.kind !== 'foreign' || verdict.why !== 'successor') return;
-  const text = `${objects.to} no longer continues the data in this directory, because ${whoHasContinued(look, 'successor')}`;
+  const text = `${objects.location} no longer continues the data in this directory, because ${whoHasContinued(look, 'successor')}`;
   const remedy = 'To continue with the data in the archive, start all peers with empty directories';
   throw new HoldfastError('ARCHIVE', `${text}. See \`holdfast backups list\`. ${remedy}`);
 }
 
 async function refuseOlder(
   timelines: Timelines,
-  { clusterId, ancestors = [] }: FoundingRecord,
+  { clusterId, ancestors = [] }: BootstrapRecord,
   ends: readonly RecoveredShard[],
 ): Promise<void> {
-  const { timeline, status } = timelines.present;
+  const { timeline, manifest } = timelines.present;
   if (![clusterId, ...ancestors].includes(timeline.owner?.clusterId ?? '')) return;
   for (const { shard, lastIndex: index, lastTerm: term } of ends) {
-    const marks = status?.shards[shard];
-    const due = marks && requiredMark(marks, status.isClosed);
-    if (due === undefined || compareMarks({ index, term }, due) >= 0) continue;
+    const progress = manifest?.shards[shard];
+    const due = progress && requiredEntryId(progress, manifest.isClosed);
+    if (due === undefined || compareEntryIds({ index, term }, due) >= 0) continue;
     const [newest] = (await ArchivedShard.allOf(timelines, undefined)[shard]?.spans()) ?? [];
     const text = `the log of shard ${shard} ends at entry ${index}, but its cluster has committed entry ${due.index}`;
     const until =
@@ -69,6 +74,9 @@ async function refuseOlder(
         ? 'has none of its writes'
         : `is complete until ${timeText(newest.untilMs)}`;
     const remedy = 'To restore the archive instead, start all peers with empty directories';
-    throw new HoldfastError('ARCHIVE', `${text}. The archive ${timelines.objects.to} ${until}. ${remedy}`);
+    throw new HoldfastError(
+      'ARCHIVE',
+      `${text}. The archive ${timelines.objects.location} ${until}. ${remedy}`,
+    );
   }
 }

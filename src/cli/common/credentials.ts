@@ -9,7 +9,7 @@ import { checkPeerTls, type PeerTlsOptions } from '../../options/tls.js';
 import { asFileUse, asUsage, UsageError } from './failure.js';
 import { flagsOf, withFlags } from './flags.js';
 
-/** The flags of each command that uses the port of the peers. */
+/** The flags of each command that uses the peer port. */
 export interface CredentialFlags {
   secretFile?: string | undefined;
   tlsCert?: string;
@@ -33,7 +33,7 @@ export function peerTlsOf(flags: CredentialFlags): PeerTlsOptions | undefined {
 
 /** Returns the error for a command that has only some of the flags for TLS between peers. */
 export function incompletePeerTls(): UsageError {
-  return new UsageError('TLS for the port of the peers needs --tls-cert, --tls-key and --tls-ca');
+  return new UsageError('TLS between peers needs --tls-cert, --tls-key and --tls-ca');
 }
 
 /** Reads the files of a TLS option. Its errors have the exit code for wrong usage. */

@@ -1,4 +1,4 @@
-/** `holdfast dev`: a single store with a port for Redis clients and a writable console. */
+/** `holdfast dev`: a single store with a RESP server and a writable console. */
 import { resolve } from 'node:path';
 import { HoldfastError } from '../../base/errors.js';
 import type { ConsoleServer } from '../../entries/console.js';

@@ -39,9 +39,9 @@ export function refuseSecondProcess(dir: string): void {
     DirectoryLock.acquire(dir).release();
   } catch (cause) {
     const [pid, addresses] = readFileSync(join(dir, ADDRESSES_FILE), 'utf8').split('\n');
-    // The file outlives its process, so the holder of the lock can be another one.
+    // The file outlives its process, so a different process may hold the lock by now.
     if (!messageOf(cause).includes(`process ${pid} `)) throw cause;
-    const text = `holdfast dev already runs for ${dir} as process ${pid}, with ${addresses}`;
+    const text = `holdfast dev is already running for ${dir} as process ${pid}, with ${addresses}`;
     throw new HoldfastError('IO', `${text}; use it, or choose another directory with --dir`, { cause });
   }
 }

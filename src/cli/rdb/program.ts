@@ -12,7 +12,7 @@ const BIGGEST_MAX = 10_000;
 const RETRY_MS_MAX = 600_000;
 const DATABASE_MAX = 2 ** 31 - 1;
 const PREFIX_MEANS =
-  "text to put before the name of every key; to select keys by their prefix, use --match 'text*'";
+  "string to prepend to every key name; to select keys by their prefix, use --match 'text*'";
 const rdbVersion = wholeNumber(9, 12);
 
 // Commands are imported when they run, so that `--help` does not load the addon.
@@ -144,12 +144,12 @@ function save(): Command {
     .requiredOption('--from <host:port,...>', ELSEWHERE, serverAddresses)
     .option(
       '--rdb-version <n>',
-      'RDB version to write, for a store (default: 10, that of Redis 7.0, or 12 if fields of hashes expire)',
+      'RDB version to write, for a store (default: 10, as in Redis 7.0, or 12 if hash fields expire)',
       rdbVersion,
     )
     .option(
       '--stale',
-      'save the data of the peer even without a majority, although it may lack the last writes',
+      "save the peer's data even without a majority, although it may be missing the latest writes",
     )
     .addHelpText(
       'after',
@@ -183,7 +183,7 @@ function remote(command: Command): Command {
   return command
     .option(
       '--cacert <file>',
-      'root authorities (PEM) for a rediss:// server (default: those that Node.js trusts)',
+      'CA certificates (PEM) for a rediss:// server (default: those that Node.js trusts)',
     )
     .option('--cert <file>', 'client certificate (PEM) for a rediss:// server (default: none)')
     .option('--key <file>', 'private key (PEM) of --cert')

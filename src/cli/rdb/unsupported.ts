@@ -7,7 +7,7 @@ import { printableJson } from '../common/printable.js';
 export function skipUnsupportedFlag(condition = ''): Option {
   return new Option(
     '--skip-unsupported',
-    `${condition}omit and list the keys that holdfast cannot store, such as arrays and values of modules`,
+    `${condition}omit and list the keys that holdfast cannot store, such as arrays and module values`,
   );
 }
 

@@ -48,9 +48,7 @@ export async function serveCommand(
 function explainClosedPort({ dir, resp }: OpenOptions): (event: { hasLock: boolean }) => void {
   return ({ hasLock }) => {
     if (hasLock || resp === undefined) return;
-    warn(
-      `${dir} is locked by another process. Redis clients can connect here only after that process has ended`,
-    );
+    warn(`${dir} is locked by another process. Redis clients can connect here only after that process exits`);
   };
 }
 
@@ -70,8 +68,8 @@ function checkFlags({ name, replica, peers, listen, secret, tls, resp, backup }:
   if (tls !== undefined && !(tls.certFile && tls.keyFile && tls.caFile)) throw incompletePeerTls();
   if (resp?.tls !== undefined && !(resp.tls.certFile && resp.tls.keyFile))
     throw new UsageError('TLS for Redis clients needs --resp-tls-cert and --resp-tls-key');
-  if (backup !== undefined && backup.to === undefined)
-    throw new UsageError('the other --backup-* flags need --backup-to');
+  if (backup !== undefined && backup.archive === undefined)
+    throw new UsageError('the other --backup-* flags need --backup-archive');
   if (isPeer && secret === undefined && tls === undefined)
-    warn('no secret and no TLS: every process that reaches the port can act as a peer');
+    warn('no secret and no TLS: every process that reaches the peer port can act as a peer');
 }

@@ -140,7 +140,7 @@ async function runCommand(
   child.stdin?.on('error', () => {}).end(`${JSON.stringify(notification)}\n`);
   try {
     const [code, killedBy] = await exit;
-    if (code !== 0) throw new Error(`the command ended with ${killedBy ?? `exit code ${code}`}`);
+    if (code !== 0) throw new Error(`the command exited with ${killedBy ?? `exit code ${code}`}`);
   } finally {
     if (signal.aborted && child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
   }

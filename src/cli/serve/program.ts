@@ -20,7 +20,7 @@ export function consoleAddressFlags(optionOf: (flags: string, description: strin
     ).argParser(wordList),
     optionOf(
       '--console-allow-origins <url,...>',
-      'origins of the console in the browser, if a proxy replaces the header Host (default: none)',
+      'origins of the console in the browser, if a proxy replaces the Host header (default: none)',
     ).argParser(wordList),
   ];
 }
@@ -37,11 +37,11 @@ function consoleFlags(): Option[] {
       .argParser(parserOf(yesOrNo)),
     withVariable(
       '--console-token-file <file>',
-      `file with the token of the console (default: the content of ${SECRET_VARIABLES.consoleToken}, or a random token)`,
+      `file with the console token (default: the content of ${SECRET_VARIABLES.consoleToken}, or a random token)`,
     ),
     withVariable(
       '--console-user <name>',
-      'ACL user as which the console reads and changes data (default: none)',
+      'ACL user that the console uses to read and change data (default: none)',
     ),
     withVariable(
       '--console-password-file <file>',
@@ -65,7 +65,7 @@ function monitoringFlags(): Option[] {
       '--notify <command-or-url>',
       'shell command or URL that is notified of failovers, a lost majority and faults (default: none)',
     ),
-    new Option('--json', 'print each line of the log as JSON'),
+    new Option('--json', 'print each log line as JSON'),
   ];
 }
 

@@ -43,7 +43,7 @@ class AttachedPeer implements AttachedEngine {
   #isFaulted = false;
 
   constructor({ keyspaces, status }: Attachment, port: MessagePort, readPath: ReadPath) {
-    this.#own = { name: status.name, copies: status.spread?.copies, isDiscovered: status.isDiscovered };
+    this.#own = { name: status.name, copies: status.placement?.copies, isDiscovered: status.isDiscovered };
     this.#link = new WorkerLink(keyspaces, CallerId.respWorker, readPath.Client);
     this.executor = new ReplicatedEncodedExecutor({
       clients: this.#link.mailbox.clients,
@@ -61,7 +61,7 @@ class AttachedPeer implements AttachedEngine {
         this.#fault(new HoldfastError(notice.failure.code, notice.failure.message));
       else this.onChange();
     });
-    port.on('close', () => this.#fault(new HoldfastError('FAULTED', 'a worker ended')));
+    port.on('close', () => this.#fault(new HoldfastError('FAULTED', 'a worker exited')));
   }
 
   async status(): Promise<StoreStatus> {

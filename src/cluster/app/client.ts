@@ -22,7 +22,7 @@ export const REQUEST_BYTES_MAX = 516 * 1024 * 1024;
 const TURN_BYTES_MAX = 128 * 1024;
 /** Larger requests are sent in parts of this size. */
 const PART_BYTES_MAX = 120 * 1024;
-/** The internal command that carries one part of a large request. See `native/src/replica/request.rs`. */
+/** The internal command that carries one part of a large request. See `native/src/state_machine/request.rs`. */
 const PART = 'HOLDFAST.PART';
 
 const RESOLVED = Promise.resolve();
@@ -77,9 +77,11 @@ export interface Channel {
   readonly post: Post;
   /** Copies a chunk of writes to the worker. `continues` is true for every part of a large request but the last. */
   submit(shard: ShardId, firstId: number, chunk: RequestWriter, continues: boolean): void;
-  /** See `NativeLogCaller.waitAsHolder`. */
-  waitAsHolder(shard: ShardId, id: number, at: Milliseconds): void;
-  /** The lease clock. */
+  /**
+   * Requests a reply to `id` once reads issued before the time `at` may run under this process's read lease (rule F8).
+   */
+  waitAsLeaseholder(shard: ShardId, id: number, at: Milliseconds): void;
+  /** Monotonic time since boot, including system suspensions. Leases use the same clock. */
   now(): Milliseconds;
   /** Runs `work` after the I/O phase of the current event loop iteration. */
   defer(work: () => void): void;
@@ -113,7 +115,7 @@ export class ShardClient {
     this.#barriers = new ReadBarriers({
       now: () => channel.now(),
       defer: (work) => channel.defer(work),
-      waitAsHolder: (at, onEnd) => this.#waitAsHolder(at, onEnd),
+      waitAsLeaseholder: (at, onEnd) => this.#waitAsLeaseholder(at, onEnd),
       askLeader: () => channel.post({ type: 'barrier', shard }, []),
     });
   }
@@ -335,19 +337,23 @@ export class ShardClient {
     }
   }
 
-  /** Waits under a read lease (rule F8). The wait consumes a request id, so earlier requests are flushed first. */
-  #waitAsHolder(at: Milliseconds, onEnd: (isPassed: boolean) => void): void {
+  /**
+   * Waits until the entries received so far are applied, provided that this process held a read lease at time `at`
+   * (rule F8). `onEnd` gets false if the wait is refused. The wait takes a request id, so earlier requests are flushed
+   * first.
+   */
+  #waitAsLeaseholder(at: Milliseconds, onEnd: (isPassed: boolean) => void): void {
     this.#flush();
     this.#pending.add(++this.#lastId, {
       sizeBytes: 0,
       settle: () => onEnd(true),
       reject: () => onEnd(false),
     });
-    this.channel.waitAsHolder(this.shard, this.#lastId, at);
+    this.channel.waitAsLeaseholder(this.shard, this.#lastId, at);
   }
 }
 
-/** Decodes replies with strings. */
+/** Decodes replies with strings instead of Buffers. */
 export const decodeText: Decode<ReplyValue> = (replies, start) => decodeReply(replies, false, start);
 /** Decodes replies with Buffers instead of strings. */
 export const decodeBytes: Decode<ReplyValue> = (replies, start) => decodeReply(replies, true, start);
@@ -373,7 +379,7 @@ function abandonText({ code, mayTakeEffect, where, reason, remedy, stall }: Aban
     SESSION_EXPIRED: 'the session may have expired while this process was disconnected',
     WITHDRAWN: 'the caller cancelled the request',
   }[code];
-  const text = `${where === undefined ? '' : `${where}: `}${cause}; the request ${mayTakeEffect ? 'may still take effect' : 'takes no effect'}`;
+  const text = `${where === undefined ? '' : `${where}: `}${cause}; the request ${mayTakeEffect ? 'may still take effect' : 'will not take effect'}`;
   const advice = code === 'NO_QUORUM' ? (remedy ?? stall) : code === 'TIMEOUT' ? stall : undefined;
   return advice === undefined ? text : `${text}. ${advice}`;
 }

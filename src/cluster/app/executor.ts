@@ -53,7 +53,7 @@ export interface ReadPath {
   read<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrategy): R | Promise<R>;
   /** The {@link ShardClient} subclass that `read` requires. */
   readonly Client?: typeof ShardClient;
-  /** See `EncodedExecutor.leaderReads`. */
+  /** Returns the interface for forwarding reads to shard leaders. Only set with partial replication. */
   leaderReadsOf?(clients: readonly ShardClient[]): EncodedExecutor['leaderReads'];
 }
 

@@ -11,7 +11,7 @@ export class LocalShards {
   readonly keyspaces: readonly number[];
   /** The shared memory in which the shard worker records durations. */
   readonly timings: readonly ShardTimings[];
-  /** See `WorkerSetup.freshness`. */
+  /** For each shard, the time (since boot) before which every acknowledged write is known to be applied locally. */
   readonly freshness: Float64Array;
   /** The leader of each shard, or 0 while none is known. */
   readonly leaders: MemberId[];
@@ -21,9 +21,9 @@ export class LocalShards {
   constructor(options: CheckedOptions) {
     const { shards: count, memoryLimit, limits } = options;
     const shards = Array.from({ length: count }, (_, shard) => shard);
-    const first = native.replicaCreate(memoryLimit, undefined, limits);
-    this.keyspaces = [first, ...shards.slice(1).map(() => native.replicaCreate(memoryLimit, first, limits))];
-    for (const [shard, id] of this.keyspaces.entries()) native.replicaSetShard(id, shard, count);
+    const first = native.machineCreate(memoryLimit, undefined, limits);
+    this.keyspaces = [first, ...shards.slice(1).map(() => native.machineCreate(memoryLimit, first, limits))];
+    for (const [shard, id] of this.keyspaces.entries()) native.machineSetShard(id, shard, count);
     this.timings = shards.map(newTimings);
     this.freshness = new Float64Array(new SharedArrayBuffer(8 * count));
     this.leaders = shards.map(() => 0);
@@ -43,13 +43,13 @@ export class LocalShards {
   /** Blocks all further local and leased reads. A crashed worker may not have revoked its leases itself. */
   revokeLeases(): void {
     for (const [shard, id] of this.keyspaces.entries()) {
-      native.replicaSetLease(id, 0);
+      native.machineSetLease(id, 0);
       limitFreshness(this.freshness, shard, native.boottimeMs());
-      native.replicaSetReady(id, false);
+      native.machineSetReady(id, false);
     }
   }
 
   close(): void {
-    for (const id of this.keyspaces) native.replicaClose(id);
+    for (const id of this.keyspaces) native.machineClose(id);
   }
 }

@@ -62,8 +62,8 @@ export class Mailbox implements Channel {
     if (!continues) this.#wakeFor(count);
   }
 
-  waitAsHolder(shard: ShardId, id: number, at: Milliseconds): void {
-    this.#native.waitAsHolder(shard, id, at);
+  waitAsLeaseholder(shard: ShardId, id: number, at: Milliseconds): void {
+    this.#native.waitAsLeaseholder(shard, id, at);
     this.#wakeFor(1);
   }
 

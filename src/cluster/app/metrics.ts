@@ -5,7 +5,7 @@ import { native } from '../../native/addon.js';
 import type { ReadCounts } from '../../native/addon-read-lease.js';
 import type { ClusterMetrics, ShardData, ShardMetrics } from '../../status/metrics.js';
 import type { ShardStatus, StoreStatus } from '../../status/status.js';
-import type { HostEvent } from '../protocol.js';
+import type { WorkerEvent } from '../protocol.js';
 import type { ShardTimings } from '../timings.js';
 import type { Peer } from './peer.js';
 
@@ -29,8 +29,8 @@ export class PeerMetrics {
   }
 
   /** Counts an event of the worker. */
-  observe(event: HostEvent): void {
-    if (event.event === 'disk') this.#isDiskFull = event.full;
+  observe(event: WorkerEvent): void {
+    if (event.event === 'disk') this.#isDiskFull = event.isFull;
     else if (event.event === 'failover') addDuration(this.#failovers, event.unavailableMs);
     else if (event.event === 'leader' && event.leader !== 0) {
       // The first leader that this process sees may have been elected before its start, so the count begins
@@ -41,14 +41,16 @@ export class PeerMetrics {
   }
 
   /** Never rejects. If the worker fails or does not reply, the status has no shards. */
-  async read(): Promise<Omit<ClusterMetrics, 'hasQuorum' | 'stalenessMs' | 'unavailableShards'>> {
-    this.#query ??= this.#ask();
-    const status = (await this.#query) ?? this.#peer.statusWith();
+  async read(
+    known?: StoreStatus,
+  ): Promise<Omit<ClusterMetrics, 'hasQuorum' | 'stalenessMs' | 'unavailableShards'>> {
+    if (known === undefined) this.#query ??= this.#ask();
+    const status = known ?? (await this.#query) ?? this.#peer.statusWith();
     const { shards, threads, sendQueueBytes } = this.#peer;
     const total = (name: keyof ShardTimings) => histogramOf(...shards.timings.map((shard) => shard[name]));
     return {
       ...status,
-      shards: status.shards.map((shard) => this.#shardMetrics(shard)),
+      shards: status.shards.map((shard) => this.#shardMetrics(shard, known === undefined)),
       isDiskFull: this.#isDiskFull,
       sendQueueBytes,
       commit: total('commit'),
@@ -77,7 +79,7 @@ export class PeerMetrics {
     return within(status, STATUS_MS);
   }
 
-  #shardMetrics(status: ShardStatus): ShardMetrics {
+  #shardMetrics(status: ShardStatus, includesData: boolean): ShardMetrics {
     const { shard, role, lastIndex, followers = {} } = status;
     const stored = role === 'leader' ? Object.entries(followers) : [];
     return {
@@ -85,7 +87,7 @@ export class PeerMetrics {
       elections: this.#elections.get(shard)?.count ?? 0,
       reads: this.#readsOf(shard),
       lag: Object.fromEntries(stored.map(([name, index]) => [name, lastIndex - index])),
-      ...(status.isHeld && { data: this.#dataOf(shard) }),
+      ...(includesData && status.isHosted && { data: this.#dataOf(shard) }),
     };
   }
 
@@ -101,7 +103,7 @@ export class PeerMetrics {
 
   #readsOf(shard: ShardId): ReadCounts {
     try {
-      return native.replicaReads(this.#peer.shards.keyspaces[shard] ?? 0);
+      return native.machineReads(this.#peer.shards.keyspaces[shard] ?? 0);
     } catch {
       // The store was closed after its worker had replied.
       return { leaderLease: 0, readLease: 0, barrier: 0 };

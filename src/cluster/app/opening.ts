@@ -5,12 +5,12 @@ import { native } from '../../native/addon.js';
 import type { CheckedOptions } from '../../options/open.js';
 import type { StoreEvents } from '../../status/events.js';
 import { reasonOfWaiting } from '../../status/opening.js';
+import type { AwaitedShard } from '../../status/partial.js';
 import { missingMembers } from '../../status/peers.js';
-import type { AwaitedShard } from '../../status/spread.js';
 import type { PeerStatus } from '../../status/status.js';
 import { checkSdk } from '../archive/storage/sdk.js';
 import { type Attempt, OrphanedError } from '../members/repair.js';
-import type { ArchiveWait, HostEvent, ListWait, PeerInfo } from '../protocol.js';
+import type { ArchiveWait, ListWait, PeerInfo, WorkerEvent } from '../protocol.js';
 import { peerStatusOf } from '../store-status.js';
 import { OpenTimer } from './open-timer.js';
 import type { Peer } from './peer.js';
@@ -66,14 +66,15 @@ export class Opening {
     const { signal } = this.#options;
     // The signal may have been aborted while this module was loading. In that case, do not start any thread.
     signal?.throwIfAborted();
-    if (this.#options.backup !== undefined) checkSdk(this.#options.backup.to);
+    if (this.#options.backup !== undefined) checkSdk(this.#options.backup.archive);
     const { promise, resolve, reject } = this.#outcome;
     const timer = new OpenTimer(this.#attempt.timeoutMs, () => reject(this.#notJoined()));
     timer.setRunning(true);
     this.#timer = timer;
     let reports = 0;
     const reporter = setInterval(() => this.#reportWaiting(++reports === 1), WAITING_EVERY_MS);
-    // Require two positive checks in a row, so that a brief reconnect does not abandon the attempt.
+    // Abandon this `open()` attempt only if all other voters are unreachable in two checks in a row, not on a brief
+    // reconnect.
     let wasOrphaned = false;
     const watcher = setInterval(() => {
       if (wasOrphaned && this.#isOrphaned) this.abandon();
@@ -101,7 +102,7 @@ export class Opening {
     if (first === undefined || !this.#reporter.isUnheard('restore')) return;
     const times = this.#restored.flatMap(({ lastEntryAt }) => lastEntryAt ?? []).sort();
     const until = times.length === 0 ? 'which has no writes' : `with the writes until ${times.at(-1)}`;
-    const text = `the store was restored from timeline ${first.timeline} of ${this.#options.backup?.to}, ${until}`;
+    const text = `the store was restored from timeline ${first.timeline} of ${this.#options.backup?.archive}, ${until}`;
     const advice =
       "Writes that had not been uploaded are lost. Listen to the event 'restore' to silence this warning";
     const skipped = first.skippedTimeline
@@ -116,7 +117,7 @@ export class Opening {
   }
 
   /** Updates the reasons for waiting from an event of the worker. */
-  observe(event: HostEvent): void {
+  observe(event: WorkerEvent): void {
     if (event.event === 'refused') this.#refusal = { ...event, message: `${event.code}: ${event.message}` };
     else if (event.event === 'restore' && event.isDone) this.#restored.push(event);
     else if (event.event === 'outdated') {
@@ -140,26 +141,26 @@ export class Opening {
     const { self, peers } = this.#options;
     if (this.peer.peers.length > 0) return this.peer.peers;
     const unknown = { id: 0, isMember: true, hasVote: false, isEmpty: true, error: undefined } as const;
-    return peers.map((peer) => ({ ...peer, ...unknown, up: peer === self }));
+    return peers.map((peer) => ({ ...peer, ...unknown, isConnected: peer === self }));
   }
 
   /**
    * Whether this process has joined a cluster, has no data yet, and cannot reach any other voter (rule C15). If those
-   * voters have exited, this process's bootstrap record would prevent their replacements from bootstrapping a new
-   * cluster. Without a directory, it loses nothing by starting over. A member with automatic recovery (roll calls)
-   * never counts as orphaned, because its log may be the newest one.
+   * voters have exited, staying in their cluster would prevent their replacements from bootstrapping a new one. Without
+   * a directory, this process loses nothing by starting over. Always false for a member with `autoHeal`, because its
+   * log may be the newest one from which to restart the cluster after quorum loss.
    */
   get #isOrphaned(): boolean {
     const { id, shards, peers } = this.peer;
     const hasData = shards.ready.size > 0;
-    if (this.#options.recovery === 'automatic' && this.#options.role === 'member') return false;
+    if (this.#options.autoHeal && this.#options.peerKind === 'member') return false;
     const others = peers.filter((peer) => peer.hasVote && peer.id !== id);
     return (
       this.#options.dir === undefined &&
       id !== 0 &&
       !hasData &&
       others.length > 0 &&
-      others.every(({ up }) => !up)
+      others.every(({ isConnected }) => !isConnected)
     );
   }
 
@@ -168,7 +169,7 @@ export class Opening {
     if (this.#archiveWait !== undefined) return this.#archiveWait.reason;
     // Until a worker has reported, nothing is known about the directory or the other peers.
     if (this.peer.peers.length === 0 && this.#attempt.lost === undefined)
-      return 'this peer has not finished its own start. If its machine is slow, raise openTimeoutMs';
+      return 'this peer has not finished starting. If its machine is slow, raise openTimeoutMs';
     const wait = this.#listWait;
     return reasonOfWaiting({
       listWait: wait && { ...wait, leftMs: wait.untilMs && Math.max(0, wait.untilMs - native.boottimeMs()) },
@@ -203,9 +204,9 @@ export class Opening {
    * rollout of such processes would leave no voters. Throws `FOREIGN` if the process's own list omits a voter.
    */
   async #warnIfUnlisted(): Promise<void> {
-    const { self, role, isDiscovered, listen } = this.#options;
-    if (role !== 'member' || listen === undefined) return;
-    const [{ unlisted } = { unlisted: undefined }] = await this.peer.standings();
+    const { self, peerKind, isDiscovered, listen } = this.#options;
+    if (peerKind !== 'member' || listen === undefined) return;
+    const [{ unlisted } = { unlisted: undefined }] = await this.peer.voteStates();
     if (unlisted === undefined) return;
     if (unlisted.lacksVoter) {
       const remedy =
@@ -214,7 +215,7 @@ export class Opening {
     }
     const remedy = isDiscovered
       ? 'Give all processes the same peers, or set peers to a DNS name or a function. If this one should have no vote, set replica: true'
-      : "Give all processes the same peers. If addresses change, set peers to a DNS name or a function, or set recovery: 'manual' on all processes";
+      : 'Give all processes the same peers. If addresses change, set peers to a DNS name or a function, or set autoHeal: false on all processes';
     const message = `peer ${self.name} has the data, but cannot get a vote: ${unlisted.reason}. ${remedy}`;
     this.#reporter.warn('unlisted', 'HOLDFAST_UNLISTED', { message });
   }

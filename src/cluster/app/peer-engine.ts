@@ -15,7 +15,7 @@ import type { ClusterMetrics } from '../../status/metrics.js';
 import type { RespPort, StoreStatus } from '../../status/status.js';
 import { LAST_COPY } from '../members/life-cycle.js';
 import { type Attempt, nextAttempt } from '../members/repair.js';
-import type { HostEvent } from '../protocol.js';
+import type { WorkerEvent } from '../protocol.js';
 import { decodeText } from './client.js';
 import {
   type ExecutorDeps,
@@ -30,7 +30,7 @@ import { Peer } from './peer.js';
 import { QuorumWatch } from './quorum-watch.js';
 import { Reporter } from './reporter.js';
 
-/** The engine of a store with a Raft log. `SpreadEngine` extends it for partial replication (the `copies` option). */
+/** The engine of a store with a Raft log. `PartialModeEngine` extends it for partial replication (the `copies` option). */
 export class PeerEngine implements Engine, Cluster {
   readonly kind: Engine['kind'];
   readonly dir: string | undefined;
@@ -61,9 +61,9 @@ export class PeerEngine implements Engine, Cluster {
     this.dir = options.dir;
     this.reporter = new Reporter(events, options.logger !== undefined);
     this.#attempt = attempt;
-    this.kind = options.role;
-    this.quorum = this.newQuorumWatch((lost) =>
-      this.reporter.deliver('quorum', { lost, missing: this.opening.missing }),
+    this.kind = options.peerKind;
+    this.quorum = this.newQuorumWatch((isLost) =>
+      this.reporter.deliver('quorum', { isLost, missing: this.opening.missing }),
     );
     this.peer = new Peer({
       options,
@@ -72,7 +72,7 @@ export class PeerEngine implements Engine, Cluster {
       onEvent: (event) => this.emit(event),
       onUnsafeClose: (reason) => this.#warnOfUnsafeClose(reason),
       onNotUploaded: (reason) => {
-        const text = `peer ${options.self.name} closes without sending its last writes to ${options.backup?.to}: ${reason}`;
+        const text = `peer ${options.self.name} is closing without sending its last writes to ${options.backup?.archive}: ${reason}`;
         this.reporter.warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', {
           message: `${text}. A restore would miss them`,
         });
@@ -98,7 +98,7 @@ export class PeerEngine implements Engine, Cluster {
     return LOCAL_READS;
   }
 
-  protected newQuorumWatch(onChange: (lost: boolean) => void): QuorumWatch {
+  protected newQuorumWatch(onChange: (isLost: boolean) => void): QuorumWatch {
     return new QuorumWatch(this.options.shards, this.options.timers, onChange);
   }
 
@@ -136,7 +136,10 @@ export class PeerEngine implements Engine, Cluster {
     return executor;
   }
 
-  /** `lifetime` applies to the handle for reads under a lease. See `#handles`. */
+  /**
+   * Builds an executor's dependencies. `lifetime` says when its native handle for reads under a lease is released: at
+   * the start of `close()` (`application`) or at the end (`lasting`).
+   */
   #executorDeps(lifetime: 'application' | 'lasting', bytes: boolean): ExecutorDeps {
     const attach = (mode: HandleMode): NativeHandle<Bulk> =>
       bytes
@@ -179,8 +182,8 @@ export class PeerEngine implements Engine, Cluster {
     return this.quorum.lostShards;
   }
 
-  async metrics(): Promise<ClusterMetrics> {
-    const metrics = await this.#metrics.read();
+  async metrics(status?: StoreStatus): Promise<ClusterMetrics> {
+    const metrics = await this.#metrics.read(status);
     const { hasQuorum, unavailableShards } = this;
     const ageMs = this.data.local.staleness();
     return {
@@ -248,7 +251,7 @@ export class PeerEngine implements Engine, Cluster {
 
   #warnOfUnsafeClose(reason: string): void {
     const message = `peer ${this.options.self.name} closes ${this.#describeUnsafeClose(reason)}`;
-    // A failed open() reports its own error.
+    // Print no process warning when closing after a failed `open()`, because the caller already gets that error.
     if (this.opening.isOpen) this.reporter.warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', { message });
     else this.reporter.deliver('unsafeClose', { message });
   }
@@ -279,7 +282,7 @@ export class PeerEngine implements Engine, Cluster {
     this.reporter.deliver('waiting', { missing: [], reason });
   }
 
-  protected emit(event: HostEvent): void {
+  protected emit(event: WorkerEvent): void {
     const { lost } = this.#attempt;
     this.#metrics.observe(event);
     this.opening.observe(event);

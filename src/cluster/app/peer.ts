@@ -1,6 +1,6 @@
 /**
- * The application thread's side of a cluster peer. Opens the data directory, starts the threads, takes over the
- * directory lock from another process, and runs the steps of `close()`.
+ * The application thread's side of a cluster peer. Opens the data directory, starts the threads, acquires the directory
+ * lock when another process releases it, and runs the steps of `close()`.
  */
 
 import { HoldfastError } from '../../base/errors.js';
@@ -15,16 +15,16 @@ import { type CheckedOptions, workerSettingsOf } from '../../options/open.js';
 import type { MemberId } from '../../raft/types.js';
 import type { StoreStatus } from '../../status/status.js';
 import { serveListPeers } from '../discovery/function-reader.js';
-import { newId } from '../members/founding.js';
+import { newId } from '../members/bootstrap.js';
 import { hasSuccessor, LAST_COPY } from '../members/life-cycle.js';
 import type {
+  Bootstrapped,
   Failure,
-  Founded,
   FromWorker,
-  HostEvent,
   OpenedStatus,
   PeerInfo,
-  ShardStanding,
+  ShardVoteState,
+  WorkerEvent,
   WorkerSetup,
 } from '../protocol.js';
 import { CallerId } from '../protocol.js';
@@ -43,7 +43,7 @@ export interface PeerDeps {
   /** Whether the files in `dir` have lost data, which must then be copied from other peers. */
   readonly lostData: boolean;
   /** Reports an event to the application. Must not throw. */
-  readonly onEvent: (event: HostEvent) => void;
+  readonly onEvent: (event: WorkerEvent) => void;
   /** Called if `close()` could not leave the cluster safely. Must not throw. */
   readonly onUnsafeClose: (reason: string) => void;
   /** Called if `close()` could not upload the last writes to the archive. Must not throw. */
@@ -69,7 +69,7 @@ export class Peer {
   /** Aborted on a fault, or when `close()` stops the threads. The reason is the error that later calls get. */
   readonly ended: AbortSignal = this.#ending.signal;
   /** Set when this process belongs to a cluster. */
-  #cluster: Founded | undefined;
+  #cluster: Bootstrapped | undefined;
   readonly #directory: DirectoryAccess | undefined;
   /** The replica name that this process uses while another process holds the directory lock. */
   #replicaName: string | undefined;
@@ -98,7 +98,8 @@ export class Peer {
   async start(): Promise<void> {
     this.worker.mailbox.listen((error) => this.#fault(error));
     const directory = this.#directory;
-    // The lock holder may repair the files, and this process must not discard them later based on a stale `lostData`.
+    // This process found data missing from the directory (`lostData`), but another process has the directory lock and
+    // may repair the files. Restart `open()` to check again, or this process could later discard the repaired files.
     if (this.#deps.lostData && directory?.tryEnter() === false) {
       this.#deps.onAbandoned();
       return this.#ready.promise;
@@ -120,15 +121,18 @@ export class Peer {
     return this.#replicaName === undefined;
   }
 
-  /** Set while this process can neither lock the directory nor reach the lock holder. Explains why. */
+  /** Set while this process can neither lock the directory nor reach the process that has locked it. Explains why. */
   get reasonOfWaiting(): string | undefined {
     return this.#directory?.reasonOfWaiting;
   }
 
-  /** Promotes this standby to member after it acquired the lock (rule W3). Resolves to the reason if that fails. */
-  async #takeOver(): Promise<Failure | undefined> {
+  /**
+   * Makes this in-memory replica take over the identity and log files in its data directory, after it acquired the
+   * directory lock (rule W3). Resolves to the reason if that fails.
+   */
+  async #promote(): Promise<Failure | undefined> {
     const setup = this.#newSetup();
-    const failure = await this.worker.callWith(portsOf(setup), 'takeOver', setup);
+    const failure = await this.worker.callWith(portsOf(setup), 'promote', setup);
     if (failure !== undefined) {
       this.worker.tell('declined', failure.message);
       return failure;
@@ -140,7 +144,7 @@ export class Peer {
     return undefined;
   }
 
-  /** Demotes this member to a replica and closes its files, so that another process can take over (rule W7). */
+  /** Demotes this member to a replica and closes its files, so that another process can lock the directory (rule W7). */
   async #handOver(member: StoredIdentity): Promise<void> {
     const setup = { ...this.#newSetup(), ...this.#asReplicaOf(member) };
     await this.worker.callWith(portsOf(setup), 'handOver', setup);
@@ -148,7 +152,7 @@ export class Peer {
 
   /**
    * Releases the directory after a fault (rule W7). The application may never close a faulted store, which would
-   * otherwise keep the standbys from taking over.
+   * otherwise keep the lock from the processes that are waiting for it.
    */
   async #giveUpDirectory(): Promise<void> {
     this.#event({ event: 'directory', hasLock: false });
@@ -193,11 +197,13 @@ export class Peer {
 
   /** Asks the leader of shard 0 for a membership change. */
   changeMembers(request: MemberRequest): Promise<MemberReply> {
-    // Wait for the takeover. The request would be handled after it, when `#replicaName` no longer names this process.
-    const takingOver = this.#directory?.takingOver;
-    if (takingOver !== undefined) return takingOver.then(() => this.changeMembers(request));
+    // This process is acquiring or releasing the directory lock, so wait. The worker would handle the request only
+    // afterwards, when the `#replicaName` read below would be stale.
+    const transition = this.#directory?.transition;
+    if (transition !== undefined) return transition.then(() => this.changeMembers(request));
     const name = this.#replicaName;
-    // A standby has no vote, so it is always safe to stop. Ask under its replica name, not under the member's name.
+    // `stop` asks whether a process is safe to stop. Without the directory lock, this process is a non-voting replica,
+    // so ask about its replica name. Its configured name would refer to the process that has the lock.
     const own = name !== undefined && request.action === 'stop' ? { ...request, name } : request;
     if (name !== undefined && request.action === 'recover') {
       const text = `${this.#options.dir} is locked by another process, and only that one can recover the cluster`;
@@ -224,8 +230,8 @@ export class Peer {
   }
 
   /** Returns the role and voting status of this process in each open shard. */
-  standings(): Promise<readonly ShardStanding[]> {
-    return this.worker.call('standings');
+  voteStates(): Promise<readonly ShardVoteState[]> {
+    return this.worker.call('voteStates');
   }
 
   /** Transfers leadership, drains pending requests, hands off the vote, and stops all threads. Never rejects. */
@@ -234,16 +240,19 @@ export class Peer {
     this.#isClosing = true;
     this.#directory?.beginClose();
     for (const client of this.worker.mailbox.clients) client.close(error);
-    // A standby can still take over during the drain, because its pending calls may have no other leader.
+    // Keep polling the directory lock during the drain: pending calls may get no leader unless this process acquires
+    // it.
     if (this.#failure === undefined && this.threads.hasWorker)
       await within(this.worker.call('drain'), limits.closeDrainMs).catch(() => {});
-    const notTakenOver = await this.#directory?.takeOverDueVote(this.#options.closeTimeoutMs);
-    // Otherwise a takeover in progress would block `close()` for as long as the disk stays full.
-    if (this.#directory?.takingOver !== undefined) this.worker.tell('stopWaiting');
-    await this.#directory?.takingOver;
+    const notPromoted = await this.#directory?.promoteForDueVote(this.#options.closeTimeoutMs);
+    // If this process is acquiring or releasing the directory lock, stop retrying disk writes. Otherwise `close()`
+    // would wait for that switch for as long as the disk stays full.
+    if (this.#directory?.transition !== undefined) this.worker.tell('stopWaiting');
+    await this.#directory?.transition;
     const beganAtMs = native.boottimeMs();
-    const unsafe = this.hasLock ? await this.#leave() : notTakenOver;
-    // With a writable archive, exiting with the last copy loses nothing. A failed final upload is reported below.
+    const unsafe = this.hasLock ? await this.#leave() : notPromoted;
+    // If backups are being uploaded, exiting with the cluster's last copy of the data loses nothing, so do not warn. A
+    // failed final upload is reported below.
     const isLastCopy = unsafe?.startsWith(LAST_COPY) === true;
     const isArchived = isLastCopy && this.#options.backup?.readOnly === false;
     if (unsafe !== undefined && !isArchived) this.#deps.onUnsafeClose(unsafe);
@@ -259,14 +268,15 @@ export class Peer {
   /** Stops the threads that use the directory, and then releases its lock. Idempotent. */
   #stopThreads(): Promise<void> {
     this.#stopping ??= this.threads.stop().then(() => {
-      // A terminated worker can leave behind the extended lease of a sole voter (rule E14).
+      // A sole voter holds an extra-long leader lease (rule E14), which a terminated worker may not have revoked.
+      // Revoke it before another process can lock the directory and accept writes.
       this.shards.revokeLeases();
       this.#directory?.release();
     });
     return this.#stopping;
   }
 
-  /** Builds the worker's setup for a new run, with a new run id. */
+  /** Builds the worker's setup. Each call generates a new `runId`, so that peers see a restarted process. */
   #newSetup(): WorkerSetup {
     const lockedAtMs = native.boottimeMs();
     return {
@@ -284,7 +294,7 @@ export class Peer {
     };
   }
 
-  /** Switches this process to standby, and returns the worker settings for following the lock holder `member`. */
+  /** Makes this process a replica of `member`, which has the directory lock, and returns the worker settings for that. */
   #asReplicaOf(member: StoredIdentity): Pick<WorkerSetup, 'settings' | 'joined'> {
     const own = workerSettingsOf(this.#options);
     const settings = replicaSettingsOf(own, member);
@@ -297,8 +307,9 @@ export class Peer {
     return {
       hasData: () => this.shards.isReady,
       peers: () => this.worker.peers,
-      takeOver: () => this.#takeOver(),
-      // A handover would disconnect the RESP server's clients, and a full disk would delay closing the logs.
+      promote: () => this.#promote(),
+      // Giving the directory lock to another process would disconnect the RESP server's clients. It also requires
+      // closing the logs, which a full disk would delay.
       canHandOver: () => this.#failure === undefined && this.#options.resp === undefined && !this.#isDiskFull,
       handOver: (member) => this.#handOver(member),
       restoreIdentity: () => this.worker.tell('restoreIdentity'),
@@ -323,7 +334,7 @@ export class Peer {
   }
 
   #receive(notice: FromWorker): void {
-    if (notice.type === 'founded') this.#cluster = notice;
+    if (notice.type === 'bootstrapped') this.#cluster = notice;
     else if (notice.type === 'event') this.#event(notice.event);
     else if (notice.type === 'fault') this.#fault(notice.failure);
     else if (notice.type === 'ready') {
@@ -333,12 +344,12 @@ export class Peer {
   }
 
   /** Tracks an event, and forwards it to the application unless `close()` is already stopping the threads. */
-  #event(event: HostEvent): void {
+  #event(event: WorkerEvent): void {
     if (event.event === 'leader') this.shards.leaders[event.shard] = event.leader;
-    if (event.event === 'disk') this.#isDiskFull = event.full;
-    if (event.event === 'disk' && event.full) this.#directory?.limitTakeOver();
+    if (event.event === 'disk') this.#isDiskFull = event.isFull;
+    if (event.event === 'disk' && event.isFull) this.#directory?.limitPromotion();
     if (event.event === 'archiveWait') this.#directory?.tellWait(event.wait);
-    if (event.event === 'peer' && !event.up) this.#directory?.alert();
+    if (event.event === 'peer' && !event.isConnected) this.#directory?.alert();
     if (!this.#hasEnded) this.#deps.onEvent(event);
   }
 
@@ -351,7 +362,8 @@ export class Peer {
     this.#refuse(this.#failure);
     this.#deps.onFault(this.#failure);
     this.#directory?.stopWatching();
-    // A faulted standby will never take over, so the lock holder must not count on it.
+    // A faulted process can never run the store, so it stops waiting for the directory lock. If it has the lock, it
+    // releases it as soon as another process wants it.
     if (!this.#directory?.isLocked) this.#directory?.withdraw();
     else this.#directory.awaitSharing(() => void this.#giveUpDirectory());
   }
@@ -368,8 +380,8 @@ export class Peer {
 
   /** Leaves the cluster (rule C12). Returns undefined if exiting is safe, and otherwise the reason why it is not. */
   async #leave(): Promise<string | undefined> {
-    const { role, isDiscovered, closeTimeoutMs: timeoutMs } = this.#options;
-    if (this.#cluster === undefined || role === 'replica') return undefined;
+    const { peerKind, isDiscovered, closeTimeoutMs: timeoutMs } = this.#options;
+    if (this.#cluster === undefined || peerKind === 'replica') return undefined;
     const isShared = await this.#directory?.leaveVoteToOthers(() =>
       hasSuccessor(this.worker.peers, isDiscovered),
     );

@@ -14,13 +14,13 @@ export class QuorumWatch {
   protected readonly waitMs: number;
   protected readonly timers = new Map<ShardId, NodeJS.Timeout>();
   protected isStopped = false;
-  readonly #onChange: (lost: boolean) => void;
+  readonly #onChange: (isLost: boolean) => void;
   /** The shards that have never had a leader, or have been leaderless for `waitMs`. */
   readonly #unavailable: Set<ShardId>;
   #isReported = false;
 
   /** `onChange` is not called for the initial elections. */
-  constructor(shards: number, { electionTimeoutMs }: Timers, onChange: (lost: boolean) => void) {
+  constructor(shards: number, { electionTimeoutMs }: Timers, onChange: (isLost: boolean) => void) {
     this.#onChange = onChange;
     this.#unavailable = new Set(Array(shards).keys());
     this.waitMs = Math.max(LEADERLESS_MS, LEADERLESS_TIMEOUTS * electionTimeoutMs);
@@ -73,9 +73,9 @@ export class QuorumWatch {
     this.report(true);
   }
 
-  protected report(lost: boolean): void {
-    if (lost === this.#isReported) return;
-    this.#isReported = lost;
-    this.#onChange(lost);
+  protected report(isLost: boolean): void {
+    if (isLost === this.#isReported) return;
+    this.#isReported = isLost;
+    this.#onChange(isLost);
   }
 }

@@ -16,7 +16,7 @@ export interface ReadBarriersDeps {
    * Waits until the entries that this process has received are applied, provided that it held a read lease at time `at`
    * (rule F8). `onEnd` receives false if the wait was refused.
    */
-  waitAsHolder(at: Milliseconds, onEnd: (isPassed: boolean) => void): void;
+  waitAsLeaseholder(at: Milliseconds, onEnd: (isPassed: boolean) => void): void;
   /**
    * Asks the leader for its commit index, and waits until that index is applied. {@link ReadBarriers.ended} receives
    * the results in request order.
@@ -59,8 +59,8 @@ export class ReadBarriers {
   }
 
   /**
-   * Sends the newest barrier to the leader, since its completion also completes all older barriers. A draining worker
-   * waits only for barriers that were sent to the leader.
+   * Called on `close()`. The worker waits only for read barriers that were sent to the leader, not for those under a
+   * read lease, so send the newest one to the leader. Its completion also completes all older barriers.
    */
   close(): void {
     this.#refusedUntil = Number.POSITIVE_INFINITY;
@@ -77,7 +77,9 @@ export class ReadBarriers {
     const now = this.#deps.now();
     if (now < this.#refusedUntil) this.#askLeader(barrier);
     else
-      this.#deps.waitAsHolder(now, (isPassed) => (isPassed ? this.#pass(barrier) : this.#refused(barrier)));
+      this.#deps.waitAsLeaseholder(now, (isPassed) =>
+        isPassed ? this.#pass(barrier) : this.#refused(barrier),
+      );
   };
 
   #refused(barrier: Deferred): void {

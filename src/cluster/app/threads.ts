@@ -32,7 +32,9 @@ export class Threads {
     return this.#worker !== undefined;
   }
 
-  /** Starts the worker. Any exit is reported to `onNotice` as a fault, which the owner ignores after `close()`. */
+  /**
+   * Starts the worker. Any exit is reported to `onNotice` as a fault, so the caller must ignore faults after `close()`.
+   */
   startWorker(setup: WorkerSetup, onNotice: (notice: FromWorker) => void): void {
     const channel = this.#options.resp && new MessageChannel();
     this.shardPort = channel?.port1;
@@ -50,7 +52,7 @@ export class Threads {
     worker.on('error', (cause: Error) => fault(`a worker failed: ${cause.message}`));
     worker.on('exit', () => {
       this.#stopped.resolve();
-      fault('a worker ended');
+      fault('a worker exited');
     });
     this.#worker = worker;
   }
@@ -86,7 +88,7 @@ export function unlessHung(
   step: Promise<string | undefined>,
   timeoutMs: number,
 ): Promise<string | undefined> {
-  const onLate = () => 'its worker threads do not reply';
+  const onLate = () => 'its worker threads are not responding';
   const limitMs = Math.min(timeoutMs + STOP_MS, limits.timerMsMax);
   // A rejection means that the store has faulted, which is already reported. To its peers, that looks like a crash.
   return within(step, limitMs, { onLate }).catch(() => undefined);

@@ -47,8 +47,7 @@ export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
    */
   post(message: ToShard | LinkMessage, transfer?: readonly Transferable[]): void {
     if (this.#port !== undefined) this.#port.postMessage(message, transfer);
-    else if ('id' in message)
-      throw new HoldfastError('NOT_READY', 'this peer has not finished its own start');
+    else if ('id' in message) throw new HoldfastError('NOT_READY', 'this peer has not finished starting');
   }
 
   /** Rejects all pending and future requests and calls. */

@@ -7,21 +7,21 @@ import { HoldfastError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import type { ArchiveOrigin, RestorePoint } from '../../disk/archive-origin.js';
 import type { CheckedBackupOptions } from '../../options/backup.js';
-import type { SnapshotMark } from '../../raft/types.js';
+import type { EntryId } from '../../raft/types.js';
 import { ShardHistory, type Step } from './history.js';
 import {
   folders,
   type LogObject,
   logsIn,
+  MANIFEST_INTERVALS,
+  type Manifest,
   NO_ENTRY,
   names,
-  newestMark,
+  newestEntryId,
   numbered,
-  type OwnerStatus,
   type Place,
   partsOf,
-  type ShardMarks,
-  STATUS_INTERVALS,
+  type ShardProgress,
   type Timeline,
 } from './layout.js';
 import { archiveError, Objects, PUT_BACK_OR_REWIND, unlessDamaged } from './objects.js';
@@ -33,7 +33,7 @@ import type { ObjectStorage } from './storage/storage.js';
 
 const FORMAT = 1;
 const PUT_ID_BACK =
-  'This object never changes, so put it back from any copy of the archive, or from an older version in the bucket. Otherwise give all peers an empty location as backup.to: a store that still has its data uploads it there';
+  'This object never changes, so put it back from any copy of the archive, or from an older version in the bucket. Otherwise give all peers an empty location as backup.archive: a store that still has its data uploads it there';
 
 /** Identifies a timeline in a specific archive. */
 export interface Target {
@@ -48,25 +48,28 @@ export interface Plan {
   readonly timeline: Timeline | undefined;
 }
 
-/** The statuses that a new status may follow: any stored by one of `runs`, or the one numbered `number`. */
+/**
+ * The manifests that a new manifest may follow: any stored by a process whose `runId` is in `runs`, or the one
+ * numbered `number`.
+ */
 export interface Predecessors {
   readonly runs: readonly string[];
   readonly number?: number | undefined;
 }
 
-/** Which objects {@link Archive.chain} downloads to verify their checksums. */
+/** Limits the random sample of backup objects that {@link Archive.chain} downloads to verify their checksums. */
 export interface Sample {
-  /** Selects the first object. */
+  /** A random number that selects the object at which the sample starts. */
   readonly seed: number;
   readonly objects: number;
   readonly bytes: number;
 }
 
-/** A summary of a shard's chain of objects, which tells an uploader where to continue. */
+/** Summarizes a shard's newest archived snapshot and the log after it, so that an uploader knows where to continue. */
 export interface Chain {
-  /** The newest entry in the timeline. */
-  readonly tip: SnapshotMark;
-  /** The CRC-32 of that entry. 0 if it is unknown, or need not be compared. */
+  /** The shard's newest archived entry. */
+  readonly tip: EntryId;
+  /** The CRC-32 of the newest archived entry. 0 if it is unknown, or need not be compared. */
   readonly tipCrc: number;
   /** Whether all objects that are needed to restore `tip` exist. */
   readonly isRestorable: boolean;
@@ -74,19 +77,27 @@ export interface Chain {
   readonly snapshotBytes: number;
   readonly logBytes: number;
   readonly logCount: number;
-  /** How many timeline starts that restore would cross. */
+  /** How many times a restore or rewind started a new timeline within the log that a restore would now replay. */
   readonly startCount: number;
-  /** The wall-clock time of that snapshot, or else of the first log object. Undefined if there is neither. */
+  /** The wall-clock time of the snapshot that a restore would load, or else of the first log object, if any. */
   readonly sinceMs: number | undefined;
-  /** The wall-clock time of the last write. Only known for a chain that was read from the archive. */
+  /** The wall-clock time of the last archived write. Only set when this summary was read from the archive. */
   readonly untilMs?: number | undefined;
 }
 
-/** A status as submitted by the writer. {@link Archive.putStatus} derives `due` from the previous status. */
-export type NewStatus = Omit<OwnerStatus, 'shards'> & { readonly shards: readonly Omit<ShardMarks, 'due'>[] };
+/**
+ * A manifest as submitted by the writer. {@link Archive.putManifest} derives `due`, the entry that a restore must
+ * reach, from the previous manifest.
+ */
+export type NewManifest = Omit<Manifest, 'shards'> & {
+  readonly shards: readonly Omit<ShardProgress, 'due'>[];
+};
 
-/** `overtaken`: another process stored a status concurrently. `foreign`: an unknown run stored the newest status. */
-export type StatusResult = 'stored' | 'overtaken' | 'foreign';
+/**
+ * `overtaken`: another process stored a manifest concurrently. `foreign`: a process not known to be in this cluster
+ * stored the newest manifest.
+ */
+export type ManifestResult = 'stored' | 'overtaken' | 'foreign';
 
 /** The methods of an {@link Archive}, which may run on another thread. */
 export type ArchiveCalls = Omit<Archive, 'open'>;
@@ -94,13 +105,13 @@ export type ArchiveCalls = Omit<Archive, 'open'>;
 /** An archive. Methods reject with `IO` if a retry can succeed, and with `ARCHIVE` if an operator has to act. */
 export class Archive {
   readonly #storage: ObjectStorage;
-  readonly #options: Pick<CheckedBackupOptions, 'to' | 'mustExist' | 'readOnly'>;
+  readonly #options: Pick<CheckedBackupOptions, 'archive' | 'mustExist' | 'readOnly'>;
   readonly #newId: () => string;
 
   /** @param newId - Returns a random string. */
   constructor(
     storage: ObjectStorage,
-    options: Pick<CheckedBackupOptions, 'to' | 'mustExist' | 'readOnly'>,
+    options: Pick<CheckedBackupOptions, 'archive' | 'mustExist' | 'readOnly'>,
     newId = () => randomBytes(16).toString('hex'),
   ) {
     this.#storage = storage;
@@ -110,17 +121,17 @@ export class Archive {
 
   /** Reads the archive's id. Initializes an empty location with a new id, unless `mustExist` or `readOnly` is set. */
   async open(): Promise<Objects> {
-    const { to } = this.#options;
+    const { archive } = this.#options;
     const root = this.#objects('');
     const read = () =>
       root.findJson(names.archive, ARCHIVE_IDENTITY).catch((error) => {
         throw codeOf(error) === 'ARCHIVE' ? archiveError(`${messageOf(error)}. ${PUT_ID_BACK}`) : error;
       });
     const found = (await read()) ?? (await this.#create(root).then(read));
-    if (found === undefined) throw new HoldfastError('IO', `${to}/${names.archive} has disappeared`);
+    if (found === undefined) throw new HoldfastError('IO', `${archive}/${names.archive} has disappeared`);
     if (found.format === FORMAT) return this.#objects(found.id);
     throw archiveError(
-      `${to} has format ${found.format}, which this release cannot read; use the release that wrote it`,
+      `${archive} has format ${found.format}, which this release cannot read; use the release that wrote it`,
     );
   }
 
@@ -129,7 +140,7 @@ export class Archive {
     // Read `archive-id` again: another process may have created it and a timeline since `open` found it missing.
     if (timelines.length > 0 && (await root.find(names.archive)) === undefined)
       throw archiveError(
-        `${root.to}/${names.archive} is missing, so the archive cannot be read. ${PUT_ID_BACK}`,
+        `${root.location}/${names.archive} is missing, so the archive cannot be read. ${PUT_ID_BACK}`,
       );
     if (timelines.length > 0) return;
     this.#checkMayBeEmpty();
@@ -137,13 +148,13 @@ export class Archive {
   }
 
   #checkMayBeEmpty(): void {
-    const { to, mustExist, readOnly } = this.#options;
+    const { archive, mustExist, readOnly } = this.#options;
     if (mustExist || readOnly)
-      throw archiveError(`${to} contains no backups, but is expected to. Check its spelling`);
+      throw archiveError(`${archive} contains no backups, but is expected to. Check its spelling`);
   }
 
   #objects(archiveId: string): Objects {
-    return new Objects(this.#storage, this.#options.to, archiveId);
+    return new Objects(this.#storage, this.#options.archive, archiveId);
   }
 
   /** Reads who owns the archive, and whether `take-over` was run for `clusterId`. Read-only on an existing archive. */
@@ -153,9 +164,10 @@ export class Archive {
     if (found === undefined) return { archiveId: objects.id, newest: undefined, isGranted: false };
     const { timeline: newest, storedAtMs } = found;
     let damage: string | undefined;
-    const read = () => objects.newestStatus(newest.number);
-    // Retry once: a running owner can replace its status between the listing and the download, but not twice in a row.
-    const status = await read()
+    const read = () => objects.newestManifest(newest.number);
+    // Retry once: a running cluster replaces its manifest (heartbeat object) periodically, which can happen between our
+    // listing and our download, but not twice in a row.
+    const manifest = await read()
       .catch(read)
       .catch((error) => {
         damage = messageOf(error).replace(`. ${PUT_BACK_OR_REWIND}`, '');
@@ -166,9 +178,9 @@ export class Archive {
     return {
       archiveId: objects.id,
       newest,
-      status,
+      manifest,
       damage,
-      renewedAtMs: status?.storedAtMs ?? storedAtMs,
+      renewedAtMs: manifest?.storedAtMs ?? storedAtMs,
       isGranted,
     };
   }
@@ -177,9 +189,9 @@ export class Archive {
    * Returns the state that a cluster bootstrapped now would start from. Does not claim the archive.
    *
    * @param judged - The ownership read on which the decision to restore was based. If the archive has a newer timeline
-   *   or status by now, the result is undefined. Omitted with `backup.readOnly`.
+   *   or manifest by now, the result is undefined. Omitted with `backup.readOnly`.
    */
-  async plan(judged?: Pick<Look, 'newest' | 'status'>): Promise<Plan | undefined> {
+  async plan(judged?: Pick<Look, 'newest' | 'manifest'>): Promise<Plan | undefined> {
     const objects = await this.open();
     if (judged !== undefined) await this.now().catch(adviseReadOnly);
     const { timeline } = (await objects.newestTimeline()) ?? {};
@@ -187,11 +199,11 @@ export class Archive {
     const lost = await objects.lostTimeline(present);
     if (lost !== undefined) throw objects.lostTimelineError(lost, present);
     if (timeline === undefined) this.#checkMayBeEmpty();
-    const status = timeline && (await objects.newestStatus(present));
-    const isSame = present === (judged?.newest?.number ?? 0) && status?.number === judged?.status?.number;
+    const manifest = timeline && (await objects.newestManifest(present));
+    const isSame = present === (judged?.newest?.number ?? 0) && manifest?.number === judged?.manifest?.number;
     if (judged !== undefined && !isSame) return undefined;
-    const restored = timeline && (await newestState(objects, timeline, status));
-    const claim = judged && { timeline: present + 1, afterStatus: status?.number ?? 0 };
+    const restored = timeline && (await newestState(objects, timeline, manifest));
+    const claim = judged && { timeline: present + 1, afterManifest: manifest?.number ?? 0 };
     const source = restored?.skippedTimeline && restored.points[0]?.timeline;
     return {
       origin: { archiveId: objects.id, ...(restored && { restored }), ...(claim && { claim }) },
@@ -201,7 +213,7 @@ export class Archive {
 
   /** Returns the storage's current time, using a probe object. Also checks that overwrites are refused (rule B1). */
   async now(): Promise<number> {
-    const { to } = this.#options;
+    const { archive } = this.#options;
     const name = `${folders.probes}${this.#newId()}`;
     await this.#storage.put(name, Buffer.from('first'));
     const overwrites = await this.#storage.put(name, Buffer.from('second'));
@@ -209,69 +221,74 @@ export class Archive {
     await this.#storage.delete([name]);
     if (overwrites)
       throw archiveError(
-        `${to} ignores If-None-Match, so two clusters could overwrite each other's backups. Use another server`,
+        `${archive} ignores If-None-Match, so two clusters could overwrite each other's backups. Use another server`,
       );
     if (probe === undefined)
-      throw new HoldfastError('IO', `${to} does not list an object that it has just stored`);
+      throw new HoldfastError('IO', `${archive} does not list an object that it has just stored`);
     return probe.storedAtMs;
   }
 
   /**
-   * B4: starts a timeline. Resolves to false if another writer won the race. A timeline that starts with snapshots
-   * skips the numbers of lost timelines, because their leftover objects would mix with its own.
+   * B4: starts a timeline (one cluster's backup history). Resolves to false if another writer won the race. A cluster
+   * that brings its own data (`start: 'snapshots'`) skips timeline numbers that still have leftover objects, which
+   * would mix with its own.
    *
-   * @param afterStatus - The number of the previous timeline's newest status. The old writer may come back and store
-   *   the next status at any moment, so this call fences it by storing that status first. Only one of the two puts
-   *   succeeds.
+   * @param afterManifest - The number of the previous writer's newest manifest (lease record). That writer may come
+   *   back and store the next manifest at any moment, so this call fences it by storing that manifest first. Only one
+   *   of the two puts succeeds.
    */
-  async begin(archiveId: string, timeline: Timeline, afterStatus?: number): Promise<boolean> {
+  async begin(archiveId: string, timeline: Timeline, afterManifest?: number): Promise<boolean> {
     const objects = await this.open();
     // If the archive was emptied since the caller read it, it has a new id and must not get a timeline for the old id.
     if (objects.id !== archiveId) return false;
     // The put alone would not detect a stale caller: after a long pause, retention may have deleted this number.
     if (((await objects.newestTimeline())?.timeline.number ?? 0) >= timeline.number) return false;
-    // Check that the storage refuses overwrites. A bootstrap has already done so in `plan`.
+    // `now()` also checks that the storage refuses overwrites. Only a cluster that already has data needs the check
+    // here, because a newly bootstrapped cluster has run it in `plan`.
     if (timeline.start === 'snapshots') await this.now();
-    if (afterStatus !== undefined && !(await this.#fence(objects, timeline, afterStatus))) return false;
+    if (afterManifest !== undefined && !(await this.#fence(objects, timeline, afterManifest))) return false;
     const number =
       timeline.start === 'snapshots' ? await unusedFrom(objects, timeline.number) : timeline.number;
     return number !== undefined && objects.putTimeline({ ...timeline, number });
   }
 
-  /** Revokes the previous writer's lease by storing a copy of its last status under the new cluster's id. */
-  async #fence(objects: Objects, { number, owner }: Timeline, afterStatus: number): Promise<boolean> {
+  /** Revokes the previous writer's lease by storing a copy of its last manifest under the new cluster's id. */
+  async #fence(objects: Objects, { number, owner }: Timeline, afterManifest: number): Promise<boolean> {
     if (owner === undefined) return false;
     const { clusterId: runId, intervalMs } = owner;
     let isDamaged = false;
-    const previous = await objects.newestStatus(number - 1).catch((error) => {
+    const previous = await objects.newestManifest(number - 1).catch((error) => {
       isDamaged = true;
       return unlessDamaged(error);
     });
     if (previous?.runId === runId) return true;
     const { name = owner.name, atMs = 0, isClosed = false, shards = [] } = previous ?? {};
     const renewedAtMs = previous?.renewedAtMs ?? previous?.storedAtMs;
-    const status = { name, intervalMs, runId, atMs, renewedAtMs, leaderlessMs: 0, isClosed, shards };
-    const stored = await this.#storeStatus(objects, number - 1, { runs: [], number: afterStatus }, () =>
-      isDamaged || previous?.hasLostMarks ? { ...status, hasLostMarks: true } : status,
+    const manifest = { name, intervalMs, runId, atMs, renewedAtMs, leaderlessMs: 0, isClosed, shards };
+    const stored = await this.#storeManifest(objects, number - 1, { runs: [], number: afterManifest }, () =>
+      isDamaged || previous?.hasLostProgress ? { ...manifest, hasLostProgress: true } : manifest,
     );
     return stored === 'stored';
   }
 
   /**
-   * B6: rewrites a damaged `timelines/N` object from the copy that the caller read earlier. Only the run that stored
-   * the newest status may do so, because that status proves that it still owns the timeline. A restore between the
-   * delete and the put is refused, just as it was while the object was damaged.
+   * B6: rewrites a damaged `timelines/N` object from the copy that the caller read earlier. Only the process that
+   * stored the newest manifest may do so, because that manifest proves that it still owns the timeline. A restore
+   * between the delete and the put is refused, just as it was while the object was damaged.
    */
   async repairTimeline(archiveId: string, timeline: Timeline, runId: string): Promise<void> {
     const objects = await this.open();
     const { number } = timeline;
-    if (objects.id !== archiveId || (await objects.newestStatus(number))?.runId !== runId) return;
+    if (objects.id !== archiveId || (await objects.newestManifest(number))?.runId !== runId) return;
     if ((await objects.timeline(number).catch(unlessDamaged)) !== undefined) return;
     await this.#storage.delete([names.timeline(number)]);
     await objects.putJson(names.timeline(number), timeline);
   }
 
-  /** Reads a shard's chain. With `sample`, also downloads some objects, and treats a damaged one as missing. */
+  /**
+   * Summarizes the snapshot and log objects needed to restore a shard's newest state. With `sample`, also downloads
+   * some of them, and treats a damaged one as missing.
+   */
   async chain(archiveId: string, { timeline, shard }: Place, sample?: Sample): Promise<Chain> {
     const objects = this.#objects(archiveId);
     const history = new ShardHistory(objects, shard);
@@ -294,20 +311,20 @@ export class Archive {
     };
   }
 
-  /** Returns the log objects that end at `mark` or later, on any branch. */
-  async logsFrom(place: Place, mark: SnapshotMark): Promise<LogObject[]> {
-    return logsIn(await this.#storage.list(folders.log(place), names.beforeLog(place, mark)), place);
+  /** Returns the log objects that end at `entryId` or later, on any branch. */
+  async logsFrom(place: Place, entryId: EntryId): Promise<LogObject[]> {
+    return logsIn(await this.#storage.list(folders.log(place), names.beforeLog(place, entryId)), place);
   }
 
   /** Returns the steps that lead to the state of a shard at `point`. */
   async stepsTo(archiveId: string, shard: number, point: RestorePoint): Promise<Step[]> {
     const objects = await this.open();
     if (objects.id !== archiveId)
-      throw archiveError(`${objects.to} is not the archive that this cluster was started from`);
+      throw archiveError(`${objects.location} is not the archive that this cluster was started from`);
     const steps = await new ShardHistory(objects, shard).stepsTo(point);
     if (steps !== undefined) return steps;
     throw archiveError(
-      `shard ${shard} in timeline ${point.timeline} of ${objects.to} lacks a file before entry ${point.index}`,
+      `shard ${shard} in timeline ${point.timeline} of ${objects.location} is missing a file before entry ${point.index}`,
     );
   }
 
@@ -320,34 +337,38 @@ export class Archive {
   async put(archiveId: string, name: string, content: Uint8Array): Promise<void> {
     if (await this.#objects(archiveId).put(name, content)) return;
     const reason = 'Two stores with copies of one directory use this archive. Stop one of them';
-    throw archiveError(`${this.#options.to}/${name} already exists with different content. ${reason}`);
+    throw archiveError(`${this.#options.archive}/${name} already exists with different content. ${reason}`);
   }
 
-  /** B4: renews the writer's lease by storing the next status. */
-  putStatus({ archiveId, timeline }: Target, status: NewStatus, after: Predecessors): Promise<StatusResult> {
+  /** B4: renews the writer's lease by storing the next manifest. */
+  putManifest(
+    { archiveId, timeline }: Target,
+    manifest: NewManifest,
+    after: Predecessors,
+  ): Promise<ManifestResult> {
     const objects = this.#objects(archiveId);
-    return this.#storeStatus(objects, timeline, after, (previous) => following(previous, status));
+    return this.#storeManifest(objects, timeline, after, (previous) => following(previous, manifest));
   }
 
   /**
-   * Stores the next status, unless `after` does not allow following the newest one. Then deletes all earlier statuses,
+   * Stores the next manifest, unless `after` does not allow following the newest one. Then deletes all earlier manifests,
    * including damaged ones.
    */
-  async #storeStatus(
+  async #storeManifest(
     objects: Objects,
     timeline: number,
     after: Predecessors,
-    next: (previous: OwnerStatus | undefined) => OwnerStatus,
-  ): Promise<StatusResult> {
-    const listed = async () => numbered(await this.#storage.list(folders.status(timeline)));
-    const previous = await objects.newestStatus(timeline).catch(unlessDamaged);
+    next: (previous: Manifest | undefined) => Manifest,
+  ): Promise<ManifestResult> {
+    const listed = async () => numbered(await this.#storage.list(folders.manifest(timeline)));
+    const previous = await objects.newestManifest(timeline).catch(unlessDamaged);
     if (previous && previous.number !== after.number && !after.runs.includes(previous.runId))
       return 'foreign';
-    // If another archive has replaced ours at this location, its status looks damaged. Compare the ids to rule that
+    // If another archive has replaced ours at this location, its manifest looks damaged. Compare the ids to rule that
     // out.
     if (previous === undefined && (await this.open()).id !== objects.id) return 'foreign';
     const number = ((previous ?? (await listed()).at(-1))?.number ?? 0) + 1;
-    if (!(await objects.putJson(names.status(timeline, number), next(previous)))) return 'overtaken';
+    if (!(await objects.putJson(names.manifest(timeline, number), next(previous)))) return 'overtaken';
     const all = await listed();
     await this.#storage.delete(all.filter((one) => one.number < number).map(({ name }) => name));
     // If the put was delayed, another process may have used and deleted this number meanwhile, so success proves
@@ -363,13 +384,17 @@ export class Archive {
   /** B9: deletes the objects that are no longer needed at `nowMs`, by the clock of the storage. */
   async prune({ archiveId, timeline }: Target, retentionMs: number, nowMs: number): Promise<void> {
     const objects = this.#objects(archiveId);
-    // B6: a lost later timeline blocks every restore, and no snapshot can fix that. Throw so that the owner reports it.
+    // B6: if a later backup history has objects but has lost its `timelines/N` record, every restore is refused, and no
+    // new snapshot can fix that. Throw so that the running cluster reports it.
     const lost = await objects.lostTimeline(timeline);
     if (lost !== undefined) throw objects.lostTimelineError(lost, timeline);
     return prune(objects, timeline, retentionMs, nowMs);
   }
 
-  /** Deletes the parts of a snapshot that the caller has abandoned (rule B9), or a grant that it does not need. */
+  /**
+   * Deletes the parts of a snapshot that the caller has abandoned (rule B9), or a takeover permission that it does not
+   * need.
+   */
   discard(objects: readonly string[]): Promise<void> {
     return this.#storage.delete(objects);
   }
@@ -382,7 +407,8 @@ export class Archive {
 async function unusedFrom(objects: Objects, next: number): Promise<number | undefined> {
   const lost = await objects.lostTimeline(next - 1);
   if (lost !== undefined) return lost + 1;
-  // Check explicitly: the other process may have skipped numbers too, in which case a put of `next` would succeed.
+  // Check whether another process has started a backup history meanwhile. The create-only put of number `next` would
+  // not detect one that was given a higher number.
   return ((await objects.newestTimeline())?.timeline.number ?? 0) < next ? next : undefined;
 }
 
@@ -408,23 +434,23 @@ async function areIntact(objects: Objects, steps: readonly Step[], sample: Sampl
 }
 
 /**
- * Builds the status that follows `previous`. Marks never move backwards, because a partitioned peer with stale marks
- * can store a status too.
+ * Builds the manifest that follows `previous`. Each shard's recorded progress never moves backwards, although a
+ * partitioned peer with stale progress can store a manifest too.
  *
- * Entries that were committed at the previous status become `due`, provided that about one regular status period has
- * passed for uploading them. Otherwise, as when a new leader stores its status early or the archive was unreachable,
- * only the entries that were already archived become due.
+ * Entries that were committed at the previous manifest become `due`, meaning that a restore fails without them,
+ * provided that about one regular manifest period has passed for uploading them. Otherwise, as when a new leader
+ * stores its manifest early or the archive was unreachable, only the entries that were already archived become due.
  */
-function following(previous: OwnerStatus | undefined, status: NewStatus): OwnerStatus {
-  const periods = (status.atMs - (previous?.atMs ?? 0)) / (STATUS_INTERVALS * status.intervalMs);
+function following(previous: Manifest | undefined, manifest: NewManifest): Manifest {
+  const periods = (manifest.atMs - (previous?.atMs ?? 0)) / (MANIFEST_INTERVALS * manifest.intervalMs);
   const isRegular = periods > 0.9 && periods < 1.5;
-  const shards = status.shards.map(({ applied, archived }, shard) => {
+  const shards = manifest.shards.map(({ applied, archived }, shard) => {
     const before = previous?.shards[shard];
     return {
-      applied: newestMark(applied, before?.applied),
-      archived: newestMark(archived, before?.archived),
-      due: newestMark(before?.due, isRegular ? before?.applied : before?.archived),
+      applied: newestEntryId(applied, before?.applied),
+      archived: newestEntryId(archived, before?.archived),
+      due: newestEntryId(before?.due, isRegular ? before?.applied : before?.archived),
     };
   });
-  return { ...status, shards };
+  return { ...manifest, shards };
 }

@@ -1,9 +1,9 @@
 /**
  * Follows the objects of one shard backwards, through the timelines (rule B3).
  *
- * An index alone does not identify an entry, because a roll call or a power failure lets a leader use it again. An index
- * with its term does, and it also identifies all entries before it. Each log object therefore names the mark before its
- * first entry, which is exactly the end of another object or the start of the timeline:
+ * An index alone does not identify an entry, because a lost majority or a power failure lets a leader use it again. An
+ * index with its term does, and it also identifies all entries before it. Each log object therefore names the entry id
+ * before its first entry, which is exactly the end of another object or the start of the timeline:
  *
  *     start --- log --- log --- log --- log          the chain that ends in the highest term is the history
  *                    |       `- log                  a deposed leader has uploaded this one late
@@ -11,9 +11,9 @@
  */
 import { codeOf } from '../../base/kinds.js';
 import type { RestorePoint } from '../../disk/archive-origin.js';
-import type { LogIndex, SnapshotMark } from '../../raft/types.js';
+import type { EntryId, LogIndex } from '../../raft/types.js';
 import {
-  compareMarks,
+  compareEntryIds,
   folders,
   type LogObject,
   logsIn,
@@ -27,17 +27,22 @@ import {
 } from './layout.js';
 import { type Objects, unlessDamaged } from './objects.js';
 
-/** One step on the way to a state. */
+/** One step of a restore: an object to load or replay, or the start of a timeline. */
 export type Step =
-  /** The beginning of a timeline without keys. */
+  /** The initial state of a cluster that started with no keys. */
   | { readonly kind: 'empty'; readonly timeline: number }
   | (SnapshotObject & { readonly logId: string })
   /** The entries of this object up to `untilIndex`. */
   | (LogObject & { readonly untilIndex: LogIndex })
-  /** The beginning of a restored timeline: the state continues at this mark. */
-  | { readonly kind: 'start'; readonly timeline: number; readonly end: SnapshotMark };
+  /**
+   * Marks where a restore or rewind started a new timeline from the preceding steps. Its log continues after the entry
+   * id `end`.
+   */
+  | { readonly kind: 'start'; readonly timeline: number; readonly end: EntryId };
 
-/** Whether a replay can start from this step: a snapshot or an empty timeline start. */
+/**
+ * Whether a restore can start at this step without any earlier data: a snapshot, or a cluster's initial empty state.
+ */
 export function isBase({ kind }: Step): boolean {
   return kind === 'snapshot' || kind === 'empty';
 }
@@ -55,7 +60,7 @@ function endOf(timeline: number): RestorePoint {
   return { timeline, end: { term: Number.MAX_VALUE, index: 0 }, index: Number.MAX_VALUE };
 }
 
-const keyOf = ({ term, index }: SnapshotMark): string => `${term}-${index}`;
+const keyOf = ({ term, index }: EntryId): string => `${term}-${index}`;
 
 /** The cached listings of one shard in one timeline. */
 interface Listed {
@@ -65,12 +70,15 @@ interface Listed {
   /** The log objects that end at `logsFrom` or later, sorted by `end`. `logsByEnd` indexes the same objects. */
   logs: readonly LogObject[];
   logsByEnd: ReadonlyMap<string, LogObject>;
-  logsFrom: SnapshotMark | undefined;
+  logsFrom: EntryId | undefined;
   /** The names of the parts of all snapshots. */
   parts?: ReadonlySet<string>;
 }
 
-/** A placeholder for a missing timeline. It has no parent and no objects, so every chain ends there. */
+/**
+ * Returns an empty listing for a timeline (one cluster's backup history) that is missing from the archive, so that a
+ * backward search for a snapshot stops there.
+ */
 function deadEnd(number: number): Listed {
   const timeline = { number, start: 'snapshots', logId: '' } as const;
   return { timeline, snapshots: [], logs: [], logsByEnd: new Map(), logsFrom: NO_ENTRY };
@@ -91,7 +99,10 @@ export class ShardHistory {
   readonly #objects: Objects;
   readonly #listed = new Map<number, Listed>();
   readonly #timelines: Map<number, Promise<Timeline | undefined>>;
-  /** The most recent timeline that a chain referred to but that does not exist. Retention may have deleted it. */
+  /**
+   * The number of the last timeline (one cluster's backup history) that was looked up but does not exist. Retention may
+   * have deleted it.
+   */
   missingTimeline: number | undefined;
 
   constructor(objects: Objects, shard: number, timelines = new Map<number, Promise<Timeline | undefined>>()) {
@@ -100,7 +111,7 @@ export class ShardHistory {
     this.#timelines = timelines;
   }
 
-  /** Returns a history for each shard. Together, they read each timeline only once. */
+  /** Returns a history for each shard. They share a cache, so each `timelines/N` object is downloaded only once. */
   static ofShards(objects: Objects, shards: number): ShardHistory[] {
     const timelines = new Map<number, Promise<Timeline | undefined>>();
     return Array.from({ length: shards }, (_, shard) => new ShardHistory(objects, shard, timelines));
@@ -113,8 +124,8 @@ export class ShardHistory {
     await this.#listLogs(listed, newest ?? NO_ENTRY);
     const ends = [startOf(listed.timeline, this.shard), newest, listed.logs.at(-1)?.end];
     const end = ends
-      .filter((mark) => mark !== undefined)
-      .sort(compareMarks)
+      .filter((entryId) => entryId !== undefined)
+      .sort(compareEntryIds)
       .at(-1);
     return end && { timeline: number, end, index: end.index };
   }
@@ -123,7 +134,7 @@ export class ShardHistory {
   async all(number: number): Promise<(SnapshotObject | LogObject)[]> {
     const listed = await this.#list(number);
     await this.#listLogs(listed, NO_ENTRY);
-    return [...listed.logs, ...listed.snapshots].sort((left, right) => compareMarks(left.end, right.end));
+    return [...listed.logs, ...listed.snapshots].sort((left, right) => compareEntryIds(left.end, right.end));
   }
 
   /**
@@ -143,7 +154,7 @@ export class ShardHistory {
       const snapshot = isPassed ? await this.#snapshotAt(listed, end, onIncomplete) : undefined;
       if (snapshot !== undefined) yield { ...snapshot, logId };
       const first = startOf(listed.timeline, this.shard);
-      if (first === undefined || compareMarks(first, end) !== 0) {
+      if (first === undefined || compareEntryIds(first, end) !== 0) {
         const log = await this.#logEndingAt(listed, end);
         if (log === undefined) return;
         yield { ...log, untilIndex: Math.min(index, end.index) };
@@ -171,16 +182,16 @@ export class ShardHistory {
 
   /** Returns the newest state of a timeline that has all of its objects, or undefined if there is none. */
   async newestRestorable(number: number): Promise<RestorePoint | undefined> {
-    // The tip is usually restorable, and checking it lists only the log after the last snapshot.
+    // The newest state is usually restorable, and checking it lists only the log after the last snapshot.
     const tip = await this.tip(number);
     if (tip === undefined || (await this.stepsTo(tip)) !== undefined) return tip;
     return this.#restorableUpTo(endOf(number));
   }
 
   /**
-   * Yields all restorable spans up to the end of a timeline, newest first. A span starts at a snapshot whose
-   * predecessor is missing. Before that gap, the search continues with the newest restorable object that has a lower
-   * mark, or else in the parent timeline. A timeline that starts with snapshots has no parent.
+   * Yields the gapless, restorable ranges of the shard's history, newest first, from timeline `number` (one cluster's
+   * backup history) backwards. After a gap, the search resumes at the newest restorable object before the gap, or else
+   * in the timeline that the cluster was restored from, if any.
    */
   async *spans(number: number): AsyncGenerator<Span> {
     for (let limit: RestorePoint | undefined = endOf(number); limit !== undefined; ) {
@@ -194,8 +205,8 @@ export class ShardHistory {
       try {
         for await (const step of this.backwards(tip)) chain.push(step);
       } catch (error) {
-        // The walk goes past the snapshot that `tip` needs, and can hit a damaged earlier timeline. That only ends the
-        // span.
+        // Reading backwards can run into a damaged backup of an earlier cluster. If a snapshot or empty initial state
+        // was already found, the steps from there on are restorable, so ignore the damage.
         if (!chain.some(isBase)) throw error;
         unlessDamaged(error);
       }
@@ -213,8 +224,11 @@ export class ShardHistory {
     return (await this.#list(number)).logs.filter(({ from }) => !ends.has(keyOf(from)));
   }
 
-  /** Returns the start of a timeline and the ends of its objects, in their order. */
-  async #ends(number: number): Promise<SnapshotMark[]> {
+  /**
+   * Returns, in order, the entry ids that a log object can follow in backup history `number`: the initial entry id, if
+   * any, and the last entry of each snapshot and log object.
+   */
+  async #ends(number: number): Promise<EntryId[]> {
     const first = startOf((await this.#list(number)).timeline, this.shard);
     return [...(first === undefined ? [] : [first]), ...(await this.all(number)).map(({ end }) => end)];
   }
@@ -223,7 +237,7 @@ export class ShardHistory {
     const { timeline } = limit;
     const broken = new Set<string>();
     for (const end of (await this.#ends(timeline)).reverse()) {
-      if (broken.has(keyOf(end)) || compareMarks(end, limit.end) > 0) continue;
+      if (broken.has(keyOf(end)) || compareEntryIds(end, limit.end) > 0) continue;
       const point = { timeline, end, index: Math.min(end.index, limit.index) };
       for await (const step of this.backwards(point)) {
         if (isBase(step)) return point;
@@ -264,10 +278,10 @@ export class ShardHistory {
    */
   async #snapshotAt(
     listed: Listed,
-    end: SnapshotMark,
+    end: EntryId,
     onIncomplete?: (snapshot: SnapshotObject) => void,
   ): Promise<SnapshotObject | undefined> {
-    const candidates = listed.snapshots.filter((one) => compareMarks(one.end, end) === 0);
+    const candidates = listed.snapshots.filter((one) => compareEntryIds(one.end, end) === 0);
     for (const snapshot of candidates.sort((left, right) => right.storedAtMs - left.storedAtMs)) {
       if (await this.#hasParts(listed, snapshot)) return snapshot;
       onIncomplete?.(snapshot);
@@ -287,16 +301,17 @@ export class ShardHistory {
    * Finds the log object that ends at `end`. A week has tens of thousands of log objects, so the first listing starts
    * at the preceding snapshot.
    */
-  async #logEndingAt(listed: Listed, end: SnapshotMark): Promise<LogObject | undefined> {
-    const isListed = listed.logsFrom !== undefined && compareMarks(listed.logsFrom, end) <= 0;
-    const before = listed.snapshots.findLast((one) => compareMarks(one.end, end) < 0);
-    // A caller that walks past the first listing will probably follow the whole chain, so list everything then.
+  async #logEndingAt(listed: Listed, end: EntryId): Promise<LogObject | undefined> {
+    const isListed = listed.logsFrom !== undefined && compareEntryIds(listed.logsFrom, end) <= 0;
+    const before = listed.snapshots.findLast((one) => compareEntryIds(one.end, end) < 0);
+    // On the first lookup, list only the log objects since the preceding snapshot. A caller that then asks for an older
+    // object will probably keep going back, so list the whole log in that case.
     if (!isListed) await this.#listLogs(listed, (listed.logsFrom ? undefined : before?.end) ?? NO_ENTRY);
     return listed.logsByEnd.get(keyOf(end));
   }
 
-  async #listLogs(listed: Listed, from: SnapshotMark): Promise<void> {
-    if (listed.logsFrom !== undefined && compareMarks(listed.logsFrom, from) <= 0) return;
+  async #listLogs(listed: Listed, from: EntryId): Promise<void> {
+    if (listed.logsFrom !== undefined && compareEntryIds(listed.logsFrom, from) <= 0) return;
     const place = { timeline: listed.timeline.number, shard: this.shard };
     const listing = await this.#objects.storage.list(folders.log(place), names.beforeLog(place, from));
     listed.logs = logsIn(listing, place);

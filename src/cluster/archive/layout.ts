@@ -5,15 +5,15 @@
  *     archive-id                                   the format and the random id
  *     timelines/N                                  a Timeline
  *     grants/N-CLUSTER                             the operator allows this cluster to begin timeline N
- *     history/N/status/NUMBER                      an OwnerStatus
+ *     history/N/manifest/NUMBER                    a Manifest
  *     history/N/shard-S/log/END-FROM-TIME-…        the entries after FROM up to END, as one LZ4 block
  *     history/N/shard-S/snapshots/END-TIME-…       a snapshot at END, stored after its parts
  *     history/N/shard-S/parts/ID-NUMBER            8 MiB of the RDB file of a snapshot
  */
 import { limits } from '../../base/limits.js';
-import { type RestoredStart, restoredMark } from '../../disk/archive-origin.js';
-import type { FoundingRecord } from '../../disk/identity.js';
-import type { SnapshotMark } from '../../raft/types.js';
+import { type RestoredStart, restoredEntryId } from '../../disk/archive-origin.js';
+import type { BootstrapRecord } from '../../disk/identity.js';
+import type { EntryId } from '../../raft/types.js';
 import { ARCHIVE_ID, METADATA_BYTES_MAX, type StoredObject } from './storage/storage.js';
 
 /** The target size of a log object, and the size of a snapshot part. */
@@ -22,18 +22,24 @@ export const OBJECT_BYTES = 8 * 1024 * 1024;
 const LOG_BYTES_MAX = OBJECT_BYTES + limits.frameBytesMax;
 /** Limit on the parts of all snapshots of one shard and timeline (8 TiB). It bounds the part names we generate. */
 const PARTS_MAX = 2 ** 20;
-/** The status period: the owner stores a status once per this many upload intervals. */
-export const STATUS_INTERVALS = 3;
+/**
+ * The manifest period: the archive's writer stores a manifest (its heartbeat and progress report) once per this many
+ * upload intervals.
+ */
+export const MANIFEST_INTERVALS = 3;
 
-/** The mark before the first entry of a log. */
-export const NO_ENTRY: SnapshotMark = { index: 0, term: 0 };
+/** The entry id before the first entry of a log. */
+export const NO_ENTRY: EntryId = { index: 0, term: 0 };
 
-/** The process that has stored a timeline or a status. */
+/** The process that has stored a timeline or a manifest. */
 export interface Writer {
   /** The name of the peer, and its option `backup.intervalMs`. */
   readonly name: string;
   readonly intervalMs: number;
-  /** The random id of the process's run. A new cluster that fences the previous writer uses its cluster id instead. */
+  /**
+   * A random id that the process draws at each start. A new cluster that fences the previous writer uses its cluster
+   * id instead.
+   */
   readonly runId: string;
   /** Identifies the data directory until the machine reboots. A copy has a different id. Missing without `dir`. */
   readonly directoryId?: string | undefined;
@@ -41,46 +47,64 @@ export interface Writer {
 
 /** The history that one cluster has written, with the settings on which its replay depends. */
 export interface Timeline
-  extends Pick<FoundingRecord, 'shards' | 'limits' | 'version' | 'hashSecret' | 'logId'> {
+  extends Pick<BootstrapRecord, 'shards' | 'limits' | 'version' | 'hashSecret' | 'logId'> {
   /** Timelines are numbered from 1. The highest number is the current timeline. */
   readonly number: number;
-  /** The cluster that uploads to it. Missing after `rewind`, so that the next empty cluster need not wait. */
+  /**
+   * The cluster that uploads this backup history. Absent after `holdfast backups rewind`, so that the next cluster can
+   * restore without waiting for a lease to expire.
+   */
   readonly owner?: Writer & { readonly clusterId: string };
   /** The initial state: no keys, existing data that must first be uploaded as snapshots, or a restore point. */
   readonly start: 'empty' | 'snapshots' | RestoredStart;
-  /** If `start` is `snapshots`: the owner's highest term at the start. Nothing else records it before a status. */
+  /**
+   * The cluster's highest Raft term when it began this backup history, if it already had data (`start` is `snapshots`).
+   * Nothing else records that term until the cluster stores its first progress report.
+   */
   readonly term?: number | undefined;
 }
 
-/** A shard's commit and upload progress at the time of a status. */
-export interface ShardMarks {
+/** A shard's commit and upload progress at the time of a manifest. */
+export interface ShardProgress {
   /**
    * The last committed entry. `termCrc` is the CRC-32 of its term's first entry, which tells apart two copies of a
    * directory that have used the same term.
    */
-  readonly applied: SnapshotMark & { readonly termCrc?: number | undefined };
+  readonly applied: EntryId & { readonly termCrc?: number | undefined };
   /** The last entry that was uploaded. */
-  readonly archived: SnapshotMark;
-  /** The entry that was committed one status earlier. Continuing from an older state needs an operator's consent. */
-  readonly due: SnapshotMark;
+  readonly archived: EntryId;
+  /** The entry that was committed one manifest earlier. Continuing from an older state needs an operator's consent. */
+  readonly due: EntryId;
 }
 
-/** The heartbeat of the owner. Statuses are numbered and never overwritten, so they also form a lease (rule B4). */
-export interface OwnerStatus extends Writer {
+/**
+ * The heartbeat and progress report of the cluster that uploads to the archive. Manifests are numbered and never
+ * overwritten, so only one process can store the next one, which makes them a write lease too (rule B4).
+ */
+export interface Manifest extends Writer {
   /** The wall clock of the writer. */
   readonly atMs: number;
-  /** Set if a new cluster stored this status as a copy to fence the old writer: when the original was stored. */
+  /**
+   * When the previous uploader last renewed its lease. Set only on the copy of that uploader's last manifest that a new
+   * cluster stores to revoke the lease.
+   */
   readonly renewedAtMs?: number | undefined;
-  /** Set if the status to be copied for fencing was missing or damaged. An empty `shards` then proves nothing. */
-  readonly hasLostMarks?: boolean | undefined;
+  /**
+   * Set if a new cluster revoked the previous uploader's lease, but could not read that uploader's last progress
+   * report. An empty `shards` then means "unknown", not "nothing uploaded".
+   */
+  readonly hasLostProgress?: boolean | undefined;
   /** How long the writer has been without a known leader of shard 0. */
   readonly leaderlessMs: number;
-  /** Whether the whole cluster closed cleanly. A successor then need not wait, unless it saw the cluster running. */
+  /**
+   * Whether the whole cluster closed cleanly. The next cluster then need not wait for the archive's write lease to
+   * expire, unless it saw the lease being renewed, in which case the closed cluster may only be restarting.
+   */
   readonly isClosed: boolean;
-  readonly shards: readonly ShardMarks[];
+  readonly shards: readonly ShardProgress[];
 }
 
-/** A shard in a timeline. */
+/** Identifies one shard's objects within one timeline (one cluster's backup history). */
 export interface Place {
   readonly timeline: number;
   readonly shard: number;
@@ -89,8 +113,8 @@ export interface Place {
 /** The metadata encoded in a log object's name. */
 export interface LogFacts {
   /** `from` is the entry before the object's first entry, and `end` is its last entry. */
-  readonly from: SnapshotMark;
-  readonly end: SnapshotMark;
+  readonly from: EntryId;
+  readonly end: EntryId;
   /** The highest wall-clock time in its entries. */
   readonly wallMs: number;
   /** The CRC-32 of its last entry (rule B3). */
@@ -101,12 +125,12 @@ export interface LogFacts {
 
 /** The metadata encoded in a snapshot's name. */
 export interface SnapshotFacts {
-  /** Its last entry, and the wall clock in that entry. */
-  readonly end: SnapshotMark;
+  /** The snapshot's last entry, and that entry's wall-clock timestamp. */
+  readonly end: EntryId;
   readonly wallMs: number;
-  /** The CRC-32 of that entry, or 0 if the log no longer had it (rule B3). */
+  /** The CRC-32 of the snapshot's last entry, or 0 if that entry was already compacted (rule B3). */
   readonly endCrc: number;
-  /** Random, because two attempts at the same entry can have different bytes. */
+  /** Identifies the upload attempt. Random, because two snapshots at the same entry can have different bytes. */
   readonly id: number;
   readonly parts: number;
   /** The size of all parts. */
@@ -123,33 +147,36 @@ export interface SnapshotObject extends StoredObject, Place, SnapshotFacts {
   readonly kind: 'snapshot';
 }
 
-/** Orders marks as elections order logs: by term, and then by index. The greater one belongs to the newer history. */
-export function compareMarks(left: SnapshotMark, right: SnapshotMark): number {
+/** Orders entry ids as elections order logs: by term, and then by index. The greater one belongs to the newer history. */
+export function compareEntryIds(left: EntryId, right: EntryId): number {
   return left.term - right.term || left.index - right.index;
 }
 
-/** Returns the greatest of the marks, or {@link NO_ENTRY}. */
-export function newestMark(...marks: (SnapshotMark | undefined)[]): SnapshotMark {
-  return marks.reduce<SnapshotMark>(
-    (best, mark) => (mark && compareMarks(mark, best) > 0 ? mark : best),
+/** Returns the greatest of the entry ids, or {@link NO_ENTRY}. */
+export function newestEntryId(...ids: (EntryId | undefined)[]): EntryId {
+  return ids.reduce<EntryId>(
+    (best, entryId) => (entryId && compareEntryIds(entryId, best) > 0 ? entryId : best),
     NO_ENTRY,
   );
 }
 
-/** Returns the mark after which the log of a shard can begin in a timeline, or undefined if it needs a snapshot first. */
-export function startOf({ start }: Pick<Timeline, 'start'>, shard: number): SnapshotMark | undefined {
+/**
+ * Returns the entry id that precedes a shard's first log object in this backup history. Undefined if the cluster
+ * already had data when its backups began, so that the shard must upload a snapshot first.
+ */
+export function startOf({ start }: Pick<Timeline, 'start'>, shard: number): EntryId | undefined {
   if (start === 'snapshots') return undefined;
-  return start === 'empty' ? NO_ENTRY : restoredMark(start, shard);
+  return start === 'empty' ? NO_ENTRY : restoredEntryId(start, shard);
 }
 
-/** Returns the term in which a timeline has begun. */
+/** Returns the Raft term in which a cluster began this backup history, or 0 if the cluster started empty. */
 export function firstTermOf({ start, term = 0 }: Timeline): number {
   return typeof start === 'string' ? term : start.term;
 }
 
 /** Pads numbers to a fixed width, so that names sort in numeric order. */
 const padded = (value: number, digits = 16): string => String(value).padStart(digits, '0');
-const markText = ({ term, index }: SnapshotMark): string => `${padded(term)}-${padded(index)}`;
+const entryIdText = ({ term, index }: EntryId): string => `${padded(term)}-${padded(index)}`;
 const historyOf = (timeline: number): string => `history/${padded(timeline, 8)}/`;
 const shardOf = ({ timeline, shard }: Place): string => `${historyOf(timeline)}shard-${shard}/`;
 
@@ -159,7 +186,7 @@ export const folders = {
   probes: 'probes/',
   histories: 'history/',
   history: historyOf,
-  status: (timeline: number) => `${historyOf(timeline)}status/`,
+  manifest: (timeline: number) => `${historyOf(timeline)}manifest/`,
   log: (place: Place) => `${shardOf(place)}log/`,
   snapshots: (place: Place) => `${shardOf(place)}snapshots/`,
   parts: (place: Place) => `${shardOf(place)}parts/`,
@@ -170,15 +197,15 @@ export const names = {
   archive: ARCHIVE_ID,
   timeline: (number: number) => `${folders.timelines}${padded(number, 8)}`,
   grant: (timeline: number, clusterId: string) => `grants/${padded(timeline, 8)}-${clusterId}`,
-  status: (timeline: number, number: number) => `${folders.status(timeline)}${padded(number)}`,
+  manifest: (timeline: number, number: number) => `${folders.manifest(timeline)}${padded(number)}`,
   /** Sorts after all objects of a timeline. */
   afterHistory: (timeline: number) => `${historyOf(timeline)}~~`,
-  /** Sorts just before the log objects that end at `mark`. */
-  beforeLog: (place: Place, mark: SnapshotMark) => `${folders.log(place)}${markText(mark)}`,
+  /** Sorts just before the log objects that end at `entryId`. */
+  beforeLog: (place: Place, entryId: EntryId) => `${folders.log(place)}${entryIdText(entryId)}`,
   log: (place: Place, { from, end, wallMs, endCrc, sizeBytes }: LogFacts) =>
-    `${folders.log(place)}${markText(end)}-${from.term}-${from.index}-${wallMs}-${endCrc}-${sizeBytes}`,
+    `${folders.log(place)}${entryIdText(end)}-${from.term}-${from.index}-${wallMs}-${endCrc}-${sizeBytes}`,
   snapshot: (place: Place, { end, wallMs, endCrc, id, parts, sizeBytes }: SnapshotFacts) =>
-    `${folders.snapshots(place)}${markText(end)}-${wallMs}-${endCrc}-${id}-${parts}-${sizeBytes}`,
+    `${folders.snapshots(place)}${entryIdText(end)}-${wallMs}-${endCrc}-${id}-${parts}-${sizeBytes}`,
   part: (place: Place, id: number, number: number) => `${folders.parts(place)}${id}-${padded(number, 8)}`,
 } as const;
 
@@ -209,13 +236,13 @@ function numbersOf({ name }: StoredObject, count: number): number[] | undefined 
 }
 
 /**
- * Returns the timelines or statuses in a listing, each with the number in its name. Like the other parsers, it accepts
+ * Returns the timelines or manifests in a listing, each with the number in its name. Like the other parsers, it accepts
  * only names exactly as {@link names} writes them. A stray `timelines/1` sorts last, and would otherwise be mistaken
  * for the newest timeline.
  */
 export function numbered(listing: readonly StoredObject[]): (StoredObject & { readonly number: number })[] {
   return listing
-    .filter(({ name }) => /^(?:timelines\/\d{8}|history\/\d{8}\/status\/\d{16})$/.test(name))
+    .filter(({ name }) => /^(?:timelines\/\d{8}|history\/\d{8}\/manifest\/\d{16})$/.test(name))
     .flatMap((object) => numbersOf(object, 1)?.map((number) => ({ ...object, number })) ?? []);
 }
 
@@ -227,9 +254,9 @@ export function partsIn(listing: readonly StoredObject[]): (StoredObject & { rea
   });
 }
 
-/** Returns the timeline number of each object in a listing of `history/`, ignoring snapshot parts and status 0. */
+/** Returns the timeline number of each object in a listing of `history/`, ignoring snapshot parts and manifest 0. */
 export function timelinesIn(listing: readonly StoredObject[]): number[] {
-  const pattern = /^history\/(\d{8})\/(?:status\/0*[1-9]|shard-\d+\/(?:log|snapshots)\/\d)/;
+  const pattern = /^history\/(\d{8})\/(?:manifest\/0*[1-9]|shard-\d+\/(?:log|snapshots)\/\d)/;
   return listing.flatMap(({ name }) => pattern.exec(name)?.slice(1).map(Number) ?? []);
 }
 

@@ -8,20 +8,20 @@ import {
   bytesMaxOf,
   folders,
   logSizeOf,
+  type Manifest,
   names,
   numbered,
-  type OwnerStatus,
   type Timeline,
   timelinesIn,
 } from './layout.js';
-import { OWNER_STATUS, parseJson, timelineShape } from './shapes.js';
+import { MANIFEST, parseJson, timelineShape } from './shapes.js';
 import type { ObjectStorage } from './storage/storage.js';
 
 /** Each object ends with a line of eight hexadecimal digits, so that the small ones remain readable text. */
 export const CHECKSUM_BYTES = 10;
 
-/** The newest status of a timeline. */
-export interface StoredStatus extends OwnerStatus {
+/** The newest manifest of a timeline. */
+export interface StoredManifest extends Manifest {
   readonly number: number;
   readonly storedAtMs: number;
 }
@@ -49,12 +49,12 @@ export function timelineError(text: string, hasEarlier: boolean): HoldfastError 
 export class Objects {
   readonly storage: ObjectStorage;
   /** The location of the archive, for errors. */
-  readonly to: string;
+  readonly location: string;
   readonly id: string;
 
-  constructor(storage: ObjectStorage, to: string, id: string) {
+  constructor(storage: ObjectStorage, location: string, id: string) {
     this.storage = storage;
-    this.to = to;
+    this.location = location;
     this.id = id;
   }
 
@@ -70,7 +70,7 @@ export class Objects {
     // Reject a size that a restore would refuse, so that the failure shows at upload time.
     if (logBytes === undefined ? content.length > bytesMaxOf(name) : content.length !== logBytes)
       throw archiveError(
-        `${this.to}/${name} would have ${content.length} bytes, which a restore would refuse`,
+        `${this.location}/${name} would have ${content.length} bytes, which a restore would refuse`,
       );
     if (logBytes === undefined) return this.#putStored(name, content);
     if (await this.#putStored(name, native.lz4Compress(content))) return true;
@@ -89,7 +89,7 @@ export class Objects {
     if (stored === undefined || logBytes === undefined) return stored;
     const content = native.lz4Decompress(stored, logBytes);
     if (content !== null) return content;
-    throw archiveError(`${this.to}/${name} is damaged: it does not decompress to ${logBytes} bytes`);
+    throw archiveError(`${this.location}/${name} is damaged: it does not decompress to ${logBytes} bytes`);
   }
 
   async #findStored(name: string): Promise<Buffer | undefined> {
@@ -97,13 +97,13 @@ export class Objects {
     if (bytes === undefined) return undefined;
     const content = bytes.subarray(0, Math.max(0, bytes.length - CHECKSUM_BYTES));
     if (this.#checksum(name, content).equals(bytes.subarray(content.length))) return content;
-    throw archiveError(`${this.to}/${name} is damaged, or belongs to another archive`);
+    throw archiveError(`${this.location}/${name} is damaged, or belongs to another archive`);
   }
 
   /** Rejects with `ARCHIVE` if the object is missing or damaged. */
   async get(name: string): Promise<Buffer> {
     const content = await this.find(name);
-    if (content === undefined) throw archiveError(`${this.to}/${name} is missing`);
+    if (content === undefined) throw archiveError(`${this.location}/${name} is missing`);
     return content;
   }
 
@@ -117,13 +117,13 @@ export class Objects {
     if (content === undefined) return undefined;
     const parsed = parseJson(content, shape);
     if ('value' in parsed) return parsed.value;
-    throw archiveError(`${this.to}/${name} is damaged: ${parsed.reason}`);
+    throw archiveError(`${this.location}/${name} is damaged: ${parsed.reason}`);
   }
 
   /** Rejects with `ARCHIVE` if the timeline is missing or damaged. */
   async timeline(number: number): Promise<Timeline> {
     const timeline = await this.findJson(names.timeline(number), timelineShape(number));
-    if (timeline === undefined) throw archiveError(`${this.to}/${names.timeline(number)} is missing`);
+    if (timeline === undefined) throw archiveError(`${this.location}/${names.timeline(number)} is missing`);
     return timeline;
   }
 
@@ -146,43 +146,46 @@ export class Objects {
   async lostTimeline(present: number): Promise<number | undefined> {
     const last = timelinesIn(await this.storage.list(folders.histories, names.afterHistory(present))).at(-1);
     if (last === undefined) return undefined;
-    // Another cluster may have started a timeline since the caller's read. It stores `timelines/N` before any upload,
-    // so a second listing tells that case from a loss.
+    // Backup objects without a `timelines/N` record may belong to a cluster that started after the caller's read. A
+    // cluster stores that record before any upload, so list the records again: if there is no new one, it really is
+    // lost.
     const begun = numbered(await this.storage.list(folders.timelines)).at(-1)?.number ?? 0;
     return begun > present ? undefined : last;
   }
 
-  /** Returns the error for a result of {@link lostTimeline}. */
+  /** Returns the error for backup history `number`, whose objects exist but whose `timelines/N` record is missing. */
   lostTimelineError(number: number, present: number): HoldfastError {
-    const text = `${this.to}/${names.timeline(number)} is missing, although the backups that it describes exist`;
+    const text = `${this.location}/${names.timeline(number)} is missing, although the backups that it describes exist`;
     return timelineError(text, present > 0);
   }
 
   /**
-   * Stores a timeline. Resolves to false if its number is taken. An empty status 0 is stored first, so that a timeline
-   * with no status at all is known to have lost objects, while one with only status 0 is merely new (rule B6).
+   * Stores a timeline. Resolves to false if its number is taken. An empty manifest 0 is stored first, so that a timeline
+   * with no manifest at all is known to have lost objects, while one with only manifest 0 is merely new (rule B6).
    */
   async putTimeline(timeline: Timeline): Promise<boolean> {
-    await this.put(names.status(timeline.number, 0), new Uint8Array());
+    await this.put(names.manifest(timeline.number, 0), new Uint8Array());
     return this.putJson(names.timeline(timeline.number), timeline);
   }
 
-  /** Resolves to undefined if the owner has stored no status yet. Rejects with `ARCHIVE` if it is lost or damaged. */
-  async newestStatus(timeline: number): Promise<StoredStatus | undefined> {
-    const folder = folders.status(timeline);
-    // List twice if needed: a directory listing is not atomic, and can miss both a status and its replacement.
+  /** Resolves to undefined if the owner has stored no manifest yet. Rejects with `ARCHIVE` if it is lost or damaged. */
+  async newestManifest(timeline: number): Promise<StoredManifest | undefined> {
+    const folder = folders.manifest(timeline);
+    // List twice if needed: a directory listing is not atomic, and can miss both a manifest and its replacement.
     const last = async () => numbered(await this.storage.list(folder)).at(-1);
     const newest = (await last()) ?? (await last());
     if (newest === undefined)
       throw archiveError(
-        `${this.to}/${folder} is missing, so the backups of timeline ${timeline} may be incomplete. ${PUT_BACK_OR_REWIND}`,
+        `${this.location}/${folder} is missing, so the backups of timeline ${timeline} may be incomplete. ${PUT_BACK_OR_REWIND}`,
       );
     if (newest.number === 0) return undefined;
-    const status = await this.findJson(newest.name, OWNER_STATUS).catch((error) => {
+    const manifest = await this.findJson(newest.name, MANIFEST).catch((error) => {
       throw codeOf(error) === 'ARCHIVE' ? archiveError(`${messageOf(error)}. ${PUT_BACK_OR_REWIND}`) : error;
     });
-    // The owner has replaced it by a newer one since the listing.
-    if (status === undefined) throw new HoldfastError('IO', `${this.to}/${newest.name} was just replaced`);
-    return { ...status, number: newest.number, storedAtMs: newest.storedAtMs };
+    // The uploading cluster has replaced this manifest with a newer one since the listing. `IO` marks that as
+    // retryable.
+    if (manifest === undefined)
+      throw new HoldfastError('IO', `${this.location}/${newest.name} was just replaced`);
+    return { ...manifest, number: newest.number, storedAtMs: newest.storedAtMs };
   }
 }

@@ -3,12 +3,12 @@
  * kind of start, and by a running store after each read. docs/consensus/archive.md has the state diagram.
  */
 import { createHash } from 'node:crypto';
-import type { FoundingRecord } from '../../disk/identity.js';
-import type { SnapshotMark } from '../../raft/types.js';
-import { compareMarks, type ShardMarks, type Timeline, type Writer } from './layout.js';
-import type { StoredStatus } from './objects.js';
+import type { BootstrapRecord } from '../../disk/identity.js';
+import type { EntryId } from '../../raft/types.js';
+import { compareEntryIds, type ShardProgress, type Timeline, type Writer } from './layout.js';
+import type { StoredManifest } from './objects.js';
 
-/** The writer counts as dead after this many intervals without a status. */
+/** The writer counts as dead after this many upload intervals without a new manifest, its heartbeat object. */
 export const SILENT_INTERVALS = 6;
 /**
  * The writer's own cluster waits one interval less, so that a restarted store gets the archive back before a stray
@@ -23,30 +23,33 @@ export interface Look {
   readonly archiveId: string;
   /** The current timeline. Undefined if the archive is empty. */
   readonly newest: Timeline | undefined;
-  /** The timeline's newest status. Undefined before the first status, or if `damage` is set. */
-  readonly status?: StoredStatus | undefined;
-  /** Why the status is unreadable. Without it, there is no record of what the timeline should contain. */
+  /** The timeline's newest manifest. Undefined before the first manifest, or if `damage` is set. */
+  readonly manifest?: StoredManifest | undefined;
+  /** Why the manifest is unreadable. Without it, there is no record of what the timeline should contain. */
   readonly damage?: string | undefined;
-  /** When the status was stored, or else the timeline, by the clock of the storage. */
+  /** When the manifest was stored, or else the timeline, by the clock of the storage. */
   readonly renewedAtMs?: number;
-  /** Whether an operator has allowed the caller to begin the next timeline. */
+  /** Whether an operator has run `holdfast backups take-over` to let the caller's cluster write to this archive. */
   readonly isGranted: boolean;
 }
 
 /** The process that wants to write to the archive, or to restore from it. */
 export interface Claimant {
   /** Undefined for a process that is about to bootstrap a cluster. */
-  readonly founding: Pick<FoundingRecord, 'clusterId' | 'ancestors' | 'origin' | 'hashSecret'> | undefined;
+  readonly bootstrap: Pick<BootstrapRecord, 'clusterId' | 'ancestors' | 'origin' | 'hashSecret'> | undefined;
   /** See {@link Writer.directoryId}. */
   readonly directoryId: string | undefined;
-  /** Whether a run is this process or a known peer in its cluster. Never true for a copied directory (rule I6). */
+  /**
+   * Whether `runId`, a random id per process start, belongs to this process or a known peer in its cluster. Never true
+   * for a copied directory (rule I6).
+   */
   readonly knowsRun: (runId: string) => boolean;
-  /** Whether the claimant's shards contain the writes that these marks describe. Undefined while it cannot tell. */
-  readonly descendsFrom: (shards: readonly ShardMarks[], isClosed: boolean) => boolean | undefined;
-  /** A lower bound on how long the newest status has gone without renewal. */
+  /** Whether the claimant's shards contain the writes that this progress describes. Undefined while it cannot tell. */
+  readonly descendsFrom: (shards: readonly ShardProgress[], isClosed: boolean) => boolean | undefined;
+  /** A lower bound on how long the newest manifest has gone without renewal. */
   readonly silentMs: number;
   /**
-   * How many status renewals the claimant has seen from another writer that had a leader. If such a writer closes, it
+   * How many manifest renewals the claimant has seen from another writer that had a leader. If such a writer closes, it
    * may only be restarting.
    */
   readonly renewals: number;
@@ -54,11 +57,11 @@ export interface Claimant {
 
 /** Why a store may not write, until an operator acts. */
 export type Foreign =
-  /** A later timeline continues the data of this store: a restore, a recovery or a rewind. */
+  /** This store's data has been superseded in the archive by a restore, a recovery or a rewind. */
   | 'successor'
-  /** The timeline has the id of this cluster, but writes that this store does not have. */
+  /** The archive was written under this cluster's id, but has writes that this store does not have. */
   | 'copy'
-  /** The timeline has the id of this cluster, but no readable status. */
+  /** The archive was written under this cluster's id, but its manifest (lease and progress record) is unreadable. */
   | 'damaged'
   /**
    * This store has run concurrently with the writer, and one of the two started from a copy of the other's directory.
@@ -68,64 +71,77 @@ export type Foreign =
 
 /** The result of {@link judge}. */
 export type Verdict =
-  /** The claimant's cluster is the writer. */
+  /** This process's cluster holds the archive's write lease, and may upload. */
   | { readonly kind: 'write' }
-  /** The claimant may become the writer of its cluster's existing timeline, by storing the next status. */
+  /** This process may reacquire the archive's write lease, and append to its cluster's existing backups. */
   | { readonly kind: 'resume' }
-  /** The claimant may start the next timeline. Unless `isForced`, it must first fence the current one's writer. */
+  /**
+   * This process may start a new backup history. Unless `isForced`, it must first revoke the previous writer's lease.
+   */
   | { readonly kind: 'begin'; readonly start: Timeline['start']; readonly isForced: boolean }
   /** The claimant may bootstrap a cluster from the archive. */
   | { readonly kind: 'restore' }
-  /** The writer may still be running. `leftMs` is 0 if the claimant is only waiting for its own shards. */
+  /**
+   * The writer may still be running, and its lease lasts another `leftMs`. 0 means that this process only waits for its
+   * own shards.
+   */
   | { readonly kind: 'wait'; readonly leftMs: number }
   | { readonly kind: 'foreign'; readonly why: Foreign };
 
 /** Returns what `claimant` may do with the archive. */
 export function judge(look: Look, claimant: Claimant): Verdict {
-  const { founding } = claimant;
+  const { bootstrap } = claimant;
   const owner = look.newest?.owner;
-  if (founding === undefined) return afterWriter(look, claimant, SILENT_INTERVALS, { kind: 'restore' });
+  if (bootstrap === undefined) return afterWriter(look, claimant, SILENT_INTERVALS, { kind: 'restore' });
   const verdict =
-    owner?.clusterId === founding.clusterId ? judgeOwn(look, claimant) : judgeOther(look, claimant, founding);
+    owner?.clusterId === bootstrap.clusterId
+      ? judgeOwn(look, claimant)
+      : judgeOther(look, claimant, bootstrap);
   const isRefused = verdict.kind === 'wait' || verdict.kind === 'foreign';
   return isRefused && look.isGranted ? { kind: 'begin', start: 'snapshots', isForced: true } : verdict;
 }
 
-/** Judges a claimant whose cluster id owns the timeline. The id proves nothing, since a copied directory has it too. */
+/**
+ * Decides whether a process may write to an archive whose newest backups carry its own cluster id. The id alone proves
+ * nothing, since a store started from a copied data directory has it too.
+ */
 function judgeOwn(look: Look, claimant: Claimant): Verdict {
-  const { status, damage } = look;
+  const { manifest, damage } = look;
   const writer = writerOf(look);
   if (writer !== undefined && claimant.knowsRun(writer.runId)) return { kind: 'write' };
   if (damage !== undefined && !hasStopped(look, claimant)) return { kind: 'foreign', why: 'damaged' };
-  const descends = status === undefined || claimant.descendsFrom(status.shards, status.isClosed);
+  const descends = manifest === undefined || claimant.descendsFrom(manifest.shards, manifest.isClosed);
   if (descends === false) return { kind: 'foreign', why: 'copy' };
   return afterWriter(look, claimant, SILENT_INTERVALS_OWN, descends ? { kind: 'resume' } : NOT_READY);
 }
 
 const NOT_READY: Verdict = { kind: 'wait', leftMs: 0 };
 
-function judgeOther(look: Look, claimant: Claimant, founding: NonNullable<Claimant['founding']>): Verdict {
-  const { archiveId, newest, status } = look;
-  const { origin, ancestors = [], clusterId } = founding;
+function judgeOther(look: Look, claimant: Claimant, bootstrap: NonNullable<Claimant['bootstrap']>): Verdict {
+  const { archiveId, newest, manifest } = look;
+  const { origin, ancestors = [], clusterId } = bootstrap;
   const claim = origin?.archiveId === archiveId ? origin.claim : undefined;
   const next = (newest?.number ?? 0) + 1;
   if (claim?.timeline === next) {
     const start = origin?.restored ?? 'empty';
-    // Another member of the new cluster may already have stored the fencing status, under the cluster's id.
-    const isUnchanged = (status?.number ?? 0) === claim.afterStatus || status?.runId === clusterId;
-    if (isUnchanged || endsAt(status, start)) return { kind: 'begin', start, isForced: false };
+    // Another member of the new cluster may already have stored the manifest that locks out the old writer, with the
+    // cluster id as its `runId`.
+    const isUnchanged = (manifest?.number ?? 0) === claim.afterManifest || manifest?.runId === clusterId;
+    if (isUnchanged || endsAt(manifest, start)) return { kind: 'begin', start, isForced: false };
   }
   const begin = { kind: 'begin', start: 'snapshots', isForced: false } as const;
   if (newest === undefined) return begin;
   if (newest.owner !== undefined && ancestors.includes(newest.owner.clusterId)) {
     // A recovery drill on a copied directory must not take the archive while the original cluster restarts. Forcing
-    // `renewals` above 0 makes a closed status insufficient, so the recovery waits for the lease to expire.
+    // `renewals` above 0 makes the recovered cluster wait for the writer's lease to expire even if that writer has
+    // closed cleanly.
     const patient = { ...claimant, renewals: Math.max(1, claimant.renewals) };
-    return status?.runId === clusterId ? begin : afterWriter(look, patient, SILENT_INTERVALS, begin);
+    return manifest?.runId === clusterId ? begin : afterWriter(look, patient, SILENT_INTERVALS, begin);
   }
-  // Restore, recovery and rewind all keep `hashSecret`, so an equal secret means related data. A store restored with
-  // `backup.readOnly` never claimed the archive, so the owner is not its successor.
-  const isRelated = newest.hashSecret === founding.hashSecret;
+  // Tell whether the archive's newest backups supersede this store's data. Restore, recovery and rewind all keep
+  // `hashSecret`, so an equal secret means related data. A store restored with `backup.readOnly` never wrote to the
+  // archive, so nothing there supersedes it.
+  const isRelated = newest.hashSecret === bootstrap.hashSecret;
   const isReadOnlyCopy = origin?.archiveId === archiveId && claim === undefined;
   const isLater = next >= (claim?.timeline ?? 0) && !isReadOnlyCopy;
   return { kind: 'foreign', why: isRelated && isLater ? 'successor' : 'stranger' };
@@ -136,19 +152,19 @@ function afterWriter(look: Look, claimant: Claimant, intervals: number, verdict:
   if (hasStopped(look, claimant)) return verdict;
   // A store with data that has run concurrently with the writer is a copy, and must not take over when the writer has
   // an outage. One observed renewal is not proof, because a crashed predecessor's last request can take effect late.
-  if (claimant.founding !== undefined && claimant.renewals > 1) return { kind: 'foreign', why: 'rival' };
+  if (claimant.bootstrap !== undefined && claimant.renewals > 1) return { kind: 'foreign', why: 'rival' };
   const leftMs = silenceLeftMs(look, claimant.silentMs, intervals);
   return leftMs > 0 ? { kind: 'wait', leftMs } : verdict;
 }
 
-function hasStopped(look: Look, { founding, directoryId, knowsRun, renewals }: Claimant): boolean {
-  const [{ status }, writer] = [look, writerOf(look)];
-  if (writer === undefined || (hasClosed(status) && renewals === 0)) return true;
+function hasStopped(look: Look, { bootstrap, directoryId, knowsRun, renewals }: Claimant): boolean {
+  const [{ manifest }, writer] = [look, writerOf(look)];
+  if (writer === undefined || (hasClosed(manifest) && renewals === 0)) return true;
   // A long-leaderless writer is in a minority, so the rest of its cluster, or a recovery, need not wait for it.
   if (
-    founding !== undefined &&
-    status !== undefined &&
-    status.leaderlessMs >= SILENT_INTERVALS * status.intervalMs
+    bootstrap !== undefined &&
+    manifest !== undefined &&
+    manifest.leaderlessMs >= SILENT_INTERVALS * manifest.intervalMs
   )
     return true;
   // The writer has also stopped if the claimant now holds its directory lock, or is the same process after a recovery.
@@ -156,13 +172,13 @@ function hasStopped(look: Look, { founding, directoryId, knowsRun, renewals }: C
 }
 
 /** Whether the writer has closed, and no successor has claimed the archive since. */
-export function hasClosed(status: StoredStatus | undefined): status is StoredStatus {
-  return status?.isClosed === true && status.renewedAtMs === undefined;
+export function hasClosed(manifest: StoredManifest | undefined): manifest is StoredManifest {
+  return manifest?.isClosed === true && manifest.renewedAtMs === undefined;
 }
 
 /** Returns how much longer the writer has to stay silent before it counts as dead. */
 export function silenceLeftMs(
-  look: Pick<Look, 'newest' | 'status'>,
+  look: Pick<Look, 'newest' | 'manifest'>,
   silentMs: number,
   intervals = SILENT_INTERVALS,
 ): number {
@@ -171,22 +187,23 @@ export function silenceLeftMs(
 }
 
 /** Returns the process that has written last. Undefined if the archive is empty or was rewound. */
-export function writerOf({ newest, status }: Pick<Look, 'newest' | 'status'>): Writer | undefined {
-  return newest?.owner && (status ?? newest.owner);
+export function writerOf({ newest, manifest }: Pick<Look, 'newest' | 'manifest'>): Writer | undefined {
+  return newest?.owner && (manifest ?? newest.owner);
 }
 
 /**
- * Whether the cluster has closed and `start` covers everything it archived. Every closing peer stores a final status,
- * some of them late, so a newer status does not always mean newer writes.
+ * Whether the cluster has closed and `start` covers everything it archived. Every closing peer stores a final manifest,
+ * some of them late, so a newer manifest does not always mean newer writes.
  */
-function endsAt(status: StoredStatus | undefined, start: Timeline['start']): boolean {
-  if (!hasClosed(status) || typeof start === 'string') return false;
-  // A skipped timeline's marks are not comparable with `start.points`. Check instead that some shard still has no first
-  // snapshot, so that a restore would still skip that timeline.
-  if (start.skippedTimeline !== undefined) return status.shards.some(({ archived }) => archived.index === 0);
-  return status.shards.every(({ archived }, shard) => {
+function endsAt(manifest: StoredManifest | undefined, start: Timeline['start']): boolean {
+  if (!hasClosed(manifest) || typeof start === 'string') return false;
+  // The restore skipped the closed cluster's backups, because some shard had never uploaded a snapshot. Their entry ids
+  // are not comparable with `start.points`, so check instead that some shard still has nothing archived.
+  if (start.skippedTimeline !== undefined)
+    return manifest.shards.some(({ archived }) => archived.index === 0);
+  return manifest.shards.every(({ archived }, shard) => {
     const end = start.points[shard]?.end;
-    return end !== undefined && compareMarks(archived, end) <= 0;
+    return end !== undefined && compareEntryIds(archived, end) <= 0;
   });
 }
 
@@ -213,40 +230,41 @@ function withCheckDigits(id: string): string {
 
 const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
 
-/** The first entry of a term in the history of a shard. See {@link ShardMarks.applied} for `crc`. */
-export type TermStart = SnapshotMark & { readonly crc?: number | undefined };
+/** The first entry of a term in the history of a shard. See {@link ShardProgress.applied} for `crc`. */
+export type TermStart = EntryId & { readonly crc?: number | undefined };
 
 /**
- * Whether a shard continues the history that a status describes.
+ * Whether a shard continues the history that a manifest describes.
  *
- * After a power failure (P3) or a roll call (L6), the shard may be missing the most recent writes, but none that were
- * `due`. A copy that has run independently has a different first entry in the same term, or never reached that term.
+ * After a power failure (P3) or a lost majority (L6), the shard may be missing the most recent writes, but none up to
+ * `progress.due`, which was already committed one manifest earlier. A copy that has run independently has a different
+ * first entry in the same term, or never reached that term.
  *
  * @param terms - The newest terms of the shard, in ascending order.
  * @param last - Its last entry.
  */
 export function descends(
   terms: readonly TermStart[],
-  last: SnapshotMark,
-  marks: ShardMarks,
+  last: EntryId,
+  progress: ShardProgress,
   isClosed: boolean,
 ): boolean {
-  const { applied } = marks;
+  const { applied } = progress;
   const { crc } = terms.find(({ term }) => term === applied.term) ?? {};
   if (applied.term > last.term || (crc && applied.termCrc && crc !== applied.termCrc)) return false;
   const later = terms.findIndex(({ term }) => term > applied.term);
-  // `terms` no longer goes back to the status's term, as after a thousand elections during an archive outage. There is
+  // `terms` no longer goes back to the manifest's term, as after a thousand elections during an archive outage. There is
   // nothing to compare, so accept the shard.
   if (later === 0) return true;
   const [before, after] = [terms[later - 1], terms[later]];
   const common = before && after ? { term: before.term, index: after.index - 1 } : last;
-  return compareMarks(common, requiredMark(marks, isClosed)) >= 0;
+  return compareEntryIds(common, requiredEntryId(progress, isClosed)) >= 0;
 }
 
 /**
- * Returns the entry that a store must have to continue after a status. After a clean close that is the last committed
- * entry; only a crash may lose the most recent writes.
+ * Returns the entry that a store must have to continue after a manifest. After a clean close that is the last
+ * committed entry; after a crash it is the older `due`, because a crash may lose the most recent writes.
  */
-export function requiredMark({ applied, due }: ShardMarks, isClosed: boolean): SnapshotMark {
+export function requiredEntryId({ applied, due }: ShardProgress, isClosed: boolean): EntryId {
   return isClosed ? applied : due;
 }

@@ -3,11 +3,11 @@ import type { RestoredStart, RestorePoint } from '../../disk/archive-origin.js';
 import { nextRollCallTerm } from '../../raft/generation.js';
 import { ShardHistory } from './history.js';
 import {
-  compareMarks,
+  compareEntryIds,
   firstTermOf,
+  type Manifest,
   names,
-  newestMark,
-  type OwnerStatus,
+  newestEntryId,
   type Place,
   type Timeline,
 } from './layout.js';
@@ -16,7 +16,7 @@ import { archiveError, type Objects, PUT_BACK_OR_REWIND, unlessDamaged } from '.
 /** The timeline whose newest state a restore loads. */
 export interface Source {
   readonly timeline: Timeline;
-  readonly status: OwnerStatus | undefined;
+  readonly manifest: Manifest | undefined;
   /** The highest term in the later timelines, which the restore skips. */
   readonly skippedTerm: number;
 }
@@ -24,18 +24,18 @@ export interface Source {
 /**
  * Returns the state that a cluster without data restores. `present` is the newest timeline.
  *
- * @param status - The newest status. It must be read before this call, or it could promise objects that were uploaded
+ * @param manifest - The newest manifest. It must be read before this call, or it could promise objects that were uploaded
  *   after the listings.
- * @throws HoldfastError `ARCHIVE` if a shard is missing an object, or ends before an entry that the status promises.
+ * @throws HoldfastError `ARCHIVE` if a shard is missing an object, or ends before an entry that the manifest promises.
  */
 export async function newestState(
   objects: Objects,
   present: Timeline,
-  status: OwnerStatus | undefined,
+  manifest: Manifest | undefined,
 ): Promise<RestoredStart> {
-  const source = await sourceOf(objects, present, status);
-  const points = await completeTips(objects, source.timeline, source.status);
-  const start = startAt(points, source.status, source.skippedTerm);
+  const source = await sourceOf(objects, present, manifest);
+  const points = await completeTips(objects, source.timeline, source.manifest);
+  const start = startAt(points, source.manifest, source.skippedTerm);
   return source.timeline === present ? start : { ...start, skippedTimeline: present.number };
 }
 
@@ -47,23 +47,23 @@ export async function newestState(
 export async function sourceOf(
   objects: Objects,
   present: Timeline,
-  status: OwnerStatus | undefined,
+  manifest: Manifest | undefined,
 ): Promise<Source> {
-  const own: Source = { timeline: present, status, skippedTerm: 0 };
+  const own: Source = { timeline: present, manifest, skippedTerm: 0 };
   let source: Source | undefined = own;
   while (source !== undefined && (await wasNeverComplete(objects, source)))
     source = await predecessorOf(objects, source).catch(unlessDamaged);
-  return source === undefined || source.status?.hasLostMarks ? own : source;
+  return source === undefined || source.manifest?.hasLostProgress ? own : source;
 }
 
 /**
  * Whether some shard provably never uploaded its first snapshot. A missing snapshot alone may have been lost. So the
- * status must also show nothing archived, and the shard must have no log objects, which only follow a snapshot.
+ * manifest must also show nothing archived, and the shard must have no log objects, which only follow a snapshot.
  */
-async function wasNeverComplete(objects: Objects, { timeline, status }: Source): Promise<boolean> {
-  if (timeline.start !== 'snapshots' || status?.hasLostMarks) return false;
+async function wasNeverComplete(objects: Objects, { timeline, manifest }: Source): Promise<boolean> {
+  if (timeline.start !== 'snapshots' || manifest?.hasLostProgress) return false;
   const unpromised = ShardHistory.ofShards(objects, timeline.shards).filter(
-    ({ shard }) => newestMark(status?.shards[shard]?.archived).index === 0,
+    ({ shard }) => newestEntryId(manifest?.shards[shard]?.archived).index === 0,
   );
   const tips = await Promise.all(unpromised.map((history) => history.tip(timeline.number)));
   return tips.includes(undefined);
@@ -78,15 +78,15 @@ async function predecessorOf(objects: Objects, skipped: Source): Promise<Source 
   const { number, hashSecret, shards } = skipped.timeline;
   const timeline = await objects.timeline(number - 1);
   if (timeline.hashSecret !== hashSecret || timeline.shards !== shards) return undefined;
-  const status = await objects.newestStatus(timeline.number);
+  const manifest = await objects.newestManifest(timeline.number);
   const tips = await Promise.all(
     ShardHistory.ofShards(objects, shards).map((history) => history.tip(number)),
   );
-  const applied = (skipped.status?.shards ?? []).map((marks) => marks.applied);
-  const { term } = newestMark(...applied, ...tips.map((tip) => tip?.end));
+  const applied = (skipped.manifest?.shards ?? []).map((progress) => progress.applied);
+  const { term } = newestEntryId(...applied, ...tips.map((tip) => tip?.end));
   return {
     timeline,
-    status,
+    manifest,
     skippedTerm: Math.max(skipped.skippedTerm, firstTermOf(skipped.timeline), term),
   };
 }
@@ -94,16 +94,16 @@ async function predecessorOf(objects: Objects, skipped: Source): Promise<Source 
 /**
  * Returns the newest state of each shard in one timeline.
  *
- * @throws HoldfastError `ARCHIVE` if a shard is missing an object, or ends before an entry that the status promises.
+ * @throws HoldfastError `ARCHIVE` if a shard is missing an object, or ends before an entry that the manifest promises.
  */
 export async function completeTips(
   objects: Objects,
   timeline: Timeline,
-  status: OwnerStatus | undefined,
+  manifest: Manifest | undefined,
 ): Promise<RestorePoint[]> {
   const points: RestorePoint[] = [];
   const histories = ShardHistory.ofShards(objects, timeline.shards);
-  const tips = await Promise.all(histories.map((history) => completeTip(history, timeline.number, status)));
+  const tips = await Promise.all(histories.map((history) => completeTip(history, timeline.number, manifest)));
   for (const history of histories) {
     const tip = tips[history.shard];
     if (tip === undefined) throw await incomplete(objects, history, timeline);
@@ -112,45 +112,46 @@ export async function completeTips(
   return points;
 }
 
-/** B6: returns a shard's newest state, or undefined if an object or an entry that `status` promises is missing. */
+/** B6: returns a shard's newest state, or undefined if an object or an entry that `manifest` promises is missing. */
 export async function completeTip(
   history: ShardHistory,
   timeline: number,
-  status: OwnerStatus | undefined,
+  manifest: Manifest | undefined,
 ): Promise<RestorePoint | undefined> {
   const tip = await history.tip(timeline);
-  const { archived, due } = status?.shards[history.shard] ?? {};
-  const reaches = tip !== undefined && compareMarks(tip.end, newestMark(archived, due)) >= 0;
+  const { archived, due } = manifest?.shards[history.shard] ?? {};
+  const reaches = tip !== undefined && compareEntryIds(tip.end, newestEntryId(archived, due)) >= 0;
   return reaches && (await history.stepsTo(tip)) !== undefined ? tip : undefined;
 }
 
 /**
- * Returns the start of a timeline that continues from `points`. Its term opens a generation that the archive has never
- * used, because new entries will reuse the indexes of the entries lost after `points` (rules L6 and P5).
+ * Returns the start of a timeline that continues from `points`. It jumps to a range of terms that the archive has
+ * never used, because new entries will reuse the indexes of the entries lost after `points` (rules L6 and P5).
  *
  * @param usedTerm - The highest term in the objects that the points leave behind.
  */
 export function startAt(
   points: readonly RestorePoint[],
-  status: OwnerStatus | undefined,
+  manifest: Manifest | undefined,
   usedTerm = 0,
 ): RestoredStart {
-  const marks = [...points.map(({ end }) => end), ...(status?.shards ?? []).map(({ applied }) => applied)];
-  return { points, term: nextRollCallTerm(Math.max(usedTerm, newestMark(...marks).term)) };
+  const ids = [...points.map(({ end }) => end), ...(manifest?.shards ?? []).map(({ applied }) => applied)];
+  return { points, term: nextRollCallTerm(Math.max(usedTerm, newestEntryId(...ids).term)) };
 }
 
 /**
- * Describes a chain that reaches no snapshot, and ends in the missing timeline `parent`. That timeline has most likely expired,
- * because a snapshot had replaced it, so the text names the snapshot first.
+ * Returns the error text for a shard that has no complete snapshot, and whose log builds on the missing backup history
+ * `parent`. Retention most likely deleted `parent` because a snapshot had superseded it, so the text asks for that
+ * snapshot first.
  */
-export function lostBaseText({ to }: Objects, { shard, timeline }: Place, parent: number): string {
-  const text = `shard ${shard} in timeline ${timeline} of ${to} has no complete snapshot, and the earlier ${names.timeline(parent)} has expired or is lost`;
+export function lostBaseText({ location }: Objects, { shard, timeline }: Place, parent: number): string {
+  const text = `shard ${shard} in timeline ${timeline} of ${location} has no complete snapshot, and the earlier ${names.timeline(parent)} has expired or is lost`;
   return `${text}. Put back the snapshot with all its parts, or that timeline if it has not expired`;
 }
 
 async function incomplete(objects: Objects, history: ShardHistory, timeline: Timeline): Promise<Error> {
   const [{ number, start }, { shard }] = [timeline, history];
-  const where = `shard ${shard} in timeline ${number} of ${objects.to}`;
+  const where = `shard ${shard} in timeline ${number} of ${objects.location}`;
   const good = await history.newestRestorable(number);
   if (good === undefined && history.missingTimeline !== undefined)
     return archiveError(

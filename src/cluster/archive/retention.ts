@@ -4,12 +4,12 @@ import type { RestorePoint } from '../../disk/archive-origin.js';
 import { deleteAbandonedParts, type Lifetime } from './abandoned-parts.js';
 import { isBase, ShardHistory } from './history.js';
 import {
-  compareMarks,
+  compareEntryIds,
   firstTermOf,
   folders,
   type LogObject,
   names,
-  newestMark,
+  newestEntryId,
   numbered,
   type Place,
   partsIn,
@@ -26,17 +26,19 @@ const READS_AT_ONCE = 16;
 
 type Dated = Timeline & Lifetime;
 
-/** Returns a lower bound on the storage's current time: when the newest status, or else timeline, was stored. */
+/**
+ * Returns a lower bound on the storage's current time: the timestamp of the writer's newest manifest (its heartbeat
+ * object), or else of the newest timeline.
+ */
 export async function storageTime(objects: Objects, timeline: number): Promise<number> {
-  const status = numbered(await objects.storage.list(folders.status(timeline))).at(-1);
-  return (status ?? (await objects.newestTimeline()))?.storedAtMs ?? 0;
+  const manifest = numbered(await objects.storage.list(folders.manifest(timeline))).at(-1);
+  return (manifest ?? (await objects.newestTimeline()))?.storedAtMs ?? 0;
 }
 
 /**
- * Deletes abandoned parts, and expired objects and timelines. Does nothing unless `owned` is the current timeline.
- * Writes nothing, so it also works on a full bucket.
- *
- * @param nowMs - A lower bound on the storage's current time.
+ * Deletes the parts of abandoned snapshots, and expired objects and timelines. Does nothing unless `owned` is the
+ * current timeline. Writes nothing, so it also works on a full bucket. @param nowMs - A lower bound on the storage's
+ * current time.
  */
 export async function prune(
   objects: Objects,
@@ -114,7 +116,8 @@ export class Expiry {
 
   async run(): Promise<void> {
     const restorable = await this.newestRestorableTimeline();
-    // A timeline's last state stays current until the next timeline starts, however old its objects are.
+    // Compare when each timeline (one cluster's backup history) was superseded, not the age of its objects: its last
+    // state was the latest backup until then.
     const ended = this.#old.filter(
       ({ number, endedAtMs }) => number < restorable && endedAtMs < this.#cutoffMs,
     );
@@ -127,9 +130,9 @@ export class Expiry {
   }
 
   /**
-   * Returns the newest timeline in which all shards can be restored, or else the oldest timeline. A timeline that
-   * starts with snapshots supersedes its predecessor only once every shard has one. Public so that the simulator can
-   * override it.
+   * Returns the newest timeline (one cluster's backup history) in which all shards can be restored, or else the oldest.
+   * A cluster that already had data must upload a snapshot of every shard before its timeline counts. Public so that
+   * the simulator can override it.
    */
   async newestRestorableTimeline(): Promise<number> {
     const [oldest, ...later] = this.#timelines;
@@ -161,7 +164,7 @@ export class Expiry {
       if (last !== undefined) kept.push(last);
       // Also keep a newer state that is missing an object, because the operator may put that object back.
       const tip = await history.tip(number);
-      if (tip !== undefined && compareMarks(tip.end, newestMark(last?.end)) > 0) kept.push(tip);
+      if (tip !== undefined && compareEntryIds(tip.end, newestEntryId(last?.end)) > 0) kept.push(tip);
     }
     for (const log of all)
       if (log.kind === 'log' && !isOld(log))
@@ -176,9 +179,9 @@ export class Expiry {
   }
 
   /**
-   * Returns every point from which an uploader might still continue. An upload that failed can take effect late and
-   * become the newest tip, while the uploader continues from its own object on another branch. So every log object of
-   * the current timeline is kept until a snapshot has passed it.
+   * Returns the end of each log object after the newest snapshot of the current backup history. All are kept, because
+   * an uploader may append to any of them: a put that seemed to fail can land late and sort last, while the uploader
+   * keeps appending after its own last successful put.
    */
   #uploadersTips(all: readonly (LogObject | SnapshotObject)[]): RestorePoint[] {
     const present = all.filter(({ timeline }) => timeline === this.#timelines.at(-1)?.number);
@@ -187,8 +190,8 @@ export class Expiry {
   }
 
   /**
-   * Returns the error that aborts the pass when a chain has lost its base. The operator may still put the missing
-   * object back, so nothing that depends on it may be deleted.
+   * Returns the error that aborts the pass when archived log objects have lost the snapshot or timeline that they
+   * build on. The operator may still put the missing object back, so nothing that depends on it may be deleted.
    */
   #lostBase(place: Place, parent: number): Error {
     return archiveError(
@@ -196,7 +199,10 @@ export class Expiry {
     );
   }
 
-  /** A timeline that began after the cutoff depends on old objects only through the state at its start. */
+  /**
+   * Returns the restore points that clusters started after the retention cutoff were restored from, where those lie in
+   * backup histories begun before the cutoff. The newer backups build on these points, so they must stay restorable.
+   */
   #startsOfYoungTimelines(shard: number): RestorePoint[] {
     return this.#timelines
       .filter(({ beganAtMs }) => beganAtMs >= this.#cutoffMs)
@@ -218,7 +224,8 @@ export class Expiry {
         incomplete = [];
         break;
       }
-      // If the walk has reached no complete snapshot, putting a part back may be the only way to restore this state.
+      // No complete snapshot precedes this restore point. Keep the incomplete ones, because an operator can still make
+      // the point restorable by putting a missing part back.
       for (const { name } of incomplete) needed.add(name);
     }
     return needed;
@@ -244,8 +251,8 @@ export class Expiry {
   async #withHighestTerm(timelines: readonly Dated[]): Promise<Dated | undefined> {
     let highest: { readonly timeline: Dated; readonly term: number } | undefined;
     for (const timeline of timelines) {
-      const status = await this.#objects.newestStatus(timeline.number).catch(unlessDamaged);
-      const applied = newestMark(...(status?.shards ?? []).map((marks) => marks.applied));
+      const manifest = await this.#objects.newestManifest(timeline.number).catch(unlessDamaged);
+      const applied = newestEntryId(...(manifest?.shards ?? []).map((progress) => progress.applied));
       const term = Math.max(applied.term, firstTermOf(timeline));
       if (term >= (highest?.term ?? 0)) highest = { timeline, term };
     }

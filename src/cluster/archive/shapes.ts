@@ -19,8 +19,8 @@ import {
 } from '../../base/json-shape.js';
 import { limits } from '../../base/limits.js';
 import { RESTORED_START } from '../../disk/archive-origin.js';
-import { MARK } from '../../disk/mark-shape.js';
-import type { OwnerStatus, ShardMarks, Timeline, Writer } from './layout.js';
+import { ENTRY_ID } from '../../disk/entry-id-shape.js';
+import type { Manifest, ShardProgress, Timeline, Writer } from './layout.js';
 
 /**
  * Nesting limit. Unknown fields from later releases are not validated, and copying a deeply nested value to another
@@ -33,7 +33,7 @@ const between = (min: number, max: number) =>
 
 /** Ids are restricted because they appear in messages, object names, and commands that are pasted into a shell. */
 const ID = shapeOf<string>((value) => typeof value === 'string' && /^[\w-]{1,64}$/.test(value));
-/** Bounded because a successor waits for several of the owner's intervals. */
+/** The upload interval. Bounded because the next cluster waits several intervals for the write lease to expire. */
 const INTERVAL = between(0, limits.backupIntervalMsMax);
 const TIME = between(0, limits.dateMsMax);
 
@@ -44,8 +44,8 @@ const WRITER: Fields<Writer> = {
   directoryId: optional(string),
 };
 
-/** The last committed entry of a shard, as it appears in statuses and reports. */
-export const APPLIED = objectOf<ShardMarks['applied']>({
+/** The last committed entry of a shard, as it appears in manifests and reports. */
+export const APPLIED = objectOf<ShardProgress['applied']>({
   index: count,
   term: count,
   termCrc: optional(count),
@@ -54,15 +54,15 @@ export const APPLIED = objectOf<ShardMarks['applied']>({
 /** The content of `archive-id`. */
 export const ARCHIVE_IDENTITY = objectOf<{ format: number; id: string }>({ format: count, id: ID });
 
-/** The content of a status. */
-export const OWNER_STATUS = objectOf<OwnerStatus>({
+/** The content of a manifest. */
+export const MANIFEST = objectOf<Manifest>({
   ...WRITER,
   atMs: TIME,
   renewedAtMs: optional(TIME),
-  hasLostMarks: optional(boolean),
+  hasLostProgress: optional(boolean),
   leaderlessMs: count,
   isClosed: boolean,
-  shards: listOf(objectOf<ShardMarks>({ applied: APPLIED, archived: MARK, due: MARK })),
+  shards: listOf(objectOf<ShardProgress>({ applied: APPLIED, archived: ENTRY_ID, due: ENTRY_ID })),
 });
 
 const TIMELINE = objectOf<Timeline>({

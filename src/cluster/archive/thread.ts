@@ -28,8 +28,9 @@ export interface ArchiveThread {
 let preloaded: OpenArchive | undefined;
 
 /**
- * W3: starts the thread for the next {@link openArchive} call in advance, because the packages may be missing from disk
- * by the time a standby takes over. Never rejects: after a failure, the first archive call starts a new thread.
+ * W3: starts the thread for the next {@link openArchive} call in advance, because the packages may be missing from
+ * disk by the time this process, which is waiting for a shared data directory's lock, acquires it. Never rejects:
+ * after a failure, the first archive call starts a new thread.
  */
 export async function preloadArchive(options: CheckedBackupOptions): Promise<void> {
   const archive = newArchive(options);
@@ -62,9 +63,7 @@ function newArchive(options: CheckedBackupOptions): OpenArchive & Pick<ArchiveTh
     worker.on('error', (cause: Error) => {
       running = undefined;
       const code = codeOf(cause) === 'ARCHIVE' ? 'ARCHIVE' : 'IO';
-      link.refuse(
-        new HoldfastError(code, `the thread of the archive has failed: ${cause.message}`, { cause }),
-      );
+      link.refuse(new HoldfastError(code, `the archive thread has failed: ${cause.message}`, { cause }));
     });
     return { worker, link };
   };

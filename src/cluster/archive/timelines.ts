@@ -3,17 +3,17 @@ import { messageOf } from '../../base/kinds.js';
 import type { RestorePoint } from '../../disk/archive-origin.js';
 import { nextRollCallTerm } from '../../raft/generation.js';
 import { ShardHistory } from './history.js';
-import { firstTermOf, folders, names, newestMark, numbered, objectsIn, type Timeline } from './layout.js';
-import { archiveError, type Objects, type StoredStatus, timelineError, unlessDamaged } from './objects.js';
+import { firstTermOf, folders, names, newestEntryId, numbered, objectsIn, type Timeline } from './layout.js';
+import { archiveError, type Objects, type StoredManifest, timelineError, unlessDamaged } from './objects.js';
 import { sourceOf, startAt } from './restore-plan.js';
 import { timelineShape } from './shapes.js';
 import type { StoredObject } from './storage/storage.js';
 
-/** A timeline, with its start time by the storage's clock and its owner's last status. */
+/** A timeline, with its start time by the storage's clock and its owner's last manifest. */
 export interface StoredTimeline {
   readonly timeline: Timeline;
   readonly storedAtMs: number;
-  readonly status: StoredStatus | undefined;
+  readonly manifest: StoredManifest | undefined;
 }
 
 /** All timelines of an archive, as they were when it was read. */
@@ -22,9 +22,12 @@ export class Timelines {
   /** The readable timelines, the oldest first. */
   readonly all: readonly StoredTimeline[];
   readonly present: StoredTimeline;
-  /** The timeline that a restore loads. Earlier than `present` while that still awaits first snapshots (rule B6). */
+  /**
+   * The backup history that a restore loads: the newest, or an earlier one if the newest is still missing the initial
+   * snapshot of some shard (rule B6).
+   */
   readonly source: StoredTimeline;
-  /** Set if `present` may not have the newest state: its status is damaged, or a later timeline is damaged or lost. */
+  /** Set if `present` may not have the newest state: its manifest is damaged, or a later timeline is damaged or lost. */
   readonly damage: unknown;
   /** The errors of damaged timelines before `present`, by number. They affect only states that depend on them. */
   readonly damagedEarlier: ReadonlyMap<number, unknown>;
@@ -65,27 +68,28 @@ export class Timelines {
       // The timeline is either damaged, or retention has deleted it since the listing.
       if (timeline === undefined) continue;
       damage = undefined;
-      // Retry once: a running owner can replace its status between listing and download, but not twice in a row.
-      const status = await objects
-        .newestStatus(number)
-        .catch(() => objects.newestStatus(number))
+      // Retry once: a running cluster replaces its manifest (heartbeat object) periodically, which can happen between
+      // our listing and our download, but not twice in a row.
+      const manifest = await objects
+        .newestManifest(number)
+        .catch(() => objects.newestManifest(number))
         .catch((error) => {
           damage = error;
           return unlessDamaged(error);
         });
-      const ofOwner = status && { ...status, storedAtMs: status.renewedAtMs ?? status.storedAtMs };
-      all.push({ timeline, storedAtMs, status: ofOwner });
+      const ofOwner = manifest && { ...manifest, storedAtMs: manifest.renewedAtMs ?? manifest.storedAtMs };
+      all.push({ timeline, storedAtMs, manifest: ofOwner });
     }
     const present = all.at(-1)?.timeline.number ?? 0;
     if (damaged.has(highest)) damage = timelineError(messageOf(damaged.get(highest)), present > 0);
     const lost = await objects.lostTimeline(highest);
     if (lost !== undefined) damage = objects.lostTimelineError(lost, present);
     if (present === 0)
-      throw damage ?? archiveError(`${objects.to} contains no backups yet. Check its spelling`);
+      throw damage ?? archiveError(`${objects.location} contains no backups yet. Check its spelling`);
     const earlier = new Map([...damaged].filter(([number]) => number < present));
-    const { timeline, status } = all.at(-1) as StoredTimeline;
+    const { timeline, manifest } = all.at(-1) as StoredTimeline;
     const source =
-      damage === undefined ? (await sourceOf(objects, timeline, status)).timeline.number : present;
+      damage === undefined ? (await sourceOf(objects, timeline, manifest)).timeline.number : present;
     return new Timelines(objects, all, source, (lost ?? highest) + 1, damage, earlier);
   }
 
@@ -95,7 +99,7 @@ export class Timelines {
     if (found !== undefined) return found;
     throw (
       this.damagedEarlier.get(number) ??
-      archiveError(`${this.objects.to} has no timeline ${number}. See \`holdfast backups list\``)
+      archiveError(`${this.objects.location} has no timeline ${number}. See \`holdfast backups list\``)
     );
   }
 
@@ -111,28 +115,32 @@ export class Timelines {
    * @param points - A restorable state of each shard, all from the history of one timeline.
    */
   async rewind(points: readonly RestorePoint[]): Promise<Timeline> {
-    const { timeline, status } = this.get(Math.max(...points.map((point) => point.timeline)));
+    const { timeline, manifest } = this.get(Math.max(...points.map((point) => point.timeline)));
     const { shards, limits, version, hashSecret, logId } = timeline;
     const number = this.#next;
-    const start = startAt(points, status, await this.#highestTerm());
+    const start = startAt(points, manifest, await this.#highestTerm());
     const next = { number, start, version, shards, limits, hashSecret, logId };
     if (await this.objects.putTimeline(next)) return next;
     throw archiveError(
-      `another process has just created timeline ${number} of ${this.objects.to}, so nothing was changed. See \`holdfast backups list\``,
+      `another process has just created timeline ${number} of ${this.objects.location}, so nothing was changed. See \`holdfast backups list\``,
     );
   }
 
-  /** Returns the highest term in any timeline. Clients may hold feed positions even from abandoned ones (rule P5). */
+  /**
+   * Returns the highest Raft term anywhere in the archive. That includes history undone by a rewind, because clients
+   * may still hold change feed positions from it (rule P5).
+   */
   async #highestTerm(): Promise<number> {
-    let highest = newestMark();
-    for (const { timeline, status } of this.all) {
-      highest = newestMark(highest, { term: firstTermOf(timeline), index: 0 });
+    let highest = newestEntryId();
+    for (const { timeline, manifest } of this.all) {
+      highest = newestEntryId(highest, { term: firstTermOf(timeline), index: 0 });
       for (const history of this.historiesOf(timeline)) {
         const tip = await history.tip(timeline.number);
-        highest = newestMark(highest, tip?.end, status?.shards[history.shard]?.applied);
+        highest = newestEntryId(highest, tip?.end, manifest?.shards[history.shard]?.applied);
       }
     }
-    // An unreadable timeline started in the next generation at most. Any later term shows in its objects' names.
+    // An unreadable timeline started no higher than the next range of terms (`nextRollCallTerm`). Any later term shows
+    // in its objects' names.
     const isAllRead = this.#next === this.present.timeline.number + 1;
     const listings = [await this.laterObjects()];
     for (const number of this.damagedEarlier.keys())
@@ -149,7 +157,10 @@ export class Timelines {
       : this.objects.storage.list(folders.histories, names.afterHistory(number));
   }
 
-  /** Allows a cluster to begin the next timeline with snapshots of its own data. Returns the number of that timeline. */
+  /**
+   * Permits a cluster to take over the archive and upload its own data as a new timeline (backup history). Returns the
+   * number of that timeline.
+   */
   async grant(clusterId: string): Promise<number> {
     // Rejects if the newest timeline is damaged, because no cluster could use the grant then.
     await this.objects.newestTimeline();

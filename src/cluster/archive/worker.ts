@@ -7,7 +7,7 @@ import { Archive } from './archive.js';
 import { openStorage } from './storage/index.js';
 import type { ArchiveThread } from './thread.js';
 
-if (parentPort === null) throw new Error('this file is the entry of a worker thread');
+if (parentPort === null) throw new Error('this file is the entry point of a worker thread');
 const options: CheckedBackupOptions = workerData;
 let opening: Promise<Archive> | undefined;
 

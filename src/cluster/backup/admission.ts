@@ -4,17 +4,17 @@
  * restarted store serves anyway, unless its newly bootstrapped cluster still has to claim the archive.
  */
 
-import { restoredMark } from '../../disk/archive-origin.js';
-import type { FoundingRecord } from '../../disk/identity.js';
+import { restoredEntryId } from '../../disk/archive-origin.js';
+import type { BootstrapRecord } from '../../disk/identity.js';
 import type { CheckedBackupOptions } from '../../options/backup.js';
 import { electorateOf } from '../../raft/configuration.js';
 import type { Milliseconds } from '../../raft/types.js';
 import type { ArchiveCalls } from '../archive/archive.js';
-import { compareMarks } from '../archive/layout.js';
-import { type Look, requiredMark } from '../archive/one-writer.js';
+import { compareEntryIds } from '../archive/layout.js';
+import { type Look, requiredEntryId } from '../archive/one-writer.js';
 import type { Clock } from '../clock.js';
 import { timeOf } from '../entry-payload.js';
-import type { ArchiveWait, Founded } from '../protocol.js';
+import type { ArchiveWait, Bootstrapped } from '../protocol.js';
 import type { Ownership } from './ownership.js';
 import { whyNotStarted } from './ownership-messages.js';
 import { LISTEN_MS } from './restore.js';
@@ -32,7 +32,7 @@ export interface AdmissionDeps {
   readonly options: CheckedBackupOptions;
   readonly clock: Pick<Clock, 'now'>;
   readonly ownership: Ownership;
-  readonly founded: Founded;
+  readonly bootstrapped: Bootstrapped;
   readonly shards: readonly UploadedShard[];
 }
 
@@ -43,7 +43,7 @@ export interface AdmissionDeps {
  */
 export type Decision = 'serve' | 'lost' | 'successor' | 'copy';
 
-/** Decides, once per start, whether the process may serve. */
+/** Decides at startup whether the shards may run, or another store has superseded their data in the archive. */
 export class Admission {
   readonly #deps: AdmissionDeps;
   readonly #loadedAtMs: Milliseconds;
@@ -53,11 +53,12 @@ export class Admission {
   constructor(deps: AdmissionDeps) {
     this.#deps = deps;
     this.#loadedAtMs = deps.clock.now();
-    const { founding, self } = deps.founded;
-    const isUntouched = ({ shard, host }: UploadedShard) =>
-      host.raft.status().lastIndex <= firstIndexOf(founding, shard);
-    const isFounder = founding.members.some(({ id }) => id === self);
-    this.#isUnclaimed = isFounder && founding.origin?.claim !== undefined && deps.shards.every(isUntouched);
+    const { bootstrap, self } = deps.bootstrapped;
+    const isUntouched = ({ shard, driver }: UploadedShard) =>
+      driver.raft.status().lastIndex <= firstIndexOf(bootstrap, shard);
+    const isInitialMember = bootstrap.members.some(({ id }) => id === self);
+    this.#isUnclaimed =
+      isInitialMember && bootstrap.origin?.claim !== undefined && deps.shards.every(isUntouched);
   }
 
   /** The reason that `open()` reports while it waits for the decision. */
@@ -65,17 +66,19 @@ export class Admission {
     const { options, ownership } = this.#deps;
     const action = this.#isUnclaimed ? 'become the owner of' : 'check who owns';
     const failure = ownership.failure && `, but ${ownership.failure.message}`;
-    return { reason: `this store has to ${action} ${options.to}${failure ?? ''}`, endsByItself: false };
+    return { reason: `this store has to ${action} ${options.archive}${failure ?? ''}`, endsByItself: false };
   }
 
-  /** Returns undefined while the shards have to wait. */
+  /**
+   * Decides whether the loaded shards may start. Returns undefined while waiting to hear from the archive or a leader.
+   */
   decide(): Decision | undefined {
-    const { shards, founded, clock } = this.#deps;
-    // A leader has already been admitted itself, and a member that hears one is part of a working cluster.
+    const { shards, bootstrapped, clock } = this.#deps;
+    // A leader has already passed this check, and a member that hears one is part of a working cluster.
     if (shards.some(({ shard, reports }) => reports.get(shard) !== undefined)) return 'serve';
     const decision = this.#isUnclaimed
       ? this.#decideClaim()
-      : founded.restarted
+      : bootstrapped.restarted
         ? this.#decideRestart()
         : 'serve';
     const hasListened = this.#isAlone || clock.now() - this.#loadedAtMs >= LISTEN_MS;
@@ -83,11 +86,12 @@ export class Admission {
   }
 
   #decideClaim(): Decision | undefined {
-    const { ownership, founded } = this.#deps;
+    const { ownership, bootstrapped } = this.#deps;
     const { look, verdict } = ownership;
-    if (look?.newest?.owner?.clusterId === founded.founding.clusterId) return 'serve';
-    // If the archive was emptied meanwhile, or an operator granted a take-over, the new timeline starts with snapshots.
-    // Only a serving store can take those, so waiting for the timeline would deadlock.
+    if (look?.newest?.owner?.clusterId === bootstrapped.bootstrap.clusterId) return 'serve';
+    // If the archive was emptied meanwhile, or an operator allowed this cluster to take it over, the backup must start
+    // with a snapshot of every shard. Only running shards can take those, so let them start now: waiting would
+    // deadlock.
     if (verdict?.kind === 'begin') return verdict.start === 'snapshots' ? 'serve' : undefined;
     return verdict && 'lost';
   }
@@ -102,56 +106,63 @@ export class Admission {
   }
 
   /**
-   * Whether this directory is missing writes that the archive's status requires. Only a single-voter store can tell
+   * Whether this directory is missing writes that the archive's manifest requires. Only a single-voter store can tell
    * before its election, because a member of a larger cluster may simply be lagging.
    */
-  #isOldCopy({ newest, status }: Look): boolean {
-    const { founded, shards } = this.#deps;
-    if (!this.#isAlone || status === undefined || newest?.owner?.clusterId !== founded.founding.clusterId)
+  #isOldCopy({ newest, manifest }: Look): boolean {
+    const { bootstrapped, shards } = this.#deps;
+    if (
+      !this.#isAlone ||
+      manifest === undefined ||
+      newest?.owner?.clusterId !== bootstrapped.bootstrap.clusterId
+    )
       return false;
-    return shards.some(({ shard, host: { raft } }) => {
-      const marks = status.shards[shard];
-      if (marks === undefined) return false;
+    return shards.some(({ shard, driver: { raft } }) => {
+      const progress = manifest.shards[shard];
+      if (progress === undefined) return false;
       const { lastIndex: index } = raft.status();
       const isShort =
-        compareMarks({ index, term: raft.termAt(index) ?? 0 }, requiredMark(marks, status.isClosed)) < 0;
+        compareEntryIds(
+          { index, term: raft.termAt(index) ?? 0 },
+          requiredEntryId(progress, manifest.isClosed),
+        ) < 0;
       // A power failure can lose all entries of the newest term, but not the persisted term. So a higher term in the
-      // status must come from another copy.
-      return isShort || marks.applied.term > raft.term;
+      // manifest must come from another copy.
+      return isShort || progress.applied.term > raft.term;
     });
   }
 
-  /** Whether this process is the only voter of every shard. False on a spare next to a single voter. */
+  /** Whether this process is the only voter of every shard. False on a non-voter next to a single voter. */
   get #isAlone(): boolean {
-    const { shards, founded } = this.#deps;
-    return shards.every(({ host }) =>
-      electorateOf(host.raft.members.configuration).every((id) => id === founded.self),
+    const { shards, bootstrapped } = this.#deps;
+    return shards.every(({ driver }) =>
+      electorateOf(driver.raft.members.configuration).every((id) => id === bootstrapped.self),
     );
   }
 
   /** Returns the error message for a decision other than `serve`. Never rejects. */
   async explain(decision: Exclude<Decision, 'serve'>): Promise<string> {
-    const { archive, options, ownership, founded, shards } = this.#deps;
+    const { archive, options, ownership, bootstrapped, shards } = this.#deps;
     const { look } = ownership;
     if (decision === 'lost' || look?.newest === undefined)
-      return `another cluster has just begun to use ${options.to}, so this one has accepted no write. Start it again with an empty directory, and it will wait for that cluster`;
+      return `another cluster has just started using ${options.archive}, so this one has accepted no write. Start it again with an empty directory, and it will wait for that cluster`;
     const { archiveId, newest } = look;
     const ownMs = Math.max(...shards.map(lastWriteOf));
     const chains = Array.from({ length: newest.shards }, (_, shard) =>
       archive.chain(archiveId, { timeline: newest.number, shard }).catch(() => undefined),
     );
     const archivedMs = Math.max(...(await Promise.all(chains)).map((chain) => chain?.untilMs ?? 0));
-    return whyNotStarted(options, look, founded.founding.clusterId, decision, { ownMs, archivedMs });
+    return whyNotStarted(options, look, bootstrapped.bootstrap.clusterId, decision, { ownMs, archivedMs });
   }
 }
 
-function firstIndexOf({ origin }: FoundingRecord, shard: number): number {
-  return origin?.restored === undefined ? 0 : restoredMark(origin.restored, shard).index;
+function firstIndexOf({ origin }: BootstrapRecord, shard: number): number {
+  return origin?.restored === undefined ? 0 : restoredEntryId(origin.restored, shard).index;
 }
 
 /** Returns the wall-clock time of a shard's last write. The shard must not have applied entries since loading. */
-function lastWriteOf({ host, replicated, machine }: UploadedShard): number {
-  for (let index = host.raft.status().lastIndex; index > host.raft.base.index; index--) {
+function lastWriteOf({ driver, replicated, machine }: UploadedShard): number {
+  for (let index = driver.raft.status().lastIndex; index > driver.raft.base.index; index--) {
     const { kind, data } = replicated.entry(index);
     const time = kind === 'configuration' ? undefined : timeOf(data);
     if (time !== undefined) return time.wallMs;

@@ -1,11 +1,11 @@
 /**
  * Implements the `backup` option on the shard worker (rules B1 to B9). {@link Backups} wires up these components:
  *
- *     before bootstrap       FoundingCheck    reads the archive, and waits for its previous owner to stop
- *     before a shard opens   Restore          loads the restore point named in the `FoundingRecord`
+ *     before bootstrap       BootstrapCheck    reads the archive, and waits for its previous owner to stop
+ *     before a shard opens   Restore          loads the restore point named in the `BootstrapRecord`
  *     before serving         Admission        waits until the cluster owns its timeline; refuses a stale directory
  *     while running          Ownership        becomes the writer, and detects when another store has taken over
- *                            Uploads          uploads entries, snapshots and statuses
+ *                            Uploads          uploads entries, snapshots and manifests
  */
 
 import { setMaxListeners } from 'node:events';
@@ -13,19 +13,19 @@ import { isDeepStrictEqual } from 'node:util';
 import { storeClosed } from '../../base/errors.js';
 import { delay } from '../../base/wait.js';
 import type { VersionRange } from '../../disk/entry-version.js';
-import type { FoundingRecord } from '../../disk/identity.js';
+import type { BootstrapRecord } from '../../disk/identity.js';
 import type { ShardId } from '../../engine/router.js';
 import type { CheckedBackupOptions } from '../../options/backup.js';
 import type { WorkerSettings } from '../../options/open.js';
-import type { MemberId, Milliseconds, SnapshotMark } from '../../raft/types.js';
+import type { EntryId, MemberId, Milliseconds } from '../../raft/types.js';
 import { archiveError } from '../archive/objects.js';
 import type { OpenArchive } from '../archive/thread.js';
 import { type Clock, repeat } from '../clock.js';
-import type { ArchiveWait, BackupReport, Failure, Founded, HostEvent } from '../protocol.js';
+import type { ArchiveWait, BackupReport, Bootstrapped, Failure, WorkerEvent } from '../protocol.js';
 import type { RollCallArchive } from '../roll-call/roll-call.js';
 import type { Network } from '../transport.js';
 import { Admission, type Decision } from './admission.js';
-import { FoundingCheck } from './founding-check.js';
+import { BootstrapCheck } from './bootstrap-check.js';
 import { Ownership } from './ownership.js';
 import { BackupPeers, type KnownRuns } from './peers.js';
 import { Restore } from './restore.js';
@@ -47,7 +47,7 @@ const DISCARD_MS_MAX = 2_000;
 const GIVE_UP_MS = { min: 200, max: 10_000 } as const;
 
 const PREVIOUS_WRITER =
-  'the previous writer of the archive did not close, and it was too early to rule out that it still runs';
+  "the archive's previous writer did not close, and it was too early to rule out that it is still running";
 
 /** Dependencies of {@link Backups}. */
 export interface BackupsDeps {
@@ -60,7 +60,7 @@ export interface BackupsDeps {
   readonly network: Network;
   readonly openArchive: (options: CheckedBackupOptions) => OpenArchive;
   readonly archiveKeptBytesMax?: number | undefined;
-  readonly emit: (event: HostEvent) => void;
+  readonly emit: (event: WorkerEvent) => void;
   readonly fault: (failure: Failure) => void;
   /** Runs a callback. An exception faults the store. */
   readonly guard: (work: () => void) => void;
@@ -72,17 +72,19 @@ export interface BackupsDeps {
  */
 export class Backups {
   readonly restore: Restore;
-  /** Undefined without the `backup` option, or with `backup.readOnly`. */
+  /** Uploads this process's shards. Undefined without the `backup` option, or with `backup.readOnly`. */
   readonly uploads: Uploads | undefined;
   readonly #deps: BackupsDeps;
   readonly #peers: BackupPeers;
   readonly #ending = new AbortController();
   readonly #archive: OpenArchive | undefined;
-  /** Undefined on a replica, which neither takes part in a bootstrap nor uploads. */
+  /** Tracks which cluster may write to the archive. Undefined on a replica, which neither bootstraps nor uploads. */
   readonly #ownership: Ownership | undefined;
-  /** On a replica, used only for recoveries. */
-  readonly #check: FoundingCheck | undefined;
-  /** Set while the loaded shards are waiting for permission to serve. */
+  /**
+   * Checks the archive before a bootstrap, or a restart after quorum loss. A replica only uses it for manual recovery.
+   */
+  readonly #check: BootstrapCheck | undefined;
+  /** Set while the loaded shards wait for the startup check that the archive has not superseded their data. */
   #admission: Admission | undefined;
   #cancelTimer: (() => void) | undefined;
   #closing: BackupReport['closing'];
@@ -92,7 +94,7 @@ export class Backups {
 
   constructor(deps: BackupsDeps) {
     const { settings, clock, network, emit } = deps;
-    const { backup: options, self, role, shards: shardCount } = settings;
+    const { backup: options, self, peerKind, shards: shardCount } = settings;
     const onChange = () => this.#tick();
     this.#deps = deps;
     // During an archive outage, every download of a restore listens on this signal. Node.js would warn of a leak above
@@ -100,7 +102,7 @@ export class Backups {
     setMaxListeners(0, this.#ending.signal);
     this.#peers = new BackupPeers(network, deps.knownRuns);
     this.#archive = options && deps.openArchive(options);
-    const archive = options && this.#archive && { calls: this.#archive.calls, to: options.to };
+    const archive = options && this.#archive && { calls: this.#archive.calls, location: options.archive };
     this.restore = new Restore({ archive, clock, emit, onChange, signal: this.#ending.signal });
     if (options === undefined || archive === undefined) return;
     const directoryId = settings.dir === undefined ? undefined : deps.directoryIdOf(settings.dir);
@@ -117,8 +119,8 @@ export class Backups {
       shards: () => this.uploads,
       onEmpty: () => this.#warnOfEmpty('the cluster begins a new archive there. If you expected backups'),
     });
-    if (role === 'member') this.#ownership = ownership;
-    this.#check = new FoundingCheck({ ...shared, ownership, fail: (...args) => this.#fail(...args) });
+    if (peerKind === 'member') this.#ownership = ownership;
+    this.#check = new BootstrapCheck({ ...shared, ownership, fail: (...args) => this.#fail(...args) });
     const onFork = (message: string) => emit({ event: 'backupFailed', code: 'ARCHIVE', message });
     if (!options.readOnly)
       this.uploads = new Uploads({ ...shared, shardCount, ownership: this.#ownership, onFork });
@@ -134,15 +136,21 @@ export class Backups {
     this.#tick();
   }
 
-  /** The runs known so far, including this one. Passed as {@link BackupsDeps.knownRuns} to this process's next run. */
+  /**
+   * The processes known so far, including this one. Passed as {@link BackupsDeps.knownRuns} when this process reopens
+   * its shards, so that it still recognizes their manifests as its own cluster's.
+   */
   get knownRuns(): KnownRuns {
     const { runId, network } = this.#deps;
-    return new Map([...this.#peers.known, [runId, network.founding?.clusterId ?? '']]);
+    return new Map([...this.#peers.known, [runId, network.bootstrap?.clusterId ?? '']]);
   }
 
-  /** The archive checks that a roll call must pass. Undefined on a replica, or without the `backup` option. */
+  /**
+   * The archive checks to pass before bootstrapping, or resuming after a lost majority. Undefined on a replica, or
+   * without the `backup` option.
+   */
   get rollCall(): RollCallArchive | undefined {
-    return this.#deps.settings.role === 'member' ? this.#check : undefined;
+    return this.#deps.settings.peerKind === 'member' ? this.#check : undefined;
   }
 
   /**
@@ -151,45 +159,46 @@ export class Backups {
    *
    * @throws HoldfastError `ARCHIVE` if the archive has writes that the logs are missing, or this process cannot check.
    */
-  allowsRecovery(ends: readonly { readonly shard: ShardId; readonly last: SnapshotMark }[]): boolean {
+  allowsRecovery(ends: readonly { readonly shard: ShardId; readonly last: EntryId }[]): boolean {
     const results = ends.map(({ shard, last }) => (this.#check ? this.#check.isBehind(shard, last) : false));
     const [unchecked] = ends.flatMap(({ shard, last }) => this.#whyUnchecked(shard, last) ?? []);
     if (unchecked !== undefined)
       throw archiveError(
-        `cannot check whether the archive has newer writes than the surviving copy: ${unchecked}. To recover regardless of the archive, repeat with ignoreArchive (--ignore-archive)`,
+        `cannot check whether the archive has newer writes than the surviving copy: ${unchecked}. To recover regardless of the archive, retry with ignoreArchive (--ignore-archive)`,
       );
     const behind = ends[results.indexOf(true)];
     if (behind === undefined) return !results.includes(undefined);
-    const text = `${this.#deps.settings.backup?.to} has newer writes in shard ${behind.shard} than the surviving copy; \`holdfast backups list\` shows until when`;
+    const text = `${this.#deps.settings.backup?.archive} has newer writes in shard ${behind.shard} than the surviving copy; \`holdfast backups list\` shows until when`;
     const remedy =
-      'To restore them, start all peers with empty directories. To discard them, repeat with ignoreArchive (--ignore-archive)';
+      'To restore them, start all peers with empty directories. To discard them, retry with ignoreArchive (--ignore-archive)';
     throw archiveError(`${text}. ${remedy}`);
   }
 
   /**
-   * Returns why the log cannot be compared with the archive, if it cannot. A roll call continues in that case, because
-   * it runs unattended. A recovery is refused, because an operator is there to decide.
+   * Returns why the shard's log cannot be compared with the archive, if it cannot. A shard's automatic restart after
+   * quorum loss goes ahead in that case, because it runs unattended. A manual recovery is refused, because an operator
+   * is there to decide.
    */
-  #whyUnchecked(shard: ShardId, last: SnapshotMark): string | undefined {
+  #whyUnchecked(shard: ShardId, last: EntryId): string | undefined {
     const { backup, self } = this.#deps.settings;
     if (backup !== undefined) return backup.readOnly ? undefined : this.#check?.whyUnread(shard, last);
     const other = this.#peers.find(() => true);
     return other && `${self.name} has no backup option. Run the recovery on ${other.name}, which has it`;
   }
 
-  /** Adds the archive's restore plan to the `FoundingRecord` of a cluster that this process is bootstrapping. */
-  completeFounding(founding: FoundingRecord): FoundingRecord {
-    return this.#check?.complete(founding) ?? founding;
+  /** Adds the archive's restore plan to the `BootstrapRecord` of a cluster that this process is bootstrapping. */
+  completeBootstrap(bootstrap: BootstrapRecord): BootstrapRecord {
+    return this.#check?.complete(bootstrap) ?? bootstrap;
   }
 
   /**
    * Called once this process belongs to a cluster. Warns if it bootstrapped the cluster from an empty archive, because
    * a mistyped location looks exactly like a first start.
    */
-  founded({ founding: { origin, members }, restarted, self }: Founded): void {
+  bootstrapped({ bootstrap: { origin, members }, restarted, self }: Bootstrapped): void {
     this.#peers.self = self;
-    const isFounder = !restarted && members.some(({ id }) => id === self);
-    if (isFounder && origin !== undefined && origin.restored === undefined)
+    const isInitialMember = !restarted && members.some(({ id }) => id === self);
+    if (isInitialMember && origin !== undefined && origin.restored === undefined)
       this.#warnOfEmpty('the cluster starts without data. If this is not its first start');
   }
 
@@ -197,9 +206,10 @@ export class Backups {
    * B5: called when all shards are loaded. Resolves to whether they may start serving; if not, the store has faulted or
    * closed. Returns undefined if there is nothing to wait for.
    *
-   * @param hasServed - Whether this process has already served the data as a standby.
+   * @param hasServed - Whether this process has already served the data as a replica, while it waited for the
+   *   directory lock.
    */
-  loaded(founded: Founded, hasServed: boolean): Promise<boolean> | undefined {
+  loaded(bootstrapped: Bootstrapped, hasServed: boolean): Promise<boolean> | undefined {
     const { clock, settings } = this.#deps;
     const [uploads, ownership, archive, options] = [
       this.uploads,
@@ -211,7 +221,7 @@ export class Backups {
     uploads.areLoaded = true;
     if (ownership === undefined || archive === undefined || options === undefined || hasServed)
       return undefined;
-    const deps = { archive: archive.calls, options, clock, ownership, founded, shards: uploads.shards };
+    const deps = { archive: archive.calls, options, clock, ownership, bootstrapped, shards: uploads.shards };
     return this.#admit(new Admission(deps));
   }
 
@@ -233,26 +243,26 @@ export class Backups {
   }
 
   #warnOfEmpty(effect: string): void {
-    const text = `${this.#deps.settings.backup?.to} contains no backups, so ${effect}`;
+    const text = `${this.#deps.settings.backup?.archive} contains no backups, so ${effect}`;
     this.#deps.emit({
       event: 'emptyArchive',
-      message: `${text}, check backup.to. Set backup.mustExist to make this an error`,
+      message: `${text}, check backup.archive. Set backup.mustExist to make this an error`,
     });
   }
 
   /** The backup state that this process reports to its peers. Undefined without the `backup` option. */
   get report(): BackupReport | undefined {
     if (this.#archive === undefined) return undefined;
-    const { archiveId, target, statusNumber } = this.#ownership ?? {};
+    const { archiveId, target, manifestNumber } = this.#ownership ?? {};
     const wait = this.#ownWait;
     const progress = wait?.endsByItself ? wait.reason : undefined;
     return {
       archiveId,
-      clusterId: this.#deps.network.founding?.clusterId,
+      clusterId: this.#deps.network.bootstrap?.clusterId,
       runId: this.#ownership && this.#deps.runId,
       writer: this.#peers.writer,
       timeline: target?.timeline,
-      statusNumber,
+      manifestNumber,
       progress,
       closing: this.#closing,
       outdated: this.#outdated,
@@ -265,17 +275,18 @@ export class Backups {
     this.#peers.heard(from, report);
     this.#tellWait();
     // If a peer has abandoned this cluster, abandon it too. A process that does not check the archive itself would
-    // otherwise hand the abandoned cluster's `FoundingRecord` to every newly started process.
+    // otherwise hand the abandoned cluster's `BootstrapRecord` to every newly started process.
     const { outdated } = report ?? {};
-    if (outdated !== undefined && outdated.clusterId === network.founding?.clusterId)
+    if (outdated !== undefined && outdated.clusterId === network.bootstrap?.clusterId)
       void this.#giveUp(outdated);
-    if (this.uploads !== undefined || settings.role !== 'member' || this.#told.state !== undefined) return;
+    if (this.uploads !== undefined || settings.peerKind !== 'member' || this.#told.state !== undefined)
+      return;
     const other = this.#peers.find(({ timeline }) => timeline !== undefined);
     if (other === undefined) return;
     this.#told.state = 'lacking';
     const text = settings.backup?.readOnly
       ? `peer ${other.name} uploads to the archive, but this process has backup.readOnly. While it leads, nobody checks the backups or deletes the expired ones`
-      : `peer ${other.name} has the option backup, but this process does not, so it could not restore the data`;
+      : `peer ${other.name} has the backup option, but this process does not, so it could not restore the data`;
     emit({ event: 'backupFailed', code: 'ARCHIVE', message: `${text}. Give all peers the same option` });
   }
 
@@ -309,26 +320,27 @@ export class Backups {
     this.#tick();
     if (!(await this.#uploadAll(deadlineMs, (id) => !peers.isClosing(id)))) {
       const failure = this.uploads?.status().error ?? this.#ownership.failure;
-      return failure?.message ?? `the upload has not ended within ${timeoutMs} ms`;
+      return failure?.message ?? `the upload did not finish within ${timeoutMs} ms`;
     }
     this.#closing = 'uploaded';
     this.#tick();
     const { target, problem, verdict } = this.#ownership;
     if (target === undefined && this.uploads?.haveBeenLed && (isLastCopy || peers.areAllClosing)) {
-      // A store with a directory loses no data, and has already been reporting this problem while it ran.
+      // The last writes may not be archived. Report that only for an in-memory store: one with a data directory still
+      // has them on disk, and has already reported the backup problem while it ran.
       if (problem !== undefined) return this.#deps.settings.dir === undefined ? problem.message : undefined;
       if (verdict?.kind === 'wait') return PREVIOUS_WRITER;
     }
-    // A successor starts restoring as soon as it reads the final status, so wait until every peer has finished
-    // uploading before storing that status.
+    // The next cluster starts restoring as soon as it reads the final manifest, so wait until every peer has finished
+    // uploading before storing that manifest.
     const isAnyUploading = () => peers.isAnyAt('begun', 'uploading');
     await this.#until(deadlineMs, () => !peers.areAllClosing || !isAnyUploading());
     if (!peers.areAllClosing || isAnyUploading()) return undefined;
-    // B4: the store keeps running while a standby takes over. A final status would let an empty process claim the
-    // archive in the meantime.
+    // B4: the store keeps running if another process is waiting for the directory lock. A manifest that says "closed"
+    // would let an empty process claim the archive in the meantime.
     if (peers.hasStandby) return undefined;
     let isStored = this.uploads === undefined;
-    void this.uploads?.putLastStatus().then(() => {
+    void this.uploads?.putLastManifest().then(() => {
       isStored = true;
     });
     await this.#until(deadlineMs, () => isStored);
@@ -402,7 +414,7 @@ export class Backups {
   async #giveUp({ code, message }: Failure): Promise<void> {
     const { clock, network, emit, fault } = this.#deps;
     if (this.#outdated !== undefined) return;
-    this.#outdated = { code, message, clusterId: network.founding?.clusterId ?? '' };
+    this.#outdated = { code, message, clusterId: network.bootstrap?.clusterId ?? '' };
     this.#tick();
     await this.#until(clock.now() + GIVE_UP_MS.min, () => false);
     await this.#uploadAll(clock.now() + GIVE_UP_MS.max, () => false);
@@ -416,12 +428,12 @@ export class Backups {
     this.#deps.guard(() => {
       const { network, settings } = this.#deps;
       // With `backup.readOnly`, the archive's id is needed only for the bootstrap, so stop polling after that.
-      if (!settings.backup?.readOnly || network.founding === undefined) this.#ownership?.tick();
+      if (!settings.backup?.readOnly || network.bootstrap === undefined) this.#ownership?.tick();
       this.uploads?.tick();
       this.#tellWait();
       this.#tellState();
-      // A change of `statusNumber` alone is not urgent, and goes out with the next periodic report.
-      const report = this.#archive && { ...this.report, statusNumber: undefined };
+      // A change of `manifestNumber` alone is not urgent, and goes out with the next periodic report.
+      const report = this.#archive && { ...this.report, manifestNumber: undefined };
       if (isDeepStrictEqual(report, this.#told.report)) return;
       this.#told.report = report;
       network.reportVoters?.();
@@ -452,13 +464,13 @@ export class Backups {
    * they differ only in words with digits (object names), and all `IO` errors count as equal.
    */
   #tellState(): void {
-    const { to, timeline, error, ageMs } = this.uploads?.status() ?? {};
-    const isWorking = to !== undefined && timeline !== undefined && ageMs !== undefined;
+    const { archive, timeline, error, lagMs } = this.uploads?.status() ?? {};
+    const isWorking = archive !== undefined && timeline !== undefined && lagMs !== undefined;
     const failure = error?.code === 'ARCHIVE' ? error.message.replace(/\S*\d\S*/g, '') : error?.code;
     const state = failure ?? (isWorking && `timeline ${timeline}`);
     if (state === false || state === this.#told.state) return;
     this.#told.state = state;
     if (error !== undefined) this.#deps.emit({ event: 'backupFailed', ...error });
-    else if (isWorking) this.#deps.emit({ event: 'backup', to, timeline });
+    else if (isWorking) this.#deps.emit({ event: 'backup', archive, timeline });
   }
 }

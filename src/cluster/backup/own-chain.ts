@@ -7,26 +7,28 @@ import type { SnapshotUpload } from './snapshot-upload.js';
 import type { Task } from './task.js';
 
 /**
- * The state of the chain of objects that this process appends to. It is re-read in every term, because other processes
- * may have uploaded meanwhile.
+ * This process's state for uploading one shard's snapshots and log. The shard's archived objects are listed again in
+ * every term, because other processes may have uploaded meanwhile.
  */
 export interface OwnChain {
   readonly target: Target;
   readonly term: Term;
   /**
-   * Serializes reading the chain, storing log objects and publishing snapshots, so that no object is stored before its
-   * predecessor.
+   * Serializes listing the shard's backups, storing log objects and publishing snapshots, so that no object is stored
+   * before its predecessor.
    */
   readonly links: Task;
-  /** Uploads the parts of a snapshot, concurrently with `links`. */
+  /** Uploads the parts of a snapshot, concurrently with log uploads. */
   readonly parts: Task;
-  /** Checks that the chain can be restored. */
+  /** Periodically checks that the shard can be restored from the archive. */
   readonly audits: Task;
   state?: Chain;
   lateObjects?: LateObjects;
   /** The number of snapshots that were published. */
   snapshots: number;
-  /** Set from when an object is found missing, damaged or foreign, until a snapshot repairs the chain. */
+  /**
+   * Set when an archived object is missing, damaged or from another store. Cleared once a new snapshot supersedes it.
+   */
   damage?: Failure | undefined;
   /** Whether the upload of a large log object is in flight. */
   isLarge?: boolean;

@@ -6,10 +6,10 @@ import { type BackupPeers, SAME_ARCHIVE } from './peers.js';
 
 /**
  * Returns why uploads to an empty archive have not started, if a voter uses a different archive or none. A process
- * cannot tell a rollout of a new `backup.to` from a permanent mismatch, so the message covers both.
+ * cannot tell a rollout of a new `backup.archive` from a permanent mismatch, so the message covers both.
  */
 export function whyNotBegun(
-  { to }: CheckedBackupOptions,
+  { archive }: CheckedBackupOptions,
   peers: BackupPeers,
   archiveId: string,
 ): string | undefined {
@@ -18,14 +18,14 @@ export function whyNotBegun(
   const owner = peers.find(({ timeline }) => timeline !== undefined);
   const meanwhile =
     owner === undefined ? '' : ` Until then, peer ${owner.name} keeps uploading to its archive.`;
-  const text = `the uploads to ${to} begin when all members use that archive, but ${agreement}.${meanwhile}`;
-  return `${text} This is expected during a rollout that changes backup.to, and ends with it. If none is in progress: ${SAME_ARCHIVE}`;
+  const text = `the uploads to ${archive} begin when all members use that archive, but ${agreement}.${meanwhile}`;
+  return `${text} This is expected during a rollout that changes backup.archive, and ends with it. If none is in progress: ${SAME_ARCHIVE}`;
 }
 
-/** Returns the message for a process whose archive has the same id as `peer`'s, but is missing its newest status. */
-export function whyNotShared({ to }: CheckedBackupOptions, peer: string): string {
-  const text = `${to} is missing uploads that peer ${peer} finds at its backup.to, so the two use different copies of one archive`;
-  return `${text}. This is expected during a rollout that changes backup.to, and ends with it. If none is in progress: ${SAME_ARCHIVE}`;
+/** Returns the message for a process whose archive has the same id as `peer`'s, but is missing its newest manifest. */
+export function whyNotShared({ archive }: CheckedBackupOptions, peer: string): string {
+  const text = `${archive} is missing uploads that peer ${peer} finds at its backup.archive, so the two use different copies of one archive`;
+  return `${text}. This is expected during a rollout that changes backup.archive, and ends with it. If none is in progress: ${SAME_ARCHIVE}`;
 }
 
 /** Returns the message that explains why a running store may not write to its archive. */
@@ -35,7 +35,7 @@ export function whyNotWriter(
   clusterId: string,
   why: Foreign,
 ): string {
-  const text = `nothing is uploaded to ${options.to}, because`;
+  const text = `nothing is uploaded to ${options.archive}, because`;
   const takeOver = takeOverCommand(options, look, clusterId);
   const { name } = writerOf(look) ?? {};
   if (why === 'successor' || why === 'copy')
@@ -66,7 +66,7 @@ export function whyNotStarted(
   );
   const times = `The last write in this directory is from ${own}, and the last one in the archive from ${archived}`;
   const advice = choice(takeOverCommand(options, look, clusterId));
-  return `this store does not start with ${options.to}, because ${whoHasContinued(look, why)}. ${times}. ${advice}. If this is a copy for a test, give it another archive, or backup.readOnly`;
+  return `this store does not start with ${options.archive}, because ${whoHasContinued(look, why)}. ${times}. ${advice}. If this is a copy for a test, give it another archive, or backup.readOnly`;
 }
 
 /** Returns the clause of a message that says what has superseded this store's data in the archive. */

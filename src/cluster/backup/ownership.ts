@@ -1,12 +1,12 @@
 /** Polls who owns the archive, and claims it when `judge` allows that (rule B4: one writer per archive). */
 
 import { codeOf } from '../../base/kinds.js';
-import type { FoundingRecord } from '../../disk/identity.js';
+import type { BootstrapRecord } from '../../disk/identity.js';
 import type { CheckedBackupOptions } from '../../options/backup.js';
 import { versionOf } from '../../raft/configuration.js';
 import type { Milliseconds, Term } from '../../raft/types.js';
 import type { ArchiveCalls, Target } from '../archive/archive.js';
-import { names, STATUS_INTERVALS, type Timeline, type Writer } from '../archive/layout.js';
+import { MANIFEST_INTERVALS, names, type Timeline, type Writer } from '../archive/layout.js';
 import { unlessDamaged } from '../archive/objects.js';
 import {
   type Claimant,
@@ -28,8 +28,8 @@ import { WriterWatch } from './writer-watch.js';
 /** Initial polling interval of a process that is not the writer. It doubles up to `backup.intervalMs`. */
 const FIRST_PAUSE_MS = 500;
 /**
- * Minimum time for which a read stays valid. With a short interval and a slow archive, every read would otherwise be
- * stale by the time it completes.
+ * Minimum time for which a read of the archive's owner stays valid. With a short interval and a slow archive, every
+ * read would otherwise be stale by the time it completes.
  */
 const DOUBT_MS_MIN = 30_000;
 
@@ -42,7 +42,9 @@ export interface OwnShards {
   /** The highest term of any shard. */
   readonly term: Term;
   descendsFrom: Claimant['descendsFrom'];
-  /** Takes over the lease by storing the status after number `after`, whichever run wrote that status. */
+  /**
+   * Becomes the archive's writer by storing the manifest after number `after`, whichever process wrote that manifest.
+   */
   resume(target: Target, after: number): Promise<unknown>;
 }
 
@@ -50,12 +52,12 @@ export interface OwnShards {
 export interface OwnershipDeps {
   readonly archive: ArchiveCalls;
   readonly options: CheckedBackupOptions;
-  /** This process. */
+  /** How this process identifies itself in the archive. */
   readonly writer: Writer;
   readonly clock: Pick<Clock, 'now'>;
-  readonly network: Pick<Network, 'founding' | 'members'>;
+  readonly network: Pick<Network, 'bootstrap' | 'members'>;
   readonly peers: BackupPeers;
-  /** Returns undefined with `backup.readOnly`. */
+  /** Returns the state of this process's shards, or undefined with `backup.readOnly`. */
   readonly shards: () => OwnShards | undefined;
   /**
    * Called when a cluster with data has started uploading to an empty archive. That can indicate a mistyped prefix or
@@ -75,12 +77,12 @@ export class Ownership {
   #lookedFor: string | undefined;
   #lookedAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
   #pauseMs: Milliseconds = FIRST_PAUSE_MS;
-  /** When this process last tried to become the writer. */
+  /** When this process last tried to acquire the archive's write lease. */
   #triedAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
   #verdict: Verdict | undefined;
   #target: Target | undefined;
-  /** Whether the last read has missed a status that a peer had seen before that read began. */
-  #hasMissedStatus = false;
+  /** Whether the last read has missed a manifest that a peer had seen before that read began. */
+  #hasMissedManifest = false;
   /** Whether a repair of the damaged `timelines/N` object has started but not completed. */
   #isRepairing = false;
 
@@ -98,9 +100,12 @@ export class Ownership {
     return this.#look?.archiveId;
   }
 
-  /** Undefined until the archive has been read for this process's current cluster. */
+  /**
+   * What this process may do with the archive, such as upload, restore or wait. Undefined until the archive has been
+   * read for the process's current cluster.
+   */
   get verdict(): Verdict | undefined {
-    return this.#lookedFor === this.#deps.network.founding?.clusterId ? this.#verdict : undefined;
+    return this.#lookedFor === this.#deps.network.bootstrap?.clusterId ? this.#verdict : undefined;
   }
 
   /** The timeline that this cluster writes to. The object stays the same while the timeline does, so `===` works. */
@@ -108,20 +113,23 @@ export class Ownership {
     return this.verdict?.kind === 'write' ? this.#target : undefined;
   }
 
-  /** B6: whether the current timeline starts with snapshots, so that a restore skips it until every shard has one. */
+  /**
+   * B6: whether the cluster already had data when it started the archive's newest backup history. That history cannot
+   * be restored until every shard has uploaded a snapshot.
+   */
   get beginsWithSnapshots(): boolean {
     return this.#look?.newest?.start === 'snapshots';
   }
 
-  /** The number of the newest status in {@link target}. Undefined if that status is damaged. */
-  get statusNumber(): number | undefined {
-    const { status, damage } = this.#look ?? {};
-    return this.target === undefined || damage !== undefined ? undefined : (status?.number ?? 0);
+  /** The number of the newest manifest in {@link target}. Undefined if that manifest is damaged. */
+  get manifestNumber(): number | undefined {
+    const { manifest, damage } = this.#look ?? {};
+    return this.target === undefined || damage !== undefined ? undefined : (manifest?.number ?? 0);
   }
 
   /**
-   * The timeline whose expired objects this cluster may delete. Includes a timeline that it is about to resume, because
-   * a full bucket rejects the resuming status until space is freed.
+   * The backup history in which this cluster may delete expired objects. Also set while the cluster is about to
+   * reacquire the archive's write lease: that takes a put, which a full bucket rejects until space is freed.
    */
   get prunable(): Target | undefined {
     return this.verdict?.kind === 'resume' ? this.#target : this.target;
@@ -147,17 +155,19 @@ export class Ownership {
   /** What an operator has to do before this cluster uploads. Undefined while it can still expect to become the writer. */
   get refusal(): string | undefined {
     const { options, network, peers } = this.#deps;
-    const [look, verdict, founding] = [this.#look, this.verdict, network.founding];
-    if (look === undefined || verdict === undefined || founding === undefined) return undefined;
+    const [look, verdict, bootstrap] = [this.#look, this.verdict, network.bootstrap];
+    if (look === undefined || verdict === undefined || bootstrap === undefined) return undefined;
     if (look.newest === undefined) return whyNotBegun(options, peers, look.archiveId);
-    const ahead = this.#hasMissedStatus && peers.aheadOf(this.target, this.statusNumber);
+    const ahead = this.#hasMissedManifest && peers.aheadOf(this.target, this.manifestNumber);
     if (ahead) return whyNotShared(options, ahead.name);
     const isWaiting = verdict.kind === 'wait' && this.watch.isWriterAlive;
     const why = verdict.kind === 'foreign' ? verdict.why : isWaiting && 'rival';
-    // A member without a leader may be cut off from its own cluster, whose new processes it does not know.
+    // `rival` means that an unknown process is writing to the archive under this cluster's id. Don't report that while
+    // this member has no leader: it may be partitioned, and the writer may be a newly started member of its own
+    // cluster.
     return !why || (why === 'rival' && !this.#isCurrent)
       ? undefined
-      : whyNotWriter(options, look, founding.clusterId, why);
+      : whyNotWriter(options, look, bootstrap.clusterId, why);
   }
 
   get #isCurrent(): boolean {
@@ -169,17 +179,20 @@ export class Ownership {
     this.#lookedAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Becomes the writer as soon as this process may, and reads the archive again if that is due. */
+  /**
+   * Becomes the writer as soon as this process may, and reads the archive again once the polling interval has passed.
+   */
   tick(): void {
     const { clock, options } = this.#deps;
     this.#judge();
     const step = this.#nextStep();
-    // After losing a race for the archive, the next read shows the winner and no step remains. So this rate limit only
-    // matters if the archive's replies are inconsistent.
+    // Rate-limit attempts to acquire the archive's write lease. A process that loses the race normally sees the winner
+    // on its next read and stops trying, so the limit only matters if the archive's replies are inconsistent.
     if (step !== undefined && clock.now() - this.#triedAtMs >= Math.min(options.intervalMs, FIRST_PAUSE_MS))
       this.#task.start(async () => {
         this.#triedAtMs = clock.now();
-        // Re-read even if the step fails, or this process would never notice that another process has succeeded.
+        // Re-read the archive even if this write to it fails, or this process would never notice that another process
+        // has acquired the write lease.
         await step().finally(() => this.#read());
       });
     else if (clock.now() - this.#lookedAtMs >= this.#readAfterMs) this.#task.start(() => this.#read());
@@ -193,17 +206,17 @@ export class Ownership {
     const isOutdated = peers.find(
       ({ archiveId, timeline = 0 }) => archiveId === this.archiveId && timeline > own,
     );
-    const periodMs = verdict.kind === 'write' ? STATUS_INTERVALS * options.intervalMs : this.#pauseMs;
+    const periodMs = verdict.kind === 'write' ? MANIFEST_INTERVALS * options.intervalMs : this.#pauseMs;
     const leftMs = (verdict.kind === 'wait' && verdict.leftMs) || periodMs;
     return Math.min(periodMs, leftMs, isOutdated ? FIRST_PAUSE_MS : periodMs);
   }
 
   async #read(): Promise<void> {
     const { archive, network, clock, options, peers } = this.#deps;
-    const clusterId = network.founding?.clusterId;
+    const clusterId = network.bootstrap?.clusterId;
     const beganAtMs = clock.now();
-    const { target, statusNumber: before = 0 } = this;
-    const { statusNumber: seenByPeer = 0 } = peers.aheadOf(target, this.statusNumber) ?? {};
+    const { target, manifestNumber: before = 0 } = this;
+    const { manifestNumber: seenByPeer = 0 } = peers.aheadOf(target, this.manifestNumber) ?? {};
     const look = await this.#lookOrRepair(clusterId).catch((error) => {
       this.watch.interrupt();
       throw error;
@@ -216,13 +229,13 @@ export class Ownership {
     );
     [this.#look, this.#lookedFor, this.#lookedAtMs] = [look, clusterId, beganAtMs];
     this.#judge();
-    // B1: a copy of an archive has the same id, so only the status numbers reveal that two peers use different
+    // B1: a copy of an archive has the same id, so only the manifest numbers reveal that two peers use different
     // locations. Without this check, each leader would upload its shards to its own copy, and no copy could be
-    // restored. A decreasing number is a different case: the archive has lost statuses, which the peer will also see.
-    const after = this.statusNumber ?? seenByPeer;
-    this.#hasMissedStatus = this.target === target && after >= before && after < seenByPeer;
+    // restored. A decreasing number is a different case: the archive has lost manifests, which the peer will also see.
+    const after = this.manifestNumber ?? seenByPeer;
+    this.#hasMissedManifest = this.target === target && after >= before && after < seenByPeer;
     const isWaiting = this.#verdict?.kind === 'wait' && this.#verdict.leftMs > 0;
-    // The writer may have gone silent long before this process started, so ask the storage's clock for the status's
+    // The writer may have gone silent long before this process started, so ask the storage's clock for the manifest's
     // age. That probe writes an object and fails on a full bucket, so errors are ignored.
     if (!isWaiting || !this.watch.needsClock || options.readOnly) return;
     this.watch.setClock(await archive.now().catch(() => undefined));
@@ -259,13 +272,14 @@ export class Ownership {
   #judge(): void {
     const { network, writer, shards, peers } = this.#deps;
     const look = this.#look;
-    if (look === undefined || this.#lookedFor !== network.founding?.clusterId) return;
+    if (look === undefined || this.#lookedFor !== network.bootstrap?.clusterId) return;
     const { archiveId, newest, damage } = look;
     const isSame = this.#target?.archiveId === archiveId && this.#target.timeline === newest?.number;
-    // Keep the `write` verdict despite a damaged status, because the writer's next status replaces it.
+    // This cluster held the archive's write lease at the previous check. Keep uploading even though the manifest (the
+    // lease record) is damaged, because the next renewal replaces it.
     if (damage !== undefined && isSame && this.#verdict?.kind === 'write') return;
     this.#verdict = this.judge(look, {
-      founding: network.founding,
+      bootstrap: network.bootstrap,
       directoryId: writer.directoryId,
       knowsRun: (runId) => this.#knowsRun(runId),
       descendsFrom: (...args) => shards()?.descendsFrom(...args),
@@ -275,29 +289,31 @@ export class Ownership {
     if (!isSame) this.#target = newest && { archiveId, timeline: newest.number };
     const isWriter = this.#verdict.kind === 'write';
     peers.writer = isWriter ? writerOf(look)?.runId : undefined;
-    // The renewals counted so far came from members of this same cluster, while this process was partitioned from them.
+    // The manifests that seemed to show a rival writer came from members of this same cluster, while this process was
+    // partitioned from them.
     if (isWriter) this.watch.renewals = 0;
   }
 
-  /** A method only so that the simulator can override it to inject a bug. */
+  /** Decides what this process may do with the archive. A method so that the simulator can inject a bug. */
   judge(look: Look, claimant: Claimant): Verdict {
     return judge(look, claimant);
   }
 
   #nextStep(): (() => Promise<unknown>) | undefined {
     const [look, verdict, target] = [this.#look, this.verdict, this.#target];
-    const [{ founding }, shards] = [this.#deps.network, this.#deps.shards()];
-    if (look === undefined || founding === undefined || !shards?.areLoaded) return undefined;
+    const [{ bootstrap }, shards] = [this.#deps.network, this.#deps.shards()];
+    if (look === undefined || bootstrap === undefined || !shards?.areLoaded) return undefined;
     if (verdict?.kind === 'resume' && target !== undefined)
-      return () => shards.resume(target, look.status?.number ?? 0);
-    // Delete a grant that the writer does not need. Otherwise a copy of its directory could use it weeks later.
+      return () => shards.resume(target, look.manifest?.number ?? 0);
+    // Delete an operator's takeover permission that the writer does not need. Otherwise a copy of its directory could
+    // use it weeks later.
     if (verdict?.kind === 'write' && look.isGranted && target !== undefined) {
-      const grant = names.grant(target.timeline + 1, grantIdOf(look, founding.clusterId));
+      const grant = names.grant(target.timeline + 1, grantIdOf(look, bootstrap.clusterId));
       return () => this.#deps.archive.discard([grant]);
     }
     if (verdict?.kind !== 'begin') return undefined;
     const isReady = shards.haveBeenLed && (look.newest !== undefined || this.#doVotersAgree(look.archiveId));
-    return verdict.start !== 'snapshots' || isReady ? () => this.#begin(look, verdict, founding) : undefined;
+    return verdict.start !== 'snapshots' || isReady ? () => this.#begin(look, verdict, bootstrap) : undefined;
   }
 
   /** B1: a running cluster starts a timeline in an empty archive only if all voters report that archive's id. */
@@ -310,17 +326,17 @@ export class Ownership {
   async #begin(
     look: Look,
     { start, isForced }: Verdict & { kind: 'begin' },
-    founding: FoundingRecord,
+    bootstrap: BootstrapRecord,
   ): Promise<void> {
     const { archive, network, writer } = this.#deps;
     const { members } = network;
-    const { clusterId, shards, limits, hashSecret, logId } = founding;
+    const { clusterId, shards, limits, hashSecret, logId } = bootstrap;
     const timeline: Timeline = {
       number: (look.newest?.number ?? 0) + 1,
       owner: { ...writer, clusterId },
       start,
       ...(start === 'snapshots' && { term: this.#deps.shards()?.term }),
-      version: members === undefined ? founding.version : versionOf(members),
+      version: members === undefined ? bootstrap.version : versionOf(members),
       shards,
       limits,
       hashSecret,
@@ -330,7 +346,7 @@ export class Ownership {
     const hasBegun = await archive.begin(
       look.archiveId,
       timeline,
-      hasWriter ? (look.status?.number ?? 0) : undefined,
+      hasWriter ? (look.manifest?.number ?? 0) : undefined,
     );
     if (hasBegun && look.newest === undefined && start === 'snapshots') this.#deps.onEmpty();
   }

@@ -6,21 +6,24 @@ import type { Target } from '../archive/archive.js';
 import type { BackupReport } from '../protocol.js';
 import type { Network } from '../transport.js';
 
-type PeersNetwork = Pick<Network, 'connected' | 'members' | 'founding'>;
+type PeersNetwork = Pick<Network, 'connected' | 'members' | 'bootstrap'>;
 
-/** Cluster ids by run id. */
+/** Maps each known `runId` (a random id per process start) to that process's cluster id. */
 export type KnownRuns = ReadonlyMap<string, string>;
 
-/** How many run ids are remembered. A status names only the run that stored it, so only recent runs matter. */
+/**
+ * How many process ids (`runId`) are remembered. They serve to recognize the archive's latest writer, so only recent
+ * ones matter.
+ */
 const RUNS_MAX = 64;
 
 /** The reports of the other processes. */
 export class BackupPeers {
   /** The id of this process, once it belongs to a cluster. */
   self: MemberId = 0;
-  /** The run that has stored the newest status, if this process knows that it belongs to its cluster. */
+  /** The `runId` of the process that stored the archive's newest manifest, if it is known to be in this cluster. */
   writer: string | undefined;
-  /** The cluster id of each known run, ordered from least to most recently heard. */
+  /** The cluster id of each known process, keyed by `runId` and ordered from least to most recently heard. */
   readonly #runs: Map<string, string>;
   readonly #network: PeersNetwork;
   /** The latest report of each peer. The value is undefined for a peer without the `backup` option. */
@@ -31,14 +34,17 @@ export class BackupPeers {
     this.#runs = new Map(known);
   }
 
-  /** B4: the runs known to belong to this process's current cluster: peers it has heard, and writers they reported. */
+  /**
+   * The `runId` of every process known to be in this cluster: the peers heard from, and the archive writers that they
+   * reported. A manifest from any other process may come from a copy of this store (rule B4).
+   */
   get runs(): string[] {
     return [...this.#runs].flatMap(([run, clusterId]) =>
-      clusterId === this.#network.founding?.clusterId ? run : [],
+      clusterId === this.#network.bootstrap?.clusterId ? run : [],
     );
   }
 
-  /** All known runs, to be passed on to this process's next run after a standby takeover. */
+  /** All known processes. Carried over when this process acquires a shared directory's lock and reopens its shards. */
   get known(): KnownRuns {
     return this.#runs;
   }
@@ -60,7 +66,7 @@ export class BackupPeers {
     for (const oldest of this.#runs.keys()) if (this.#runs.size > RUNS_MAX) this.#runs.delete(oldest);
   }
 
-  /** Undefined until the members are known. */
+  /** The ids of all voters except this process. Undefined until the membership is known. */
   get otherVoters(): MemberId[] | undefined {
     const { members } = this.#network;
     return members && votersOf(members).filter((id) => id !== this.self);
@@ -71,7 +77,10 @@ export class BackupPeers {
     return this.otherVoters?.every((id) => this.isClosing(id)) ?? false;
   }
 
-  /** Whether a standby with the `backup` option is waiting for a directory lock, and will replace its member. */
+  /**
+   * Whether a peer with the `backup` option is waiting for a data directory's lock, and so will replace the member
+   * that has the lock when it exits.
+   */
   get hasStandby(): boolean {
     return [...this.#network.connected].some(
       ([id, { waiting }]) => waiting && this.#reports.get(id) !== undefined && !this.isClosing(id),
@@ -98,12 +107,12 @@ export class BackupPeers {
     return undefined;
   }
 
-  /** B1: returns a connected peer that has read a status of `target` with a higher number than `number`. */
+  /** B1: returns a connected peer that has read a manifest of `target` with a higher number than `number`. */
   aheadOf(target: Target | undefined, number: number | undefined): ReturnType<BackupPeers['find']> {
     if (target === undefined || number === undefined) return undefined;
     return this.find(
-      ({ archiveId, timeline, statusNumber = 0 }) =>
-        archiveId === target.archiveId && timeline === target.timeline && statusNumber > number,
+      ({ archiveId, timeline, manifestNumber = 0 }) =>
+        archiveId === target.archiveId && timeline === target.timeline && manifestNumber > number,
     );
   }
 
@@ -119,7 +128,8 @@ export class BackupPeers {
       if (name === undefined || !this.#reports.has(id)) isKnown = false;
       else if (report === undefined) return `peer ${name} has no backup option`;
       else if (report.archiveId === undefined) isKnown = false;
-      else if (report.archiveId !== archiveId) return `peer ${name} finds another archive at its backup.to`;
+      else if (report.archiveId !== archiveId)
+        return `peer ${name} finds another archive at its backup.archive`;
     }
     return isKnown;
   }

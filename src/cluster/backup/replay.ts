@@ -3,7 +3,7 @@
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
 import { viewOf } from '../../disk/byte-cursor.js';
-import type { LogIndex, SnapshotMark, Term } from '../../raft/types.js';
+import type { EntryId, LogIndex, Term } from '../../raft/types.js';
 import type { Step } from '../archive/history.js';
 import { type LogObject, NO_ENTRY, OBJECT_BYTES, partsOf } from '../archive/layout.js';
 import { archiveError } from '../archive/objects.js';
@@ -29,7 +29,7 @@ export interface ArchivedEntry {
 }
 
 /** Yields the entries of a log object that begins after `from`. `native/src/log/excerpt.rs` has the layout. */
-export function* entriesOf(content: Uint8Array, from: SnapshotMark): Generator<ArchivedEntry> {
+export function* entriesOf(content: Uint8Array, from: EntryId): Generator<ArchivedEntry> {
   const view = viewOf(content);
   // Only the last entry crosses `OBJECT_BYTES`. Without this bound, a forged object could yield 46 million empty entries.
   const lastStart = Math.min(content.length - ENTRY_HEADER_BYTES, OBJECT_BYTES);
@@ -103,7 +103,7 @@ export class Replay {
    * terms from a log, and replay has none.
    */
   #last = NO_ENTRY;
-  #terms: SnapshotMark[] = [];
+  #terms: EntryId[] = [];
 
   constructor(steps: readonly Step[], deps: ReplayDeps) {
     this.#steps = steps;
@@ -128,9 +128,9 @@ export class Replay {
     return { ...this.#deps.machine.save(), terms: this.#terms.slice(-TERMS_MAX) };
   }
 
-  #continueAt(mark: SnapshotMark, state: MachineState): void {
-    this.#deps.machine.restore(mark, state);
-    this.#last = mark;
+  #continueAt(entryId: EntryId, state: MachineState): void {
+    this.#deps.machine.restore(entryId, state);
+    this.#last = entryId;
     this.#terms = [...this.#deps.machine.save().terms];
   }
 

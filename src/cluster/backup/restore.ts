@@ -4,8 +4,8 @@ import { HoldfastError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
 import { deferred, within } from '../../base/wait.js';
-import { type RestoredStart, type RestorePoint, restoredMark } from '../../disk/archive-origin.js';
-import type { FoundingRecord } from '../../disk/identity.js';
+import { type RestoredStart, type RestorePoint, restoredEntryId } from '../../disk/archive-origin.js';
+import type { BootstrapRecord } from '../../disk/identity.js';
 import type { ShardId } from '../../engine/router.js';
 import { firstConfiguration, hasVote } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
@@ -13,7 +13,7 @@ import type { ArchiveCalls } from '../archive/archive.js';
 import type { Step } from '../archive/history.js';
 import { archiveError } from '../archive/objects.js';
 import type { Clock } from '../clock.js';
-import type { ArchiveWait, HostEvent } from '../protocol.js';
+import type { ArchiveWait, WorkerEvent } from '../protocol.js';
 import type { StoredLog } from '../shard/log-storage.js';
 import type { MachineState, StateMachine } from '../shard/state-machine.js';
 import type { SnapshotState, SnapshotStore } from '../snapshot/snapshot-store.js';
@@ -26,14 +26,14 @@ const PROGRESS_MS = 1_000;
 /** How long a process that cannot start on its own waits to hear a leader. Leaders report twice a second. */
 export const LISTEN_MS = 2_000;
 
-type RestoreEvent = Extract<HostEvent, { event: 'restore' }>;
+type RestoreEvent = Extract<WorkerEvent, { event: 'restore' }>;
 
 /** Dependencies of a {@link Restore}. */
 export interface RestoreDeps {
   /** Undefined if this process has no `backup` option. */
-  readonly archive: { readonly calls: ArchiveCalls; readonly to: string } | undefined;
+  readonly archive: { readonly calls: ArchiveCalls; readonly location: string } | undefined;
   readonly clock: Clock;
-  readonly emit: (event: HostEvent) => void;
+  readonly emit: (event: WorkerEvent) => void;
   /** Called when {@link Restore.wait} has changed. */
   readonly onChange: () => void;
   /** Aborted when the store closes. */
@@ -43,7 +43,7 @@ export interface RestoreDeps {
 /** The shard that is being opened. */
 export interface EmptyShard {
   readonly shard: ShardId;
-  readonly founding: FoundingRecord;
+  readonly bootstrap: BootstrapRecord;
   readonly self: MemberId;
   readonly stored: StoredLog;
   readonly store: SnapshotStore;
@@ -52,7 +52,7 @@ export interface EmptyShard {
   readonly hasLeader: () => boolean;
 }
 
-/** A shard's stored log and in-memory state after a restore or a take-over. */
+/** A shard's stored log and in-memory state after a restore, or after acquiring a shared directory's lock. */
 export interface Restored {
   readonly stored: StoredLog;
   /** The state in memory. Undefined if none was loaded, or if the snapshot on the disk is newer and has to be loaded. */
@@ -78,7 +78,7 @@ export class Restore {
   get wait(): ArchiveWait | undefined {
     if (this.#running.size === 0) return undefined;
     const failure = [...this.#running.values()].find((one) => one !== undefined);
-    const reason = `the data is being restored from ${this.#deps.archive?.to}`;
+    const reason = `the data is being restored from ${this.#deps.archive?.location}`;
     return failure === undefined
       ? { reason, endsByItself: true }
       : { reason: `${reason}, but ${failure}`, endsByItself: false };
@@ -93,11 +93,11 @@ export class Restore {
    * from the leader.
    */
   async prepare(empty: EmptyShard): Promise<Restored> {
-    const { shard, founding, self } = empty;
-    const restored = founding.origin?.restored;
+    const { shard, bootstrap, self } = empty;
+    const restored = bootstrap.origin?.restored;
     if (restored === undefined) return { stored: empty.stored, state: undefined };
     const stored = await this.fence(empty.stored, restored);
-    if (!hasVote(firstConfiguration(founding, shard), self)) return { stored, state: undefined };
+    if (!hasVote(firstConfiguration(bootstrap, shard), self)) return { stored, state: undefined };
     this.#set(shard, undefined);
     try {
       return await this.#restore({ ...empty, stored }, restored);
@@ -108,15 +108,15 @@ export class Restore {
   }
 
   async #restore(empty: EmptyShard, restored: RestoredStart): Promise<Restored> {
-    const { shard, founding, stored, store, machine } = empty;
+    const { shard, bootstrap, stored, store, machine } = empty;
     const loaded = await this.#loadUnlessLed(empty, restored);
     if (loaded === undefined) return { stored, state: undefined };
-    const mark = restoredMark(restored, shard);
-    machine.restore(mark, loaded);
-    const state = { ...machine.save(), configuration: firstConfiguration(founding, shard) };
-    if (store.isDurable) await store.save(machine.id, () => ({ mark, state }), this.#deps.signal);
-    await stored.log.setMark(mark);
-    return { stored: { ...stored, mark }, state };
+    const entryId = restoredEntryId(restored, shard);
+    machine.restore(entryId, loaded);
+    const state = { ...machine.save(), configuration: firstConfiguration(bootstrap, shard) };
+    if (store.isDurable) await store.save(machine.id, () => ({ entryId, state }), this.#deps.signal);
+    await stored.log.setBase(entryId);
+    return { stored: { ...stored, base: entryId }, state };
   }
 
   /** Persists the restore's term. A method only so that the simulator can override it to inject a bug. */
@@ -139,7 +139,7 @@ export class Restore {
       return await this.#load(empty, restored);
     } catch (error) {
       this.#deps.signal.throwIfAborted();
-      if (!hasLeader() && empty.founding.members.length > 1) await this.#pause(LISTEN_MS);
+      if (!hasLeader() && empty.bootstrap.members.length > 1) await this.#pause(LISTEN_MS);
       if (!hasLeader()) throw refusalOf(error, shard);
       machine.drop();
       return undefined;
@@ -147,9 +147,9 @@ export class Restore {
   }
 
   async #load(empty: EmptyShard, { points, skippedTimeline }: RestoredStart): Promise<MachineState> {
-    const { shard, founding, machine, store } = empty;
+    const { shard, bootstrap, machine, store } = empty;
     const { archive, clock, signal } = this.#deps;
-    const [point, archiveId] = [points[shard], founding.origin?.archiveId ?? ''];
+    const [point, archiveId] = [points[shard], bootstrap.origin?.archiveId ?? ''];
     if (archive === undefined || point === undefined) throw archiveError('this process has no backup option');
     this.#listAhead(empty, points, archive.calls);
     const steps =
@@ -169,11 +169,11 @@ export class Restore {
   }
 
   /**
-   * Prefetches the restore steps of the later shards. Only a few shards load at a time, and following a chain takes
-   * several round trips.
+   * Prefetches the list of objects to restore for each later shard. Only a few shards load at a time, and finding a
+   * shard's snapshot and log objects takes several round trips.
    */
   #listAhead(
-    { shard, founding, self }: EmptyShard,
+    { shard, bootstrap, self }: EmptyShard,
     points: readonly RestorePoint[],
     calls: ArchiveCalls,
   ): void {
@@ -181,10 +181,10 @@ export class Restore {
       if (
         later <= shard ||
         this.#stepsAhead.has(point) ||
-        !hasVote(firstConfiguration(founding, later), self)
+        !hasVote(firstConfiguration(bootstrap, later), self)
       )
         continue;
-      const steps = calls.stepsTo(founding.origin?.archiveId ?? '', later, point);
+      const steps = calls.stepsTo(bootstrap.origin?.archiveId ?? '', later, point);
       this.#stepsAhead.set(
         point,
         steps.catch(() => undefined),

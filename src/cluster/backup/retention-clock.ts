@@ -3,7 +3,7 @@ import type { Clock } from '../clock.js';
 
 /**
  * The clock against which retention measures the age of objects (rule B9). It follows the storage's timestamps on the
- * statuses, and never reads this process's wall clock.
+ * manifests, and never reads this process's wall clock.
  */
 export class RetentionClock {
   readonly #clock: Pick<Clock, 'awake'>;
@@ -16,11 +16,11 @@ export class RetentionClock {
   /**
    * Returns the current time for retention: a time that the storage's clock has already reached.
    *
-   * A full bucket rejects new statuses, so while `storedAtMs` does not change, the result advances with the monotonic
+   * A full bucket rejects new manifests, so while `storedAtMs` does not change, the result advances with the monotonic
    * clock. `storedAtMs` can also jump ahead, because files in a directory get their times from some host's wall clock.
    * So the result advances at most twice as fast as the monotonic clock, which is enough to catch up after an outage.
    *
-   * @param storedAtMs - The timestamp of the newest status, which has just been read.
+   * @param storedAtMs - The timestamp of the newest manifest, which has just been read.
    */
   read(storedAtMs: number): number {
     const awakeMs = this.#clock.awake();

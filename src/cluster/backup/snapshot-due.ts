@@ -9,12 +9,13 @@ import { OBJECT_BYTES } from '../archive/layout.js';
 export const SNAPSHOT_AFTER = { bytes: 64 * 1024 * 1024, objects: 2_000 } as const;
 
 /**
- * Each timeline that a restore crosses costs a few round trips, about as much as one part of a snapshot. So a snapshot is also
- * due when the chain crosses this many timeline starts, and at least as many as the data has parts.
+ * Each restore starts a new backup history on top of the previous one. Every such history costs later restores a few
+ * round trips, about as much as one snapshot part. So a snapshot is also due after this many restores without one, or
+ * after as many as the data has parts if that is more.
  */
 const SNAPSHOT_AFTER_STARTS = 3;
 
-/** Whether a restore would cross so many timeline starts that a snapshot is cheaper. */
+/** Whether a restore would replay the logs of so many successive clusters that loading a snapshot is cheaper. */
 export function crossesManyStarts({ startCount, snapshotBytes, logBytes, logCount }: Chain): boolean {
   const parts = (snapshotBytes + logBytes) / OBJECT_BYTES;
   return logCount > 0 && startCount >= Math.max(SNAPSHOT_AFTER_STARTS, parts);

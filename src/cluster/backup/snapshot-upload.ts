@@ -3,7 +3,7 @@
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf } from '../../base/kinds.js';
 import { delay } from '../../base/wait.js';
-import type { LogIndex, Milliseconds, SnapshotMark } from '../../raft/types.js';
+import type { EntryId, LogIndex, Milliseconds } from '../../raft/types.js';
 import type { SaveStream } from '../../rdb/streams.js';
 import { ABANDONED_MS } from '../archive/abandoned-parts.js';
 import { OBJECT_BYTES, type SnapshotFacts } from '../archive/layout.js';
@@ -26,7 +26,7 @@ const POLL_MS = 5;
 export interface SnapshotUploadDeps extends SnapshotsDeps {
   /** Returns false while a snapshot from the leader is being installed, because the keys then match no log index. */
   readonly mayTake: () => boolean;
-  /** Returns the CRC-32 of an entry, or 0. */
+  /** Returns the CRC-32 of a log entry, or 0 if the log no longer has the entry. */
   readonly crcAt: (index: LogIndex) => number;
   readonly nameOfPart: (id: number, number: number) => string;
   readonly put: (name: string, bytes: Uint8Array) => Promise<void>;
@@ -51,8 +51,8 @@ export class SnapshotUpload {
   }
 
   /** The last entry of the snapshot, once it is taken. */
-  get mark(): SnapshotMark | undefined {
-    return this.#taken?.mark;
+  get entryId(): EntryId | undefined {
+    return this.#taken?.entryId;
   }
 
   /** Whether this upload holds, or is waiting for, the keyspace's single snapshot slot. */
@@ -60,7 +60,7 @@ export class SnapshotUpload {
     return !this.#isEncoded && !this.#isCancelled;
   }
 
-  /** Whether writes outpace the upload so much that the buffered old values exceed their limit. */
+  /** Whether the old values kept in memory for keys that clients changed during the upload exceed their size limit. */
   get isTooLarge(): boolean {
     return (this.#taken?.stream.bufferedBytes() ?? 0) > BUFFERED_BYTES_MAX;
   }
@@ -115,7 +115,7 @@ export class SnapshotUpload {
       if (this.#isCancelled) return undefined;
       this.#isEncoded = true;
       await Promise.all(inFlight);
-      return { end: taken.mark, wallMs: taken.wallMs, endCrc: taken.endCrc, id, parts, sizeBytes };
+      return { end: taken.entryId, wallMs: taken.wallMs, endCrc: taken.endCrc, id, parts, sizeBytes };
     } catch (error) {
       if (this.#isCancelled) return undefined;
       throw error;
@@ -130,7 +130,7 @@ export class SnapshotUpload {
     if (this.isExpired)
       throw new HoldfastError(
         'IO',
-        `the upload of a snapshot has stalled for too long at ${name}, and starts again`,
+        `a snapshot upload has stalled for too long at ${name}, and is restarting`,
       );
     this.#renewedAtMs = Math.max(beganAtMs, this.#renewedAtMs ?? 0);
   }
@@ -170,15 +170,15 @@ export class SnapshotUpload {
   }
 
   #start(): void {
-    const { store, machine, host } = this.#deps;
-    if (!this.#deps.mayTake() || !host.role.hasKeys) return;
-    const { mark, state } = describeApplied(this.#deps);
-    const taken = store.stream(machine.id, mark, state);
-    this.#taken = taken && { ...taken, wallMs: state.time.wallMs, endCrc: this.#deps.crcAt(mark.index) };
+    const { store, machine, driver } = this.#deps;
+    if (!this.#deps.mayTake() || !driver.hooks.hasKeys) return;
+    const { entryId, state } = describeApplied(this.#deps);
+    const taken = store.stream(machine.id, entryId, state);
+    this.#taken = taken && { ...taken, wallMs: state.time.wallMs, endCrc: this.#deps.crcAt(entryId.index) };
   }
 }
 
-/** Returns the next part, which is shorter at the end, and empty after it. */
+/** Reads the next snapshot part from `stream`. The last part may be short, and an empty buffer means end of stream. */
 async function readPart(stream: SaveStream): Promise<Buffer> {
   const chunks: Buffer[] = [];
   for (let bytes = 0; bytes < OBJECT_BYTES; ) {

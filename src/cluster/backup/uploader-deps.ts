@@ -11,7 +11,9 @@ export interface UploaderDeps {
   readonly options: CheckedBackupOptions;
   /** Whether the process can afford one more upload of this kind now. */
   readonly hasRoomFor: (kind: Heavy) => boolean;
-  /** Whether the lease of the archive may have passed to another store, so that no upload may begin. */
+  /**
+   * Whether the exclusive right to write to the archive may have passed to another store, so that no upload may begin.
+   */
   readonly isInDoubt: () => boolean;
   /** B6: how often the leader checks that its shard can be restored, and how much it downloads for that. */
   readonly audit: Omit<Sample, 'seed'> & { readonly everyMs: Milliseconds };

@@ -2,23 +2,23 @@
 import { isDeepStrictEqual } from 'node:util';
 import { crc32 } from 'node:zlib';
 import { backoffMs } from '../../base/backoff.js';
-import type { LogIndex, MemberId, Milliseconds, SnapshotMark } from '../../raft/types.js';
+import type { EntryId, LogIndex, MemberId, Milliseconds } from '../../raft/types.js';
 import type { Chain, Target } from '../archive/archive.js';
 import {
-  compareMarks,
+  compareEntryIds,
   type LogObject,
+  MANIFEST_INTERVALS,
   NO_ENTRY,
   names,
   OBJECT_BYTES,
-  type ShardMarks,
-  STATUS_INTERVALS,
+  type ShardProgress,
 } from '../archive/layout.js';
 import { unlessDamaged } from '../archive/objects.js';
 import { descends, type TermStart } from '../archive/one-writer.js';
 import type { LeaderReports } from '../leader-reports.js';
 import type { Failure, ShardBackup, ShardReport } from '../protocol.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
-import type { ShardHost } from '../shard/shard-host.js';
+import type { ShardDriver } from '../shard/shard-driver.js';
 import type { StateMachine } from '../shard/state-machine.js';
 import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
 import type { Snapshots } from '../snapshot/snapshots.js';
@@ -32,7 +32,10 @@ import type { Heavy, UploaderDeps } from './uploader-deps.js';
 /** After a failed or cancelled snapshot, the backoff starts at one interval and doubles up to this many intervals. */
 const BACKOFF_INTERVALS_MAX = 12;
 
-/** B6: the first audit runs early, or a store that restarts more often than hourly would never run one. */
+/**
+ * B6: the first audit (a check that the shard can be restored) runs early, or a store that restarts more often than
+ * hourly would never run one.
+ */
 const FIRST_AUDIT_MS = 5 * 60_000;
 
 /** A log object above this size counts as large. Copying it takes the shard worker some milliseconds. */
@@ -40,7 +43,7 @@ const LARGE_BYTES = OBJECT_BYTES / 8;
 
 /** The parts of an open shard that the uploader uses. */
 export interface UploadedShard extends SnapshotsDeps {
-  readonly host: ShardHost;
+  readonly driver: ShardDriver;
   readonly machine: StateMachine;
   readonly replicated: ReplicatedLog;
   readonly snapshots: Pick<Snapshots, 'needsKeyspace' | 'isPostponed'>;
@@ -64,20 +67,20 @@ export class Uploader {
   #chain: OwnChain | undefined;
   /** When a leader was last known to upload. */
   #ledAtMs: Milliseconds;
-  /** When this process last cut a log object that included all applied entries. */
+  /** When this process last packed all its applied, unarchived entries into a log object for upload. */
   #cutAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
   /** The number of consecutive failed or cancelled snapshots, and when the backoff for the next one expires. */
   #failedSnapshots = 0;
   #snapshotAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
   /** The newest entry that is known to be in the archive, and in which timeline. */
-  #archived: SnapshotMark | undefined;
+  #archived: EntryId | undefined;
   #archivedIn: Target | undefined;
-  /** The archive has all writes that were acknowledged before this time of the lease clock. */
+  /** The archive has all writes that were acknowledged before this time on the monotonic clock. */
   #completeAtMs: Milliseconds | undefined;
-  /** The log's base index when the shard was opened. */
+  /** The index of the last compacted entry when the shard was opened. */
   readonly #openedAfter: LogIndex;
   /** Set while this process is closing: the last entry that it has to upload. */
-  #flushed: SnapshotMark | undefined;
+  #flushed: EntryId | undefined;
   #isSealed = false;
   #auditAtMs: Milliseconds;
   /** The start of the term of the last applied entry. */
@@ -91,15 +94,15 @@ export class Uploader {
     this.#deps = deps;
     this.#ledAtMs = shard.clock.now();
     this.#auditAtMs = shard.clock.now() + Math.min(deps.audit.everyMs, FIRST_AUDIT_MS);
-    this.#openedAfter = shard.host.raft.base.index;
+    this.#openedAfter = shard.driver.raft.base.index;
   }
 
-  get #applied(): SnapshotMark {
+  get #applied(): EntryId {
     const { machine } = this.#shard;
     return { index: machine.applied, term: machine.appliedTerm };
   }
 
-  get #appliedWithCrc(): ShardMarks['applied'] {
+  get #appliedWithCrc(): ShardProgress['applied'] {
     const applied = this.#applied;
     if (this.#term?.term !== applied.term)
       this.#term = this.#shard.machine.terms.findLast(({ term }) => term === applied.term) ?? applied;
@@ -107,17 +110,17 @@ export class Uploader {
   }
 
   /**
-   * B4: whether this shard's history continues the one that a status describes. Undefined until the shard has applied
+   * B4: whether this shard's history continues the one that a manifest describes. Undefined until the shard has applied
    * an entry of the current term, and thus all earlier commits. True if this process does not host the shard.
    */
-  descendsFrom(marks: ShardMarks | undefined, isClosed: boolean): boolean | undefined {
-    const { host, machine } = this.#shard;
-    if (!host.role.hasKeys) return true;
-    if (host.raft.leader === 0 || machine.appliedTerm !== host.raft.term) return undefined;
-    return marks === undefined || descends(machine.terms, this.#applied, marks, isClosed);
+  descendsFrom(progress: ShardProgress | undefined, isClosed: boolean): boolean | undefined {
+    const { driver, machine } = this.#shard;
+    if (!driver.hooks.hasKeys) return true;
+    if (driver.raft.leader === 0 || machine.appliedTerm !== driver.raft.term) return undefined;
+    return progress === undefined || descends(machine.terms, this.#applied, progress, isClosed);
   }
 
-  /** The leader's reported backup state, unless this process has a `#target` and the leader's differs from it. */
+  /** The leader's reported backup state. Undefined if this process has a `#target` and the leader's differs from it. */
   get #ofLeader(): (ShardBackup & { readonly atMs: Milliseconds }) | undefined {
     const report = this.#report;
     const { archiveId, timeline } = this.#target ?? report?.backup?.target ?? {};
@@ -127,8 +130,8 @@ export class Uploader {
   }
 
   get #report(): (ShardReport & { readonly atMs: Milliseconds }) | undefined {
-    const { host, reports, shard } = this.#shard;
-    return host.leads ? undefined : reports.get(shard);
+    const { driver, reports, shard } = this.#shard;
+    return driver.leads ? undefined : reports.get(shard);
   }
 
   /** Whether this process is currently responsible for uploading the shard. */
@@ -141,10 +144,13 @@ export class Uploader {
     return kind === 'snapshot' ? this.#chain?.snapshot !== undefined : this.#chain?.isLarge === true;
   }
 
-  /** Whether a snapshot is due because the chain crosses too many timelines, and can be expected to succeed. */
+  /**
+   * Whether a snapshot is needed to speed up the next restore, which would otherwise replay the logs of too many
+   * earlier clusters, and that snapshot can be expected to succeed.
+   */
   get isShorteningChain(): boolean {
     const chain = this.#chain;
-    if (chain?.state === undefined || !crossesManyStarts(chain.state) || !this.#shard.host.leads)
+    if (chain?.state === undefined || !crossesManyStarts(chain.state) || !this.#shard.driver.leads)
       return false;
     const { isPostponed, needsKeyspace } = this.#shard.snapshots;
     return this.#failedSnapshots === 0 && chain.links.failure === undefined && !isPostponed && !needsKeyspace;
@@ -158,19 +164,19 @@ export class Uploader {
 
   /** Whether the shard has had a leader, and so has been restored. */
   get hasBeenLed(): boolean {
-    return this.#shard.host.leads || this.#report !== undefined || this.#shard.host.ready;
+    return this.#shard.driver.leads || this.#report !== undefined || this.#shard.driver.ready;
   }
 
   /** Returns the state of the uploads, as far as this process knows it. */
   status(): ShardBackup {
     this.#hear();
     const ofLeader = this.isUploading ? undefined : this.#ofLeader;
-    const ageMs = this.#completeAtMs && Math.ceil(this.#shard.clock.now() - this.#completeAtMs);
+    const lagMs = this.#completeAtMs && Math.ceil(this.#shard.clock.now() - this.#completeAtMs);
     return {
       target: this.#target ?? ofLeader?.target,
       applied: ofLeader?.applied ?? this.#appliedWithCrc,
       archived: this.#archived ?? NO_ENTRY,
-      ageMs,
+      lagMs,
       wallMs: this.#shard.clock.wall(),
       problem: this.#chain === undefined ? ofLeader?.problem : this.#problemOf(this.#chain),
     };
@@ -178,7 +184,7 @@ export class Uploader {
 
   /** The log must keep the entries after this index for upload. Undefined if some of them are already compacted. */
   get neededAfter(): LogIndex | undefined {
-    const { index: base } = this.#shard.host.raft.base;
+    const { index: base } = this.#shard.driver.raft.base;
     const indexes = [this.#archived?.index ?? this.#openedAfter, this.#boundary?.index];
     return indexes.find((index) => index !== undefined && index >= base);
   }
@@ -186,12 +192,15 @@ export class Uploader {
   /** The size of the entries after {@link neededAfter}. */
   get backlogBytes(): number {
     const index = this.neededAfter;
-    return index === undefined || index > this.#applied.index ? 0 : this.#shard.host.raft.bytesAfter(index);
+    return index === undefined || index > this.#applied.index ? 0 : this.#shard.driver.raft.bytesAfter(index);
   }
 
-  /** The last entry of the pending snapshot. A log object must end there, because chains link only whole objects. */
-  get #boundary(): SnapshotMark | undefined {
-    return this.#chain?.stored?.facts.end ?? this.#chain?.snapshot?.mark;
+  /**
+   * The last entry of the pending snapshot. A log object must end there, because a restore continues from a snapshot
+   * only at an object boundary.
+   */
+  get #boundary(): EntryId | undefined {
+    return this.#chain?.stored?.facts.end ?? this.#chain?.snapshot?.entryId;
   }
 
   /**
@@ -199,13 +208,13 @@ export class Uploader {
    * Returns true once they are archived, or if a leader that keeps running will upload them.
    */
   flush(continues: Continues): boolean {
-    if (!this.#shard.host.role.mayUpload || this.#isLeftToLeader(continues)) return true;
+    if (!this.#shard.driver.hooks.mayUpload || this.#isLeftToLeader(continues)) return true;
     if (this.#flushed === undefined || this.#isSealed) this.#flushed = this.#applied;
-    if (this.#isSealed && this.#shard.host.applying) return false;
+    if (this.#isSealed && this.#shard.driver.applying) return false;
     const { tip, isRestorable } = this.#chain?.state ?? {};
     return (
       tip !== undefined &&
-      compareMarks(tip, this.#flushed) >= 0 &&
+      compareEntryIds(tip, this.#flushed) >= 0 &&
       ((isRestorable && !this.#chain?.damage) || this.#flushed.index === 0)
     );
   }
@@ -215,7 +224,7 @@ export class Uploader {
    * (rule R6), so this process acknowledges no further write for a peer, even if it is re-elected before it exits.
    */
   seal(): void {
-    if (!this.#isSealed) void this.#shard.host.holdApply();
+    if (!this.#isSealed) void this.#shard.driver.holdApply();
     this.#isSealed = true;
   }
 
@@ -224,22 +233,22 @@ export class Uploader {
    * its predecessor's writes once it commits in its own term, which may never happen if this exit costs the majority.
    */
   #isLeftToLeader(continues: Continues): boolean {
-    const { raft } = this.#shard.host;
+    const { raft } = this.#shard.driver;
     if (raft.leads || raft.leader === 0 || !continues(raft.leader)) return false;
     return raft.termAt(raft.status().commit) === raft.term;
   }
 
-  /** Starts any upload that is due. `target` is the timeline that the cluster owns. */
+  /** Starts the next log or snapshot upload, if it is time for one. `target` is the timeline that the cluster owns. */
   tick(target: Target | undefined): void {
-    const { host, clock } = this.#shard;
+    const { driver, clock } = this.#shard;
     if (target !== this.#target) this.#forgetUnlessIn(target);
     this.#target = target;
     this.#hear();
     if (this.#isLed) this.#ledAtMs = clock.now();
     const isDeserted = clock.now() - this.#ledAtMs >= this.#deps.options.intervalMs / 2;
     const isResponsible =
-      this.#shard.host.role.mayUpload && (host.leads || isDeserted || this.#flushed !== undefined);
-    const { term } = host.raft;
+      this.#shard.driver.hooks.mayUpload && (driver.leads || isDeserted || this.#flushed !== undefined);
+    const { term } = driver.raft;
     if (!isResponsible || this.#chain?.target !== target || this.#chain?.term !== term) void this.stop();
     if (!isResponsible || target === undefined) return;
     const task = () => new Task(clock, this.#deps.options.intervalMs, this.#deps.onChange);
@@ -268,44 +277,47 @@ export class Uploader {
 
   /** Whether the shard has a leader that uploads. A new leader counts until its first report says otherwise. */
   get #isLed(): boolean {
-    const { raft } = this.#shard.host;
+    const { raft } = this.#shard.driver;
     if (raft.leader === 0) return false;
     const { target, problem } = this.#ofLeader ?? {};
     return raft.leads || this.#report?.term !== raft.term || (target !== undefined && problem === undefined);
   }
 
   /**
-   * Adopts the leader's reported upload progress. Its `ageMs` is relative to when the report was sent; counting from
+   * Adopts the leader's reported upload progress. Its `lagMs` is relative to when the report was sent; counting from
    * receipt would make writes acknowledged in transit look archived. The send time is estimated from the two wall
    * clocks. Those can be skewed, so the transit time is clamped to between zero and half an interval.
    */
   #hear(): void {
     const report = this.#ofLeader;
     if (report === undefined) return;
-    const { target, archived, ageMs, wallMs, atMs } = report;
+    const { target, archived, lagMs, wallMs, atMs } = report;
     // A new timeline starts with nothing archived, so the previous timeline's progress must not be reported for it.
     if (target !== undefined || archived.index > 0) this.#forgetUnlessIn(target);
     if (archived.index === 0) return;
     const { clock } = this.#shard;
     const byWallMs = clock.now() - (clock.wall() - wallMs);
     const sentAtMs = Math.max(Math.min(byWallMs, atMs), atMs - this.#deps.options.intervalMs / 2);
-    this.#note(archived, ageMs === undefined ? undefined : sentAtMs - ageMs);
+    this.#note(archived, lagMs === undefined ? undefined : sentAtMs - lagMs);
   }
 
-  /** Resets the progress if it is for another timeline, as when it was adopted from the leader's earlier reports. */
+  /**
+   * Clears the recorded upload progress unless it refers to `target`. Progress copied from a leader's earlier reports
+   * can refer to another archive, or to an earlier backup history in the same archive.
+   */
   #forgetUnlessIn(target: Target | undefined): void {
     if (!isDeepStrictEqual(target, this.#archivedIn)) this.#archived = this.#completeAtMs = undefined;
     this.#archivedIn = target;
   }
 
-  #note(archived: SnapshotMark, completeAtMs: Milliseconds | undefined): void {
-    if (compareMarks(archived, this.#archived ?? NO_ENTRY) >= 0) this.#archived = archived;
+  #note(archived: EntryId, completeAtMs: Milliseconds | undefined): void {
+    if (compareEntryIds(archived, this.#archived ?? NO_ENTRY) >= 0) this.#archived = archived;
     if (completeAtMs !== undefined) this.#completeAtMs = Math.max(completeAtMs, this.#completeAtMs ?? 0);
   }
 
   /** This process has applied every write that was acknowledged before this time (section 2.6.4). Undefined if unknown. */
   get #currentAtMs(): Milliseconds | undefined {
-    const { freshAt } = this.#shard.host.raft;
+    const { freshAt } = this.#shard.driver.raft;
     return freshAt > 0 ? Math.min(freshAt, this.#shard.clock.now()) : undefined;
   }
 
@@ -325,7 +337,7 @@ export class Uploader {
     if (this.#isAuditDue(chain)) chain.audits.start(() => this.#audit(chain, state));
     else if (chain.lateObjects?.isDue && this.#hasAllEntries)
       chain.audits.start(() => this.#findLateObject(chain));
-    const order = compareMarks(this.#applied, state.tip);
+    const order = compareEntryIds(this.#applied, state.tip);
     const continues =
       state.isRestorable && !chain.damage && this.contains(state.tip) && this.#hasSameTip(state);
     if (order === 0 && continues) this.#note(state.tip, this.#currentAtMs);
@@ -333,44 +345,48 @@ export class Uploader {
       chain.links.start(() => this.#publish(chain, state, stored));
     else if (continues && order > 0 && this.#isLogDue(state))
       chain.links.start(() => this.#putLog(chain, state));
-    const isNeeded = continues ? this.#shard.host.leads && this.#isSnapshotDue(state) : order >= 0;
+    const isNeeded = continues ? this.#shard.driver.leads && this.#isSnapshotDue(state) : order >= 0;
     if (isNeeded && this.#maySnapshot(chain)) chain.parts.start(() => this.#putParts(chain));
   }
 
   /** B3: whether this entry is applied and still in the local log. A method so that the simulator can override it. */
-  contains({ index, term }: SnapshotMark): boolean {
-    return index <= this.#applied.index && this.#shard.host.raft.termAt(index) === term;
+  contains({ index, term }: EntryId): boolean {
+    return index <= this.#applied.index && this.#shard.driver.raft.termAt(index) === term;
   }
 
   /**
-   * Compares the archived tip's checksum with the local entry's. Index and term are not enough: a single store started
-   * on an old copy of its volume reuses both, and would append its entries to the other copy's history.
+   * Compares the last archived entry's checksum with the local entry's. Index and term are not enough: a single store
+   * started on an old copy of its volume reuses both, and would append its entries to the other copy's history.
    */
   #hasSameTip({ tip, tipCrc }: Pick<Chain, 'tip' | 'tipCrc'>): boolean {
     const own = tipCrc === 0 ? 0 : this.#crcAt(tip.index);
     return own === 0 || own === tipCrc;
   }
 
-  /** Returns 0 if the log no longer has the entry. */
+  /** Returns the CRC-32 of the entry at `index`, or 0 if the log no longer has the entry. */
   #crcAt(index: LogIndex): number {
     const entry = this.#shard.replicated.native.entry(index);
     return entry === null ? 0 : crc32(entry.data);
   }
 
   #isLogDue({ tip }: Chain): boolean {
-    const { clock, host } = this.#shard;
+    const { clock, driver } = this.#shard;
     const isAwaited = [this.#flushed, this.#boundary].some(
-      (mark) => mark !== undefined && tip.index < mark.index,
+      (entryId) => entryId !== undefined && tip.index < entryId.index,
     );
-    const bytes = host.raft.bytesAfter(tip.index) - host.raft.bytesAfter(this.#applied.index);
+    const bytes = driver.raft.bytesAfter(tip.index) - driver.raft.bytesAfter(this.#applied.index);
     if (bytes > LARGE_BYTES && !this.#deps.hasRoomFor('largeLog')) return false;
     return isAwaited || bytes >= OBJECT_BYTES || clock.now() - this.#cutAtMs >= this.#deps.options.intervalMs;
   }
 
-  /** Only objects before a snapshot can expire, so even a few writes trigger a snapshot after `retentionMs / 2`. */
+  /**
+   * Whether to upload a new snapshot. Retention can only delete log objects that precede a snapshot, so even a few
+   * writes trigger one after `retentionMs / 2`.
+   */
   #isSnapshotDue(state: Chain): boolean {
     const { snapshotBytes, logBytes, logCount, sinceMs } = state;
-    // This also applies while closing, because a short-lived store has no other chance to shorten its chain.
+    // Take a snapshot if a restore would have to replay the logs of many earlier clusters. Do so even while closing,
+    // because a short-lived store has no other chance to speed up its next restore.
     if (
       crossesManyStarts(state) &&
       !this.#isSealed &&
@@ -409,56 +425,66 @@ export class Uploader {
   }
 
   #isAuditDue({ damage, state }: OwnChain): boolean {
-    const { host, clock } = this.#shard;
+    const { driver, clock } = this.#shard;
     const isIdle = state?.isRestorable === true && damage === undefined && this.#flushed === undefined;
-    return host.leads && isIdle && clock.now() >= this.#auditAtMs;
+    return driver.leads && isIdle && clock.now() >= this.#auditAtMs;
   }
 
-  /** B6: reads the chain as a restore would. If it is broken or ends before `expected`, a snapshot repairs it. */
+  /**
+   * B6: checks that the shard's archived snapshot and log can be restored, and reach at least `expected.tip`. If not,
+   * records the damage, which triggers a new snapshot.
+   */
   async #audit(chain: OwnChain, expected: Chain): Promise<void> {
     const { shard, clock } = this.#shard;
     const { archiveId, timeline } = chain.target;
     const { objects, bytes } = this.#deps.audit;
     const { snapshots } = chain;
-    // If the request below fails, retry after one status period instead of a full audit period.
-    this.#auditAtMs = clock.now() + STATUS_INTERVALS * this.#deps.options.intervalMs;
+    // If the request below fails, retry after one manifest period instead of a full audit period.
+    this.#auditAtMs = clock.now() + MANIFEST_INTERVALS * this.#deps.options.intervalMs;
     const sample = { objects, bytes, seed: clock.random32() };
     const found = await this.#deps.archive.chain(archiveId, { timeline, shard }, sample);
     this.#auditAtMs = clock.now() + this.#deps.audit.everyMs;
     // Ignore the result if a snapshot was published meanwhile: retention may have deleted the audited objects.
     if (chain !== this.#chain || chain.state === undefined || chain.snapshots !== snapshots) return;
-    if (!found.isRestorable || compareMarks(found.tip, expected.tip) < 0) this.#noteDamage(chain);
-    // Another process has extended the chain. The next tick checks whether its entries match the local log.
-    else if (!chain.links.isRunning && compareMarks(found.tip, chain.state.tip) > 0) chain.state = found;
+    if (!found.isRestorable || compareEntryIds(found.tip, expected.tip) < 0) this.#noteDamage(chain);
+    // Another process has uploaded newer entries. The next tick checks whether they match the local log.
+    else if (!chain.links.isRunning && compareEntryIds(found.tip, chain.state.tip) > 0) chain.state = found;
   }
 
-  /** B4: reports an object from another store. A restore could prefer it, so this forces a snapshot and an audit. */
+  /**
+   * B4: looks for a log object that a copy of this store has uploaded among this shard's backups. A restore could
+   * replay that object instead of ours, so finding one reports an error, forces a new snapshot and schedules a restore
+   * check.
+   */
   async #findLateObject(chain: OwnChain): Promise<void> {
     const late = await chain.lateObjects?.search((log) => chain === this.#chain && this.#isForeign(log));
     if (late === undefined) return;
     this.#auditAtMs = this.#shard.clock.now();
-    const text = `another process has uploaded writes that shard ${late.shard} does not have, in ${this.#deps.options.to}/${late.name}`;
+    const text = `another process has uploaded writes that shard ${late.shard} does not have, in ${this.#deps.options.archive}/${late.name}`;
     const remedy = 'Check whether a copy of this store is running, and stop one of the two';
     chain.damage = { code: 'ARCHIVE', message: `${text}. ${remedy}` };
   }
 
-  /** Whether an object's last entry is not in this leader's history. A higher term may be a legitimate successor. */
+  /**
+   * Whether a log object ends with an entry that is not in this leader's history. False for a higher term, because a
+   * newer leader of this cluster may have uploaded that object.
+   */
   #isForeign({ end, endCrc }: LogObject): boolean {
     if (!this.#hasAllEntries || end.term > this.#applied.term) return false;
-    const marks = { applied: end, archived: end, due: end };
+    const progress = { applied: end, archived: end, due: end };
     return (
-      !descends(this.#shard.machine.terms, this.#applied, marks, true) ||
+      !descends(this.#shard.machine.terms, this.#applied, progress, true) ||
       !this.#hasSameTip({ tip: end, tipCrc: endCrc })
     );
   }
 
   get #hasAllEntries(): boolean {
-    const { raft } = this.#shard.host;
+    const { raft } = this.#shard.driver;
     return raft.leads && this.#applied.term === raft.term;
   }
 
   #noteDamage(chain: OwnChain): void {
-    const text = `shard ${this.#shard.shard} could not be restored from ${this.#deps.options.to}, because an object is missing or damaged`;
+    const text = `shard ${this.#shard.shard} could not be restored from ${this.#deps.options.archive}, because an object is missing or damaged`;
     chain.damage = {
       code: 'ARCHIVE',
       message: `${text}. A new snapshot repairs that. Find the cause, such as a lifecycle rule of the bucket, with \`holdfast backups verify\``,
@@ -467,7 +493,7 @@ export class Uploader {
   }
 
   async #putLog(chain: OwnChain, state: Chain): Promise<void> {
-    const { shard, host, replicated, clock } = this.#shard;
+    const { shard, driver, replicated, clock } = this.#shard;
     const { tip: from } = state;
     const applied = this.#applied.index;
     const boundary = this.#boundary?.index ?? 0;
@@ -478,7 +504,7 @@ export class Uploader {
     );
     if (excerpt === null) return;
     const { bytes, lastIndex, wallMs } = excerpt;
-    const end = { index: lastIndex, term: host.raft.termAt(lastIndex) ?? 0 };
+    const end = { index: lastIndex, term: driver.raft.termAt(lastIndex) ?? 0 };
     const [cutAtMs, currentAtMs] = [clock.now(), this.#currentAtMs];
     const facts = { from, end, wallMs, endCrc: this.#crcAt(lastIndex), sizeBytes: bytes.length };
     const name = names.log({ ...chain.target, shard }, facts);
@@ -555,7 +581,7 @@ export class Uploader {
       return this.#giveUpSnapshot(chain, upload);
     }
     this.#reportFork(state, facts.end);
-    const tip = compareMarks(facts.end, state.tip) > 0 ? facts.end : state.tip;
+    const tip = compareEntryIds(facts.end, state.tip) > 0 ? facts.end : state.tip;
     chain.stored = chain.damage = undefined;
     this.#unfinished.delete(upload);
     chain.snapshots++;
@@ -573,21 +599,28 @@ export class Uploader {
     if (chain === this.#chain) this.#note(tip, beganAtMs || undefined);
   }
 
-  /** Reports archived entries that this shard has lost. A log merely compacted past the tip is a gap, not a fork. */
-  #reportFork(state: Chain, snapshot: SnapshotMark): void {
-    const { shard, host } = this.#shard;
+  /**
+   * Reports archived entries that this shard has lost. Stays silent if the local log was merely compacted past the
+   * last archived entry, because the histories have not diverged then.
+   */
+  #reportFork(state: Chain, snapshot: EntryId): void {
+    const { shard, driver } = this.#shard;
     const { tip } = state;
-    const isGap = tip.index < host.raft.base.index && !host.role.beginsAnew(tip.term, snapshot.term);
+    const isGap = tip.index < driver.raft.base.index && !driver.hooks.beginsAnew(tip.term, snapshot.term);
     if (tip.index === 0 || isGap || (this.contains(tip) && this.#hasSameTip(state))) return;
-    const text = `shard ${shard} may continue without writes that ${this.#deps.options.to} has, up to entry ${tip.index} of term ${tip.term}`;
+    const text = `shard ${shard} may continue without writes that ${this.#deps.options.archive} has, up to entry ${tip.index} of term ${tip.term}`;
     this.#deps.onFork(`${text}. They stay there for backup.retentionMs; see \`holdfast backups list\``);
   }
 
-  /** A leader has all committed entries, so a newer archived entry comes from a later leader or a lost directory. */
+  /**
+   * Returns the shard's backup error, if any. A leader has all committed entries, so an archive that is ahead of it is
+   * an error too: either a newer leader exists, or this store runs on an outdated data directory.
+   */
   #problemOf({ links, parts, audits, state, damage }: OwnChain): Failure | undefined {
-    const isBehind = state !== undefined && this.#hasAllEntries && compareMarks(this.#applied, state.tip) < 0;
+    const isBehind =
+      state !== undefined && this.#hasAllEntries && compareEntryIds(this.#applied, state.tip) < 0;
     if (!isBehind) return damage ?? links.problem ?? parts.problem ?? audits.problem;
-    const text = `${this.#deps.options.to} has newer writes in shard ${this.#shard.shard} than this store, which may run on an old copy of its directory`;
+    const text = `${this.#deps.options.archive} has newer writes in shard ${this.#shard.shard} than this store, which may run on an old copy of its directory`;
     const remedy =
       'Start it with an empty directory to restore them, or give it another archive to keep its present data';
     return { code: 'ARCHIVE', message: `${text}. ${remedy}` };

@@ -1,11 +1,11 @@
-/** The uploads of all shards of a process, the statuses of its cluster, and the retention. */
+/** The uploads of all shards of a process, the manifests of its cluster, and the retention. */
 
 import { isDeepStrictEqual } from 'node:util';
 import type { ShardId } from '../../engine/router.js';
 import type { LogIndex, Milliseconds, Term } from '../../raft/types.js';
 import type { BackupStatus } from '../../status/status.js';
-import type { NewStatus, StatusResult, Target } from '../archive/archive.js';
-import { NO_ENTRY, type ShardMarks, STATUS_INTERVALS, type Writer } from '../archive/layout.js';
+import type { ManifestResult, NewManifest, Target } from '../archive/archive.js';
+import { MANIFEST_INTERVALS, NO_ENTRY, type ShardProgress, type Writer } from '../archive/layout.js';
 import { SILENT_INTERVALS } from '../archive/one-writer.js';
 import type { Clock } from '../clock.js';
 import type { ShardBackup } from '../protocol.js';
@@ -21,7 +21,7 @@ const KEPT_BYTES_MAX = 256 * 1024 * 1024;
 /** Concurrency limits per kind of upload. Without them, all shards would start in the same tick after an outage. */
 const AT_ONCE: Readonly<Record<Heavy, number>> = { snapshot: 2, largeLog: 4 };
 const UPKEEP_MS_MAX = 3_600_000;
-/** How much one round of audits downloads to verify checksums, across all shards. */
+/** How much one round of restore checks downloads to verify checksums, across all shards. */
 const SAMPLE = { objects: 64, bytes: 64 * 1024 * 1024 } as const;
 
 /** Returns the time between two searches for expired objects, and between two checks that a restore would succeed. */
@@ -29,44 +29,47 @@ export function upkeepMsOf({
   intervalMs,
   retentionMs,
 }: Pick<UploaderDeps['options'], 'intervalMs' | 'retentionMs'>): Milliseconds {
-  return Math.max(STATUS_INTERVALS * intervalMs, Math.min(retentionMs / 8, UPKEEP_MS_MAX));
+  return Math.max(MANIFEST_INTERVALS * intervalMs, Math.min(retentionMs / 8, UPKEEP_MS_MAX));
 }
 
 /** Dependencies of {@link Uploads}. */
 export interface UploadsDeps extends Omit<UploaderDeps, 'hasRoomFor' | 'isInDoubt' | 'audit'> {
-  /** This process. */
+  /** How this process identifies itself in the archive. */
   readonly writer: Writer;
   readonly peers: Pick<BackupPeers, 'runs'>;
   readonly shardCount: number;
   readonly clock: Clock;
   /** Overrides {@link KEPT_BYTES_MAX}, so that the simulator can produce gaps in the archived history. */
   readonly archiveKeptBytesMax?: number | undefined;
-  /** Undefined on a replica, which only relays what the leaders report. */
+  /** Tracks whether this cluster may write to the archive. Undefined on a replica, which never uploads. */
   readonly ownership:
     | Pick<Ownership, 'target' | 'prunable' | 'problem' | 'isInDoubt' | 'invalidate' | 'beginsWithSnapshots'>
     | undefined;
 }
 
-/** The timeline for which this process stores statuses, and when the next status and retention run are due. */
+/** The timeline for which this process stores manifests, and when the next manifest and retention run are due. */
 interface Duty {
   readonly target: Target;
-  statusAtMs: Milliseconds;
+  manifestAtMs: Milliseconds;
   pruneAtMs: Milliseconds;
-  /** Whether the timeline begins with snapshots, and this process has not yet seen one of every shard. */
+  /**
+   * Whether the cluster's existing data still needs its initial upload: true until this process has seen every shard
+   * archive a snapshot.
+   */
   awaitsSnapshots: boolean;
 }
 
 /**
- * Drives the uploaders of all shards. The process that uploads shard 0 also stores the statuses, and the leader of
+ * Drives the uploaders of all shards. The process that uploads shard 0 also stores the manifests, and the leader of
  * shard 0 deletes expired objects.
  */
 export class Uploads implements OwnShards {
   areLoaded = false;
   readonly #deps: UploadsDeps;
   readonly #shards = new Map<ShardId, UploadedShard & { readonly uploader: Uploader }>();
-  /** In the order of the shards. Empty until all are open. */
+  /** One uploader per shard, in shard order. Empty until all shards are open. */
   #uploaders: readonly Uploader[] = [];
-  readonly #status: Task;
+  readonly #manifest: Task;
   readonly #pruning: Task;
   #duty: Duty | undefined;
   readonly #retentionClock: RetentionClock;
@@ -80,7 +83,7 @@ export class Uploads implements OwnShards {
   constructor(deps: UploadsDeps) {
     this.#deps = deps;
     this.#ledAtMs = deps.clock.now();
-    this.#status = new Task(deps.clock, deps.options.intervalMs, deps.onChange);
+    this.#manifest = new Task(deps.clock, deps.options.intervalMs, deps.onChange);
     this.#pruning = new Task(deps.clock, deps.options.intervalMs, deps.onChange);
     this.#retentionClock = new RetentionClock(deps.clock);
   }
@@ -106,7 +109,7 @@ export class Uploads implements OwnShards {
     return [...this.#shards.values()];
   }
 
-  descendsFrom(shards: readonly ShardMarks[], isClosed: boolean): boolean | undefined {
+  descendsFrom(shards: readonly ShardProgress[], isClosed: boolean): boolean | undefined {
     const results = this.#uploaders.map((uploader, shard) => uploader.descendsFrom(shards[shard], isClosed));
     if (results[0] === undefined) return undefined;
     // With partial replication (`copies`), one shard can be without a majority for a long time. Stop waiting for it
@@ -117,8 +120,8 @@ export class Uploads implements OwnShards {
     return results.includes(undefined) && !isOverdue ? undefined : !results.includes(false);
   }
 
-  resume(target: Target, after: number): Promise<StatusResult> {
-    return this.#putStatus(target, false, after);
+  resume(target: Target, after: number): Promise<ManifestResult> {
+    return this.#putManifest(target, false, after);
   }
 
   /** Called once all shards are open. */
@@ -136,45 +139,48 @@ export class Uploads implements OwnShards {
 
   get term(): Term {
     const ofLeaders = this.#uploaders.map((uploader) => uploader.status().applied.term);
-    return Math.max(0, ...ofLeaders, ...this.shards.map(({ host }) => host.raft.term));
+    return Math.max(0, ...ofLeaders, ...this.shards.map(({ driver }) => driver.raft.term));
   }
 
-  /** B8: whether a shard still has to upload a snapshot that spares the next start a walk through several timelines. */
+  /**
+   * B8: whether a shard still has to upload a snapshot so that the next restore need not replay the logs of several
+   * earlier clusters.
+   */
   get isShorteningChain(): boolean {
     return this.#uploaders.some((uploader) => uploader.isShorteningChain);
   }
 
   tick(): void {
     const { clock, options, ownership } = this.#deps;
-    const { host } = this.#shards.get(0) ?? {};
+    const { driver } = this.#shards.get(0) ?? {};
     const now = clock.now();
-    if (host?.raft.leader) this.#ledAtMs = now;
+    if (driver?.raft.leader) this.#ledAtMs = now;
     const uploaders = this.#uploaders;
     for (const uploader of uploaders) uploader.tick(ownership?.target);
     const target = ownership?.prunable;
-    if (target === undefined || !(uploaders[0]?.isUploading || host?.leads) || this.#isClosing) {
+    if (target === undefined || !(uploaders[0]?.isUploading || driver?.leads) || this.#isClosing) {
       this.#duty = undefined;
       return;
     }
-    const periodMs = STATUS_INTERVALS * options.intervalMs;
+    const periodMs = MANIFEST_INTERVALS * options.intervalMs;
     if (this.#duty?.target !== target) {
       const awaitsSnapshots = ownership?.beginsWithSnapshots === true;
-      this.#duty = { target, statusAtMs: now, pruneAtMs: now + periodMs, awaitsSnapshots };
+      this.#duty = { target, manifestAtMs: now, pruneAtMs: now + periodMs, awaitsSnapshots };
     }
     const duty = this.#duty;
     this.#announceSnapshots(duty);
-    if (now >= duty.statusAtMs && uploaders[0]?.isUploading)
-      this.#status.start(async () => {
-        // `foreign` means that an unknown run stored the newest status. That can be a new member whose report has not
-        // arrived yet, so retry after one interval instead of a full period.
-        const isForeign = (await this.#putStatus(target, false)) === 'foreign';
-        if (this.#status.failure !== undefined) for (const uploader of uploaders) uploader.resetBackoff();
-        duty.statusAtMs = now + (isForeign ? options.intervalMs : periodMs);
+    if (now >= duty.manifestAtMs && uploaders[0]?.isUploading)
+      this.#manifest.start(async () => {
+        // `foreign` means that an unknown process stored the newest manifest. That can be a new member whose report
+        // has not arrived yet, so retry after one interval instead of a full period.
+        const isForeign = (await this.#putManifest(target, false)) === 'foreign';
+        if (this.#manifest.failure !== undefined) for (const uploader of uploaders) uploader.resetBackoff();
+        duty.manifestAtMs = now + (isForeign ? options.intervalMs : periodMs);
       });
     // Run retention early, during the first snapshot. A process that crashes during every snapshot may never live for a
     // full period, and its abandoned parts would pile up.
     const isEarly = !this.#hasPruned && uploaders.some((uploader) => uploader.runs('snapshot'));
-    if ((isEarly || now >= duty.pruneAtMs) && host?.leads)
+    if ((isEarly || now >= duty.pruneAtMs) && driver?.leads)
       this.#pruning.start(async () => {
         this.#hasPruned = true;
         duty.pruneAtMs = now + periodMs;
@@ -189,20 +195,21 @@ export class Uploads implements OwnShards {
   }
 
   /**
-   * B6: makes the next status due as soon as every shard has its first snapshot. Until a status says so, a restore cannot tell a
-   * lost snapshot from one that was never uploaded, and would go back to the previous timeline.
+   * B6: schedules a manifest as soon as every shard has its first snapshot. Until a manifest says so, a restore cannot
+   * tell a lost snapshot from one that was never uploaded, and would go back to the previous timeline.
    */
   #announceSnapshots(duty: Duty): void {
-    if (!duty.awaitsSnapshots || this.#status.isRunning) return;
-    duty.awaitsSnapshots = this.#marksIn(duty.target).some(({ archived }) => archived.index === 0);
-    if (!duty.awaitsSnapshots) duty.statusAtMs = Number.NEGATIVE_INFINITY;
+    if (!duty.awaitsSnapshots || this.#manifest.isRunning) return;
+    duty.awaitsSnapshots = this.#progressIn(duty.target).some(({ archived }) => archived.index === 0);
+    if (!duty.awaitsSnapshots) duty.manifestAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  #marksIn(target: Target): NewStatus['shards'] {
+  #progressIn(target: Target): NewManifest['shards'] {
     return (
       this.#uploaders
         .map((one) => one.status())
-        // Before resuming a timeline, this process relays its leader's progress, which may be for another archive.
+        // Count upload progress only if it refers to `target`. Until this process uploads itself, it relays the shard
+        // leader's progress, which may be for another archive.
         .map((shard) => ({
           applied: shard.applied,
           archived: isDeepStrictEqual(shard.target, target) ? shard.archived : NO_ENTRY,
@@ -210,12 +217,14 @@ export class Uploads implements OwnShards {
     );
   }
 
-  async #putStatus(target: Target, isClosed: boolean, after?: number): Promise<StatusResult> {
+  async #putManifest(target: Target, isClosed: boolean, after?: number): Promise<ManifestResult> {
     const { archive, writer, peers, clock, ownership } = this.#deps;
-    const shards = this.#marksIn(target);
-    const leaderlessMs = this.#shards.get(0)?.host.raft.leader ? 0 : Math.floor(clock.now() - this.#ledAtMs);
-    const status = { ...writer, atMs: Math.floor(clock.wall()), leaderlessMs, isClosed, shards };
-    const result = await archive.putStatus(target, status, {
+    const shards = this.#progressIn(target);
+    const leaderlessMs = this.#shards.get(0)?.driver.raft.leader
+      ? 0
+      : Math.floor(clock.now() - this.#ledAtMs);
+    const manifest = { ...writer, atMs: Math.floor(clock.wall()), leaderlessMs, isClosed, shards };
+    const result = await archive.putManifest(target, manifest, {
       runs: [writer.runId, ...peers.runs],
       number: after,
     });
@@ -228,7 +237,7 @@ export class Uploads implements OwnShards {
     this.#isClosing = true;
     const areFlushed = this.#uploaders.map((uploader) => uploader.flush(continues)).every(Boolean);
     this.tick();
-    return areFlushed && !this.#status.isRunning;
+    return areFlushed && !this.#manifest.isRunning;
   }
 
   /** B8: stops all shards of this process from acknowledging further writes. */
@@ -242,15 +251,15 @@ export class Uploads implements OwnShards {
   }
 
   /**
-   * Stores the final status (`isClosed`), which lets a successor start without waiting for the lease to expire. Never
-   * rejects, because a failure only delays the successor.
+   * Stores the final manifest (`isClosed`), which lets the next cluster start without waiting for this writer's lease
+   * to expire. Never rejects, because a failure only delays that cluster.
    */
-  async putLastStatus(): Promise<void> {
+  async putLastManifest(): Promise<void> {
     const target = this.#deps.ownership?.target;
     if (target === undefined) return;
-    // Another closing peer can win the same status number. Each peer wins only once, so this loop terminates.
-    for (let result: StatusResult | undefined = 'overtaken'; result === 'overtaken'; )
-      result = await this.#putStatus(target, true).catch(() => undefined);
+    // Another closing peer can win the same manifest number. Each peer wins only once, so this loop terminates.
+    for (let result: ManifestResult | undefined = 'overtaken'; result === 'overtaken'; )
+      result = await this.#putManifest(target, true).catch(() => undefined);
   }
 
   /** Resolves when no snapshot uses a keyspace any more. */
@@ -273,24 +282,24 @@ export class Uploads implements OwnShards {
   }
 
   /**
-   * Returns a shard's backup state for the leader's report. Shard 0 also carries status and retention failures, so that
+   * Returns a shard's backup state for the leader's report. Shard 0 also carries manifest and retention failures, so that
    * all other processes see them.
    */
   statusOf(shard: ShardId): ShardBackup | undefined {
     const status = this.#shards.get(shard)?.uploader.status();
-    const ofDuty = shard === 0 && this.#duty ? (this.#status.problem ?? this.#pruning.problem) : undefined;
+    const ofDuty = shard === 0 && this.#duty ? (this.#manifest.problem ?? this.#pruning.problem) : undefined;
     return status && { ...status, problem: this.#deps.ownership?.problem ?? status.problem ?? ofDuty };
   }
 
   status(): BackupStatus {
     const { options, ownership } = this.#deps;
     const shards = this.#uploaders.map((_, shard) => this.statusOf(shard));
-    const ageMs = Math.max(...shards.map((shard) => shard?.ageMs ?? Number.POSITIVE_INFINITY));
+    const lagMs = Math.max(...shards.map((shard) => shard?.lagMs ?? Number.POSITIVE_INFINITY));
     return {
-      to: options.to,
+      archive: options.archive,
       intervalMs: options.intervalMs,
       timeline: (ownership === undefined ? shards[0]?.target : ownership.target)?.timeline,
-      ageMs: Number.isFinite(ageMs) ? ageMs : undefined,
+      lagMs: Number.isFinite(lagMs) ? lagMs : undefined,
       error: shards.find((shard) => shard?.problem !== undefined)?.problem,
     };
   }

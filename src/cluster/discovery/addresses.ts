@@ -12,7 +12,7 @@ export class EmptyListError extends RangeError {}
 export interface AddressReader {
   /** Names the source in a sentence, such as `the DNS name orders.internal`. */
   readonly label: string;
-  /** The addresses, if they are written in the option and so never change. */
+  /** The addresses, if they are written in the `peers` option and so never change. */
   readonly constant?: readonly string[];
   /**
    * Resolves to the complete list, looked up after this call began, or rejects with the reason. Also rejects as soon as
@@ -24,7 +24,8 @@ export interface AddressReader {
 
 /**
  * Validates a lookup result, and returns its addresses sorted and deduplicated. Throws if any entry is invalid, because
- * skipping the entry would make a roll call overlook the process behind it.
+ * skipping the entry would let the cluster bootstrap, or resume after quorum loss, without the process behind it, which
+ * may still be serving.
  */
 export function checkAddresses(answer: unknown): string[] {
   if (!Array.isArray(answer)) throw new TypeError('the result is not an array of host:port');

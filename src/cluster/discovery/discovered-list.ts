@@ -22,7 +22,7 @@ import type { FoundProcess, ListAnswer, PeerList } from './peer-list.js';
 
 /** What a {@link DiscoveredList} needs from its process. */
 export interface DiscoveryDeps {
-  /** The run id of this process, by which it recognizes that a probe has reached itself. */
+  /** A random id for each start, by which this process recognizes that a probe has reached itself. */
   readonly runId: string;
   /** Called for each probe, because certificates can change. */
   credentials(): PeerCredentials;
@@ -65,7 +65,7 @@ class Listed {
   readonly lookup = hostLookup();
   process: (FoundProcess & Pick<Hello, 'name' | 'runId'>) | undefined;
   error: HoldfastError | undefined;
-  /** Set while a probe is in flight. */
+  /** Set while a test handshake with this address is in flight. */
   probe: AbortController | undefined;
   /** When the last probe finished. */
   probedAtMs = Number.NEGATIVE_INFINITY;

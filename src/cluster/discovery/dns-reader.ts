@@ -1,10 +1,10 @@
 /**
  * Reads the addresses of all processes from DNS.
  *
- * `dns.lookup` is of no use here. If the query for A records succeeds and that for AAAA records times out, it returns half of
- * the list as a success. It also cannot be cancelled, so a silent name server would occupy the thread pool of the
- * application, and delay the exit of its process. The `Resolver` of c-ares has neither problem, but it ignores `/etc/hosts`
- * and the search domains, which Kubernetes needs. So this file applies them.
+ * `dns.lookup` is of no use here. If the query for A records succeeds and that for AAAA records times out, it returns
+ * half of the list as a success. It also cannot be cancelled, so a silent name server would occupy the thread pool of
+ * the application, and delay the exit of its process. The `Resolver` of c-ares has neither problem, but it ignores
+ * `/etc/hosts` and the search domains, which Kubernetes needs. So this file applies them.
  */
 import { Resolver } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
@@ -117,7 +117,9 @@ class Lookup {
     return ips.map((host) => formatAddress({ host, port }));
   }
 
-  /** Returns the addresses of all targets of the SRV records, whatever their priority. Rejects if one target has none. */
+  /**
+   * Returns the addresses of all targets of the SRV records, whatever their priority. Rejects if one target has none.
+   */
   async service(name: string): Promise<string[]> {
     const targets = await this.#search(name, (full) => [this.#resolver.resolveSrv(full)]);
     if (targets.length > ADDRESSES_MAX)

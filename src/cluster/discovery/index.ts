@@ -20,7 +20,7 @@ export function peerListOf(
 function readerOf(source: PeerSource, listPort: WorkerSetup['listPort']): AddressReader {
   if (source.kind === 'addresses')
     return {
-      label: 'the option peers',
+      label: 'the peers option',
       constant: checkAddresses(source.addresses),
       read: async () => source.addresses,
     };

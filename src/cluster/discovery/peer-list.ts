@@ -1,7 +1,8 @@
 /**
  * The peer list: the processes that the `peers` option describes, as fixed addresses or through a DNS name or a
- * function. The platform maintains this list, which makes it the authority on which processes are alive. A roll call
- * needs the vote of every listed process, and where the list is trusted, only listed processes become voters.
+ * function. The platform maintains this list, which makes it the authority on which processes are alive. Bootstrapping,
+ * or resuming after a majority loss, needs the vote of every process on the list. Where the list is trusted to be
+ * complete, only listed processes become voters.
  */
 import type { LinkPeer, LinkTarget } from '../../net/link-targets.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
@@ -17,9 +18,11 @@ export interface ListAnswer {
 
 /** This process's view of the peer list. */
 export interface PeerList {
-  /** The names and addresses in the option, if the peers are named. Undefined for discovered peers. */
+  /** The names and addresses in the `peers` option, if the peers are named. Undefined for discovered peers. */
   readonly fixed: readonly LinkPeer[] | undefined;
-  /** The addresses in the option, named or not, if they never change. Other processes may list different ones. */
+  /**
+   * The addresses in the `peers` option, named or not, if they never change. Other processes may list different ones.
+   */
   readonly constant: readonly string[] | undefined;
   /** The latest successful lookup, if any. A failed or empty lookup leaves it unchanged. */
   readonly answer: ListAnswer | undefined;

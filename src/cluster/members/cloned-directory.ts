@@ -6,26 +6,32 @@ import { HoldfastError } from '../../base/errors.js';
 import type { Hello, Served } from '../../net/handshake.js';
 import type { Refusal } from '../../net/link.js';
 
-/** Served times that differ by less than this count as a tie, because handshake latency could explain the gap. */
+/**
+ * If two copies' total times in service differ by less than this, they tie, because handshake latency could explain the
+ * gap.
+ */
 const CLEAR_LEAD_MS = 10_000;
 const NEVER: Served = { forMs: 0, sinceMs: Number.MAX_SAFE_INTEGER };
 
 /**
  * Whether `one` keeps running and `other` must stop.
  *
- * If only one of the two is in a working majority of several voters, it wins regardless of served time (rule I9).
- * Otherwise a forgotten copy that has been idling for longer could stop a live cluster. So could the old process on a
- * partitioned node whose volume the platform has reattached to another node.
+ * Both run on copies of one data directory, and normally the copy with more time in service wins. But if only one is in
+ * a working majority of several voters, that one wins (rule I9). Otherwise a forgotten copy that has been idling for
+ * longer could stop a live cluster. So could the old process on a partitioned node whose volume the platform has
+ * reattached to another node.
  */
 export function prevails(one: Hello, other: Hello): boolean {
   if (hasMajority(one) !== hasMajority(other)) return hasMajority(one);
-  // While neither has a majority, their served times do not advance, so even a small difference is reliable.
+  // While neither has a majority, their time-in-service counters do not advance, so even a small difference is
+  // reliable.
   const areWaiting = [one, other].every((hello) => hasPeers(hello) && !hasMajority(hello));
   return hasServedLonger(one, other, areWaiting ? 0 : CLEAR_LEAD_MS);
 }
 
 /**
- * Whether `loser` must keep running although `winner` currently prevails.
+ * Whether `loser` must keep running for now, although `winner` runs on a copy of the same directory and currently takes
+ * priority.
  *
  * A copy that has grown into its own cluster has no majority during a restart or an election. Stopping it then would
  * also stop its followers, and a forgotten copy would win by lucky timing. Waiting is safe, because `loser` cannot
@@ -39,11 +45,11 @@ const hasPeers = ({ cluster }: Hello): boolean => (cluster?.members.length ?? 0)
 const hasMajority = (hello: Hello): boolean => hasPeers(hello) && hello.cluster?.isServing === true;
 
 /**
- * Whether `one` has served longer than `other`. For two different runs, this is true in exactly one direction.
+ * Whether `one` has served longer than `other`. For two different processes, this is true in exactly one direction.
  *
  * Comparing `forMs` needs no synchronized clocks, but the values keep growing. If they are almost equal, two concurrent
  * handshakes could order them differently, and both processes would stop. So close cases are decided by `sinceMs`,
- * which is constant during a run.
+ * which is constant until the process restarts.
  */
 function hasServedLonger(one: Hello, other: Hello, clearLeadMs: number): boolean {
   const [{ served: ours = NEVER }, { served: theirs = NEVER }] = [one, other];
@@ -51,7 +57,10 @@ function hasServedLonger(one: Hello, other: Hello, clearLeadMs: number): boolean
   return ours.sinceMs === theirs.sinceMs ? one.runId < other.runId : ours.sinceMs < theirs.sinceMs;
 }
 
-/** Returns the error that stops the process `own` after it has lost to `winner`. */
+/**
+ * Returns the error that stops the process `own` because `winner` runs on a copy of the same directory and takes
+ * priority.
+ */
 export function clonedDirectoryError(own: Hello, winner: Hello): HoldfastError {
   const reason = hasMajority(winner) ? 'has a working majority' : 'has served longer';
   return new HoldfastError(
@@ -66,9 +75,11 @@ export function clonedDirectoryError(own: Hello, winner: Hello): HoldfastError {
 /** The error code that {@link followedCloneError} has on the wire. The receiver fails with `FOREIGN`. */
 export const CLONED = 'CLONED';
 
-/** Returns the error for the standbys and followers of a copy that has lost against `winner`. */
+/**
+ * Returns the error for processes that replicate from a copied directory whose process must stop in favor of `winner`.
+ */
 export function followedCloneError(winner: Hello): HoldfastError {
-  const reason = `our data goes back to a copy of the directory of ${describe(winner)}, which continues instead`;
+  const reason = `this peer's data comes from a copy of the directory of ${describe(winner)}, which continues instead`;
   return new HoldfastError(
     CLONED,
     `${reason}. All files are kept. Move the directory aside, and start again`,

@@ -9,12 +9,15 @@ export function diversityOf(members: readonly Member[]): number {
   return zones.size * (members.length + 1) + hosts.size;
 }
 
-/** Returns the most diverse of `choices`. On a tie, the first one wins. */
+/** Returns the member set that spans the most zones, and then the most hosts. On a tie, the first one wins. */
 export function mostDiverse(choices: readonly (readonly Member[])[]): readonly Member[] | undefined {
   return choices.toSorted((one, other) => diversityOf(other) - diversityOf(one))[0];
 }
 
-/** Adds `spares` to `members`, greedily maximizing diversity, until there are `count` members or no spares left. */
+/**
+ * Adds `spares` to `members`, greedily maximizing the spread over zones and hosts, until there are `count` members or
+ * no spares left.
+ */
 export function filledUp(
   members: readonly Member[],
   spares: readonly Member[],

@@ -28,7 +28,7 @@ export class KnownMembers {
   expected: Configuration | undefined;
 
   /**
-   * @param stored - The members at the end of the last run. Empty if there was none.
+   * @param stored - The members recorded in the data directory. Empty on a first start.
    * @param listen - The address to which this process is bound, if any.
    */
   constructor(
@@ -57,7 +57,7 @@ export class KnownMembers {
   }
 
   /** Called on joining or bootstrapping a cluster. Stores its initial members and forgets all previous ones. */
-  founded(members: readonly Member[]): void {
+  bootstrapped(members: readonly Member[]): void {
     this.#stored = members;
     this.#heard = undefined;
     this.committed = undefined;
@@ -83,8 +83,8 @@ export class KnownMembers {
    * Returns the processes to dial. The `peers` option is included until the log provides the committed members, because
    * a rollout may have changed every address since the members were stored.
    *
-   * @param needsList - Keep including `peers` afterwards, because any listed process may become a voter or hold a roll
-   * call.
+   * @param needsList - Keep including `peers` afterwards, because any process in it may become a voter, or need our
+   * vote after a majority loss.
    */
   targets(needsList: boolean): LinkTarget[] {
     // I6: a single member keeps dialing `peers`, to detect processes that run on copies of its directory.
@@ -122,21 +122,27 @@ export class KnownMembers {
    * the last connection attempt to the named peer failed.
    */
   describe(processes: readonly KnownProcess[], errorOf: (name: string) => string | undefined): PeerInfo[] {
-    const founders = (this.#list.fixed ?? []).map(({ name, address }) => {
+    const initialMembers = (this.#list.fixed ?? []).map(({ name, address }) => {
       return { name, address, id: processes.find((process) => process.name === name)?.id ?? 0 };
     });
-    const members: readonly Member[] = this.members ?? founders;
+    const members: readonly Member[] = this.members ?? initialMembers;
     const described = members.map(({ hasLeft: _, ...member }): PeerInfo => {
       // A process can restart at a new address before the log records it, so the running process takes precedence.
       const running = processes.find(({ id }) => id === member.id);
       const hasVote = member.id !== 0 && this.members !== undefined;
       const error = running === undefined ? errorOf(member.name) : undefined;
-      return { ...member, ...running, isMember: true, hasVote, up: running !== undefined, error };
+      return { ...member, ...running, isMember: true, hasVote, isConnected: running !== undefined, error };
     });
     const others = processes.filter(({ id }) => members.every((member) => member.id !== id));
     return [
       ...described,
-      ...others.map((other) => ({ ...other, isMember: false, hasVote: false, up: true, error: undefined })),
+      ...others.map((other) => ({
+        ...other,
+        isMember: false,
+        hasVote: false,
+        isConnected: true,
+        error: undefined,
+      })),
     ];
   }
 }

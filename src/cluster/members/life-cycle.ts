@@ -9,7 +9,7 @@ import type { LeaveRequest, MemberReply } from '../../engine/member-requests.js'
 import type { Departure } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
-import type { PeerInfo, ShardStanding, Standing } from '../protocol.js';
+import type { PeerInfo, ShardVoteState, VoteState } from '../protocol.js';
 import { describeSplit, type Mesh } from './mesh.js';
 
 const ASK_EVERY_MS = 10;
@@ -22,14 +22,20 @@ export const LAST_COPY = 'no successor has taken over the data';
 export interface LifeCycleDeps {
   readonly clock: Pick<Clock, 'now' | 'after'>;
   /** Returns the state of all shards. */
-  status(): Promise<readonly ShardStanding[]>;
+  status(): Promise<readonly ShardVoteState[]>;
   /** Returns the members and the running processes, including this one. */
   peers(): readonly PeerInfo[];
   /** Returns the connections among the processes. */
   mesh(): Pick<Mesh, 'splitAmong' | 'blocksNextStop'>;
-  /** Whether the peers are discovered rather than named, so any spare can replace this voter. Default: false. */
+  /**
+   * Whether the peers are discovered rather than named, so any eligible non-member can replace this voter. Default:
+   * false.
+   */
   readonly isDiscovered?: boolean;
-  /** C19: whether {@link leave} reports that the last voter exits without a successor. Default: false. */
+  /**
+   * C19: whether {@link leave} reports that the last voter exits without handing its data to another process. Default:
+   * false.
+   */
   readonly guardsLastCopy?: boolean;
   /** Default: {@link ALL_SHARDS}. */
   readonly rules?: VoteRules | undefined;
@@ -39,30 +45,36 @@ export interface LifeCycleDeps {
 
 /** Defines in which shards a process must become a voter when it opens, and hand over its vote when it closes. */
 export interface VoteRules {
-  /** Returns the per-shard `Standing` values that `open()` must consider. */
-  standings(shards: readonly ShardStanding[]): Standing[];
+  /** Returns the per-shard `VoteState` values that `open()` must consider. */
+  voteStates(shards: readonly ShardVoteState[]): VoteState[];
   /** Whether the process `id` is a voter in the shard, or may become one. */
-  concerns(shard: ShardStanding, id: MemberId): boolean;
-  /** Whether the vote of `id` in the shard matches `revision`, with no change to that vote in progress. */
-  isSettled(shard: ShardStanding, id: MemberId, revision: number | undefined): boolean;
+  concerns(shard: ShardVoteState, id: MemberId): boolean;
   /**
-   * Returns the shards that still need the process `id` after shard 0 has committed `revision`. `close()` uses the
-   * first of them to check whether a majority is still reachable.
+   * Whether the vote of `id` in the shard reflects membership change number `revision`, with no change to that vote in
+   * progress.
    */
-  waiting(shards: readonly ShardStanding[], id: MemberId, revision: number): ShardStanding[];
+  isSettled(shard: ShardVoteState, id: MemberId, revision: number | undefined): boolean;
+  /**
+   * Returns the shards that still need the process `id` after shard 0 has committed membership change number
+   * `revision`. `close()` uses the first of them to check whether a majority is still reachable.
+   */
+  waiting(shards: readonly ShardVoteState[], id: MemberId, revision: number): ShardVoteState[];
 }
 
 /** The rules for full replication, where every member votes in every shard. */
 const ALL_SHARDS: VoteRules = {
-  standings: (shards) => shards.map(({ standing }) => standing),
+  voteStates: (shards) => shards.map(({ voteState }) => voteState),
   concerns: () => true,
-  isSettled: (shard, _, revision) => shard.standing === 'voter' && shard.revision === revision,
+  isSettled: (shard, _, revision) => shard.voteState === 'voter' && shard.revision === revision,
   waiting: (shards, _, revision) => shards.filter((shard) => shard.revision < revision),
 };
 
 /** A process that is closing. */
 export interface Leaving extends Departure {
-  /** Whether another process has the directory open. It takes over as the member, so the vote stays put (W7). */
+  /**
+   * Whether another process has the directory open. That process inherits the Raft vote along with the lock, so no
+   * membership change is needed (W7).
+   */
   readonly isShared?: boolean;
 }
 
@@ -71,24 +83,27 @@ export interface LeaveLimits {
   readonly timeoutMs: Milliseconds;
   /** How long the process may be cut off from the majority before it stops waiting. */
   readonly isolatedMs: Milliseconds;
-  /** C19: called once when the last voter starts waiting for a successor. If unset, the last voter does not wait. */
+  /**
+   * C19: called once when the last voter starts waiting for a new process to take over its data. If unset, the last
+   * voter does not wait.
+   */
   readonly onAwaitingSuccessor?: (() => void) | undefined;
 }
 
 /**
- * C13: resolves once this process is a committed voter in every shard, or is a spare that is not about to become one.
- * Having the data is not enough: a rollout stops the next peer as soon as this process is ready, and the remaining
+ * C13: resolves once this process is a committed voter in every shard, or is a non-voter that is not about to become
+ * one. Having the data is not enough: a rollout stops the next peer as soon as this process is ready, and the remaining
  * voters must then form a connected majority.
  */
 export async function joined(deps: LifeCycleDeps): Promise<void> {
   for (;;) {
     const shards = await deps.status();
-    const standings = new Set((deps.rules ?? ALL_SHARDS).standings(shards));
+    const voteStates = new Set((deps.rules ?? ALL_SHARDS).voteStates(shards));
     // `peers()` is updated shortly after the commit. The application may read the member list right after `open()`, and
     // must see this process as a voter there.
     const isListed = deps.peers().some(({ id, hasVote }) => hasVote && id === shards[0]?.id);
-    const isVoter = standings.has('voter') && isListed;
-    const hasJoined = standings.size === 1 && (standings.has('spare') || isVoter);
+    const isVoter = voteStates.has('voter') && isListed;
+    const hasJoined = voteStates.size === 1 && (voteStates.has('spare') || isVoter);
     if (hasJoined && !shards.some((shard) => deps.mesh().blocksNextStop(shard))) return;
     await delay(deps.clock, ASK_EVERY_MS);
   }
@@ -129,7 +144,7 @@ async function othersConnected(
   deadlineMs: Milliseconds,
 ): Promise<string | undefined> {
   for (; ; await delay(deps.clock, ASK_EVERY_MS)) {
-    const others = deps.peers().filter(({ id, up }) => up && id !== self.id);
+    const others = deps.peers().filter(({ id, isConnected }) => isConnected && id !== self.id);
     if (others.length < 2) return undefined;
     const shards = (await deps.status()).filter(({ voters }) => voters.includes(self.id));
     const remains = (voter: MemberId) => others.some(({ id }) => id === voter);
@@ -139,8 +154,9 @@ async function othersConnected(
 }
 
 /**
- * C19: retries {@link passVoteOn} while this process is still a voter, which means that it is the last one. When all
- * pods of a Deployment are deleted together, this wait gives their replacements time to start and copy the data.
+ * C19: keeps trying to hand over our vote. A process that is still a voter after {@link passVoteOn} is the last one.
+ * When all pods of a Deployment are deleted together, this wait gives their replacements time to start and copy the
+ * data.
  */
 async function passLastVoteOn(
   deps: LifeCycleDeps,
@@ -154,7 +170,7 @@ async function passLastVoteOn(
     if (unsafe !== undefined)
       return own.some(({ voters }) => voters.length === 1) ? `${LAST_COPY}: ${unsafe}` : unsafe;
     // A process that is still replaying its log may only appear to be a voter, in an old configuration.
-    if (!own.some(({ ready }) => ready)) return undefined;
+    if (!own.some(({ isReady }) => isReady)) return undefined;
     if (limits.onAwaitingSuccessor === undefined || deps.clock.now() >= deadlineMs) return LAST_COPY;
     if (isFirst) limits.onAwaitingSuccessor();
     await delay(deps.clock, ASK_EVERY_MS);
@@ -162,8 +178,8 @@ async function passLastVoteOn(
 }
 
 /**
- * Asks the leader to log our departure, and waits until a successor, if there is one, has taken over our vote. Returns
- * undefined if exiting is safe, and otherwise the reason why it is not.
+ * Asks the leader to log that we are closing, and waits until a replacement process, if there is one, has taken over
+ * our vote. Returns undefined if exiting is safe, and otherwise the reason why it is not.
  */
 async function passVoteOn(
   deps: LifeCycleDeps,
@@ -178,8 +194,9 @@ async function passVoteOn(
     const shards = (await deps.status()).filter((shard) => rules.concerns(shard, self.id));
     const peers = deps.peers();
     const isWaitedFor = hasSuccessor(peers, deps.isDiscovered ?? false);
-    // A voter with a directory keeps its vote across restarts, so it has nothing to hand over unless a successor is
-    // waiting. Checking that needs no leader, so all such peers can stop together without waiting for elections.
+    // A voter with a directory keeps its vote across restarts, so it has nothing to hand over unless a replacement
+    // process is waiting. Checking that needs no leader, so all such peers can stop together without waiting for
+    // elections.
     const keepsVote =
       self.isDurable && shards.every((shard) => rules.isSettled(shard, self.id, shards[0]?.revision));
     if (shards.length === 0 || peers.length === 1 || (keepsVote && !isWaitedFor)) return undefined;
@@ -195,10 +212,13 @@ async function passVoteOn(
     // not heard from a leader yet, and could be made a voter at any moment. So give up only after `isolatedMs`, or if
     // no other process is connected.
     if (late.hasMajority || waiting.some(mayAbort)) reachedAtMs = clock.now();
-    else if (clock.now() - reachedAtMs >= isolatedMs || peers.every(({ id, up }) => id === self.id || !up))
+    else if (
+      clock.now() - reachedAtMs >= isolatedMs ||
+      peers.every(({ id, isConnected }) => id === self.id || !isConnected)
+    )
       return self.isDurable ? undefined : lossWithoutMajority(deps, late, hasVote);
     if (clock.now() >= deadlineMs) {
-      const reason = reply.done ? `shard ${late.shard} is still changing its members` : reply.reason;
+      const reason = reply.done ? `shard ${late.shard} has a membership change in progress` : reply.reason;
       return hasVote ? `${reason} after ${timeoutMs} ms` : undefined;
     }
     if (!reply.done) reply = (await askUntil(deps, self, deadlineMs)) ?? reply;
@@ -207,16 +227,17 @@ async function passVoteOn(
 
 /**
  * Returns why it is unsafe for a process without a directory to exit while it cannot reach a majority, or undefined if
- * it is safe. Even a spare matters: if the voters have died, it may hold the last copy that a roll call could use.
+ * it is safe. Even a non-voter matters: if the voters have died, it may hold the last copy from which the cluster could
+ * resume.
  */
 function lossWithoutMajority(
   deps: LifeCycleDeps,
-  { ready }: ShardStanding,
+  { isReady }: ShardVoteState,
   hasVote: boolean,
 ): string | undefined {
   if (hasVote) return 'no majority of the voters is connected';
   const reason = `${LAST_COPY}: no majority of the voters is connected`;
-  return deps.guardsLastCopy && ready ? reason : undefined;
+  return deps.guardsLastCopy && isReady ? reason : undefined;
 }
 
 /**
@@ -227,13 +248,13 @@ function lossWithoutMajority(
  */
 async function othersInformed(
   deps: LifeCycleDeps,
-  shards: readonly ShardStanding[],
+  shards: readonly ShardVoteState[],
   deadlineMs: Milliseconds,
 ): Promise<void> {
   const commits = new Map(shards.map(({ shard, commit }) => [shard, commit]));
   const isWaitedFor = (id: MemberId) =>
-    deps.peers().some((peer) => peer.id === id && peer.up && !peer.isReplica);
-  const lags = ({ shard, role, matches = [] }: ShardStanding) =>
+    deps.peers().some((peer) => peer.id === id && peer.isConnected && !peer.isReplica);
+  const lags = ({ shard, role, matches = [] }: ShardVoteState) =>
     role === 'leader' && matches.some(([id, match]) => match < (commits.get(shard) ?? 0) && isWaitedFor(id));
   for (let now = shards; now.some(lags) && deps.clock.now() < deadlineMs; now = await deps.status())
     await delay(deps.clock, ASK_EVERY_MS);
@@ -244,7 +265,7 @@ async function othersInformed(
  * aborts the change and regains its majority (rule C11), or else resigns. A later leader is not allowed to abort the
  * change, so this process must not exit before then.
  */
-function mayAbort({ role, joint }: ShardStanding): boolean {
+function mayAbort({ role, joint }: ShardVoteState): boolean {
   return role === 'leader' && joint !== undefined;
 }
 
@@ -254,13 +275,16 @@ function askUntil(
   self: Departure,
   deadlineMs: Milliseconds,
 ): Promise<MemberReply | undefined> {
-  const connected = peers().flatMap(({ id, up }) => (up && id !== self.id ? [id] : []));
+  const connected = peers().flatMap(({ id, isConnected }) => (isConnected && id !== self.id ? [id] : []));
   const reply = ask({ action: 'leave', ...self, connected });
   // On the leader, `ask` runs synchronously, so the deadline may have passed. Node.js warns about negative delays.
   return within(reply, Math.max(0, deadlineMs - clock.now()), { clock });
 }
 
-/** Whether a running process is waiting to replace a voter: one with the same name or, with discovery, any spare. */
+/**
+ * Whether a running process is waiting to replace a voter: one with the same name or, with discovery, any non-member
+ * other than a replica.
+ */
 export function hasSuccessor(peers: readonly PeerInfo[], isDiscovered: boolean): boolean {
   if (isDiscovered && peers.some(({ isMember, isReplica }) => !isMember && !isReplica)) return true;
   return new Set(peers.map(({ name }) => name)).size < peers.length;

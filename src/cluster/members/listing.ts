@@ -1,9 +1,10 @@
 /**
  * Decides whether the peer list (the addresses that the `peers` option yields) allows a process to vote (rule C8).
  *
- * A roll call assumes that every unlisted process is dead. Suppose that d and e were voters although a, b and c do not
- * list them. If a, b and c restarted while d and e were paused, they would bootstrap a second cluster. So wherever the
- * list is trusted to be complete, only listed processes become voters.
+ * The election that bootstraps a cluster or restarts it after quorum loss (the roll call) assumes that every process
+ * missing from the list is dead. Suppose that d and e were voters although a, b and c do not list them. If a, b and c
+ * restarted while d and e were paused, they would bootstrap a second cluster. So wherever the list is trusted to be
+ * complete, only listed processes become voters.
  */
 
 import type { Milliseconds } from '../../raft/types.js';
@@ -13,9 +14,9 @@ import type { Listing, Unlisted } from '../transport.js';
 /** Extra time, on top of `listLagMs`, for a process to find itself by probing the listed addresses. */
 const OWN_ADDRESS_MS = 5_000;
 
-/** The options that determine what a process expects of its list. */
+/** The options that determine what a process expects of its peer list. */
 export interface ListOptions {
-  readonly recovery: 'automatic' | 'manual';
+  readonly autoHeal: boolean;
   readonly dir?: string | undefined;
   readonly listLagMs: Milliseconds;
   readonly voters?: number | undefined;
@@ -29,14 +30,15 @@ export interface ListedProcess {
 }
 
 /**
- * Describes the peer list of this process, for its reports. Named peers with directories never hold a roll call, and
- * their votes are tied to names. They only use the list to find members, so it is not trusted to be complete.
+ * Describes the peer list of this process, for its reports. Named peers with directories never resume automatically
+ * after a majority loss, and their votes are tied to names. They only use the list to find members, so it is not
+ * trusted to be complete.
  */
 export function listingOf(
   { fixed, constant, ownAddress }: PeerList,
-  { recovery, dir, voters }: ListOptions,
+  { autoHeal, dir, voters }: ListOptions,
 ): Listing {
-  const isTrusted = recovery === 'automatic' && (dir === undefined || fixed === undefined);
+  const isTrusted = autoHeal && (dir === undefined || fixed === undefined);
   return { address: ownAddress, isTrusted, addresses: dir === undefined ? constant : undefined, voters };
 }
 
@@ -59,5 +61,5 @@ function lists({ listing }: ListedProcess, { address }: ListedProcess): boolean 
 
 function notListed(lister: ListedProcess, { name, address }: ListedProcess): string {
   if (address === '') return `${name} has not found its own address in peers`;
-  return `the option peers of ${lister.name} lacks ${address}, the address of ${name}`;
+  return `the peers option of ${lister.name} is missing ${address}, the address of ${name}`;
 }

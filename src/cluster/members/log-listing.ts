@@ -4,7 +4,7 @@
  */
 
 import { HoldfastError } from '../../base/errors.js';
-import { readFounding, shardDirectory } from '../../disk/identity.js';
+import { readBootstrap, shardDirectory } from '../../disk/identity.js';
 import { LogFile } from '../../disk/log-file.js';
 import type { Entry } from '../../raft/types.js';
 import { decodeArguments, decodeCommands } from '../../resp/codec/request-parser.js';
@@ -22,7 +22,10 @@ export interface ListedEntry {
   readonly writtenAt: Date;
   /** Number of requests. A transaction is one request. */
   readonly requests: number;
-  /** The start of one request for each of the rarest commands. Bytes other than printable ASCII appear as `.`. */
+  /**
+   * Truncated sample requests, one for each of the entry's least frequent commands. Bytes other than printable ASCII
+   * appear as `.`.
+   */
   readonly examples: readonly string[];
 }
 
@@ -32,11 +35,11 @@ export interface ListedEntry {
  * @throws HoldfastError `NOT_FOUND` if `dir` contains no store; `IO` or `CORRUPT` if its files cannot be read.
  */
 export function lastEntries(dir: string, count: number): ListedEntry[] {
-  const founding = readFounding(dir);
-  if (founding === undefined)
+  const bootstrap = readBootstrap(dir);
+  if (bootstrap === undefined)
     throw new HoldfastError('NOT_FOUND', `${dir} contains no store: check the path`);
-  return Array.from({ length: founding.shards }).flatMap((_, shard) => {
-    const location = { dir: shardDirectory(dir, shard), shard, clusterId: founding.logId };
+  return Array.from({ length: bootstrap.shards }).flatMap((_, shard) => {
+    const location = { dir: shardDirectory(dir, shard), shard, clusterId: bootstrap.logId };
     const listed: ListedEntry[] = [];
     for (const entry of LogFile.read(location, undefined).entries.toReversed()) {
       if (listed.length === count) break;

@@ -25,8 +25,8 @@ import { majority } from '../../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import { isCurrent, readiestOf } from '../followers.js';
-import type { HostStatus, Standing } from '../protocol.js';
-import type { ShardHost } from '../shard/shard-host.js';
+import type { DriverStatus, VoteState } from '../protocol.js';
+import type { ShardDriver } from '../shard/shard-driver.js';
 import type { Network } from '../transport.js';
 import { remedyOf } from './remedy.js';
 import { type RunningProcess, Succession } from './succession.js';
@@ -41,10 +41,10 @@ export interface MemberChangesDeps {
   readonly self: RunningProcess;
   /** The option `peers`. */
   readonly peers: readonly LinkPeer[];
-  readonly host: Pick<ShardHost, 'leads' | 'ready' | 'change' | 'recover' | 'transfer' | 'raft'>;
+  readonly driver: Pick<ShardDriver, 'leads' | 'ready' | 'change' | 'recover' | 'transfer' | 'raft'>;
   readonly network: Network;
   readonly clock: Clock;
-  /** C8: how long a member may be disconnected before a spare replaces it. Undefined means forever. */
+  /** C8: how long a member may be disconnected before a non-member replaces it. Undefined means forever. */
   readonly replaceAfterMs?: number | undefined;
   /** The `voters` option. Undefined for named peers. */
   readonly voters?: number | undefined;
@@ -54,7 +54,7 @@ export interface MemberChangesDeps {
 
 /**
  * Manages the membership of one shard: drives changes while this process leads, and reports whether it is a voter.
- * `SpreadMembers` extends this class for partial replication (the `copies` option).
+ * `PartialModeMembers` extends this class for partial replication (the `copies` option).
  */
 export class MemberChanges {
   readonly #deps: MemberChangesDeps;
@@ -62,7 +62,7 @@ export class MemberChanges {
   #awaySinceMs = new Map<string, number>();
   /** The configuration requested by a recovery, until it has been appended to the log. */
   #recovered: Configuration | undefined;
-  /** Departures that closing processes have requested from this leader, and that are not in the log yet. */
+  /** Shutdown notices that closing processes have sent to this leader, and that are not in the log yet. */
   readonly #departing = new Map<MemberId, Departure>();
 
   constructor(deps: MemberChangesDeps) {
@@ -71,19 +71,19 @@ export class MemberChanges {
 
   /** Publishes the current members and, on the leader, advances any membership change by one step. */
   tick(): void {
-    const { shard, host, network, clock } = this.#deps;
-    // The Raft core refuses a recovery while it loads a snapshot, so each tick tries again.
-    if (this.#recovered !== undefined && !host.recover(this.#recovered)) return;
+    const { shard, driver, network, clock } = this.#deps;
+    // The Raft core refuses a forced configuration while it loads a snapshot, so each tick tries again.
+    if (this.#recovered !== undefined && !driver.recover(this.#recovered)) return;
     this.#recovered = undefined;
-    if (!host.leads) this.#departing.clear();
-    const { configuration, committed } = host.raft.members;
-    if (shard === 0 && host.ready) network.expectMembers?.(configuration);
+    if (!driver.leads) this.#departing.clear();
+    const { configuration, committed } = driver.raft.members;
+    if (shard === 0 && driver.ready) network.expectMembers?.(configuration);
     if (!committed) return;
     // A peer that is replaying its log passes through old configurations, so it publishes members only once it has
     // caught up. Published members supersede the `peers` option, which may hold the only current addresses.
-    if (shard === 0 && host.ready && configuration.outgoing.length === 0) network.setMembers(configuration);
-    this.#noteAbsent(host.leads ? configuration.members : [], clock.now());
-    if (!host.leads) return;
+    if (shard === 0 && driver.ready && configuration.outgoing.length === 0) network.setMembers(configuration);
+    this.#noteAbsent(driver.leads ? configuration.members : [], clock.now());
+    if (!driver.leads) return;
     this.lead(configuration);
   }
 
@@ -97,8 +97,8 @@ export class MemberChanges {
   }
 
   /**
-   * Starts the next membership change of shard 0, and returns whether one was started. Departures are logged first, so
-   * that a closing process is never made a voter.
+   * Starts the next membership change of shard 0, and returns whether one was started. Shutdown notices are logged
+   * first, so that a closing process is never made a voter.
    */
   protected decide(current: Configuration): boolean {
     return this.#logDepartures(current) || this.start(current, this.#nextMembers(current))?.done === false;
@@ -111,28 +111,29 @@ export class MemberChanges {
   }
 
   /**
-   * L5: makes this process the only voter, after every listed process has voted for it in a roll call.
+   * L5: makes this process the only voter, after every process in `peers` has voted for it in a roll call (the election
+   * after a majority loss).
    *
    * Shard 0 may have lost entries with configurations that other shards have already adopted. Those shards would ignore
-   * new configurations until the revision overtook theirs (rule C7). So the revision jumps to the roll call's term,
-   * which is higher than every earlier revision.
+   * new configurations until shard 0's revision (its membership sequence number) overtook theirs (rule C7). So the
+   * revision jumps to the roll call's term, which is higher than every earlier revision.
    */
   winRollCall(): void {
-    const { shard, host } = this.#deps;
-    const { configuration } = host.raft.members;
+    const { shard, driver } = this.#deps;
+    const { configuration } = driver.raft.members;
     const members = withOnlyVoter(configuration.members, memberOf(this.#self));
-    host.recover({
+    driver.recover({
       ...configuration,
       members,
       outgoing: [],
-      ...(shard === 0 && { revision: host.raft.term }),
+      ...(shard === 0 && { revision: driver.raft.term }),
     });
   }
 
   /** Returns advice on how to restore this shard's majority, or undefined if a majority is connected. */
   remedy(): string | undefined {
-    const { host, self, network, isVolatile } = this.#deps;
-    return remedyOf(host.raft.members.configuration, self.id, network, !isVolatile);
+    const { driver, self, network, isVolatile } = this.#deps;
+    return remedyOf(driver.raft.members.configuration, self.id, network, !isVolatile);
   }
 
   /** This process with its current address, which a discovered process only learns after startup. */
@@ -144,29 +145,29 @@ export class MemberChanges {
 
   /** Returns the membership state that `open()` and `close()` poll. */
   status(): Pick<
-    HostStatus,
-    'standing' | 'unlisted' | 'givenUp' | 'revision' | 'hasMajority' | 'awaitsVoter'
+    DriverStatus,
+    'voteState' | 'unlisted' | 'givenUp' | 'revision' | 'hasMajority' | 'awaitsVoter'
   > {
-    const { host, self, network } = this.#deps;
-    const { commit, leader } = host.raft.status();
-    const committed = host.raft.configurationAt(commit);
+    const { driver, self, network } = this.#deps;
+    const { commit, leader } = driver.raft.status();
+    const committed = driver.raft.configurationAt(commit);
     const isConnected = (id: MemberId) => Number(id === self.id || network.isUp(id));
-    const standing = this.standingIn(committed);
-    const givenUp = host.leads ? this.#givenUp : [];
+    const voteState = this.voteStateIn(committed);
+    const givenUp = driver.leads ? this.#givenUp : [];
     const unlisted =
-      standing === 'spare' && this.succession(committed).whyUnlisted(({ id }) => id === self.id);
+      voteState === 'spare' && this.succession(committed).whyUnlisted(({ id }) => id === self.id);
     return {
       ...(unlisted && { unlisted }),
       ...(givenUp.length > 0 && { givenUp }),
-      standing,
+      voteState,
       revision: committed.outgoing.length === 0 ? revisionOf(committed) : 0,
-      hasMajority: network.isUp(leader) || quorumOf(host.raft.members.configuration, isConnected) === 1,
+      hasMajority: network.isUp(leader) || quorumOf(driver.raft.members.configuration, isConnected) === 1,
     };
   }
 
-  protected standingIn(committed: Configuration): Standing {
-    const { self, host, network } = this.#deps;
-    if (!host.ready) return 'joining';
+  protected voteStateIn(committed: Configuration): VoteState {
+    const { self, driver, network } = this.#deps;
+    if (!driver.ready) return 'joining';
     const { outgoing, members } = committed;
     const member = members.find(({ name }) => name === self.name);
     // I6: a sole voter can serve on its own, and so could every copy of its directory. Check for copies first.
@@ -175,7 +176,7 @@ export class MemberChanges {
     // C13: a new voter counts only once the joint configuration has been left, so `open()` must wait until then.
     if (member?.id === self.id)
       return outgoing.length === 0 || outgoing.includes(self.id) ? 'voter' : 'joining';
-    // A single store that was reopened under a new name is a voter, but the log briefly still has its old name.
+    // A standalone store that was reopened under a new name is a voter, but the log briefly still has its old name.
     if (votersOf(committed).includes(self.id)) return 'joining';
     return network.awaitsListing || this.succession(committed).isVoteDue ? 'joining' : 'spare';
   }
@@ -188,8 +189,8 @@ export class MemberChanges {
   request(request: Exclude<MemberRequest, { action: 'upgrade' | 'transfer' }>): MemberReply {
     if (request.action !== 'leave' && !('name' in request))
       throw refused('a recovery cannot be forwarded to another peer');
-    const { host } = this.#deps;
-    const { configuration, committed } = host.raft.members;
+    const { driver } = this.#deps;
+    const { configuration, committed } = driver.raft.members;
     if (request.action === 'leave') {
       const { id, runId, isDurable } = request;
       this.#departing.set(id, { id, runId, isDurable });
@@ -202,7 +203,11 @@ export class MemberChanges {
     return reply.done ? { done: true, revision: revisionOf(configuration) } : reply;
   }
 
-  /** Derives `hasBegun` from committed members only, because a new leader can discard an uncommitted change. */
+  /**
+   * Handles one attempt at a membership request. The reply sets `hasBegun` once the change shows in the committed
+   * members; an uncommitted change does not count, because a new leader can discard it. If a retry carries that flag
+   * but the change is gone, another request has undone it, so this throws `ABORTED`.
+   */
   #advance(committed: Configuration, request: MemberChange): MemberReply {
     const hasBegun = isRecorded(request, committed.members.filter(this.stays));
     if (request.hasBegun && !hasBegun)
@@ -215,9 +220,9 @@ export class MemberChanges {
   }
 
   /**
-   * C12: logs all pending departures in one entry, and returns whether there were any. Batching means that processes
-   * which an autoscaler stops together do not queue behind each other. Non-voters are logged too, because one could
-   * otherwise catch up and be made a voter just as it exits.
+   * C12: logs all pending departures (notices that a process is closing) in one entry, and returns whether there were
+   * any. Batching means that processes which an autoscaler stops together do not queue behind each other. Non-voters
+   * are logged too, because one could otherwise catch up and be made a voter just as it exits.
    */
   #logDepartures(current: Configuration): boolean {
     // Keep each request until it appears in the log, because a new leader refuses changes before its first commit.
@@ -229,7 +234,10 @@ export class MemberChanges {
     return true;
   }
 
-  /** C12: replies whether a closing process may exit. Once its departure is logged, {@link tick} moves its vote. */
+  /**
+   * C12: replies whether a closing process may exit. Once its shutdown notice is in the log, {@link tick} moves its
+   * vote.
+   */
   #leave(configuration: Configuration, { id, isDurable, connected }: LeaveRequest): MemberReply {
     if (this.#logDepartures(configuration)) return waiting('a majority has not confirmed its exit yet');
     const succession = this.succession(configuration);
@@ -238,13 +246,14 @@ export class MemberChanges {
     if (!isDeepStrictEqual(this.#nextMembers(configuration), members))
       return waiting('the other voters have not taken over yet');
     // A new process is ready as soon as it has the leader's data. If that leader closes next, the next leader may not
-    // be connected to the new process yet. It would find no successor, and drop the vote instead of moving it.
+    // be connected to the new process yet. It would find no replacement, and drop the closing leader's vote instead of
+    // moving it.
     if (!connected.every((other) => succession.isRunning(other)))
       return waiting('the leader is not connected to all processes yet');
-    // No change is pending, so the process keeps its vote: on disk, or as the last copy. If the other voters have no
-    // majority without it, no voter can be replaced after it exits, so it waits for every successor that is still
-    // copying data. It always waits for its own successor, because a rollout stops the next voter right afterwards, and
-    // that voter may not know yet that a vote is vacant.
+    // No membership change is pending, so the closing process keeps its vote: it has a directory, or is the last voter.
+    // If the other voters have no majority without it, no voter can be replaced after it exits, so it waits for every
+    // replacement process that is still copying data. It always waits for its own replacement, because a rollout stops
+    // the next voter right afterwards, and that voter may not know yet that this one has gone.
     const isDispensable =
       isDurable && this.groupsOf(configuration).every((group) => succession.keepsMajority(group, id));
     const [successor] = members
@@ -261,7 +270,7 @@ export class MemberChanges {
     const member = configuration.members.find(({ name }) => name === request.name);
     if (this.#deps.voters !== undefined && request.action !== 'replace')
       throw refused(
-        'the peers have no names, so the leader chooses the members. Change the option voters instead',
+        'the peers have no names, so the leader chooses the members. Change the voters option instead',
       );
     if (request.action !== 'remove')
       this.#refuseReplica(request.action === 'replace' ? request.by : request.name);
@@ -319,13 +328,13 @@ export class MemberChanges {
     if (member !== undefined) return this.#add(configuration, { action: 'add', name }, member);
     const process = this.processOf(name);
     if (process === undefined) return waiting(this.#whyMissing(name));
-    if (!isCurrent(this.#deps.host.raft, process.id)) return waiting(`${name} is copying the data`);
+    if (!isCurrent(this.#deps.driver.raft, process.id)) return waiting(`${name} is copying the data`);
     return this.startWhenConnected(configuration, [...configuration.members, process]);
   }
 
   #refuseReplica(name: string): void {
     const processes = [...this.#deps.network.connected.values()];
-    if (!processes.some((peer) => peer.name === name && peer.role === 'replica')) return;
+    if (!processes.some((peer) => peer.name === name && peer.peerKind === 'replica')) return;
     throw refused(
       `${name} has replica: true and never votes. Start it without this option, and with its address in peers`,
     );
@@ -341,10 +350,10 @@ export class MemberChanges {
     // already made the change.
     if (member === undefined && heir !== undefined && heir.id !== 0) return DONE;
     if (member === undefined) throw new HoldfastError('NOT_FOUND', `${name} is not a member`);
-    if (heir !== undefined) throw refused(`${by} is a member already`);
+    if (heir !== undefined) throw refused(`${by} is already a member`);
     const process = this.processOf(by);
     if (process === undefined) return waiting(this.#whyMissing(by));
-    if (!isCurrent(this.#deps.host.raft, process.id)) return waiting(`${by} is copying the data`);
+    if (!isCurrent(this.#deps.driver.raft, process.id)) return waiting(`${by} is copying the data`);
     return this.remove(configuration, member, process);
   }
 
@@ -364,8 +373,8 @@ export class MemberChanges {
     return [members];
   }
 
-  protected succession(configuration = this.#deps.host.raft.members.configuration): Succession {
-    const { network, host, voters, isVolatile = false } = this.#deps;
+  protected succession(configuration = this.#deps.driver.raft.members.configuration): Succession {
+    const { network, driver, voters, isVolatile = false } = this.#deps;
     return new Succession(configuration, {
       self: this.#self,
       stays: this.stays,
@@ -373,33 +382,33 @@ export class MemberChanges {
       voters,
       isVolatile,
       passesToSpares: this.#givesUpTheDead,
-      hasData: (id) => isCurrent(host.raft, id),
+      hasData: (id) => isCurrent(driver.raft, id),
       isOverdue: ({ name }) => this.#givenUp.includes(name),
     });
   }
 
   /** C8: names of the members that have been disconnected for too long. Followers get them from the leader. */
   get #givenUp(): readonly string[] {
-    const { host, network, clock } = this.#deps;
-    if (!host.leads) return network.connected.get(host.raft.leader)?.givenUp ?? [];
+    const { driver, network, clock } = this.#deps;
+    if (!driver.leads) return network.connected.get(driver.raft.leader)?.givenUp ?? [];
     const overdue = [...this.#awaySinceMs].filter(([, sinceMs]) => clock.now() - sinceMs >= this.#patienceMs);
     return overdue.map(([name]) => name);
   }
 
   /**
-   * C8: whether any spare may take over the vote of a process that has exited. Named peers reserve the vote for the
-   * same name instead if they have `dir` or `recovery: 'manual'`. Discovered peers never reserve it, even with `dir`,
-   * because a directory may be deleted together with its pod.
+   * C8: whether any eligible non-member may take over the vote of a process that has exited. Named peers reserve the
+   * vote for the same name instead if they have `dir` or `autoHeal: false`. Discovered peers never reserve it, even
+   * with `dir`, because a directory may be deleted together with its pod.
    */
   get #givesUpTheDead(): boolean {
     const { isVolatile = false, voters, network } = this.#deps;
     return voters !== undefined || (isVolatile && network.listing?.isTrusted === true);
   }
 
-  /** C8: how long a member may be disconnected before a spare may replace it. */
+  /** C8: how long a member may be disconnected before a non-member may replace it. */
   get #patienceMs(): Milliseconds {
-    const { host, replaceAfterMs = Number.POSITIVE_INFINITY } = this.#deps;
-    return this.#givesUpTheDead ? DEAD_AFTER_TIMEOUTS * host.raft.electionTimeoutMs : replaceAfterMs;
+    const { driver, replaceAfterMs = Number.POSITIVE_INFINITY } = this.#deps;
+    return this.#givesUpTheDead ? DEAD_AFTER_TIMEOUTS * driver.raft.electionTimeoutMs : replaceAfterMs;
   }
 
   /** Returns the members that shard 0 should have now. */
@@ -451,7 +460,7 @@ export class MemberChanges {
   protected start(current: Configuration, members: readonly Member[]): MemberReply | undefined {
     if (isDeepStrictEqual(members, current.members)) return DONE;
     const hasBegun = this.begin(current, { ...current, members, revision: revisionOf(current) + 1 });
-    return hasBegun ? waiting('the members are being changed') : undefined;
+    return hasBegun ? waiting('a membership change is in progress') : undefined;
   }
 
   /** Appends `next`, as a joint configuration if the voters differ. Returns false if the change is not safe. */
@@ -469,8 +478,8 @@ export class MemberChanges {
    * could commit until that transfer finished.
    */
   #isSafe(before: readonly MemberId[], after: readonly MemberId[]): boolean {
-    const { host, self } = this.#deps;
-    const hasData = (id: MemberId) => id === self.id || isCurrent(host.raft, id);
+    const { driver, self } = this.#deps;
+    const hasData = (id: MemberId) => id === self.id || isCurrent(driver.raft, id);
     const added = after.filter((id) => !before.includes(id));
     return added.every(hasData) && after.filter(hasData).length >= majority(after.length);
   }
@@ -481,12 +490,12 @@ export class MemberChanges {
    * no such voter is connected, this leader appends only the joint configuration, in which a new voter can take over.
    */
   protected change(current: Configuration, next: Configuration): void {
-    const { host, network, self } = this.#deps;
+    const { driver, network, self } = this.#deps;
     const staying = votersOf(next);
     const heirs = votersOf(current).filter((id) => staying.includes(id) && network.isUp(id));
-    const heir = readiestOf(host.raft, heirs) ?? heirs[0];
-    if (!staying.includes(self.id) && heir !== undefined) host.transfer(heir);
-    else if (staying.includes(self.id) || next.outgoing.length > 0) host.change(next);
+    const heir = readiestOf(driver.raft, heirs) ?? heirs[0];
+    if (!staying.includes(self.id) && heir !== undefined) driver.transfer(heir);
+    else if (staying.includes(self.id) || next.outgoing.length > 0) driver.change(next);
   }
 
   /** Like {@link start}, and names the missing processes if the change is not safe yet. */

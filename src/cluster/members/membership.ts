@@ -1,19 +1,19 @@
 /**
  * Decides which processes belong to the cluster, bootstraps it, and admits new processes (rules I1 to I6, C4).
  *
- * A cluster is bootstrapped once, by the winner of a roll call among processes that have no cluster. The winner creates
- * the bootstrap record (`FoundingRecord`), with the cluster id and initial voters. A working cluster offers this record
- * to each new process, which accepts it if its `peers` option describes that cluster. The process then replicates the
- * logs as a non-voter until the leaders promote it (`member-changes.ts`).
+ * A cluster is bootstrapped once, by the winner of a unanimous election (a roll call) among processes that have no
+ * cluster. The winner creates the bootstrap record (`BootstrapRecord`), with the cluster id and initial voters. A
+ * working cluster offers this record to each new process, which accepts it if its `peers` option describes that
+ * cluster. The process then replicates the logs as a non-voter until the leaders promote it (`member-changes.ts`).
  *
  * A process that may have lost data never bootstraps, and keeps its files until it receives the record (rule C10).
  */
 
 import { HoldfastError } from '../../base/errors.js';
 import { shortageOf } from '../../base/shortage.js';
+import { type BootstrapLimits, differingLimit } from '../../disk/bootstrap-limits.js';
 import { versionError } from '../../disk/entry-version.js';
-import { differingLimit, type FoundingLimits } from '../../disk/founding-limits.js';
-import { copiesText, type FoundingRecord } from '../../disk/identity.js';
+import { type BootstrapRecord, copiesText } from '../../disk/identity.js';
 import { type ClusterFacts, type Hello, type Served, zeroId } from '../../net/handshake.js';
 import type { LinkPeer, Refusal } from '../../net/link.js';
 import { isNew, type Member, memberIdOf } from '../../raft/configuration.js';
@@ -34,7 +34,7 @@ const SAME_OPTION = 'Start each process with the value that the cluster had at i
 const SAME_STORAGE =
   'Either all processes that may vote have dir, or none. Only one with replica: true can differ';
 const OTHER_HISTORY =
-  'because the two go back to different copies of one directory. Start the one whose data you do not need with an empty directory';
+  'because the two come from different copies of one directory. Start the one whose data you do not need with an empty directory';
 const LISTED_RIVAL =
   ', but has been in peers for longer than listLagMs. If each lists the other, the newer cluster refuses all calls';
 
@@ -50,7 +50,7 @@ export interface MembershipDeps
   /** Whether this process has a directory. */
   readonly isDurable: boolean;
   /** Limits for the encodings of collections, by name. */
-  readonly limits: FoundingLimits;
+  readonly limits: BootstrapLimits;
   /** Returns the newest known members of the cluster. */
   readonly members: () => readonly Member[];
   /** Returns this process and the connected ones, as they would appear in a configuration. */
@@ -58,29 +58,29 @@ export interface MembershipDeps
   /** With discovery: whether a process has been in the peer list for longer than `listLagMs`. */
   readonly isLongListed: (id: MemberId) => boolean;
   /** The bootstrap record in the data directory, if there is one. */
-  readonly founding: FoundingRecord | undefined;
+  readonly bootstrap: BootstrapRecord | undefined;
   /** Called if this process can never take part, for example because the cluster version is too new (rule V5). */
   readonly fail: (error: HoldfastError) => void;
   /** C16: reports a process of another cluster that has been in the peer list for longer than `listLagMs`. */
   readonly reportRival?: (name: string, error: HoldfastError) => void;
   /** Creates a bootstrap record for these members and this cluster version. */
-  readonly found: (members: readonly Member[], version: number) => FoundingRecord;
-  /** Makes the record durable. Throws if it cannot. */
-  readonly store: (founding: FoundingRecord) => void;
-  /** If this process is a standby, returns the process that holds the lock on our directory. */
-  readonly holder?: () => MemberId | undefined;
-  /** Replaces the durable record of the same cluster. Throws if it cannot. */
-  readonly update: (founding: FoundingRecord) => void;
-  readonly send: (to: MemberId, founding: FoundingRecord) => void;
+  readonly newBootstrap: (members: readonly Member[], version: number) => BootstrapRecord;
+  /** Persists the bootstrap record. Throws if the write fails. */
+  readonly store: (bootstrap: BootstrapRecord) => void;
+  /** Returns the process that has locked our data directory, if that is another process. */
+  readonly active?: () => MemberId | undefined;
+  /** Overwrites the bootstrap record on disk with an updated one for the same cluster. Throws if the write fails. */
+  readonly update: (bootstrap: BootstrapRecord) => void;
+  readonly send: (to: MemberId, bootstrap: BootstrapRecord) => void;
   /** Closes the connections to a process, with this reason. */
   readonly disconnect: (id: MemberId, error: HoldfastError) => void;
-  /** Whether a majority of the members serves all shards. */
+  /** Whether every shard (with `copies`, only shard 0) has a leader and a connected majority of voters. */
   readonly isServing: () => boolean;
   /** Called once this process has joined or bootstrapped a cluster. */
-  readonly founded: (founding: FoundingRecord) => void;
+  readonly bootstrapped: (bootstrap: BootstrapRecord) => void;
 }
 
-/** Tracks which cluster this process belongs to. `SpreadMembership` extends it for partial replication. */
+/** Tracks which cluster this process belongs to. `PartialModeMembership` extends it for partial replication. */
 export class Membership {
   readonly #deps: MembershipDeps;
   /** The connected processes, each with the cluster id that it last reported. */
@@ -88,39 +88,40 @@ export class Membership {
   /** The connected processes to which we have sent the bootstrap record. */
   readonly #admitted = new Set<MemberId>();
   /** Bootstrap records offered by connected processes, kept until this process joins a cluster. */
-  readonly #offers = new Map<MemberId, FoundingRecord>();
+  readonly #offers = new Map<MemberId, BootstrapRecord>();
   /** The names of members that belonged to another cluster when they were last reached. */
   readonly #foreignMembers = new Set<string>();
   /** C16: processes refused for belonging to another cluster. `#listedRivals` prunes them. */
   readonly #rivals = new Map<MemberId, { readonly hello: Hello; isReported: boolean }>();
   #hasYielded = false;
   #hasListened = false;
-  #founding: FoundingRecord | undefined;
+  #bootstrap: BootstrapRecord | undefined;
   #version = 0;
 
   constructor(deps: MembershipDeps) {
     this.#deps = deps;
-    this.#founding = deps.founding;
+    this.#bootstrap = deps.bootstrap;
   }
 
   /** The bootstrap record, or undefined until this process belongs to a cluster. */
-  get founding(): FoundingRecord | undefined {
-    return this.#founding;
+  get bootstrap(): BootstrapRecord | undefined {
+    return this.#bootstrap;
   }
 
   /** Whether this process belongs to a cluster. */
   get hasRecord(): boolean {
-    return this.#founding !== undefined;
+    return this.#bootstrap !== undefined;
   }
 
   /**
    * Whether this process is currently willing to bootstrap a cluster.
    *
-   * A listed process that already has a cluster blocks a bootstrap by staying out of the roll call. A connected voter
-   * blocks it even if unlisted, because a new cluster would hide that voter's data. An unlisted replica or spare must
-   * not block it (rule C15), nor must a voter of another application that has dialed a reused address (rule I5).
+   * A process in `peers` that already has a cluster blocks a bootstrap by staying out of the election, which must be
+   * unanimous. A connected voter blocks it even if it is not in `peers`, because a new cluster would hide that voter's
+   * data. A non-voter outside `peers` must not block it (rule C15), nor must a voter of another application that has
+   * dialed a reused address (rule I5).
    */
-  get mayFound(): boolean {
+  get mayBootstrap(): boolean {
     if (this.hasRecord || !this.#hasListened || this.#deps.lostData) return false;
     return this.#clustersWithVoters().every((clusterId) => this.#relationTo(clusterId) === 'foreign');
   }
@@ -157,7 +158,7 @@ export class Membership {
 
   /** The id of the cluster, or {@link zeroId}. */
   get clusterId(): string {
-    return this.#founding?.clusterId ?? zeroId;
+    return this.#bootstrap?.clusterId ?? zeroId;
   }
 
   /** Records a committed cluster version. The version never decreases. */
@@ -167,14 +168,14 @@ export class Membership {
 
   /** Returns the identity of this process for a handshake. */
   hello(): Hello {
-    const { self, role, lostData, incarnation, runId, shards, peersDigest, limits } = this.#deps;
+    const { self, peerKind, lostData, incarnation, runId, shards, peersDigest, limits } = this.#deps;
     const { copies, zone, syncsFirst, isDurable, voters } = this.#deps;
     const { clusterId } = this;
-    const process = { ...self(), role, lostData, incarnation, runId };
-    const clusterVersion = Math.max(this.#version, this.#founding?.version ?? 0);
+    const process = { ...self(), peerKind, lostData, incarnation, runId };
+    const clusterVersion = Math.max(this.#version, this.#bootstrap?.version ?? 0);
     return {
       clusterId,
-      historyId: this.#founding?.historyId,
+      historyId: this.#bootstrap?.historyId,
       ...process,
       versions: this.#deps.versions,
       clusterVersion,
@@ -187,18 +188,18 @@ export class Membership {
       voters,
       served: this.#deps.served(),
       limits,
-      cluster: this.#founding && this.#facts(this.#founding),
+      cluster: this.#bootstrap && this.#facts(this.#bootstrap),
     };
   }
 
-  #facts({ foundedAtMs = 0, ancestors, recovery }: FoundingRecord): ClusterFacts {
+  #facts({ bootstrappedAtMs = 0, ancestors, recovery }: BootstrapRecord): ClusterFacts {
     const { incarnation, isServing } = this.#deps;
     const members = this.#deps.members();
     const isVoter = members.some(({ id }) => id === memberIdOf(incarnation));
     const rivals = this.#listedRivals();
     return {
       ...(rivals.length > 0 && { rivals }),
-      foundedAtMs,
+      bootstrappedAtMs,
       ...(ancestors && { ancestors }),
       ...(recovery && { recovery }),
       isServing: isServing(),
@@ -236,13 +237,14 @@ export class Membership {
    * and then join different ones. So shard messages are only accepted once this is true.
    */
   sharesCluster(id: MemberId): boolean {
-    return this.#founding !== undefined && this.#connected.get(id)?.clusterId === this.#founding.clusterId;
+    return this.#bootstrap !== undefined && this.#connected.get(id)?.clusterId === this.#bootstrap.clusterId;
   }
 
   /** Returns why a process is refused, or undefined if it is accepted. */
   checkPeer(hello: Hello): Refusal | undefined {
     const { shards, copies, limits, peersDigest, voters } = this.#deps;
-    // Check the cluster first: a recovery keeps the incarnation, so C16 must decide between old and recovered copies.
+    // Compare cluster ids before checking for a copied directory. `holdfast recover` changes the cluster id but keeps
+    // the directory's id, so an old and a recovered copy must be treated as two competing clusters (C16).
     if (this.#isForeign(hello)) return this.meetRival(hello);
     const cloned = this.#checkDirectory(hello);
     if (cloned !== undefined) return cloned;
@@ -255,25 +257,26 @@ export class Membership {
       const { name, left, right } = differing;
       return foreign(hello, `has limits.${name}: ${left}, not ${right}`);
     }
-    if (hello.role === 'replica' && this.#deps.members().some(({ name }) => name === hello.name))
+    if (hello.peerKind === 'replica' && this.#deps.members().some(({ name }) => name === hello.name))
       return foreign(hello, `is a replica with the name of a member; ${replicaAdvice(hello.name)}`);
-    // A roll call would presume a stopped voter dead, but one with a directory could return and form a second majority.
+    // After a majority loss, voters without `dir` would presume a stopped voter dead, but one with a directory could
+    // return and form a second majority.
     if (
-      hello.role === 'member' &&
-      this.#deps.role === 'member' &&
+      hello.peerKind === 'member' &&
+      this.#deps.peerKind === 'member' &&
       (hello.isDurable ?? false) !== this.#deps.isDurable
     )
       return foreign(
         hello,
         `has ${hello.isDurable ? 'dir' : 'no dir'}, unlike ${this.#deps.self().name}. ${SAME_STORAGE}`,
       );
-    const isFounding = hello.clusterId === zeroId && this.#founding === undefined;
-    const bothFound = isFounding && canFound(hello) && canFound(this.#deps);
-    if (bothFound && this.#hasEmptyNamesake(hello))
-      return foreign(hello, 'runs twice; at the first start, each process needs its own name');
-    if (bothFound && hello.peersDigest !== peersDigest)
+    const isBootstrapping = hello.clusterId === zeroId && this.#bootstrap === undefined;
+    const bothBootstrap = isBootstrapping && canBootstrap(hello) && canBootstrap(this.#deps);
+    if (bothBootstrap && this.#hasEmptyNamesake(hello))
+      return foreign(hello, 'is running twice; at the first start, each process needs its own name');
+    if (bothBootstrap && hello.peersDigest !== peersDigest)
       return foreign(hello, 'has a different list of peers, so the two cannot form a cluster');
-    if (bothFound && hello.voters !== voters)
+    if (bothBootstrap && hello.voters !== voters)
       return foreign(hello, `has voters: ${hello.voters}, not ${voters}, so the two cannot form a cluster`);
     return this.#checkVersions(hello);
   }
@@ -287,25 +290,29 @@ export class Membership {
       if (awaitsMajority(own, hello)) return { ...cloneRefusal(own, hello), isMutual: true };
       this.#deps.fail(clonedDirectoryError(own, hello));
       this.#hasYielded = true;
-      // Stop our dependents too: standbys would take over this directory, and followers of our fork would serve it.
+      // Also stop the processes that would keep serving this losing copy's data: those waiting for our directory lock
+      // and, if the two copies have grown into separate clusters (`isFork`), all peers in our cluster.
       const isFork = hello.historyId !== own.historyId;
       const dependent = [...this.#connected].filter(([other, { waiting }]) => {
-        return waiting?.holder === id || (isFork && this.sharesCluster(other));
+        return waiting?.active === id || (isFork && this.sharesCluster(other));
       });
       for (const [other] of dependent) this.#deps.disconnect(other, followedCloneError(hello));
       return { ...cloneRefusal(own, hello), isMutual: true };
     }
     if (this.#hasOtherHistory(hello)) {
       const refusal = foreign(hello, `has other data under the same cluster id, ${OTHER_HISTORY}`);
-      // A standby of another member may be about to learn the history id. The code `IO` makes it retry soon.
+      // A process waiting for another member's directory lock may simply not have received `historyId` from that member
+      // yet, so the mismatch may be temporary. The code `IO` makes it retry soon.
       return hello.waiting && hello.historyId === undefined ? { ...refusal, code: 'IO' } : refusal;
     }
-    // Catches a copy started under another name while the original is down. Only a single store may be renamed.
+    // Catches a copy of a member's directory started under another name while the original is down. Only a
+    // single-member store may be renamed.
     const members = this.hasRecord ? this.#deps.members() : [];
     const member = members.length > 1 ? members.find((one) => one.id === id) : undefined;
     if (member !== undefined && member.name !== hello.name) return cloneRefusal(hello, member);
-    // Keep the existing connection until the two runs have settled which one continues. A plain restart looks the same
-    // until the previous run's connection closes, so refuse with `IO`, which makes the process retry soon.
+    // Two processes claim one directory's id. Keep the existing connection until they have settled which one continues.
+    // A plain restart looks the same until the old connection closes, so refuse with `IO`, which makes the new process
+    // retry soon.
     const connected = this.#connected.get(id);
     if (connected === undefined || connected.runId === hello.runId) return undefined;
     const reason = `another process with the directory of ${hello.name}, or with a copy of it, is still connected`;
@@ -315,25 +322,28 @@ export class Membership {
   /**
    * I6: whether a process has our cluster id, but descends from a different copy of the first data directory.
    *
-   * A hello from our own history may omit the history id in two cases. First, the run that chose the id may have sent
-   * its hello just before that, on a different connection than the record. We recognize that run, because the history
-   * id is its run id. Second, our own standby may have read the record before the id was added, and will learn it from
-   * us.
+   * A hello from our own history may omit the history id in two cases. First, the process that chose the id may have
+   * sent its hello just before that, on a different connection than the record. We recognize that process, because the
+   * history id is its `runId`. Second, a process that shares our directory may have read the record before the id was
+   * added, and will learn it from us.
    */
   #hasOtherHistory({ clusterId, historyId, runId, waiting }: Hello): boolean {
-    const own = this.#founding?.historyId;
+    const own = this.#bootstrap?.historyId;
     if (own === undefined || clusterId !== this.clusterId || (historyId ?? runId) === own) return false;
-    return historyId !== undefined || waiting?.holder !== memberIdOf(this.#deps.incarnation);
+    return historyId !== undefined || waiting?.active !== memberIdOf(this.#deps.incarnation);
   }
 
-  /** I6: a standby adopts the history id of the lock holder, which has stored it in their shared directory. */
+  /**
+   * I6: adopts the history id (which tells diverged copies of a directory apart) if `from` has locked our directory,
+   * and so has stored the id there.
+   */
   #adoptHistory(from: MemberId, historyId: string | undefined): void {
-    if (this.#founding === undefined || historyId === undefined || from !== this.#deps.holder?.()) return;
-    this.#founding = { ...this.#founding, historyId };
+    if (this.#bootstrap === undefined || historyId === undefined || from !== this.#deps.active?.()) return;
+    this.#bootstrap = { ...this.#bootstrap, historyId };
   }
 
   #isForeign({ clusterId }: Hello): boolean {
-    return this.#founding !== undefined && clusterId !== zeroId && clusterId !== this.#founding.clusterId;
+    return this.#bootstrap !== undefined && clusterId !== zeroId && clusterId !== this.#bootstrap.clusterId;
   }
 
   /**
@@ -351,7 +361,8 @@ export class Membership {
   /** C16: refuses a process of another cluster, and stops this process if that cluster has superseded ours. */
   protected meetRival(rival: Hello): Refusal {
     const own = this.hello();
-    // The entry takes effect with the next handshake, so that the rival is reported before either side shuts down.
+    // Record the rival only after building `own`. It then affects which cluster must stop from the next handshake on,
+    // so the conflict is reported to the application before either side shuts down.
     this.#rivals.set(memberIdOf(rival.incarnation), { hello: rival, isReported: hasListed(own, rival) });
     const reason = reasonToYield(own, rival) ?? this.#leftBehind(own, rival);
     if (reason !== undefined) this.#deps.fail(reason);
@@ -365,8 +376,8 @@ export class Membership {
 
   /**
    * C15: returns an error if this process is a non-voter and a majority of its members has moved to another cluster. A
-   * replica or spare does not block a bootstrap, so members that all restart without data can form a new cluster while
-   * it is still running. Without this check, it would serve the old data forever.
+   * non-voter outside `peers` does not block a bootstrap, so members that all restart without data can form a new
+   * cluster while it is still running. Without this check, it would serve the old data forever.
    */
   #leftBehind({ cluster }: Hello, rival: Hello): HoldfastError | undefined {
     const names = this.#deps.members().map(({ name }) => name);
@@ -380,13 +391,13 @@ export class Membership {
 
   /**
    * C15: whether the cluster of the discovered process `rival` has replaced ours. Generated names are never reused, so
-   * the evidence must come from the peer list. `rival` has been listed for too long to be a reused address, and a
+   * the evidence must come from the peer list. `rival` has been in that list for too long to be a reused address, and a
    * cluster without directories only bootstraps when no listed process belongs to another cluster.
    */
   #hasSucceeded(rival: Hello): boolean {
     const isAlone = [...this.#connected.keys()].every((id) => !this.sharesCluster(id));
     const isListed = this.#deps.isLongListed(memberIdOf(rival.incarnation));
-    return this.#founding?.isDurable === false && isAlone && isListed && rival.cluster?.isServing === true;
+    return this.#bootstrap?.isDurable === false && isAlone && isListed && rival.cluster?.isServing === true;
   }
 
   /**
@@ -437,11 +448,14 @@ export class Membership {
    * could neither vote in this cluster nor bootstrap a new one, and would spread the dead cluster's record further.
    */
   admit(): void {
-    const founders = this.#founding?.members.map(({ id }) => id) ?? [];
-    this.#admit((id) => founders.includes(id) || this.#deps.isServing());
+    const initialMembers = this.#bootstrap?.members.map(({ id }) => id) ?? [];
+    this.#admit((id) => initialMembers.includes(id) || this.#deps.isServing());
   }
 
-  /** L3: offers the record even without a majority, because a roll call needs the votes of these processes. */
+  /**
+   * L3: offers the bootstrap record to `ids` even without a majority, because the election after a majority loss needs
+   * the votes of these processes.
+   */
   admitListed(ids: readonly MemberId[]): void {
     this.#admit((id) => ids.includes(id));
   }
@@ -450,29 +464,31 @@ export class Membership {
     if (!this.hasRecord) return;
     for (const [id, hello] of this.#connected) {
       if (hello.clusterId !== zeroId || this.#admitted.has(id) || !isAdmitted(id)) continue;
-      const founding = this.#withHistoryId();
-      if (founding === undefined) return;
+      const bootstrap = this.#withHistoryId();
+      if (bootstrap === undefined) return;
       this.#admitted.add(id);
-      this.#deps.send(id, founding);
+      this.#deps.send(id, bootstrap);
     }
   }
 
   /**
-   * I6: returns the record, first persisting a history id if needed. Undefined if that fails; the next call retries.
+   * I6: returns the bootstrap record, first persisting a history id (which tells diverged copies of a directory apart)
+   * if needed. Undefined if that fails; the next call retries.
    */
-  #withHistoryId(): FoundingRecord | undefined {
-    if (this.#founding === undefined || this.#founding.historyId !== undefined) return this.#founding;
-    // Only the lock holder can persist the id. If a standby chose its own, the two would refuse each other.
-    if (this.#deps.holder?.() !== undefined) return undefined;
-    const founding = { ...this.#founding, historyId: this.#deps.runId };
+  #withHistoryId(): BootstrapRecord | undefined {
+    if (this.#bootstrap === undefined || this.#bootstrap.historyId !== undefined) return this.#bootstrap;
+    // Only the process with the directory lock can persist the id. If a process waiting for the lock chose its own, the
+    // two would refuse each other.
+    if (this.#deps.active?.() !== undefined) return undefined;
+    const bootstrap = { ...this.#bootstrap, historyId: this.#deps.runId };
     try {
-      this.#deps.update(founding);
+      this.#deps.update(bootstrap);
     } catch (error) {
       if (shortageOf(error) === undefined) this.#deps.fail(error as HoldfastError);
       return undefined;
     }
-    this.#founding = founding;
-    return founding;
+    this.#bootstrap = bootstrap;
+    return bootstrap;
   }
 
   /** Called when a process disconnects. */
@@ -488,9 +504,9 @@ export class Membership {
   }
 
   /** Remembers a bootstrap record that another process has offered. {@link join} decides whether to accept it. */
-  received(from: MemberId, founding: FoundingRecord): void {
-    this.stated(from, founding);
-    if (!this.hasRecord && this.#connected.has(from)) this.#offers.set(from, founding);
+  received(from: MemberId, bootstrap: BootstrapRecord): void {
+    this.stated(from, bootstrap);
+    if (!this.hasRecord && this.#connected.has(from)) this.#offers.set(from, bootstrap);
   }
 
   /**
@@ -498,27 +514,28 @@ export class Membership {
    * Retried whenever the peer list or a report changes, because an offer can arrive before the evidence for it.
    */
   join(): MemberId | undefined {
-    const accepted = [...this.#offers].find(([, founding]) => this.#mayJoin(founding));
-    if (accepted !== undefined) this.#setFounding(accepted[1]);
+    const accepted = [...this.#offers].find(([, bootstrap]) => this.#mayJoin(bootstrap));
+    if (accepted !== undefined) this.#setBootstrap(accepted[1]);
     return accepted?.[0];
   }
 
-  #mayJoin({ clusterId, members, ancestors }: FoundingRecord): boolean {
-    // The sender may have just bootstrapped a cluster because it could not reach the existing one. While this process is
-    // connected to a voter of the existing cluster, it waits to be admitted there.
+  #mayJoin({ clusterId, members, ancestors }: BootstrapRecord): boolean {
+    // The sender may have just bootstrapped a cluster because it could not reach the existing one. While this process
+    // is connected to a voter of the existing cluster, it waits to be admitted there.
     const others = this.#clustersWithVoters().filter((id) => id !== clusterId && !ancestors?.includes(id));
     const relations = others.map((id) => this.#relationTo(id));
-    // A record names this process only if this process has voted for the bootstrap.
-    const isFounder = members.some(({ id }) => id === memberIdOf(this.#deps.incarnation));
-    if (isFounder) return relations.every((relation) => relation === 'foreign');
+    // If this process is among the initial members, it voted to bootstrap the offered cluster, so it needs no further
+    // evidence that the cluster is its own.
+    const isInitialMember = members.some(({ id }) => id === memberIdOf(this.#deps.incarnation));
+    if (isInitialMember) return relations.every((relation) => relation === 'foreign');
     return this.isOwnCluster(clusterId) && !relations.includes('own');
   }
 
   /** Switches to the recovered cluster and disconnects from the old one. The caller must persist the record first. */
-  refound(founding: FoundingRecord): void {
-    this.#founding = founding;
-    // A process that was sent the old record may not have reported it yet. `#disconnectForeign` would assume that it
-    // has no cluster, and keep the connection.
+  rebootstrap(bootstrap: BootstrapRecord): void {
+    this.#bootstrap = bootstrap;
+    // A process that we admitted before the recovery may not have reported the old cluster id yet. `#disconnectForeign`
+    // would assume that it has no cluster, and keep the connection.
     for (const id of [...this.#admitted])
       this.#deps.disconnect(id, new HoldfastError('IO', 'the cluster was recovered'));
     this.#disconnectForeign();
@@ -535,40 +552,46 @@ export class Membership {
     }
   }
 
-  /** Bootstraps a cluster after winning a roll call among `founders`. Does nothing if one of them has disconnected. */
-  found(founders: readonly MemberId[]): void {
-    const running = this.#deps.running().filter(({ id }) => founders.includes(id));
-    if (running.length < founders.length) return;
-    const { voters = running.length, found } = this.#deps;
+  /**
+   * Bootstraps a cluster after all `initialMembers` have voted for this process. Does nothing if one of them has
+   * disconnected.
+   */
+  bootstrapCluster(initialMembers: readonly MemberId[]): void {
+    const running = this.#deps.running().filter(({ id }) => initialMembers.includes(id));
+    if (running.length < initialMembers.length) return;
+    const { voters = running.length, newBootstrap } = this.#deps;
     const members = filledUp([], running, voters).toSorted((one, other) => (one.name < other.name ? -1 : 1));
-    const hellos = founders.flatMap((id) => this.#connected.get(id) ?? []);
-    const founding = found(
+    const hellos = initialMembers.flatMap((id) => this.#connected.get(id) ?? []);
+    const bootstrap = newBootstrap(
       members,
       Math.min(...[this.#deps, ...hellos].map(({ versions }) => versions.newest)),
     );
-    this.#setFounding(founders.length > 1 ? { ...founding, historyId: this.#deps.runId } : founding);
+    this.#setBootstrap(initialMembers.length > 1 ? { ...bootstrap, historyId: this.#deps.runId } : bootstrap);
   }
 
   /**
-   * Joins the cluster of `founding`. The record is persisted before it is used or sent. Otherwise a process that
+   * Joins the cluster of `bootstrap`. The record is persisted before it is used or sent. Otherwise a process that
    * crashed after sending it would bootstrap a second cluster on restart.
    */
-  #setFounding(founding: FoundingRecord): void {
+  #setBootstrap(bootstrap: BootstrapRecord): void {
     const { versions } = this.#deps;
-    if (founding.version > versions.newest) throw versionError(founding.version, versions, 'the cluster');
-    this.#deps.store(founding);
-    this.#founding = founding;
+    if (bootstrap.version > versions.newest) throw versionError(bootstrap.version, versions, 'the cluster');
+    this.#deps.store(bootstrap);
+    this.#bootstrap = bootstrap;
     this.#offers.clear();
     this.#disconnectForeign();
     this.admit();
-    this.#deps.founded(founding);
+    this.#deps.bootstrapped(bootstrap);
   }
 }
 
-const canFound = ({ role, lostData }: Pick<Hello, 'role' | 'lostData'>): boolean =>
-  role !== 'replica' && !lostData;
+const canBootstrap = ({ peerKind, lostData }: Pick<Hello, 'peerKind' | 'lostData'>): boolean =>
+  peerKind !== 'replica' && !lostData;
 
-/** A pod becomes a replica without any change of its own options if `statefulSet.members` is lowered. */
+/**
+ * Advice for a replica that has a member's name. Lowering `statefulSet.members` can cause this, because it turns a
+ * member's pod into a replica without changing the pod's own options.
+ */
 const replicaAdvice = (name: string): string =>
   `each process needs its own name. If it was this member, raise statefulSet.members again, or run \`holdfast members remove ${name}\``;
 

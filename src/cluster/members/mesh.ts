@@ -19,7 +19,7 @@ import type { ConnectedPeer, ReportedLink } from '../transport.js';
 /** Dependencies of a {@link Mesh}. */
 export interface MeshDeps {
   readonly self: MemberId;
-  readonly connected: ReadonlyMap<MemberId, Pick<ConnectedPeer, 'id' | 'role' | 'host' | 'links'>>;
+  readonly connected: ReadonlyMap<MemberId, Pick<ConnectedPeer, 'id' | 'peerKind' | 'host' | 'links'>>;
   /** Whether a connected process belongs to our cluster. The reports of other processes are ignored. */
   readonly sharesCluster: (id: MemberId) => boolean;
 }
@@ -34,8 +34,8 @@ export class Mesh {
 
   /** The connections that this process reports. Replicas are left out, because there can be hundreds of them. */
   get ownLinks(): ReportedLink[] {
-    return [...this.#deps.connected.values()].flatMap(({ id, role, host }) =>
-      role === 'replica' ? [] : { id, host },
+    return [...this.#deps.connected.values()].flatMap(({ id, peerKind, host }) =>
+      peerKind === 'replica' ? [] : { id, host },
     );
   }
 
@@ -62,12 +62,17 @@ export class Mesh {
     return remaining.filter((id) => this.#missingLinks(id, remaining) > 0);
   }
 
-  /** C13: whether a missing connection of this process would leave no connected majority if one more voter stopped. */
+  /**
+   * C13: whether this process is missing a connection that the remaining voters would need to form a majority if one
+   * more voter stopped.
+   */
   blocksNextStop(electorate: Electorate): boolean {
     const { self, connected } = this.#deps;
-    // A standby that has just taken over has the data, but cannot know which connections are missing until it has
-    // reconnected and received a report.
-    const hasNoReport = [...connected.values()].every(({ role, links }) => role === 'replica' || !links);
+    // A process that has just acquired the directory lock has the data, but cannot know which connections are missing
+    // until it has reconnected and received a report.
+    const hasNoReport = [...connected.values()].every(
+      ({ peerKind, links }) => peerKind === 'replica' || !links,
+    );
     if (hasNoReport && electorate.voters.length > 1 && electorate.voters.includes(self)) return true;
     const unreached = electorate.voters.filter((id) => this.isOnlyReachedByOthers(id));
     if (unreached.length === 0) return false;
@@ -82,7 +87,8 @@ export class Mesh {
    * C18: returns the IP addresses at which other processes reach those of `members` that this process does not reach.
    * An IP address in the log needs no lookup, so only members with a host name or without an address are considered.
    *
-   * @param sharedPort - The port for a member without an address: a discovered process that is not listed yet.
+   * @param sharedPort - The port for a member without an address: a discovered process that is not in the peer list
+   * yet.
    */
   learnedTargets(members: readonly Member[], sharedPort: number | undefined): LinkTarget[] {
     const targets = members.flatMap(({ id, name, address }) => {
@@ -96,9 +102,9 @@ export class Mesh {
   }
 
   /**
-   * Returns a subset of `ids` in which all pairs are connected, by dropping the worst-connected process until no connection
-   * is missing. That finds the largest subset among up to four processes. Among more it may find a smaller one, which
-   * only delays a stop, whereas an exact search could take exponential time.
+   * Returns a subset of `ids` in which all pairs are connected, by dropping the worst-connected process until no
+   * connection is missing. That finds the largest subset among up to four processes. Among more it may find a smaller
+   * one, which only delays a stop, whereas an exact search could take exponential time.
    */
   #fullyConnected(ids: readonly MemberId[]): readonly MemberId[] {
     const missing = ids.map((id) => this.#missingLinks(id, ids));

@@ -30,7 +30,10 @@ export interface Applicant {
 /** A cluster, as seen through its connected processes. */
 export interface MetCluster {
   readonly processes: readonly ConnectedPeer[];
-  /** Whether one of `processes` has the same `peers` option as the applicant. Any two functions count as equal. */
+  /**
+   * Whether one of `processes` has the same `peers` option as the process that wants to join. Any two functions count
+   * as equal.
+   */
   readonly hasSamePeers: boolean;
 }
 
@@ -47,7 +50,7 @@ export function refersTo(target: LinkTarget, process: Member): boolean {
 export class Evidence {
   readonly #applicant: Applicant;
   readonly #cluster: MetCluster;
-  /** The list without the applicant itself. */
+  /** The peer list without the joining process itself. */
   readonly #others: readonly LinkTarget[];
 
   constructor(applicant: Applicant, cluster: MetCluster) {
@@ -67,9 +70,10 @@ export class Evidence {
 
   get #isOwn(): boolean {
     if (this.isCurrent) return this.overlaps || (this.isMutual && (this.hasSamePeers || this.#isAlone));
-    // Every listed address of this cluster may be a stale entry for one of our own processes that has exited. Waiting
-    // for `listLagMs` would settle that, but would delay every rollout that closely follows another. So require all
-    // other evidence to agree instead. Replicas are never listed, so they are exempt from `isMutual`.
+    // Every address of this cluster in our peer list may be a stale entry for one of our own processes that has exited.
+    // Waiting for `listLagMs` would settle that, but would delay every rollout that closely follows another. So require
+    // three other signs instead: the same `peers` option, mostly the same addresses, and the cluster listing us in
+    // return. Replicas are never listed, so they are exempt from the last.
     return this.hasSamePeers && this.overlaps && (this.isMutual || this.#applicant.isReplica);
   }
 
@@ -93,16 +97,23 @@ export class Evidence {
     });
   }
 
-  /** Whether we list a process of the cluster, and that process lists us. */
+  /**
+   * Whether our peer list contains a process of the cluster, and that process has us in its peer list or among its
+   * members.
+   */
   get isMutual(): boolean {
     return this.#cluster.processes.some((process) => {
-      // A discovered cluster lists whoever runs at an address. Only a cluster of named peers lists us specifically.
+      // If our `peers` option lists nobody else, the only evidence is that the other process lists us. That counts only
+      // if it lists peers by name, because discovery lists whichever process happens to run at an address.
       const isNamed = process.listing !== undefined && process.listing.voters === undefined;
       return process.listsUs && (this.#isAlone ? isNamed : this.#lists(process));
     });
   }
 
-  /** A named process that is alone in `peers` can only be found by its cluster, for example after `holdfast members add`. */
+  /**
+   * Whether `peers` is a named list that contains no other process. Such a process has nobody to dial, and must wait
+   * for its cluster to dial it, for example after `holdfast members add`.
+   */
   get #isAlone(): boolean {
     return this.#applicant.list.fixed !== undefined && this.#others.length === 0;
   }
@@ -123,7 +134,8 @@ export class Evidence {
       const isMostOfList = 2 * inCluster.length > otherAddresses.length;
       if (isMostOfList && (isReplica || list.fixed !== undefined)) return true;
       const listed = members.filter((member) => this.#lists(member)).length;
-      // With discovery, one reused address would be enough to list "most members" of a single-member cluster.
+      // With discovery, a single match is not enough by itself: one stale address, now reused by an unrelated
+      // single-member cluster, would count as a majority of that cluster's members.
       const isEnough = listed > 1 || list.fixed !== undefined || isMostOfList || this.isMutual;
       return 2 * listed > members.length && isEnough;
     });
@@ -134,8 +146,9 @@ export class Evidence {
   }
 
   /**
-   * Whether `target` leads to `process`. An applicant that does not listen has dialed each connected process at its
-   * listed address, so a matching name is enough. The address that the process advertises may differ, as behind NAT.
+   * Whether the peer list entry `target` refers to `process`. If we accept no incoming connections, we dialed each
+   * connected process at its listed address, so a matching name is enough. The address that the process advertises may
+   * differ, as behind NAT.
    */
   #leadsTo(target: LinkTarget, process: Member): boolean {
     if (refersTo(target, process)) return true;

@@ -1,5 +1,5 @@
 /** Builds the advice in `NO_QUORUM` errors: how to bring the cluster back. */
-import { lockHolder } from '../../disk/directory-lock.js';
+import { activeProcessOf } from '../../disk/directory-lock.js';
 import { type Configuration, quorumOf } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
 import { withDeadNodeAdvice } from '../../status/kubernetes.js';
@@ -8,8 +8,8 @@ import type { Network } from '../transport.js';
 /**
  * Returns what the operator should do, or undefined if a majority of the voters is connected.
  *
- * @param hasDirectories - Whether the voters have `dir`. If not, and the peer list is trusted, a roll call can restore
- * the cluster automatically.
+ * @param hasDirectories - Whether the voters have `dir`. If not, and the peer list is trusted to be complete, the
+ * cluster can resume without the lost voters automatically.
  */
 export function remedyOf(
   configuration: Configuration,
@@ -29,24 +29,27 @@ export function remedyOf(
   const recover = 'run `holdfast recover --peer` with the address of a process that has the data';
   const { isTrusted, addresses } = network.listing ?? {};
   if (!hasDirectories && isTrusted && absent.every(({ address }) => addresses?.includes(address) ?? true))
-    return `${state}. If they have died, the cluster continues once they are replaced and each address in the option peers answers. To continue without replacements, ${recover}`;
+    return `${state}. If they have died, the cluster continues once they are replaced and each address in the peers option answers. To continue without replacements, ${recover}`;
   return hasDirectories
     ? `${state}. Start them with their previous directories, or if those are lost, ${recover}`
     : `${state}. If they have died, ${recover}`;
 }
 
-/** Explains `NO_QUORUM` for a process that shares `dir` with the only member, where no peer can be missing. */
-export function silentHolderOf(
+/**
+ * Explains `NO_QUORUM` in a single-member store, where the cause cannot be a missing peer: the process that should hold
+ * the lock on `dir` is not answering.
+ */
+export function diagnoseSilentActive(
   dir: string,
-  takeOverFailure: string | undefined,
+  promotionFailure: string | undefined,
 ): { readonly reason: string; readonly remedy: string } {
-  if (takeOverFailure !== undefined)
+  if (promotionFailure !== undefined)
     return {
-      reason: `this process cannot take over ${dir}: ${takeOverFailure}`,
+      reason: `this process cannot become the active process of ${dir}: ${promotionFailure}`,
       remedy: 'It keeps trying, so correct that cause, or restart the process',
     };
   return {
-    reason: `${dir} is in use by ${lockHolder(dir)}, which does not reply`,
-    remedy: 'That process must not be paused. If it hangs, end it, so that another one takes over',
+    reason: `${dir} is in use by ${activeProcessOf(dir)}, which does not reply`,
+    remedy: 'That process must not be paused. If it hangs, kill it, so that a standby is promoted',
   };
 }

@@ -1,5 +1,5 @@
 /**
- * Decides when `open()` retries starting a peer, with a new incarnation. This is how a member that has lost data
+ * Decides when `open()` retries starting a peer, with a new Raft identity. This is how a member that has lost data
  * repairs itself (rule C10): once the cluster works without it, it moves its old files aside and copies the data. It is
  * also how a process without a directory discards the record of a cluster that no longer exists (rule C15).
  */
@@ -20,8 +20,8 @@ export interface Attempt {
 }
 
 /**
- * Aborts an attempt if the cluster, or the process holding the directory lock, goes away before this process has the
- * data. The application never sees this error.
+ * Aborts a startup attempt within `open()` if the cluster, or the process holding the directory lock, goes away before
+ * this process has the data. The application never sees this error.
  */
 export class OrphanedError extends Error {
   /** What remains of `openTimeoutMs`. Time spent waiting for the peer list does not count against it. */
@@ -45,7 +45,8 @@ export function nextAttempt(
   hasLock: boolean,
   tookMs = 0,
 ): Attempt | undefined {
-  // With a directory, forget `lost`: another process was using the directory, and may have repaired the files.
+  // The process or cluster that we were copying from has gone, so retry. With a directory, drop the earlier data-loss
+  // error (`failed.lost`): another process was using the directory, and may have repaired the files.
   if (error instanceof OrphanedError) return { ...(dir === undefined && failed), timeoutMs: error.leftMs };
   // A repair needs other peers to copy from, and is tried only once in each call of `open()`.
   const hasOthers = isDiscovered || peers.some(({ name }) => name !== self.name);

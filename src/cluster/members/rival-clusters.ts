@@ -20,9 +20,9 @@ export function reasonToYield(process: Hello, rival: Hello): HoldfastError | und
   if (own === undefined || !other?.isServing) return undefined;
   const [ownAncestors, otherAncestors] = [own.ancestors ?? [], other.ancestors ?? []];
   if (ownAncestors.includes(rival.clusterId)) return undefined;
-  // Two clusters recovered from different survivors of one cluster have an equal claim. Compare the number of
-  // recoveries first, and then the ids. With ids alone, a cluster could lose to a twin that in turn loses to an
-  // ancestor of that cluster.
+  // If `holdfast recover` was run on two peers of one cluster, neither result descends from the other. The cluster with
+  // more recoveries wins, and then the lower id. Comparing ids alone could form a cycle: A loses to B, B loses to A's
+  // ancestor, and that ancestor loses to A.
   const isTwin = ownAncestors.some((id) => otherAncestors.includes(id));
   const lead = otherAncestors.length - ownAncestors.length;
   const isBeaten = isTwin && (lead === 0 ? rival.clusterId < process.clusterId : lead > 0);
@@ -34,13 +34,14 @@ export function reasonToYield(process: Hello, rival: Hello): HoldfastError | und
     );
   }
   if (isTwin) return undefined;
-  // Only trust `isServing` from a voter. A replica believes that its cluster works until the last leader reports are
-  // two seconds old. In that time all voters may have died, and their replacements may have bootstrapped a cluster.
+  // Only trust a voter's claim that its cluster has a working majority (`isServing`). A replica believes that its
+  // cluster works until the last leader reports are two seconds old. In that time all voters may have died, and their
+  // replacements may have bootstrapped a cluster.
   if (!other.isVoter) return undefined;
   const isYounger =
-    own.foundedAtMs === other.foundedAtMs
+    own.bootstrappedAtMs === other.bootstrappedAtMs
       ? process.clusterId > rival.clusterId
-      : own.foundedAtMs > other.foundedAtMs;
+      : own.bootstrappedAtMs > other.bootstrappedAtMs;
   const hasLost = isInPlaceOf(own, other) && (isYounger || !isInPlaceOf(other, own));
   if (!hasLost && !(isYounger && hasListed(process, rival) && hasListed(rival, process))) return undefined;
   return new HoldfastError(
@@ -72,7 +73,7 @@ export function hasListed({ cluster }: Hello, rival: Hello): boolean {
 export function leftBehindError(names: readonly string[]): HoldfastError {
   return new HoldfastError(
     'FOREIGN',
-    `the cluster of this process has ended: ${names.join(', ')} belong to a new one. ` +
+    `this process's cluster no longer exists: ${names.join(', ')} belong to a new one. ` +
       'To join it, start this process again without data (with an empty directory, if it has one)',
   );
 }

@@ -1,6 +1,6 @@
 /**
- * Counts how long a data directory has served with a majority, summed over all runs (rule I6). Process uptime would not
- * work: after a restart, a store with a month of data would lose to a stale copy that started a minute earlier.
+ * Counts how long a data directory has served with a majority, summed across restarts (rule I6). Process uptime would
+ * not work: after a restart, a store with a month of data would lose to a stale copy that started a minute earlier.
  */
 import { closeSync, readFileSync, write } from 'node:fs';
 import { join } from 'node:path';
@@ -12,23 +12,27 @@ import { openPrivateSync } from '../../platform/private-files.js';
 import { processClock } from '../clock.js';
 
 const SERVED_FILE = 'served';
-/** Bounds on the save interval, which is a twentieth of the uptime. A crash loses at most one interval. */
+/**
+ * Bounds on the interval at which the time-in-service counter is saved, normally a twentieth of the uptime. A crash
+ * loses at most one interval.
+ */
 const UPDATE_MS = { min: 1_000, max: 60_000 } as const;
 /** The count is zero-padded to a fixed width, so that each write fully overwrites the previous one. */
 const DIGITS = 15;
 
 /**
- * The counter of one directory. It only breaks a tie between copies, so it never fails the store or blocks its thread:
- * updates are asynchronous, are not synced, and ignore errors. A missing or damaged file counts as zero.
+ * Counts how long a data directory has been part of a working majority. The count only decides which of two copies of
+ * the directory keeps running, so it never fails the store or blocks its thread: updates are asynchronous, are not
+ * synced, and ignore errors. A missing or damaged file counts as zero.
  */
 export class ServedTime {
   readonly #path: string;
   readonly #incarnation: string;
   readonly #startedAtMs = processClock.now();
   readonly #startedAtWallMs = Math.floor(processClock.wall());
-  /** Time served in earlier runs. */
+  /** How long the directory had been part of a working majority before this process opened it. */
   #beforeMs = 0;
-  /** Time served in this run, up to the last sample. */
+  /** How long this process has been part of a working majority, up to the last sample. */
   #servedMs = 0;
   #sample = { atMs: this.#startedAtMs, isServing: false };
   readonly #isServing: () => boolean;
@@ -38,7 +42,10 @@ export class ServedTime {
   #updating: Promise<unknown> = Promise.resolve();
   #closing: Promise<void> | undefined;
 
-  /** The caller must hold the lock of `dir`. The count of another incarnation, as before a repair, is ignored. */
+  /**
+   * The caller must hold the lock of `dir`. A count stored under another `incarnation` (directory id), as before a
+   * repair, is ignored.
+   */
   constructor(dir: string, incarnation: string, isServing: () => boolean) {
     this.#isServing = isServing;
     this.#path = join(dir, SERVED_FILE);
@@ -47,7 +54,7 @@ export class ServedTime {
     this.#schedule();
   }
 
-  /** Takes a sample, and returns the served time to send in a handshake. */
+  /** Updates and returns how long this directory has been part of a working majority, for use in a handshake. */
   get served(): Served {
     this.#open();
     const [before, sample] = [this.#sample, { atMs: processClock.now(), isServing: this.#isServing() }];
@@ -63,7 +70,7 @@ export class ServedTime {
     return Math.floor(processClock.now() - this.#startedAtMs);
   }
 
-  /** Stores the final count. Idempotent. */
+  /** Saves the time-in-service counter one last time and closes its file. Idempotent. */
   close(): Promise<void> {
     clearTimeout(this.#timer);
     this.#closing ??= this.#update().then(() => {
@@ -72,7 +79,10 @@ export class ServedTime {
     return this.#closing;
   }
 
-  /** Retried on each use, so that briefly running out of file descriptors does not make an old store look new. */
+  /**
+   * Opens and reads the time-in-service counter's file. Retried on each use, so that briefly running out of file
+   * descriptors does not make an old store look new.
+   */
   #open(): void {
     if (this.#fd !== undefined || this.#closing !== undefined) return;
     let fd: number | undefined;

@@ -3,9 +3,9 @@
  * membership change. The result depends only on the configuration and on the currently connected processes.
  *
  * When a voter exits or disconnects, its vote goes to a process with the same name. A spare (a non-member that is
- * eligible to vote) gets the vote only if the voter is overdue, or is closing and `passesToSpares` is set. With named
- * peers, the operator decides how many members there are. With discovery, the `voters` option does, and the members are
- * simply the processes that vote.
+ * eligible to vote) gets the vote only if the voter has been disconnected for too long, or is closing and
+ * `passesToSpares` is set. With named peers, the operator decides how many members there are. With discovery, the
+ * `voters` option does, and the members are simply the processes that vote.
  */
 import {
   type Configuration,
@@ -23,13 +23,13 @@ import type { ConnectedPeer, Unlisted } from '../transport.js';
 import { diversityOf, filledUp, mostDiverse } from './diversity.js';
 import { whyUnlisted } from './listing.js';
 
-/** How many of the newest departures stay in the configuration even if their processes are disconnected. */
+/** How many of the newest shutdown notices stay in the configuration even if their processes are disconnected. */
 const DEPARTURES_KEPT = 16;
 
 /** A running process, without the details of its connection. */
 export type RunningProcess = Pick<
   ConnectedPeer,
-  'id' | 'name' | 'address' | 'role' | 'runId' | 'zone' | 'listing'
+  'id' | 'name' | 'address' | 'peerKind' | 'runId' | 'zone' | 'listing'
 >;
 
 /** The inputs of {@link Succession} besides the configuration: this process's current view of the cluster. */
@@ -38,13 +38,15 @@ export interface Situation {
   readonly connected: Iterable<RunningProcess>;
   /** The `voters` option. Undefined for named peers. */
   readonly voters: number | undefined;
-  /** Whether any spare may replace a closing voter. Otherwise only a process with the same name may. */
+  /** Whether any eligible non-member may replace a closing voter. Otherwise only a process with the same name may. */
   readonly passesToSpares: boolean;
-  /** Whether the voters run without directories, so an overdue voter is not expected to return. */
+  /** Whether the voters run without directories, so a long-disconnected voter is not expected to return. */
   readonly isVolatile: boolean;
   /** Whether a process has nearly caught up on the log. Only the leader knows this. */
   readonly hasData: (id: MemberId) => boolean;
-  /** Whether no process with the member's name has been connected for so long that a spare may replace the member. */
+  /**
+   * Whether the member has been without a connected process for so long that a non-member may replace it.
+   */
   readonly isOverdue: (member: Member) => boolean;
   /** Whether a member is not being removed. */
   readonly stays: (member: Member) => boolean;
@@ -67,8 +69,8 @@ export class Succession {
   }
 
   /**
-   * Returns the logged departure of a process, if any. A process with a directory keeps its id across restarts, so a
-   * departure applies only to the run that requested it.
+   * Returns the log's record that a process is closing, if any. A process with a directory keeps its id across
+   * restarts, so the record only applies while its `runId` matches.
    */
   departureOf(id: MemberId): Departure | undefined {
     const running = this.#processes.find((process) => process.id === id);
@@ -78,9 +80,9 @@ export class Succession {
   }
 
   /**
-   * Returns the logged departures plus `added`, pruning obsolete ones. A departure must stay while its process is
-   * running, or that process could be made a voter just before it exits. A new leader may not be connected to the
-   * process yet, so the newest departures are always kept.
+   * Returns the logged departures (notices that a process is closing) plus `added`, pruning obsolete ones. A departure
+   * must stay while its process is running, or that process could be made a voter just before it exits. A new leader
+   * may not be connected to the process yet, so the newest departures are always kept.
    */
   withDepartures(added: readonly Departure[]): Departure[] {
     const { departures = [] } = this.#configuration;
@@ -105,7 +107,7 @@ export class Succession {
     );
   }
 
-  /** Whether a member needs a successor, because its process is disconnected or closing. */
+  /** Whether a member needs a replacement, because its process is disconnected or closing. */
   isVacant({ id }: Member): boolean {
     return !this.isRunning(id) || this.departureOf(id) !== undefined;
   }
@@ -140,7 +142,7 @@ export class Succession {
   get isVoteDue(): boolean {
     const { self, passesToSpares, isOverdue, stays } = this.#situation;
     const { members } = this.#configuration;
-    if (self.role === 'replica' || this.#whyUnlisted(self) !== undefined) return false;
+    if (self.peerKind === 'replica' || this.#whyUnlisted(self) !== undefined) return false;
     const own = members.find(({ name }) => name === self.name);
     if (own !== undefined) return this.isVacant(own);
     const vacant = members.filter((member) => this.isVacant(member));
@@ -150,7 +152,10 @@ export class Succession {
     return vacant.some((member) => isForSpares(member) && (passesToSpares || isOverdue(member)));
   }
 
-  /** Whether `group` keeps a majority without its vacant members. Trivially true if `id` is not a voter in it. */
+  /**
+   * Whether `group` keeps a majority without its disconnected or closing members. Trivially true if `id` is not a voter
+   * in it.
+   */
   keepsMajority(group: readonly Member[], id: MemberId): boolean {
     const voters = group.filter((member) => member.id !== 0);
     const staying = voters.filter((member) => !this.isVacant(member));
@@ -178,7 +183,9 @@ export class Succession {
 
   /** The processes that are neither replicas nor closing. */
   #willing(): RunningProcess[] {
-    return this.#processes.filter(({ id, role }) => role !== 'replica' && this.departureOf(id) === undefined);
+    return this.#processes.filter(
+      ({ id, peerKind }) => peerKind !== 'replica' && this.departureOf(id) === undefined,
+    );
   }
 
   /** The processes that are voters or may become voters. */
@@ -188,7 +195,7 @@ export class Succession {
       .map(memberOf);
   }
 
-  /** The candidates with a name that no member has. */
+  /** The running processes that are eligible to vote and do not share a name with any member. */
   #spares(): Member[] {
     const { members } = this.#configuration;
     return this.#candidates().filter(({ name }) => members.every((member) => member.name !== name));
@@ -200,7 +207,7 @@ export class Succession {
     return voters.includes(process) ? undefined : whyUnlisted(process, voters);
   }
 
-  /** C12: whether a process is closing and any spare may take over its vote. */
+  /** C12: whether a process is closing and any eligible non-member may take over its vote. */
   #passesOn(id: MemberId): boolean {
     return this.#situation.passesToSpares && this.departureOf(id) !== undefined;
   }
@@ -238,8 +245,9 @@ export class Succession {
   }
 
   /**
-   * C8: moves a discovered cluster toward `count` voters, spread over as many zones and hosts as possible. An overdue
-   * member without a directory is dropped. One with a directory may return, so it stays until a spare replaces it.
+   * C8: moves a discovered cluster toward `count` voters, spread over as many zones and hosts as possible. A
+   * long-disconnected member without a directory is dropped. One with a directory may return, so it stays until another
+   * process replaces it.
    */
   #withVoterCount(all: readonly Member[], count: number): readonly Member[] {
     const { self, hasData, isOverdue, isVolatile } = this.#situation;
@@ -253,7 +261,8 @@ export class Succession {
       members.filter((member) => member !== gone),
     );
     if (members.length > count) return mostDiverse(fewer) ?? members;
-    // Only swap a healthy voter if that strictly increases diversity, or votes would keep moving forever.
+    // Only swap a healthy voter if that strictly increases the spread over zones and hosts, or votes would keep moving
+    // forever.
     const exchanged =
       vacant.length > 0 ? undefined : mostDiverse(fewer.map((rest) => filledUp(rest, spares, count)));
     return exchanged?.length === count && diversityOf(exchanged) > diversityOf(members) ? exchanged : members;

@@ -7,7 +7,7 @@ import type { LogIndex, MemberId, Milliseconds } from '../../raft/types.js';
 import type { VersionStatus } from '../../status/status.js';
 import type { Clock } from '../clock.js';
 import type { GroupClock } from '../shard/group-clock.js';
-import type { ShardHost } from '../shard/shard-host.js';
+import type { ShardDriver } from '../shard/shard-driver.js';
 import type { ConnectedPeer, Network } from '../transport.js';
 
 /** Dependencies of {@link VersionChanges}. */
@@ -17,7 +17,7 @@ export interface VersionChangesDeps {
   /** The cluster versions that this release supports. */
   readonly versions: VersionRange;
   readonly rollbackWindowMs: Milliseconds;
-  readonly host: Pick<ShardHost, 'leads' | 'applied' | 'raft'>;
+  readonly driver: Pick<ShardDriver, 'leads' | 'applied' | 'raft'>;
   readonly network: Pick<Network, 'connected' | 'members' | 'isUp'>;
   readonly clock: Clock;
   readonly groupClock: GroupClock;
@@ -36,12 +36,12 @@ export class VersionChanges {
 
   /** On the leader, advances the upgrade by one step. Throws `VERSION` if the shard's version is unsupported. */
   tick(): void {
-    const { shard, host, network, versions } = this.#deps;
-    const current = host.raft.version;
-    // Loading a snapshot checks only the version of its keys. Its configuration can have a newer one, which
-    // is found here.
+    const { shard, driver, network, versions } = this.#deps;
+    const current = driver.raft.version;
+    // Loading a snapshot only checks the version of the keyspace data. The snapshot's Raft configuration can carry a
+    // newer cluster version that this release does not support, so check that here.
     if (current > versions.newest) throw versionError(current, versions, `shard ${shard}`);
-    if (!host.leads) return;
+    if (!driver.leads) return;
     const decided = network.members === undefined ? current : versionOf(network.members);
     if (shard === 0) this.#decide(current);
     else if (decided > current) this.#propose({ current: decided });
@@ -54,7 +54,7 @@ export class VersionChanges {
    * @throws HoldfastError `NOT_FOUND` if a name in `without` is not a member.
    */
   upgrade(without: readonly string[]): MemberReply {
-    const { configuration } = this.#deps.host.raft.members;
+    const { configuration } = this.#deps.driver.raft.members;
     const unknown = without.find((name) => configuration.members.every((member) => member.name !== name));
     if (unknown !== undefined) throw new HoldfastError('NOT_FOUND', `${unknown} is not a member`);
     const { current, available, blockedBy } = this.status(without);
@@ -67,8 +67,8 @@ export class VersionChanges {
 
   /** Returns the applied version, and what prevents a higher one. */
   status(without: readonly string[] = []): VersionStatus {
-    const { host, rollbackWindowMs } = this.#deps;
-    const configuration = host.raft.configurationAt(host.applied);
+    const { driver, rollbackWindowMs } = this.#deps;
+    const configuration = driver.raft.configurationAt(driver.applied);
     const current = versionOf(configuration);
     const processes = this.#processes();
     const available = Math.max(current, ...processes.map(({ newest }) => newest));
@@ -90,18 +90,18 @@ export class VersionChanges {
 
   /** Returns the names of the members that are not connected. They may return with any release. */
   absentMembers(): string[] {
-    const { host, network, self } = this.#deps;
-    const { members } = host.raft.members.configuration;
+    const { driver, network, self } = this.#deps;
+    const { members } = driver.raft.members.configuration;
     return members.filter(({ id }) => id !== self.id && !network.isUp(id)).map(({ name }) => name);
   }
 
   /** Whether a new snapshot would have a higher version than the one at `index`. */
   hasRisenSince(index: LogIndex): boolean {
-    const { raft, applied } = this.#deps.host;
+    const { raft, applied } = this.#deps.driver;
     const configuration = raft.configurationAt(applied);
     if (versionOf(configuration) <= versionOf(raft.configurationAt(index))) return false;
-    // The state machine skips configurations, so it has the new version only after the next entry. A snapshot
-    // at the configuration itself would still have the old one.
+    // The state machine skips configuration entries, so it learns the new cluster version only from the following
+    // entry. A snapshot taken exactly at the configuration entry would still have the old version.
     return configuration === raft.configurationAt(applied - 1);
   }
 
@@ -111,8 +111,8 @@ export class VersionChanges {
    * absent member might return on an older release and could then never rejoin.
    */
   #decide(current: number): void {
-    const { host, groupClock, rollbackWindowMs } = this.#deps;
-    const next = host.raft.members.configuration.version?.next;
+    const { driver, groupClock, rollbackWindowMs } = this.#deps;
+    const next = driver.raft.members.configuration.version?.next;
     const version = Math.min(...this.#processes().map(({ newest }) => newest));
     if (next !== undefined && version < next.version) this.#propose({ current });
     else if (version > current && this.absentMembers().length === 0) {
@@ -122,14 +122,18 @@ export class VersionChanges {
     }
   }
 
-  /** Does nothing during another configuration change (C2). The host's next tick persists and sends the entries. */
+  /**
+   * Appends a configuration entry with the new cluster version. Does nothing during another configuration change (C2).
+   * The driver's next tick persists and sends the entries.
+   */
   #propose(version: ClusterVersion): void {
-    const { host, clock, groupClock } = this.#deps;
-    const { configuration } = host.raft.members;
+    const { driver, clock, groupClock } = this.#deps;
+    const { configuration } = driver.raft.members;
     if (configuration.outgoing.length > 0) return;
-    if (typeof host.raft.change(clock.now(), { ...configuration, version }) !== 'number') return;
-    // The state machine learns the version from an ordinary entry, and an idle shard would get none.
-    host.raft.propose(clock.now(), groupClock.payload());
+    if (typeof driver.raft.change(clock.now(), { ...configuration, version }) !== 'number') return;
+    // The state machine only learns the new cluster version from the next ordinary entry. Append one, because an idle
+    // shard would otherwise get none.
+    driver.raft.propose(clock.now(), groupClock.payload());
   }
 
   /** This process and the connected ones. Replicas count, because they also execute the log. */

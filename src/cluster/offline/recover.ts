@@ -8,7 +8,7 @@ import { HoldfastError } from '../../base/errors.js';
 import { codeOf } from '../../base/kinds.js';
 import { DirectoryLock } from '../../disk/directory-lock.js';
 import { beyondRepair, unlessCorrupt } from '../../disk/durable-file.js';
-import { checkLogEnd, type FoundingRecord, Identity, shardDirectory } from '../../disk/identity.js';
+import { type BootstrapRecord, checkLogEnd, Identity, shardDirectory } from '../../disk/identity.js';
 import { LogFile } from '../../disk/log-file.js';
 import { readSalvage, type Salvaged, writeSalvage } from '../../disk/log-salvage.js';
 import { lostDirectory } from '../../disk/lost-files.js';
@@ -28,9 +28,9 @@ import {
 import { majority } from '../../raft/quorum.js';
 import { checkRdb } from '../../rdb/check.js';
 import { newestTime } from '../entry-payload.js';
-import { recoveredFounding } from '../members/founding.js';
+import { recoveredBootstrap } from '../members/bootstrap.js';
 import { type ListedEntry, listEntries } from '../members/log-listing.js';
-import { awaitedMembers, tablesOf } from '../spread/offline.js';
+import { awaitedMembers, tablesOf } from '../partial/offline.js';
 
 /** Options of {@link recoverCluster}. */
 export interface RecoverOptions extends PeerCredentials {
@@ -41,7 +41,7 @@ export interface RecoverOptions extends PeerCredentials {
   readonly timeoutMs: number;
   /** The members of the new cluster, if the directory was created from an RDB file. Default: the previous members. */
   readonly members?: readonly Member[];
-  /** With `members`: the option `copies` of the new cluster. The survivor has all shards at first. */
+  /** Used with `members`: the new cluster's `copies` option. The peer being recovered initially hosts all shards. */
   readonly copies?: number | undefined;
   /**
    * By shard, the index of a poison entry: one that crashes or hangs every peer that applies it. That entry and all
@@ -49,7 +49,7 @@ export interface RecoverOptions extends PeerCredentials {
    */
   readonly before?: ReadonlyMap<number, number> | undefined;
   /** Called before anything is modified. Rejects to veto recovering from these logs. */
-  readonly check?: (founding: FoundingRecord, shards: readonly RecoveredShard[]) => Promise<void>;
+  readonly check?: (bootstrap: BootstrapRecord, shards: readonly RecoveredShard[]) => Promise<void>;
 }
 
 /** The end of a shard's log. */
@@ -59,7 +59,7 @@ export interface RecoveredShard {
   readonly lastTerm: number;
   /** When the leader appended the newest entry, or undefined if the log contains only a snapshot. */
   readonly newestAt: Date | undefined;
-  /** The entries with requests that `before` has dropped. */
+  /** The log entries with client requests that were discarded because of the `before` option (`recover --before`). */
   readonly dropped: readonly ListedEntry[];
   /** Set if the files were damaged or incomplete: the part that is kept, and the directory with the previous files. */
   readonly salvage?: Salvaged & { readonly keptIn: string };
@@ -77,30 +77,30 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
   const lock = DirectoryLock.acquire(dir);
   try {
     const identity = Identity.open(dir, { name, isLossy: true });
-    const { founding } = identity;
-    if (founding === undefined) throw new HoldfastError('NOT_FOUND', `${dir} belongs to no cluster`);
+    const { bootstrap } = identity;
+    if (bootstrap === undefined) throw new HoldfastError('NOT_FOUND', `${dir} belongs to no cluster`);
     const previous = awaitedMembers(options) ?? identity.members;
     await refuseMajority(previous, options);
     const id = memberIdOf(identity.incarnation);
-    // A survivor that was not a member has no recorded address. It reports one when it starts.
+    // If the peer being recovered was not a member, it has no recorded address. It reports one when it starts.
     const { address = '' } = previous.find((member) => member.name === name) ?? {};
     const members = withOnlyVoter(previous, { name, address, id });
-    const unknown = [...(options.before?.keys() ?? [])].find((shard) => shard >= founding.shards);
+    const unknown = [...(options.before?.keys() ?? [])].find((shard) => shard >= bootstrap.shards);
     if (unknown !== undefined)
       throw new HoldfastError('NOT_FOUND', `${dir} has no shard ${unknown}: check --before`);
     const lost = lostDirectory(dir, native.wallMs());
     const shards: RecoveredShard[] = [];
-    for (let shard = 0; shard < founding.shards; shard++) {
-      const log = await readLog({ dir, shard, founding, closedAt: identity.ends[shard], lost });
+    for (let shard = 0; shard < bootstrap.shards; shard++) {
+      const log = await readLog({ dir, shard, bootstrap, closedAt: identity.ends[shard], lost });
       shards.push(readEnd(dir, shard, log, options.before?.get(shard)));
     }
-    const tables = await tablesOf(options, founding, members, id);
-    await options.check?.(founding, shards);
+    const tables = await tablesOf(options, bootstrap, members, id);
+    await options.check?.(bootstrap, shards);
     // Persist the new cluster id before changing the logs. In the opposite order, a crash in between would restart the
     // peer as the only voter of the old cluster. It could then accept writes while connected to the old members.
-    identity.refound({ ...recoveredFounding(founding, members), ...tables }, members);
+    identity.rebootstrap({ ...recoveredBootstrap(bootstrap, members), ...tables }, members);
     for (const end of shards)
-      changeMembers(dir, end, founding, { members, outgoing: [], ...(end.shard === 0 && tables) });
+      changeMembers(dir, end, bootstrap, { members, outgoing: [], ...(end.shard === 0 && tables) });
     identity.close(true);
     return shards;
   } finally {
@@ -109,9 +109,9 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
 }
 
 /**
- * Throws `HAS_QUORUM` if the survivor and the reachable members form a majority. When recovering from an RDB file,
- * throws `NOT_ALLOWED` if any other member is reachable. In both cases the old cluster could keep running alongside the
- * recovered one, and both would acknowledge writes.
+ * Throws `HAS_QUORUM` if the peer being recovered and the reachable members form a majority. When recovering from an
+ * RDB file, throws `NOT_ALLOWED` if any other member is reachable. In both cases the old cluster could keep running
+ * alongside the recovered one, and both would acknowledge writes.
  */
 export async function refuseMajority(members: readonly Member[], options: RecoverOptions): Promise<void> {
   const { name, timeoutMs } = options;
@@ -141,34 +141,36 @@ export async function refuseMajority(members: readonly Member[], options: Recove
   const running = voters.filter((voter) => voter.name === name || up.includes(voter.name));
   if (up.length === 0 || running.length < majority(voters.length)) return;
   const text = `${up.join(', ')} can be reached, so with ${name} the cluster still has a majority`;
-  const hint = 'If the others have lost their data or elect no leader, stop them and repeat';
+  const hint = 'If the others have lost their data or elect no leader, stop them and try again';
   throw new HoldfastError('HAS_QUORUM', `${text}: start ${name} instead of recovering it. ${hint}`);
 }
 
 /** The content of a log, or what is left of it. */
-interface ReadLog extends Pick<Salvaged, 'mark' | 'entries'>, Pick<RecoveredShard, 'salvage'> {}
+interface ReadLog extends Pick<Salvaged, 'base' | 'entries'>, Pick<RecoveredShard, 'salvage'> {}
 
 interface ReadLogOptions {
   readonly dir: string;
   readonly shard: number;
-  readonly founding: FoundingRecord;
+  readonly bootstrap: BootstrapRecord;
   /** Where the log ended at the last clean shutdown. */
   readonly closedAt: LogPosition | undefined;
-  /** The directory that will receive the previous files. */
+  /** The directory in which the original files of a damaged log will be kept. */
   readonly lost: string;
 }
 
-/** Reads the log of a shard, or its intact part if a normal start would refuse it. Changes no log file and no snapshot. */
-async function readLog({ dir, shard, founding, closedAt, lost }: ReadLogOptions): Promise<ReadLog> {
-  const location = { dir: shardDirectory(dir, shard), shard, clusterId: founding.logId };
+/**
+ * Reads the log of a shard, or its intact part if a normal start would refuse it. Changes no log file and no snapshot.
+ */
+async function readLog({ dir, shard, bootstrap, closedAt, lost }: ReadLogOptions): Promise<ReadLog> {
+  const location = { dir: shardDirectory(dir, shard), shard, clusterId: bootstrap.logId };
   const log = unlessCorrupt(() => {
     checkLogEnd(location.dir, closedAt);
     return LogFile.read(location, readBootId());
   });
-  if (log && (log.mark.index === 0 || (await isIntact(snapshotPath(location.dir, log.mark))))) return log;
+  if (log && (log.base.index === 0 || (await isIntact(snapshotPath(location.dir, log.base))))) return log;
   const refuse = (reason: string) => beyondRepair(`${location.dir} is damaged or incomplete, and ${reason}`);
-  if (founding.copies !== undefined)
-    throw refuse('with the option copies, its missing entries may have moved the shard to another member');
+  if (bootstrap.copies !== undefined)
+    throw refuse('with the copies option, its missing entries may have moved the shard to another member');
   const salvaged = await readSalvage(location, closedAt, isIntact);
   if (salvaged === undefined) throw refuse('has neither an intact snapshot nor the start of its log');
   return { ...salvaged, salvage: { ...salvaged, keptIn: shardDirectory(lost, shard) } };
@@ -189,27 +191,27 @@ async function isIntact(snapshot: string): Promise<boolean> {
 function readEnd(
   dir: string,
   shard: number,
-  { entries, mark, salvage }: ReadLog,
+  { entries, base, salvage }: ReadLog,
   before: number | undefined,
 ): RecoveredShard {
-  const endIndex = mark.index + entries.length;
+  const endIndex = base.index + entries.length;
   const lastIndex = before === undefined ? endIndex : before - 1;
-  if (lastIndex < mark.index || (before ?? 0) > endIndex) {
+  if (lastIndex < base.index || (before ?? 0) > endIndex) {
     const text = `the log of shard ${shard} in ${dir} does not contain entry ${before}`;
     const reason =
-      lastIndex < mark.index
-        ? `a snapshot has replaced all entries up to ${mark.index}`
+      lastIndex < base.index
+        ? `a snapshot has replaced all entries up to ${base.index}`
         : `it ends at ${endIndex}`;
     throw new HoldfastError('NOT_FOUND', `${text}, because ${reason}. See its entries with --list`);
   }
-  const kept = entries.slice(0, lastIndex - mark.index);
+  const kept = entries.slice(0, lastIndex - base.index);
   const time = newestTime(kept);
-  const dropped = listEntries(shard, entries.slice(lastIndex - mark.index));
+  const dropped = listEntries(shard, entries.slice(lastIndex - base.index));
   const newestAt = time === undefined ? undefined : new Date(time.wallMs);
   return {
     shard,
     lastIndex,
-    lastTerm: (kept.at(-1) ?? mark).term,
+    lastTerm: (kept.at(-1) ?? base).term,
     newestAt,
     dropped,
     ...(salvage && { salvage }),
@@ -220,7 +222,7 @@ function readEnd(
 function changeMembers(
   dir: string,
   { shard, lastIndex, salvage }: RecoveredShard,
-  { logId }: FoundingRecord,
+  { logId }: BootstrapRecord,
   configuration: Configuration,
 ): void {
   const location = { dir: shardDirectory(dir, shard), shard, clusterId: logId };

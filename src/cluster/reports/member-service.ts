@@ -50,7 +50,7 @@ export interface MemberServiceDeps {
   readonly leader: () => MemberId | 'self';
   /** Handles a request on the leader of shard 0. */
   readonly change: (request: MemberRequest) => MemberReply;
-  /** Handles the requests of a recovery that need no leader. */
+  /** Handles the requests for manual recovery from quorum loss, which must work without a leader. */
   readonly recover: (request: LeaderlessRequest) => MemberReply | Promise<MemberReply>;
   /** Returns the known processes. */
   readonly peers: () => readonly PeerInfo[];
@@ -67,7 +67,7 @@ export class MemberService {
   /** What the leaders have reported, including this process. */
   readonly reports: LeaderReports;
   readonly #pending = new Map<number, { readonly to: MemberId; readonly end: (reply: Answer) => void }>();
-  /** On the leader of shard 0: when each peer's reservation to stop expires, by peer name. */
+  /** On the leader of shard 0: the peers that were granted permission to stop, by name, and when each grant expires. */
   readonly #reservedUntilMs = new Map<string, Milliseconds>();
   #lastId = 0;
   #replyMs: Milliseconds = REPLY_MS.min;
@@ -139,7 +139,10 @@ export class MemberService {
     pending?.end(reply);
   }
 
-  /** Called when a process disconnects. Releases its reservation, and resolves requests to it as not `done`. */
+  /**
+   * Called when a process disconnects. Releases any permission to stop that it was granted, and resolves requests to it
+   * as not `done`.
+   */
   down(peer: MemberId): void {
     this.stopping.delete(peer);
     for (const { id, name } of this.deps.peers()) if (id === peer) this.#reservedUntilMs.delete(name);
@@ -153,7 +156,7 @@ export class MemberService {
     if (missing !== undefined) return `shard ${missing} has no leader`;
     const reports = shards.flatMap((shard) => this.reports.get(shard) ?? []);
     const changing = reports.find(({ current }) => current.length === 0);
-    return changing === undefined ? reports : `shard ${changing.shard} is still changing its members`;
+    return changing === undefined ? reports : `shard ${changing.shard} has a membership change in progress`;
   }
 
   #hasLeader(shard: ShardId): boolean {
@@ -172,11 +175,14 @@ export class MemberService {
     return true;
   }
 
-  /** Whether the shards that `matters` selects have a leader, and a majority of their voters is connected to this process. */
+  /**
+   * Whether the shards that `matters` selects have a leader, and a majority of their voters is connected to this
+   * process.
+   */
   isServing(matters?: (shard: ShardId) => boolean): boolean {
     const shards = this.#voters(matters);
     if (typeof shards === 'string') return false;
-    const up = this.deps.peers().filter((peer) => peer.up);
+    const up = this.deps.peers().filter((peer) => peer.isConnected);
     const isUp = (id: MemberId) => up.some((peer) => peer.id === id);
     return shards.every((report) => hasQuorum(report, (id) => report.current.includes(id) && isUp(id)));
   }
@@ -193,7 +199,9 @@ export class MemberService {
       const voters = this.dueVoters(members, report.shard);
       return report.revision < revision || voters.some((id) => !report.voters.includes(id));
     });
-    return late === undefined ? { done: true } : waiting(`shard ${late.shard} is still changing its members`);
+    return late === undefined
+      ? { done: true }
+      : waiting(`shard ${late.shard} has a membership change in progress`);
   }
 
   /** Whether all shards use this cluster version. */
@@ -233,7 +241,7 @@ export class MemberService {
     if (leader() !== 'self') return noLeader;
     const isLeaving = (peer: PeerInfo) =>
       (this.#reservedUntilMs.get(peer.name) ?? 0) > clock.now() || network.connected.get(peer.id)?.isClosing;
-    const leaving = peers().filter((peer) => peer.up && peer.name !== name && isLeaving(peer));
+    const leaving = peers().filter((peer) => peer.isConnected && peer.name !== name && isLeaving(peer));
     const alone = this.#canStop(name);
     if (!alone.done) return alone;
     if (!this.#canStop(name, leaving).done) return waiting(`${namesOf(leaving)} must stop and return first`);
@@ -244,10 +252,11 @@ export class MemberService {
   /** C17: whether each shard keeps a connected majority if this peer stops, together with those in `leaving`. */
   #canStop(name: string, leaving: readonly PeerInfo[] = []): MemberReply {
     const isLeaving = ({ id }: PeerInfo) => leaving.some((peer) => peer.id === id);
-    const peers = this.deps.peers().map((peer) => (isLeaving(peer) ? { ...peer, up: false } : peer));
+    const peers = this.deps.peers().map((peer) => (isLeaving(peer) ? { ...peer, isConnected: false } : peer));
     if (peers.every((peer) => peer.name !== name))
       throw new HoldfastError('NOT_FOUND', `there is no peer ${name}`);
-    // A store without peers has nobody to wait for. Its replicas are standbys on the same directory, and take over.
+    // A store without peers has nobody to wait for. Its replicas share its directory, and one of them gets the lock
+    // next.
     const isAlone = peers[0]?.address === '' && peers.slice(1).every(({ isReplica }) => isReplica);
     if (peers.length === 1 && this.deps.needsSuccessor)
       return waiting(`${name} has the only copy of the data`);
@@ -262,7 +271,7 @@ export class MemberService {
   #whyNeeded(name: string, report: ShardReport, peers: readonly PeerInfo[]): string | undefined {
     // A report can be up to two seconds old. A voter that it lists as caught up may have exited since, so only
     // connected voters count.
-    const isUp = (voter: MemberId) => peers.some((peer) => peer.id === voter && peer.up);
+    const isUp = (voter: MemberId) => peers.some((peer) => peer.id === voter && peer.isConnected);
     // A process that has just started may only know outdated member ids. A voter with an unknown id could be the very
     // peer that is about to stop, so it does not count as remaining.
     const isOther = (voter: MemberId) => peers.some((peer) => peer.id === voter && peer.name !== name);
@@ -275,7 +284,7 @@ export class MemberService {
     const absent = peers.filter((peer) => voters.includes(peer.id) && !current.includes(peer.id));
     if (absent.length === 0)
       return `shard ${shard} needs ${majority(voters.length)} of its ${voters.length} members`;
-    const steps = absent.every(({ up }) => up) ? 'catch up' : 'be connected and catch up';
+    const steps = absent.every(({ isConnected }) => isConnected) ? 'catch up' : 'be connected and catch up';
     return `${absent.map((peer) => peer.name).join(', ')} must ${steps} with shard ${shard} first`;
   }
 }

@@ -12,9 +12,9 @@ import {
   string,
   unionOf,
 } from '../../base/json-shape.js';
-import { MARK } from '../../disk/mark-shape.js';
+import { ENTRY_ID } from '../../disk/entry-id-shape.js';
 import type { Done, MemberReply, MemberRequest } from '../../engine/member-requests.js';
-import type { Connections, PlannedRecovery, ShardCopy, Survey } from '../../engine/spread-requests.js';
+import type { Connections, PlannedRecovery, ShardCopy, Survey } from '../../engine/partial-requests.js';
 import { checkJson } from '../../net/codec/json-body.js';
 import { ADDRESS, DEPARTURE_FIELDS, SHARD_RECOVERY_FIELDS } from '../../net/configuration-shapes.js';
 import type { StatusClient } from '../../net/status-client.js';
@@ -54,7 +54,7 @@ const SHARD_COPY = objectOf<ShardCopy>({
   hasCopy: boolean,
   isComplete: boolean,
   isInContact: boolean,
-  last: MARK,
+  last: ENTRY_ID,
   voters: IDS,
   outgoing: IDS,
 });

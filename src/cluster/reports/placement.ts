@@ -7,7 +7,7 @@
 
 import type { ShardId } from '../../engine/router.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
-import type { HostStatus } from '../protocol.js';
+import type { DriverStatus } from '../protocol.js';
 
 /** How long a peer must have been connected before it receives a shard for load balancing. */
 const SETTLED_MS = 10_000;
@@ -28,8 +28,8 @@ export interface Move {
 /** Tracks the connectivity of the members, and picks the leadership transfers for this process. */
 export class Placement {
   /**
-   * Set when this process is about to close, which makes it report a reach of 0. Having handed over its shards, it
-   * would otherwise look like the best target for the next transfer.
+   * Set when this process is about to close, which makes it report 0 connected members. Having handed over its shards,
+   * it would otherwise look like the best target for the next transfer.
    */
   isLeaving = false;
   /** Connected members, and since when. */
@@ -68,7 +68,7 @@ export class Placement {
    * No election starts, but that follower cannot write. The third peer reaches more members, so it receives
    * the shards (rule G7).
    */
-  moves(self: MemberId, shards: readonly HostStatus[], nowMs: Milliseconds): readonly Move[] {
+  moves(self: MemberId, shards: readonly DriverStatus[], nowMs: Milliseconds): readonly Move[] {
     const led = shards.filter(({ role, barrierUntil }) => role === 'leader' && nowMs >= barrierUntil);
     const detours = led.flatMap(({ shard, voters }) => {
       const [best] = [...this.#reach]
@@ -86,8 +86,8 @@ export class Placement {
 
   #balance(
     self: MemberId,
-    led: readonly HostStatus[],
-    shards: readonly HostStatus[],
+    led: readonly DriverStatus[],
+    shards: readonly DriverStatus[],
     nowMs: Milliseconds,
   ): readonly Move[] {
     if (nowMs - this.#balancedAtMs < BALANCE_EVERY_MS) return [];

@@ -13,12 +13,12 @@ import {
   shapeOf,
   string,
 } from '../../base/json-shape.js';
-import { MARK } from '../../disk/mark-shape.js';
+import { ENTRY_ID } from '../../disk/entry-id-shape.js';
 import type { MaxMemoryPolicy } from '../../native/addon.js';
 import { ADDRESS, CONFIGURATION } from '../../net/configuration-shapes.js';
 import { APPLIED } from '../archive/shapes.js';
+import type { Copying } from '../partial-protocol.js';
 import type { BackupReport, ShardBackup, ShardReport } from '../protocol.js';
-import type { Copying } from '../spread-protocol.js';
 import type { Listing } from '../transport.js';
 import type { Report } from './reports.js';
 
@@ -40,8 +40,8 @@ const COPYING = objectOf<Copying>({
 const SHARD_BACKUP = objectOf<ShardBackup>({
   target: optional(objectOf({ archiveId: string, timeline: count })),
   applied: APPLIED,
-  archived: MARK,
-  ageMs: optional(number),
+  archived: ENTRY_ID,
+  lagMs: optional(number),
   wallMs: number,
   problem: optional(objectOf({ code: string, message: string })),
 });
@@ -77,7 +77,7 @@ const BACKUP_REPORT = objectOf<BackupReport>({
   runId: optional(string),
   writer: optional(string),
   timeline: optional(count),
-  statusNumber: optional(count),
+  manifestNumber: optional(count),
   progress: optional(string),
   closing: optional(oneOf('begun', 'uploading', 'uploaded')),
   outdated: optional(objectOf({ code: string, message: string, clusterId: string })),

@@ -11,9 +11,9 @@ import type { KnownMembers } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
 import type { Mesh } from '../members/mesh.js';
 import { refersTo } from '../members/own-cluster.js';
-import type { BackupReport, HostEvent, HostStatus, ShardReport } from '../protocol.js';
+import type { PartialModeReport } from '../partial-protocol.js';
+import type { BackupReport, DriverStatus, ShardReport, WorkerEvent } from '../protocol.js';
 import { REPORTED_FIELDS } from '../protocol.js';
-import type { SpreadReport } from '../spread-protocol.js';
 import type { ConnectedPeer, Listing, Network, ReportedLink } from '../transport.js';
 import type { MemberService } from './member-service.js';
 import type { Placement } from './placement.js';
@@ -21,7 +21,7 @@ import { REPORT } from './report-shape.js';
 import type { Roster } from './roster.js';
 
 /** What a process reports about itself to all connected ones. */
-export interface Report extends SpreadReport {
+export interface Report extends PartialModeReport {
   /** The sender's current cluster. It may have joined or bootstrapped one since the handshake. */
   readonly clusterId: string;
   readonly historyId?: string | undefined;
@@ -56,14 +56,14 @@ export interface Report extends SpreadReport {
 /** What {@link Reports} needs of the shards and the application. */
 export interface ReportsOwner {
   /** Returns the state of all shards. */
-  status(): readonly HostStatus[];
+  status(): readonly DriverStatus[];
   /** C13: whether `open()` has finished waiting for the cluster. */
   hasJoined(): boolean;
   /** Called when another peer reports the shards that it leads. */
   reported(shards: readonly ShardReport[]): void;
   backups(): Pick<Backups, 'rollCall' | 'report' | 'heard'>;
-  emit(event: HostEvent): void;
-  /** Merges a `reported` time with what this process knows, and returns {@link Reports.feedReadAtMs}. */
+  emit(event: WorkerEvent): void;
+  /** Returns when any process last had a subscriber to key changes, after merging in the time `reported` by a peer. */
   noteFeeds(reported?: number): number | undefined;
 }
 
@@ -79,7 +79,7 @@ export interface ReportsDeps {
   readonly service: MemberService;
   readonly placement: Placement;
   readonly roster: Roster;
-  /** Connects to the members that `known` has now. */
+  /** Dials the currently known members. */
   readonly dialMembers: () => void;
 }
 
@@ -88,7 +88,10 @@ export class Reports {
   protected readonly deps: ReportsDeps;
   /** The serialized state last sent to all peers, for change detection. Undefined forces a complete report. */
   #sentState: string | undefined;
-  /** S6: when any process in the cluster last had a change feed, if recently. Every process gossips this value. */
+  /**
+   * S6: the last wall-clock time at which any process had a subscriber to key changes, or undefined if none had one
+   * recently. Every process gossips this value.
+   */
   feedReadAtMs: number | undefined;
 
   constructor(deps: ReportsDeps) {
@@ -126,7 +129,7 @@ export class Reports {
     const frame = encodeJson(FrameKind.report, {
       ...own,
       clusterId: membership.clusterId,
-      historyId: membership.founding?.historyId,
+      historyId: membership.bootstrap?.historyId,
       shards,
       resp: roster.respPorts.of(self),
       ...(this.#sentState === undefined && { members: known.newest, listing: network.listing }),
@@ -185,8 +188,9 @@ export class Reports {
     // A process without a cluster only trusts members reported by a voter or by a working cluster. If a replica is all
     // that remains of a dead cluster, its member list is outdated.
     const { isVoter, isServing } = membership.helloOf(from)?.cluster ?? {};
-    const isOwn = !membership.founding && (isVoter || isServing) && membership.isOwnCluster(clusterId);
-    // The evidence that this is our cluster can arrive after its members, so fall back on those of an earlier report.
+    const isOwn = !membership.bootstrap && (isVoter || isServing) && membership.isOwnCluster(clusterId);
+    // Not every report includes the member list. We may have ignored the sender's list before we recognized its cluster
+    // as ours, so fall back on the list from its earlier report.
     const heard = isOwn ? (members ?? sender.members) : members;
     if (heard !== undefined && (isOwn || membership.sharesCluster(from))) {
       known.heard(from, heard);
@@ -212,7 +216,7 @@ export class Reports {
 }
 
 /** Returns what the leader of a shard reports. */
-export function shardReportOf(status: HostStatus): ShardReport {
+export function shardReportOf(status: DriverStatus): ShardReport {
   const fields = Object.fromEntries(REPORTED_FIELDS.map((name) => [name, status[name]]));
   return { ...fields, version: { current: status.version.current } } as ShardReport;
 }

@@ -48,7 +48,7 @@ export class RespPorts {
     for (const name of this.#last.keys())
       if (peers.every((peer) => peer.name !== name)) this.#last.delete(name);
     return peers.map((peer) => {
-      const reported = peer.up ? this.#open.get(peer.id) : this.#last.get(peer.name);
+      const reported = peer.isConnected ? this.#open.get(peer.id) : this.#last.get(peer.name);
       const resp = reported && reachablePort(reported, peer);
       return resp === undefined ? peer : { ...peer, resp };
     });

@@ -33,11 +33,11 @@ export class Roster {
     this.#deps = deps;
   }
 
-  /** W8: this process and the standbys waiting for its directory lock. Undefined if there are no standbys. */
+  /** W8: this process and those waiting for its directory lock. Undefined if none is waiting. */
   get processes(): PeerInfo['processes'] {
     const { self, connected } = this.#deps;
     const others = [...connected.values()].flatMap(({ waiting }) =>
-      waiting?.holder === self().id ? { pid: waiting.pid, hasLock: false } : [],
+      waiting?.active === self().id ? { pid: waiting.pid, hasLock: false } : [],
     );
     return others.length === 0 ? undefined : [{ pid: process.pid, hasLock: true }, ...others];
   }
@@ -45,14 +45,14 @@ export class Roster {
   list(): PeerInfo[] {
     const { self, isReplica, isStandby, connected, membership, known, mesh, errorOf } = this.#deps;
     const others = [...connected.values()].map((peer) =>
-      marked(memberOf(peer), {
+      withTraits(memberOf(peer), {
         clusterId: membership.helloOf(peer.id)?.clusterId,
-        isReplica: peer.role === 'replica',
+        isReplica: peer.peerKind === 'replica',
         isStandby: peer.waiting !== undefined,
         processes: peer.processes,
       }),
     );
-    const own = marked(self(), {
+    const own = withTraits(self(), {
       clusterId: membership.clusterId,
       isReplica,
       isStandby,
@@ -73,11 +73,11 @@ export class Roster {
   }
 }
 
-interface Marks extends Pick<RosterDeps, 'isReplica' | 'isStandby'>, Pick<PeerInfo, 'processes'> {
+interface Traits extends Pick<RosterDeps, 'isReplica' | 'isStandby'>, Pick<PeerInfo, 'processes'> {
   readonly clusterId: string | undefined;
 }
 
-function marked(member: Member, { clusterId, isReplica, isStandby, processes }: Marks): KnownProcess {
+function withTraits(member: Member, { clusterId, isReplica, isStandby, processes }: Traits): KnownProcess {
   return {
     ...member,
     ...(clusterId === zeroId && { isEmpty: true }),

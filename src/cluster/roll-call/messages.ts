@@ -1,4 +1,7 @@
-/** Roll call messages. They are rare, so they are encoded as JSON and share one frame kind. */
+/**
+ * Messages of a roll call, the unanimous election that bootstraps a cluster or restarts it after quorum loss. They are
+ * rare, so they are encoded as JSON and share one frame kind.
+ */
 import {
   boolean,
   count,
@@ -10,29 +13,35 @@ import {
   string,
   unionOf,
 } from '../../base/json-shape.js';
-import { MARK } from '../../disk/mark-shape.js';
+import { ENTRY_ID } from '../../disk/entry-id-shape.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
 import type { MemberId, Position, Term } from '../../raft/types.js';
 
-/** What a roll call elects: the leader of the shard with this number, or the process that bootstraps the cluster. */
-export type Subject = number | 'founding';
+/** What the election chooses: the leader of the shard with this number, or the process that bootstraps the cluster. */
+export type Subject = number | 'bootstrap';
 
-/** The state that a process reports when polled in a roll call (rule L1). */
+/**
+ * The state that a process reports when polled before a roll call, the unanimous election that bootstraps a cluster or
+ * restarts it after quorum loss (rule L1).
+ */
 export interface Answer {
   /** Whether the process belongs to a cluster. */
   readonly hasRecord: boolean;
   /** Whether the process has opened its shards and can vote in them. Until then, it reports empty logs. */
   readonly isOpen: boolean;
-  /** False for a replica, which must vote like any listed process but can never be the candidate. */
+  /** False for a replica, which must vote like any process in `peers` but can never be the candidate. */
   readonly mayLead: boolean;
   /** The process's term in bootstrap elections. `null` if it will not bootstrap, as when it already has a cluster. */
-  readonly founding: Position | null;
+  readonly bootstrap: Position | null;
   /** Per shard, the term and last log position. `null` if the process abstains, as when the shard has a leader. */
   readonly shards: readonly (Position | null)[];
   /** With a fixed peer list: its addresses, plus those of the voters in the logs. All of them must answer too. */
   readonly addresses: readonly string[];
-  /** The cluster's highest term when it admitted this process. Undefined if no roll call had been held by then. */
+  /**
+   * The cluster's highest term when it admitted this process. Undefined if the cluster had never resumed after a
+   * majority loss by then.
+   */
   readonly admittedInTerm?: Term | undefined;
 }
 
@@ -45,7 +54,7 @@ export interface Call {
   readonly roll: readonly MemberId[];
 }
 
-/** Any roll call message. `round` is the sequence number of the polling process's round. */
+/** Any message of a roll call (a unanimous election). `round` numbers the polling process's attempts. */
 export type RollCallMessage =
   | { readonly type: 'ask'; readonly round: number }
   | { readonly type: 'answer'; readonly round: number; readonly answer: Answer }
@@ -58,15 +67,15 @@ export function encodeRollCall(message: RollCallMessage): Buffer {
   return encodeJson(FrameKind.rollCall, message);
 }
 
-const POSITION = objectOf<Position>({ term: count, last: MARK });
+const POSITION = objectOf<Position>({ term: count, last: ENTRY_ID });
 const POSITION_OR_NULL = either(oneOf(null), POSITION);
-const SUBJECT = either(oneOf('founding'), count);
+const SUBJECT = either(oneOf('bootstrap'), count);
 
 const ANSWER = objectOf<Answer>({
   hasRecord: boolean,
   isOpen: boolean,
   mayLead: boolean,
-  founding: POSITION_OR_NULL,
+  bootstrap: POSITION_OR_NULL,
   shards: listOf(POSITION_OR_NULL),
   addresses: listOf(string),
   admittedInTerm: optional(count),

@@ -15,7 +15,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ShardId } from '../../engine/router.js';
 import { rollCallGenerationOf } from '../../raft/generation.js';
-import type { MemberId, Milliseconds, Position, SnapshotMark, Term } from '../../raft/types.js';
+import type { EntryId, MemberId, Milliseconds, Position, Term } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { PeerList } from '../discovery/peer-list.js';
 import type { Membership } from '../members/membership.js';
@@ -24,16 +24,22 @@ import { type Answer, type Call, encodeRollCall, type RollCallMessage, type Subj
 import { type Positions, type ProcessesAt, positionsIn, type Roll, Round } from './round.js';
 import { RollCallRules } from './rules.js';
 
-/** Tick interval: `active` while a roll call may be imminent, and `idle` otherwise. */
+/**
+ * Tick interval: `active` while an election to bootstrap the cluster or restart it after quorum loss may be imminent,
+ * and `idle` otherwise.
+ */
 const TICK_MS = { active: 100, idle: 500 } as const;
 /** How long to wait for an answer before resending the `ask` message. */
 const ASK_AGAIN_MS = 500;
-/** L2: how many election timeouts normal Raft elections get before a roll call interrupts them. */
+/**
+ * L2: how many election timeouts normal Raft elections get before the majority is presumed lost and a roll call (a
+ * unanimous election among the survivors) interrupts them.
+ */
 const ELECTION_TIMEOUTS = 10;
 
 const NO_LOG: Position = { term: 0, last: { index: 0, term: 0 } };
 
-/** What a roll call needs of an open shard. */
+/** What the election after a majority loss needs of an open shard. */
 export interface RollCallShard {
   /** The current term and last log position. Undefined while the shard has a leader or is loading a snapshot. */
   readonly position: Position | undefined;
@@ -51,20 +57,27 @@ export interface RollCallShard {
   win(): void;
 }
 
-/** The part of `Membership` that a roll call uses to bootstrap a cluster and admit processes. */
-export type RollCallFounding = Pick<Membership, 'hasRecord' | 'mayFound' | 'found' | 'admitListed'>;
+/** The part of `Membership` that bootstraps a cluster and admits processes in a roll call (a unanimous election). */
+export type RollCallBootstrap = Pick<
+  Membership,
+  'hasRecord' | 'mayBootstrap' | 'bootstrapCluster' | 'admitListed'
+>;
 
 /**
- * The checks that a roll call makes against the backup archive, if the `backup` option is set. Every process runs them,
- * not just the candidate, so that each can report why it is waiting or giving up.
+ * The checks against the backup archive before a cluster bootstraps or resumes after quorum loss, if the `backup`
+ * option is set. Every process runs them, not just the candidate, so that each can report why it is waiting or giving
+ * up.
  */
 export interface RollCallArchive {
   /** Whether the other bootstrapping processes are configured with the same archive. */
-  agrees(founders: readonly MemberId[]): boolean;
+  agrees(initialMembers: readonly MemberId[]): boolean;
   /** Whether {@link agrees} holds, and the archive has determined the new cluster's initial data. */
-  mayFound(founders: readonly MemberId[]): boolean;
-  /** Whether a shard may continue with a log that ends at `last`. */
-  mayContinue(shard: ShardId, last: SnapshotMark): boolean;
+  mayBootstrap(initialMembers: readonly MemberId[]): boolean;
+  /**
+   * Whether a shard that lost its quorum may resume from a log ending at `last`. False if the archive has newer writes,
+   * or while that check is pending.
+   */
+  mayContinue(shard: ShardId, last: EntryId): boolean;
 }
 
 /** Dependencies of a {@link RollCall}. */
@@ -72,7 +85,10 @@ export interface RollCallDeps {
   readonly self: MemberId;
   /** False for a process with `replica: true`. */
   readonly mayLead: boolean;
-  /** Whether this process takes part in roll calls for leaderless shards. Bootstrap does not depend on this. */
+  /**
+   * Whether this process helps elect a leader for shards that have lost their majority. Bootstrap does not depend on
+   * this.
+   */
   readonly heals: boolean;
   readonly shardCount: number;
   /** The `voters` option. Undefined for named peers, which must all take part in the bootstrap. */
@@ -81,7 +97,7 @@ export interface RollCallDeps {
   readonly list: PeerList;
   readonly clock: Pick<Clock, 'now' | 'after'>;
   readonly network: Pick<Network, 'connected' | 'send'>;
-  readonly founding: RollCallFounding;
+  readonly bootstrap: RollCallBootstrap;
   /** Returns a shard, or undefined until all shards are open. */
   readonly shard: (shard: ShardId) => RollCallShard | undefined;
   readonly archive?: () => RollCallArchive | undefined;
@@ -93,28 +109,37 @@ export interface RollCallDeps {
   readonly guard: (work: () => void) => void;
 }
 
-/** Why a roll call has not been held yet. */
-export type RollCallWait = { readonly isFounding: boolean } & (
+/** Why the election to bootstrap the cluster, or to restart it after quorum loss, has not been held yet. */
+export type RollCallWait = { readonly isBootstrapping: boolean } & (
   | { readonly for: 'list' | 'ownAddress' }
   | { readonly for: 'answers'; readonly addresses: readonly string[] }
   | { readonly for: 'processes'; readonly count: number; readonly needed: number }
-  /** Everyone has answered, and only the L2 waiting period remains. `untilMs` is on the lease clock. */
+  /**
+   * Everyone has answered, but the answers must stay unchanged until a lagging peer list has caught up and, after
+   * quorum loss, normal Raft elections have had their chance (L2). `untilMs` is on the lease clock.
+   */
   | { readonly for: 'lag'; readonly untilMs: Milliseconds }
 );
 
-/** Runs the roll call protocol for one process, both as a candidate and as a voter. */
+/**
+ * Runs the roll call (an election that needs the vote of every process in `peers`) for one process, both as a candidate
+ * and as a voter.
+ */
 export class RollCall {
   readonly #deps: RollCallDeps;
   readonly #rules = new RollCallRules();
   #round: Round | undefined;
   #rounds = 0;
-  /** Per subject, the positions in the latest complete round, and when a round first completed with them. */
+  /**
+   * Per shard or bootstrap: every process's term and log end in the latest complete poll, and since when they have been
+   * unchanged.
+   */
   readonly #steady = new Map<Subject, { readonly positions: Positions; readonly sinceMs: Milliseconds }>();
   /** Our own vote requests that are still collecting votes. */
   readonly #calls = new Map<Subject, Pick<Call, 'term' | 'roll'> & { readonly votes: Set<MemberId> }>();
   /** The shards in which this process has voted, until they have a leader. */
   readonly #voted = new Set<ShardId>();
-  #foundingTerm: Term = 0;
+  #bootstrapTerm: Term = 0;
   #admittedInTerm: Term | undefined;
   #wait: RollCallWait | undefined;
   #cancelTimer: (() => void) | undefined;
@@ -124,7 +149,7 @@ export class RollCall {
     this.#deps = deps;
   }
 
-  /** What the next roll call waits for. Undefined if none is needed or possible. */
+  /** What the next election waits for. Undefined if none is needed or possible. */
   get wait(): RollCallWait | undefined {
     return this.#wait;
   }
@@ -139,17 +164,17 @@ export class RollCall {
     this.#cancelTimer?.();
   }
 
-  /** Advances the roll call. Called by its own timer, and by the owner when connections or the peer list change. */
+  /** Advances the election. Called by its own timer, and whenever connections or the peer list change. */
   tick(): void {
     if (!this.#isRunning) return;
-    const { clock, guard, heals, founding } = this.#deps;
+    const { clock, guard, heals, bootstrap } = this.#deps;
     this.#noteLeaders();
-    const { founding: unfounded, shards } = this.#answer();
-    const isNeeded = unfounded !== null || shards.some((position) => position !== null);
+    const { bootstrap: notBootstrapped, shards } = this.#answer();
+    const isNeeded = notBootstrapped !== null || shards.some((position) => position !== null);
     if (isNeeded) this.#ask();
     else this.#rest();
     this.#cancelTimer?.();
-    if (!this.#isRunning || (founding.hasRecord && !heals)) return;
+    if (!this.#isRunning || (bootstrap.hasRecord && !heals)) return;
     const isFar = this.#wait?.for === 'lag' && this.#wait.untilMs - clock.now() > TICK_MS.idle;
     this.#cancelTimer = clock.after(isNeeded && !isFar ? TICK_MS.active : TICK_MS.idle, () =>
       guard(() => this.tick()),
@@ -160,9 +185,9 @@ export class RollCall {
    * L3: sends a new process the cluster's highest term, just before it is sent the bootstrap record. `terms` are the
    * terms of our shards.
    *
-   * Suppose that all other voters die before the new process hears from a leader. Its own term is still 0, so its roll
-   * call would reuse the terms of the first roll call. A replica could then hold different entries with the same
-   * indexes and terms, and would mistake them for the new leader's entries.
+   * Suppose that all other voters die before the new process hears from a leader. Its own term is still 0, so its
+   * election would reuse the terms that the cluster used after its first majority loss. A replica could then hold
+   * different entries with the same indexes and terms, and would mistake them for the new leader's entries.
    */
   admit(to: MemberId, terms: readonly Term[]): void {
     const term = Math.max(this.#admittedInTerm ?? 0, ...terms);
@@ -190,12 +215,12 @@ export class RollCall {
   }
 
   #answer(): Answer {
-    const { founding, mayLead, shardCount, shard } = this.#deps;
+    const { bootstrap, mayLead, shardCount, shard } = this.#deps;
     return {
-      hasRecord: founding.hasRecord,
+      hasRecord: bootstrap.hasRecord,
       isOpen: shard(0) !== undefined,
       mayLead,
-      founding: this.#positionIn('founding') ?? null,
+      bootstrap: this.#positionIn('bootstrap') ?? null,
       shards: Array.from({ length: shardCount }, (_, id) => this.#positionIn(id) ?? null),
       addresses: this.#requiredAddresses(),
       admittedInTerm: this.#admittedInTerm,
@@ -203,8 +228,9 @@ export class RollCall {
   }
 
   /**
-   * Returns the addresses that must answer in any round that includes this process. A non-voter may have a fixed peer
-   * list that omits the voters. Adding the voters from its log keeps it from presuming them dead during a partition.
+   * Returns the addresses that must answer before this process can be part of a unanimous election (at bootstrap or
+   * after quorum loss). A non-voter may have a fixed peer list that omits the voters. Adding the voters from its log
+   * keeps it from presuming them dead during a partition.
    */
   #requiredAddresses(): string[] {
     const { list, shardCount, shard } = this.#deps;
@@ -213,11 +239,14 @@ export class RollCall {
     return [...new Set([...list.constant, ...ofVoters])];
   }
 
-  /** Returns undefined to abstain. A process with a leader abstains, so a working shard is never interrupted. */
+  /**
+   * Returns our term and last log position for this election, or undefined to abstain. A process with a leader
+   * abstains, so a working shard is never interrupted.
+   */
   #positionIn(subject: Subject): Position | undefined {
-    const { founding, heals, shard } = this.#deps;
-    if (subject === 'founding')
-      return founding.mayFound ? { ...NO_LOG, term: this.#foundingTerm } : undefined;
+    const { bootstrap, heals, shard } = this.#deps;
+    if (subject === 'bootstrap')
+      return bootstrap.mayBootstrap ? { ...NO_LOG, term: this.#bootstrapTerm } : undefined;
     return heals ? (shard(subject) ?? { position: NO_LOG }).position : undefined;
   }
 
@@ -234,7 +263,7 @@ export class RollCall {
     this.#steady.clear();
   }
 
-  /** L1: polls the listed processes that have not answered yet, and evaluates the round once all have. */
+  /** L1: polls the processes in the peer list that have not answered yet, and evaluates the round once all have. */
   #ask(): void {
     const { answer } = this.#deps.list;
     if (answer === undefined) {
@@ -290,20 +319,20 @@ export class RollCall {
     wait: Readonly<{ for: 'list' | 'ownAddress' } | { for: 'answers'; addresses: string[] }>,
     answers: Roll | undefined = this.#round?.answers,
   ): void {
-    const isFounding =
-      !this.#deps.founding.hasRecord && [...(answers?.values() ?? [])].every(({ hasRecord }) => !hasRecord);
-    this.#wait = isFounding || this.#deps.heals ? { ...wait, isFounding } : undefined;
+    const isBootstrapping =
+      !this.#deps.bootstrap.hasRecord && [...(answers?.values() ?? [])].every(({ hasRecord }) => !hasRecord);
+    this.#wait = isBootstrapping || this.#deps.heals ? { ...wait, isBootstrapping } : undefined;
   }
 
   /** L2: starts each election that a complete round allows. `askedAtMs` is when the round's peer list was requested. */
   #decide(roll: Roll, askedAtMs: Milliseconds): void {
     const { voters, shardCount } = this.#deps;
-    const isFounding = [...roll.values()].every(({ hasRecord }) => !hasRecord);
+    const isBootstrapping = [...roll.values()].every(({ hasRecord }) => !hasRecord);
     const count = [...roll.values()].filter(({ mayLead }) => mayLead).length;
-    const needed = isFounding ? (voters ?? roll.size) : this.#rules.quorumOf(voters);
+    const needed = isBootstrapping ? (voters ?? roll.size) : this.#rules.quorumOf(voters);
     const isEnough = count >= needed;
-    this.#wait = isEnough ? undefined : { isFounding, for: 'processes', count, needed };
-    const subjects: Subject[] = isFounding ? ['founding'] : [...Array(shardCount).keys()];
+    this.#wait = isEnough ? undefined : { isBootstrapping, for: 'processes', count, needed };
+    const subjects: Subject[] = isBootstrapping ? ['bootstrap'] : [...Array(shardCount).keys()];
     for (const subject of subjects) {
       const positions = isEnough ? positionsIn(roll, subject) : undefined;
       if (positions === undefined) this.#steady.delete(subject);
@@ -311,35 +340,38 @@ export class RollCall {
     }
   }
 
-  /** L2: whether the positions have been unchanged across rounds for long enough. */
+  /** L2: whether every process's term and log end have been unchanged across polling rounds for long enough. */
   #hasWaited(subject: Subject, positions: Positions, askedAtMs: Milliseconds): boolean {
     const { listLagMs, clock, shard, list } = this.#deps;
-    const isFounding = subject === 'founding';
+    const isBootstrapping = subject === 'bootstrap';
     const before = this.#steady.get(subject);
     const isSteady = before !== undefined && isDeepStrictEqual(before.positions, positions);
     const sinceMs = isSteady ? before.sinceMs : clock.now();
     this.#steady.set(subject, { positions, sinceMs });
-    const electionsMs = isFounding ? 0 : ELECTION_TIMEOUTS * (shard(subject)?.electionTimeoutMs ?? 0);
+    const electionsMs = isBootstrapping ? 0 : ELECTION_TIMEOUTS * (shard(subject)?.electionTimeoutMs ?? 0);
     const untilMs = sinceMs + Math.max(listLagMs, electionsMs);
-    // A process that is alone in a fixed list has nobody to wait for. Every first start of a single store gets here.
-    if (isFounding && list.fixed?.length === 1) return true;
+    // A process that is alone in a fixed list has nobody to wait for. Every first start of a standalone store gets
+    // here.
+    if (isBootstrapping && list.fixed?.length === 1) return true;
     if (isSteady && clock.now() >= untilMs && this.#rules.coversLag(askedAtMs, sinceMs, listLagMs))
       return true;
     this.#wait =
-      list.problem === undefined ? { isFounding, for: 'lag', untilMs } : { isFounding, for: 'list' };
+      list.problem === undefined
+        ? { isBootstrapping, for: 'lag', untilMs }
+        : { isBootstrapping, for: 'list' };
     return false;
   }
 
   /** L3: requests the votes, if this process is the candidate. */
   #call(subject: Subject, roll: Roll, positions: Positions): void {
-    const { self, founding } = this.#deps;
+    const { self, bootstrap } = this.#deps;
     const ids = [...roll.keys()];
     const eligible = new Map([...positions].filter(([id]) => roll.get(id)?.mayLead));
     const candidate = this.#rules.candidateOf(eligible);
     if (!this.#isAllowedByArchive(subject, roll, positions.get(candidate ?? 0))) return;
-    if (subject !== 'founding' && ids.some((id) => !roll.get(id)?.isOpen)) {
+    if (subject !== 'bootstrap' && ids.some((id) => !roll.get(id)?.isOpen)) {
       // A replacement for a dead process has no bootstrap record yet, and can only vote after opening its shards.
-      founding.admitListed(ids);
+      bootstrap.admitListed(ids);
       return;
     }
     const own = positions.get(self);
@@ -353,26 +385,28 @@ export class RollCall {
   }
 
   /**
-   * B5 and B6: whether the backup archive allows this election. Must be checked before admitting processes, or those
-   * that abandon their cluster would keep passing its record back and forth. The check is skipped while a process is
-   * still restoring its shards, because its empty log says nothing about the data.
+   * B5 and B6: whether the backup archive allows this election. For example, if the archive has newer writes than the
+   * `best` surviving log, the processes must restart and restore from it. Check this before admitting processes, or the
+   * restarted ones would keep being readmitted to the outdated cluster. The check is skipped while a process is still
+   * restoring its shards, because its empty log says nothing about the data.
    */
   #isAllowedByArchive(subject: Subject, roll: Roll, best: Position | undefined): boolean {
-    const { archive, founding } = this.#deps;
-    if (subject === 'founding') return archive?.()?.mayFound(this.#otherMembers([...roll.keys()])) ?? true;
+    const { archive, bootstrap } = this.#deps;
+    if (subject === 'bootstrap')
+      return archive?.()?.mayBootstrap(this.#otherMembers([...roll.keys()])) ?? true;
     const isOpening = [...roll.values()].some(({ hasRecord, isOpen }) => hasRecord && !isOpen);
-    if (isOpening || !founding.hasRecord || best === undefined) return true;
+    if (isOpening || !bootstrap.hasRecord || best === undefined) return true;
     return archive?.()?.mayContinue(subject, best.last) ?? true;
   }
 
   #otherMembers(ids: readonly MemberId[]): MemberId[] {
-    return ids.filter((id) => this.#deps.network.connected.get(id)?.role === 'member');
+    return ids.filter((id) => this.#deps.network.connected.get(id)?.peerKind === 'member');
   }
 
   #vote(candidate: MemberId, call: Call): void {
     // A candidate without the `backup` option would bootstrap an empty cluster and ignore the archive.
     if (
-      call.subject === 'founding' &&
+      call.subject === 'bootstrap' &&
       this.#deps.archive?.()?.agrees(this.#otherMembers(call.roll)) === false
     )
       return;
@@ -382,16 +416,16 @@ export class RollCall {
   /**
    * L3 and L4: enters the term of a vote request. Returns false if this process refuses to vote.
    *
-   * Processes outside the round are presumed dead, but their last messages may still be in flight. Such a message could
-   * carry a term or a bootstrap record that no live process knows, and undo the roll call. So their connections are
-   * closed.
+   * Processes that were not polled (those outside `roll`) are presumed dead, but their last messages may still be in
+   * flight. Such a message could carry a term or a bootstrap record that no live process knows, and undo the election.
+   * So their connections are closed.
    */
   #enter({ subject, term, position, roll }: Call): boolean {
-    const shard = subject === 'founding' ? undefined : this.#deps.shard(subject);
-    if (subject !== 'founding' && shard === undefined) return false;
+    const shard = subject === 'bootstrap' ? undefined : this.#deps.shard(subject);
+    if (subject !== 'bootstrap' && shard === undefined) return false;
     const present = this.#positionIn(subject);
     if (term <= (present?.term ?? term) || !this.#rules.mayVote(position, present)) return false;
-    if (subject === 'founding') this.#foundingTerm = term;
+    if (subject === 'bootstrap') this.#bootstrapTerm = term;
     else this.#voted.add(subject);
     shard?.vote(term);
     this.#deps.keepOnly(roll);
@@ -400,13 +434,14 @@ export class RollCall {
 
   /** L5: counts a vote. Ignores it if this process has since entered a later term or found a leader. */
   #count(from: MemberId, { subject, term }: Pick<Call, 'subject' | 'term'>): void {
-    const { self, mayLead, network, founding, shard } = this.#deps;
+    const { self, mayLead, network, bootstrap, shard } = this.#deps;
     const call = this.#calls.get(subject);
     if (call?.term !== term || this.#positionIn(subject)?.term !== term) return;
     if (!this.#rules.hasWon(call.roll, call.votes.add(from))) return;
     this.#calls.delete(subject);
-    const mayVote = (id: MemberId) => (id === self ? mayLead : network.connected.get(id)?.role === 'member');
-    if (subject === 'founding') founding.found(call.roll.filter(mayVote));
+    const mayVote = (id: MemberId) =>
+      id === self ? mayLead : network.connected.get(id)?.peerKind === 'member';
+    if (subject === 'bootstrap') bootstrap.bootstrapCluster(call.roll.filter(mayVote));
     else shard(subject)?.win();
   }
 }

@@ -1,4 +1,7 @@
-/** Collects the answers of all listed processes in one polling round of a roll call (rules L1 and L2). */
+/**
+ * Collects the answers of all processes in the peer list, in one polling round before a unanimous election (rules L1
+ * and L2).
+ */
 import type { MemberId, Milliseconds, Position } from '../../raft/types.js';
 import type { ListAnswer } from '../discovery/peer-list.js';
 import type { Answer, Subject } from './messages.js';
@@ -6,7 +9,7 @@ import type { Answer, Subject } from './messages.js';
 /** Returns the processes known to run at an address: this process or connected ones. */
 export type ProcessesAt = (address: string) => readonly MemberId[];
 
-/** The answers of all listed processes, keyed by id in ascending order. */
+/** The answers of all processes in the peer list, keyed by id in ascending order. */
 export type Roll = ReadonlyMap<MemberId, Answer>;
 
 /** The state of one polling round. */
@@ -53,7 +56,7 @@ export class Round {
     });
   }
 
-  /** Returns the answers, or undefined while one is missing. */
+  /** Returns every polled process's answer by id, or undefined while a required address has not answered. */
   roll(): Roll | undefined {
     if (this.missing.length > 0) return undefined;
     const answered = this.processes.flatMap((id) => {
@@ -64,14 +67,14 @@ export class Round {
   }
 }
 
-/** The positions of all listed processes for one subject, keyed by id in ascending order. */
+/** Each polled process's term and log end, for one shard or the bootstrap, keyed by id in ascending order. */
 export type Positions = ReadonlyMap<MemberId, Position>;
 
-/** Returns the positions for a subject, or undefined if any process abstains. */
+/** Returns each process's term and log end for a shard or the bootstrap, or undefined if any process abstains. */
 export function positionsIn(roll: Roll, subject: Subject): Positions | undefined {
   const positions = new Map<MemberId, Position>();
   for (const [id, answer] of roll) {
-    const position = subject === 'founding' ? answer.founding : answer.shards[subject];
+    const position = subject === 'bootstrap' ? answer.bootstrap : answer.shards[subject];
     if (position === null || position === undefined) return undefined;
     positions.set(id, position);
   }

@@ -4,14 +4,16 @@ import type { MemberId, Milliseconds, Position, Term } from '../../raft/types.js
 import { isSamePosition, type Positions } from './round.js';
 
 /**
- * The safety-critical decisions of a roll call, as pure functions. The simulator replaces each with a broken version,
- * to verify that its checkers catch the violation.
+ * The safety-critical decisions of a roll call (the unanimous election that bootstraps a cluster or restarts it after
+ * quorum loss), as pure functions. The simulator replaces each with a broken version, to verify that its checkers catch
+ * the violation.
  */
 export class RollCallRules {
   /**
-   * I9: returns the minimum number of non-replica processes in a roll call. On platforms that violate M5, a partitioned
-   * process sees a peer list with only itself, and would otherwise overrule the majority that is still working. A fixed
-   * list never shrinks, so it needs no minimum.
+   * I9: returns the minimum number of non-replica processes needed to resume after a majority loss. On platforms that
+   * drop running processes from the peer list (violating M5), a partitioned process sees a peer list with only itself,
+   * and would otherwise overrule the majority that is still working. A fixed list never shrinks, so it needs no
+   * minimum.
    *
    * @param voters - The `voters` option, or undefined for named peers.
    */
@@ -39,16 +41,17 @@ export class RollCallRules {
   }
 
   /**
-   * L3: returns the election's term, which starts a new generation (see `raft/generation.ts`). A process that has voted
-   * in that term can no longer campaign with a log from an earlier generation (rule L4).
+   * L3: returns the election's term, which starts a new generation (a higher range of terms, entered after each
+   * majority loss; see `raft/generation.ts`). A process that has voted in that term can no longer campaign with a log
+   * from an earlier generation (rule L4).
    */
   termAfter(terms: readonly Term[]): Term {
     return nextRollCallTerm(Math.max(...terms));
   }
 
   /**
-   * L3: whether a process may vote. If its position has changed since it answered, it has followed a leader or another
-   * candidate in the meantime, and may have applied entries that this candidate does not have.
+   * L3: whether a process may vote. If its term or log end has changed since it answered, it has followed a leader or
+   * another candidate in the meantime, and may have applied entries that this candidate does not have.
    */
   mayVote(answered: Position, present: Position | undefined): boolean {
     return isSamePosition(answered, present);

@@ -1,4 +1,4 @@
-/** Explains to users what a roll call waits for. */
+/** Explains to users what is delaying the election that bootstraps a cluster or restarts it after quorum loss. */
 import { withDeadNodeAdvice } from '../../status/kubernetes.js';
 import { capitalized } from '../../status/peers.js';
 import type { PeerList } from '../discovery/peer-list.js';
@@ -13,7 +13,7 @@ const RECOVER = 'run `holdfast recover --peer` with the address of a process tha
 type Settings = Pick<WorkerSetup['settings'], 'voters' | 'listLagMs' | 'backup'>;
 
 /**
- * Returns why the roll call is waiting and what the user can do. `refusalAt` returns why the handshake with an address
+ * Returns why the election is waiting and what the user can do. `refusalAt` returns why the handshake with an address
  * was refused, if it was. `mayBeLate` is true while a healthy peer list may still not reflect our own startup.
  */
 export function describeWait(
@@ -26,7 +26,8 @@ export function describeWait(
   const description = describe(wait, list, settings, refusalAt);
   const isNormal = isNormalAtFirstStart(wait, list) && (mayBeLate || wait.for === 'lag');
   if (!isNormal || settings.listLagMs === 0) return description;
-  // The last process appears in the list within `listLagMs`, and rule L2 then waits for the same time again.
+  // The last process appears in the list within `listLagMs`, and the bootstrap then waits that long again to be sure
+  // that the list is complete (rule L2).
   const seconds = Math.ceil((2 * settings.listLagMs) / 1_000);
   const normal = `this is normal at the first start of a cluster, which takes up to ${seconds} s (twice listLagMs) once all processes run`;
   return { ...description, step: `${normal}. ${capitalized(description.step)}` };
@@ -35,7 +36,7 @@ export function describeWait(
 /** Whether this wait also occurs in a correct setup, where the peer list starts out empty and then grows. */
 function isNormalAtFirstStart(wait: RollCallWait, list: PeerList): boolean {
   const isListBroken = list.problem !== undefined && !list.isEmpty;
-  return wait.isFounding && wait.for !== 'answers' && list.constant === undefined && !isListBroken;
+  return wait.isBootstrapping && wait.for !== 'answers' && list.constant === undefined && !isListBroken;
 }
 
 function describe(
@@ -45,19 +46,19 @@ function describe(
   refusalAt: (address: string) => string | undefined,
 ): ListWait {
   const start = backup === undefined ? 'a new one starts only' : 'the archive is read';
-  const goal = wait.isFounding
-    ? `no cluster was found, and ${start} when every process in the option peers has answered`
-    : 'the cluster has no leader, and continues when every process in the option peers has answered';
+  const goal = wait.isBootstrapping
+    ? `no cluster was found, and ${start} when every process in the peers option has answered`
+    : 'the cluster has no leader, and continues when every process in the peers option has answered';
   switch (wait.for) {
     case 'list':
       return {
         reason: `the addresses of the peers are unknown: ${list.problem ?? 'the first lookup has not finished'}`,
-        step: 'if this lasts, check the option peers',
+        step: 'if this persists, check the peers option',
       };
     case 'ownAddress':
       return {
-        reason: 'no leader was found, and no address in the option peers leads to this process',
-        step: 'if this lasts, check the port in listen, and that peers lists this process even before it is ready',
+        reason: 'no leader was found, and no address in the peers option leads to this process',
+        step: 'if this persists, check the port in listen, and that peers lists this process even before it is ready',
       };
     case 'answers': {
       const detailAt = (address: string) =>
@@ -70,32 +71,32 @@ function describe(
       );
     }
     case 'processes':
-      if (!wait.isFounding)
+      if (!wait.isBootstrapping)
         return {
-          reason: `the cluster has no leader, and needs ${wait.needed} processes that may vote to continue, but the option peers has ${wait.count}`,
+          reason: `the cluster has no leader, and needs ${wait.needed} processes that may vote to continue, but the peers option has ${wait.count}`,
           step: `repair the network or start more processes. If the others are dead for good, ${RECOVER}`,
         };
       return {
-        reason: `a new or restored cluster needs ${voters ?? 'all listed'} processes that may vote, but the option peers has ${wait.count}`,
+        reason: `a new or restored cluster needs ${voters ?? 'all listed'} processes that may vote, but the peers option has ${wait.count}`,
         step:
           voters === undefined
             ? 'check whether a process in peers has replica: true'
-            : 'if this lasts, start more processes, or lower voters. The option peers must give the address of each process, not that of a load balancer',
+            : 'if this persists, start more processes, or lower voters. The peers option must give the address of each process, not that of a load balancer',
       };
     case 'lag':
       if (listLagMs === 0) {
         const reason = `${goal}. All have answered, and must confirm their answers`;
-        return { reason, step: 'this wait ends by itself', untilMs: wait.untilMs };
+        return { reason, step: 'this resolves on its own', untilMs: wait.untilMs };
       }
       return {
         reason: `${goal}. All have answered, but a process that has just started may not be listed yet`,
-        step: 'this wait ends by itself. If new processes always appear in peers sooner, lower listLagMs',
+        step: 'this resolves on its own. If new processes always appear in peers sooner, lower listLagMs',
         untilMs: wait.untilMs,
       };
   }
 }
 
-/** Returns what to do about listed addresses that do not answer. The user can edit only a constant list. */
+/** Returns what to do about addresses in `peers` that do not answer. The user can edit only a constant list. */
 function adviceForSilence(
   wait: Extract<RollCallWait, { for: 'answers' }>,
   list: PeerList,
@@ -105,13 +106,14 @@ function adviceForSilence(
     const advice = withDeadNodeAdvice(
       'this wait ends when each of these processes has started, or the platform no longer lists it. Remove a process from the platform only if it has certainly stopped',
     );
-    return wait.isFounding ? advice : `${advice}. If the address stays listed, ${RECOVER}`;
+    return wait.isBootstrapping ? advice : `${advice}. If the address stays listed, ${RECOVER}`;
   }
-  // `open()` refuses a constant list with fewer than `voters` addresses.
+  // Check whether removing the unresponsive addresses from `peers` would leave fewer than `voters`, which `open()`
+  // refuses.
   const isTooFew =
     list.constant.filter((address) => !wait.addresses.includes(address)).length < (voters ?? 0);
   const advice = `start a process at each of these addresses, or remove the address from peers${isTooFew ? ' and lower voters' : ''}`;
-  return wait.isFounding ? advice : `${advice}. If neither helps, ${RECOVER}`;
+  return wait.isBootstrapping ? advice : `${advice}. If neither helps, ${RECOVER}`;
 }
 
 /**

@@ -25,7 +25,7 @@ export class Alarm {
     this.#tick = tick;
   }
 
-  /** The time of the next tick on the lease clock. */
+  /** The time of the next tick, as measured by `Clock.now`. */
   get atMs(): Milliseconds {
     return this.#atMs;
   }

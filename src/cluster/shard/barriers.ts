@@ -1,7 +1,7 @@
 /**
  * Read barriers (Raft's ReadIndex): a read waits until this process has applied every write that was acknowledged
  * before the read began (section 2.10). One request to the leader covers all barriers that are waiting when it is sent.
- * This file only does the bookkeeping. The shard host sends the requests.
+ * This file only does the bookkeeping. The shard driver sends the requests.
  */
 
 /** The pending read barriers of one shard, oldest first. */
@@ -16,7 +16,9 @@ export class Barriers {
   #covered = 0;
   /** The id of the request in flight. */
   #requested: number | undefined;
-  /** The leader's read index. The covered barriers complete once this process has applied the log up to it. */
+  /**
+   * The leader's read index. The barriers that requested it complete once this process has applied the log up to it.
+   */
   #index: number | undefined;
 
   /**
@@ -42,7 +44,9 @@ export class Barriers {
     return this.#deadlines.length > 0 && this.#requested === undefined && this.#index === undefined;
   }
 
-  /** Whether the leader has replied, so that the covered barriers only wait for entries to be applied. */
+  /**
+   * Whether the leader has sent a read index, so the reads that asked for it only wait for that index to be applied.
+   */
   get hasIndex(): boolean {
     return this.#index !== undefined;
   }
@@ -74,8 +78,8 @@ export class Barriers {
 
   /**
    * Called in a new term with the local commit index. A read index beyond `commit` may refer to an entry that was lost
-   * in a roll call, a recovery or a power failure. An idle log would never reach that index again, so the barriers
-   * request a new one.
+   * in a power failure, or when the cluster resumed after losing its majority. An idle log would never reach that index
+   * again, so the barriers request a new one.
    */
   forgetIndexAfter(commit: number): void {
     if (this.#index !== undefined && this.#index > commit) this.#index = undefined;
@@ -96,8 +100,8 @@ export class Barriers {
     if (count === 0) return 0;
     this.#deadlines.splice(0, count);
     this.#covered = Math.max(0, this.#covered - count);
-    // Once the last covered barrier has completed or timed out, drop the request and the index, so that later barriers
-    // send a new request.
+    // Once no barrier is waiting for the current ReadIndex request, forget the request and its index, so that later
+    // barriers send a new one.
     if (this.#covered > 0) return count;
     this.#requested = undefined;
     this.#index = undefined;

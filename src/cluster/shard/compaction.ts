@@ -3,7 +3,7 @@
  * they can catch up.
  */
 import type { Raft } from '../../raft/raft.js';
-import type { FollowerStatus, LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
+import type { EntryId, FollowerStatus, LogIndex, MemberId } from '../../raft/types.js';
 
 /** For each follower, the index of the last snapshot that was sent over its current connection. */
 export type SentSnapshots = ReadonlyMap<MemberId, LogIndex>;
@@ -47,7 +47,7 @@ export function lagBytes(
 }
 
 /**
- * Returns the index up to which the log can be compacted after a durable snapshot at `mark`.
+ * Returns the index up to which the log can be compacted after a durable snapshot at `entryId`.
  *
  * The shards together always retain a quarter of `logBytesMax`, so that a briefly disconnected follower needs no
  * snapshot. The log also retains what connected followers need, up to a limit. A follower can take longer to load a
@@ -57,16 +57,16 @@ export function lagBytes(
  */
 export function compactIndex(
   raft: Pick<Raft, 'followers' | 'lowestIndexWithin'>,
-  mark: SnapshotMark,
-  { logBytesMax, share, shardCount, otherLagBytes, archivedIndex = mark.index }: Allowance,
+  entryId: EntryId,
+  { logBytesMax, share, shardCount, otherLagBytes, archivedIndex = entryId.index }: Allowance,
   sent: SentSnapshots,
 ): LogIndex {
-  const recent = Math.min(archivedIndex, raft.lowestIndexWithin(mark.index, (share * logBytesMax) / 4));
+  const recent = Math.min(archivedIndex, raft.lowestIndexWithin(entryId.index, (share * logBytesMax) / 4));
   const needed = Math.min(recent, ...positions(raft.followers(), sent));
   if (needed === recent) return recent;
   const allBytesMax = Math.max(logBytesMax, KEPT_BYTES_MAX);
   const bytesMax = Math.max(allBytesMax - otherLagBytes, allBytesMax / shardCount);
-  return Math.min(archivedIndex, Math.max(needed, raft.lowestIndexWithin(mark.index, bytesMax)));
+  return Math.min(archivedIndex, Math.max(needed, raft.lowestIndexWithin(entryId.index, bytesMax)));
 }
 
 /**

@@ -7,16 +7,16 @@ import {
   DivergenceError,
   lostEntryError,
 } from '../comparison.js';
-import type { ShardHostDeps } from './shard-host.js';
+import type { ShardDriverDeps } from './shard-driver.js';
 
 /** Detects peers whose data has diverged from the majority (rule D6), or that have lost entries (rule I4). */
 export class Digests {
-  readonly #deps: ShardHostDeps;
+  readonly #deps: ShardDriverDeps;
   readonly #comparisons = new Comparisons();
-  /** The index of the latest comparison entry. */
+  /** The index of the latest log entry that made the peers compare digests of their data. */
   #comparedIndex = 0;
 
-  constructor(deps: ShardHostDeps) {
+  constructor(deps: ShardDriverDeps) {
     this.#deps = deps;
   }
 
@@ -26,7 +26,7 @@ export class Digests {
     this.#comparisons.clear();
   }
 
-  /** On the leader, appends a comparison entry once `COMPARE_EVERY_ENTRIES` entries have followed the last one. */
+  /** On the leader, appends an entry that makes the peers compare digests, every `COMPARE_EVERY_ENTRIES` entries. */
   propose(): void {
     const { raft, replicated, clock, groupClock } = this.#deps;
     if (!raft.leads || replicated.lastIndex - this.#comparedIndex < COMPARE_EVERY_ENTRIES) return;

@@ -3,8 +3,9 @@ import type { Clock } from '../clock.js';
 import { type GroupTime, timeOf } from '../entry-payload.js';
 
 /**
- * Reads a shard's replicated clock (rule D3), which `native/src/log/group_clock.rs` maintains. Only the leader may read
- * it, because after a read the clock no longer waits to adopt the time of another leader.
+ * Reads a shard's replicated clock, the time by which all peers expire keys (rule D3). Only the leader may read it.
+ * After a restart, the first read treats this process's downtime as an outage of the whole shard, whereas a follower
+ * must adopt the leader's time. `native/src/log/group_clock.rs` maintains the clock.
  */
 export class GroupClock {
   readonly #log: NativeShardLog;

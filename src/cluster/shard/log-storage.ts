@@ -2,7 +2,7 @@
 import type { LogWriter } from '../../disk/disk-thread.js';
 import type { LogContent, LogRecord } from '../../disk/log-content.js';
 import type { NativeLogQueue } from '../../native/addon-disk.js';
-import type { LogIndex, SnapshotMark } from '../../raft/types.js';
+import type { EntryId, LogIndex } from '../../raft/types.js';
 
 /** Returns the size of the entries in memory after `index`. */
 export type BytesAfter = (index: LogIndex) => number;
@@ -10,7 +10,7 @@ export type BytesAfter = (index: LogIndex) => number;
 /** Where the log of one shard is stored. */
 export abstract class LogStorage {
   /** The newest snapshot that the log refers to. Its index is 0 if there is none. */
-  mark: SnapshotMark = { index: 0, term: 0 };
+  base: EntryId = { index: 0, term: 0 };
   readonly #bytesAfter: BytesAfter;
 
   constructor(bytesAfter: BytesAfter) {
@@ -19,10 +19,10 @@ export abstract class LogStorage {
 
   /** Size of the log since the last snapshot. */
   get bytes(): number {
-    return this.#bytesAfter(this.mark.index);
+    return this.#bytesAfter(this.base.index);
   }
 
-  /** Whether the disk queue is full, in which case the host should start no new work. */
+  /** Whether the disk queue is full, in which case the driver should start no new work. */
   abstract readonly full: boolean;
   /** The queue to which the native log submits entries, terms and votes. Undefined for an in-memory log. */
   abstract readonly queue: NativeLogQueue | undefined;
@@ -31,10 +31,10 @@ export abstract class LogStorage {
   /** Resolves when all earlier changes are durable. */
   abstract drained(): Promise<void>;
   /**
-   * Records a durable snapshot, and resolves when the mark is durable too. If the log does not connect to the snapshot,
-   * its entries are discarded in the same step (rule S3).
+   * Records a durable snapshot, and resolves when the log's reference to it is durable too. If the log does not connect
+   * to the snapshot, its entries are discarded in the same step (rule S3).
    */
-  abstract setMark(mark: SnapshotMark): Promise<void>;
+  abstract setBase(base: EntryId): Promise<void>;
   /** Discards the entries up to `index`. Entries in the newest segment file are kept, unless `index` is Infinity. */
   abstract compact(index: LogIndex): void;
   abstract close(): Promise<void>;
@@ -54,8 +54,8 @@ export class MemoryLog extends LogStorage {
 
   async drained(): Promise<void> {}
 
-  async setMark(mark: SnapshotMark): Promise<void> {
-    this.mark = mark;
+  async setBase(base: EntryId): Promise<void> {
+    this.base = base;
   }
 
   compact(): void {}
@@ -68,11 +68,11 @@ export class DiskLog extends LogStorage {
   readonly queue: NativeLogQueue;
   readonly #writer: LogWriter;
 
-  constructor(writer: LogWriter, mark: SnapshotMark, bytesAfter: BytesAfter) {
+  constructor(writer: LogWriter, base: EntryId, bytesAfter: BytesAfter) {
     super(bytesAfter);
     this.#writer = writer;
     this.queue = writer.queue;
-    this.mark = mark;
+    this.base = base;
   }
 
   get full(): boolean {
@@ -87,10 +87,10 @@ export class DiskLog extends LogStorage {
     return this.#writer.drained();
   }
 
-  async setMark(mark: SnapshotMark): Promise<void> {
-    this.#writer.setMark(mark);
+  async setBase(base: EntryId): Promise<void> {
+    this.#writer.setBase(base);
     await this.#writer.drained();
-    this.mark = mark;
+    this.base = base;
   }
 
   compact(index: LogIndex): void {

@@ -1,15 +1,15 @@
 import { Waiters } from '../../base/wait.js';
 import { Condition } from '../../raft/native-log.js';
 import type { LogIndex, Milliseconds } from '../../raft/types.js';
-import type { ShardHostDeps } from './shard-host.js';
+import type { ShardDriverDeps } from './shard-driver.js';
 
 /** An entry that runs longer than this is reported, so that the operator can see what is blocking the shard. */
 const SLOW_MS = 5_000;
 
-type Deps = Pick<ShardHostDeps, 'clock' | 'machine' | 'replicated' | 'guard'>;
+type Deps = Pick<ShardDriverDeps, 'clock' | 'machine' | 'replicated' | 'guard'>;
 
 /**
- * Tracks long-running entries, which the native log offloads to another thread. Meanwhile the host keeps handling
+ * Tracks long-running entries, which the native log offloads to another thread. Meanwhile the driver keeps handling
  * heartbeats and votes (rule G4), and later entries wait in the log.
  */
 export class LongEntries {
@@ -19,7 +19,7 @@ export class LongEntries {
   #beganAtMs: Milliseconds = 0;
   #holds = 0;
   /** Callers of {@link hold} that are waiting for the running entry to finish. */
-  readonly #holders = new Waiters();
+  readonly #waiters = new Waiters();
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -52,7 +52,7 @@ export class LongEntries {
     this.#slowAtMs = this.#beganAtMs + SLOW_MS;
     machine.awaitEntry(() => {
       this.#slowAtMs = undefined;
-      this.#holders.wake();
+      this.#waiters.wake();
       guard(() => {
         machine.finishEntry(clock.now());
         onApplied();
@@ -63,7 +63,7 @@ export class LongEntries {
   /** Pauses applying entries until {@link release}. Resolves once no entry is running. */
   hold(): Promise<void> {
     this.#deps.replicated.set(Condition.applyHeld, ++this.#holds > 0);
-    return this.executing ? this.#holders.wait() : Promise.resolve();
+    return this.executing ? this.#waiters.wait() : Promise.resolve();
   }
 
   /** Releases one {@link hold}. */

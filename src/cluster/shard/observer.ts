@@ -2,10 +2,10 @@
 
 import type { ShardId } from '../../engine/router.js';
 import type { MemberId, RaftStatus, Term } from '../../raft/types.js';
-import type { HostEvent } from '../protocol.js';
+import type { WorkerEvent } from '../protocol.js';
 
 /**
- * The host calls {@link Observer.tick} in every maintenance pass. A longer gap means that the process was suspended.
+ * The driver calls {@link Observer.tick} in every maintenance pass. A longer gap means that the process was suspended.
  */
 const SUSPENDED_MS = 600;
 
@@ -15,18 +15,21 @@ const SUSPENDED_MS = 600;
  */
 export class Observer {
   readonly #shard: ShardId;
-  readonly #emit: (event: HostEvent) => void;
+  readonly #emit: (event: WorkerEvent) => void;
   #role: RaftStatus['role'] = 'follower';
   /** 0 while no leader is known, as during an election. */
   #leader: MemberId = 0;
   #term: Term = 0;
   /** The newest term in which an entry was applied. */
   #servedTerm: Term = 0;
-  /** When the leader of `#servedTerm` was last heard from. 0 if never since this process started. */
+  /**
+   * When the leader of the newest term in which this peer applied an entry was last heard from. 0 if never since
+   * startup.
+   */
   #servedAtMs = 0;
   #tickedAtMs = 0;
 
-  constructor(shard: ShardId, emit: (event: HostEvent) => void) {
+  constructor(shard: ShardId, emit: (event: WorkerEvent) => void) {
     this.#shard = shard;
     this.#emit = emit;
   }
@@ -43,8 +46,8 @@ export class Observer {
 
   /** Records contact with the leader of `term`, or on the leader itself, contact with a quorum. */
   heard(term: Term, nowMs: number): void {
-    // A peer that starts from a snapshot may not apply any entry, so assume that the first leader it hears from is
-    // serving.
+    // Applying an entry of a term normally proves that its leader can commit. A peer that starts from a snapshot may
+    // have no entry to apply, so assume this of the first leader that it hears from.
     if (this.#servedTerm === 0) this.#servedTerm = term;
     if (term === this.#servedTerm) this.#servedAtMs = nowMs;
   }
@@ -70,8 +73,8 @@ export class Observer {
   }
 
   /**
-   * Records that an entry of `term` was applied. The first entry of the current term proves that the new leader is
-   * serving, which completes a failover. `live` is false while this peer is catching up after startup, so that replayed
+   * Records that an entry of `term` was applied. The first entry of the current term proves that the new leader can
+   * commit, which completes a failover. `live` is false while this peer is catching up after startup, so that replayed
    * leader changes emit no events.
    */
   applied(term: Term, nowMs: number, live: boolean): void {

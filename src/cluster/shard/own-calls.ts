@@ -1,28 +1,29 @@
 import { Condition, Field } from '../../raft/native-log.js';
 import type { Milliseconds, ReadState, Term } from '../../raft/types.js';
 import { Barriers } from './barriers.js';
-import type { ShardRole } from './role.js';
-import type { ShardHostDeps } from './shard-host.js';
+import type { ShardHooks } from './hooks.js';
+import type { ShardDriverDeps } from './shard-driver.js';
 
 /** A ReadIndex request is resent after this long without a reply. */
 const READ_STALL_MS = 1_000;
 
 /**
  * Tracks the calls that this process makes to one shard: sends and completes read barriers, and decides when a call
- * fails. The native log sends, retries and settles the writes. The host must flush Raft's output after each method.
+ * fails. The native log sends, retries and settles the writes. The driver must flush Raft's output after each method.
  */
 export class OwnCalls {
-  readonly #deps: ShardHostDeps;
+  readonly #deps: ShardDriverDeps;
   readonly barriers: Barriers;
   /**
-   * After a takeover, this process looks isolated until it has reconnected. `failFast` is suspended until this time.
+   * After acquiring or releasing the directory lock, this process looks isolated until it has reconnected. `failFast`
+   * is suspended until this time.
    */
   readonly #patientUntilMs: Milliseconds;
   #requestedAtMs = 0;
   /** The term in which the pending calls were last sent. */
   #term: Term = 0;
 
-  constructor(deps: ShardHostDeps) {
+  constructor(deps: ShardDriverDeps) {
     this.#deps = deps;
     this.barriers = deps.kept?.barriers ?? new Barriers(deps.clock.random32() * 2 ** 16);
     this.barriers.reset();
@@ -58,9 +59,9 @@ export class OwnCalls {
   }
 
   /** Resends all pending calls, because the leader or the connection to it has changed (rule X3). */
-  resend(role: Pick<ShardRole, 'beginsAnew'>): void {
+  resend(hooks: Pick<ShardHooks, 'beginsAnew'>): void {
     const { clock, raft, replicated } = this.#deps;
-    if (role.beginsAnew(this.#term, raft.term)) replicated.native.restartSession();
+    if (hooks.beginsAnew(this.#term, raft.term)) replicated.native.restartSession();
     if (raft.term > this.#term) this.barriers.forgetIndexAfter(replicated.get(Field.commit));
     this.#term = raft.term;
     replicated.native.leaderChanged(clock.now());
@@ -84,15 +85,15 @@ export class OwnCalls {
    * rejects all calls. The log then holds each new write back until this method has run, so that a rejected write is
    * known to have had no effect.
    */
-  flush(role: ShardRole): void {
+  flush(hooks: ShardHooks): void {
     const { replicated, raft, transport, failFast, post, shard } = this.#deps;
-    const fails = failFast && role.isIsolated && this.#deps.clock.now() >= this.#patientUntilMs;
+    const fails = failFast && hooks.isIsolated && this.#deps.clock.now() >= this.#patientUntilMs;
     if (fails) this.#expire(Number.POSITIVE_INFINITY, 'NO_QUORUM', 'no majority of the peers can be reached');
     if (replicated.get(Field.hasNewRequests) === 1) {
-      role.beforeRequests();
+      hooks.beforeRequests();
       replicated.native.releaseRequests();
     }
-    replicated.set(Condition.reportsRequests, fails || role.seesRequests);
+    replicated.set(Condition.reportsRequests, fails || hooks.seesRequests);
     replicated.set(Condition.leaderConnected, !raft.leads && transport.isUp(raft.leader));
     if (replicated.get(Field.abandoned) === 0) return;
     const all = replicated.native.takeAbandoned();

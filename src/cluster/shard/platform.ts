@@ -69,9 +69,12 @@ export interface Platform {
   readonly readsWaitForSyncs?: boolean;
   /** Opens the archive of the `backup` option. No request is made until the archive is first used. */
   readonly openArchive: typeof openArchive;
-  /** Returns the `directoryId` that identifies this data directory in the archive's status records (rule B4). */
+  /** Returns the `directoryId` that identifies this data directory in the backup archive's manifests (rule B4). */
   readonly directoryIdOf: (dir: string) => string | undefined;
-  /** After a takeover or handover: the runs known to the previous worker of this process (rule B4). */
+  /**
+   * The cluster id of each process seen so far, by `runId`. Carried over from the previous worker when this process
+   * acquires or releases the directory lock (rule B4).
+   */
   readonly knownRuns?: ReadonlyMap<string, string>;
   /** Maximum combined log size retained for entries that are not archived yet (rule B2). Default: 256 MiB. */
   readonly archiveKeptBytesMax?: number | undefined;

@@ -1,4 +1,4 @@
-/** The native log of a shard, as its host uses it. */
+/** The native log of a shard, as its driver uses it. */
 
 import { protocolError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
@@ -22,7 +22,7 @@ export function parsing<T>(call: () => T): T {
 }
 
 /**
- * Validates a message that the native log has passed up to the host, before the Raft core adopts the message's term.
+ * Validates a message that the native log has passed up to the driver, before the Raft core adopts the message's term.
  * `term` is the current term.
  *
  * @throws HoldfastError `PROTOCOL` if the message is malformed; `VERSION` if it has an entry that this release must not
@@ -37,5 +37,5 @@ export function checkMessage(
   const entries = parsing(() => log.native.inspect(message.body)).map(entryOf);
   for (const { kind, index, data } of entries)
     if (kind === 'configuration') decodeJson(data, CONFIGURATION, `configuration in entry ${index}`);
-  if (message.term >= term) checkEntryVersions(entries, versions, 'the log of the leader');
+  if (message.term >= term) checkEntryVersions(entries, versions, "the leader's log");
 }

@@ -2,7 +2,7 @@
 import { type NativeMachineState, native } from '../../native/addon.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
 import { Field } from '../../raft/native-log.js';
-import type { LogIndex, Milliseconds, SnapshotMark, Term } from '../../raft/types.js';
+import type { EntryId, LogIndex, Milliseconds, Term } from '../../raft/types.js';
 import { processClock } from '../clock.js';
 import type { ReplicatedLog } from './replicated-log.js';
 
@@ -19,10 +19,9 @@ export type MachineState = NativeMachineState;
 
 /**
  * The state machine of one shard, to which the native log applies entries. Its id is unique in the process, and is also
- * the id of its keyspace. The Rust module and the addon's functions use the prefix `replica`, which is unrelated to the
- * peer role of that name.
+ * the id of its keyspace.
  *
- * Long-running entries execute on another thread. Until such an entry has finished, the host must not call
+ * Long-running entries execute on another thread. Until such an entry has finished, the driver must not call
  * `comparedDigest`, `save` or `restore`. `memoryBytes` blocks until it has finished.
  */
 export class StateMachine {
@@ -46,7 +45,7 @@ export class StateMachine {
    * restored.
    */
   hashBy(secret: string): void {
-    native.replicaHashBy(this.id, secret);
+    native.machineHashBy(this.id, secret);
   }
 
   /** The index of the last applied entry. */
@@ -66,7 +65,7 @@ export class StateMachine {
 
   /** Passes the offloaded entry's outcomes to the log, which marks it applied. Throws if an invariant is broken. */
   finishEntry(now: Milliseconds): void {
-    this.log?.native.finishEntry(now, native.replicaCollect(this.id) ?? undefined);
+    this.log?.native.finishEntry(now, native.machineCollect(this.id) ?? undefined);
   }
 
   /**
@@ -75,15 +74,15 @@ export class StateMachine {
    */
   replay(index: LogIndex, payload: Uint8Array): Promise<unknown> | undefined {
     const entry = payload.length === 0 ? null : payload;
-    if (native.replicaApply(this.id, index, entry, 0, this.#waitMs) !== false) return undefined;
+    if (native.machineApply(this.id, index, entry, 0, this.#waitMs) !== false) return undefined;
     return new Promise<void>((resolve) => this.awaitEnd(false, resolve)).then(() =>
-      native.replicaCollect(this.id),
+      native.machineCollect(this.id),
     );
   }
 
   /** Frees the keys and the sessions. Afterwards, only {@link restore} may be called. */
   drop(): void {
-    native.replicaDrop(this.id);
+    native.machineDrop(this.id);
   }
 
   /**
@@ -98,7 +97,7 @@ export class StateMachine {
     };
     let waiter: { readonly id: number };
     try {
-      waiter = wakeUpSocket.register((socket) => ({ id: native.replicaWakeAtEnd(this.id, socket, isRead) }), {
+      waiter = wakeUpSocket.register((socket) => ({ id: native.machineWakeAtEnd(this.id, socket, isRead) }), {
         ready: after(onEnd),
         failed: after(() => this.#askLater(isRead, onEnd)),
       });
@@ -110,19 +109,19 @@ export class StateMachine {
   /** Polls until the other thread has finished, and then calls `onEnd`. */
   #askLater(isRead: boolean, onEnd: () => void): void {
     processClock.after(ASK_EVERY_MS, () => {
-      if (native.replicaIsExecuting(this.id, isRead)) this.#askLater(isRead, onEnd);
+      if (native.machineIsExecuting(this.id, isRead)) this.#askLater(isRead, onEnd);
       else onEnd();
     });
   }
 
   /** Returns the digest computed by the last applied comparison entry (rule D6). */
   comparedDigest(): string {
-    return native.replicaComparedDigest(this.id);
+    return native.machineComparedDigest(this.id);
   }
 
   /** Size of the parts buffered for large requests that are still incomplete. */
   get receivedBytes(): number {
-    return native.replicaReceivedBytes(this.id);
+    return native.machineReceivedBytes(this.id);
   }
 
   /** The memory used by the keys. Blocks while an entry is running on another thread. */
@@ -132,49 +131,56 @@ export class StateMachine {
 
   /** The first log index of each recently applied term. */
   get terms(): MachineState['terms'] {
-    return native.replicaTerms(this.id);
+    return native.machineTerms(this.id);
   }
 
   /** Returns the cluster version, clocks, sessions and terms at {@link applied}. */
   save(): MachineState {
-    return native.replicaSave(this.id);
+    return native.machineSave(this.id);
   }
 
   /** Restores the state other than the keys from a snapshot. The keyspace must already contain the snapshot's keys. */
-  restore(mark: SnapshotMark, state: MachineState): void {
-    // A snapshot that was created without the log can have a term in which no entry was applied, so add that term.
-    const isListed = state.terms.at(-1)?.term === mark.term;
-    const terms = isListed ? state.terms : [...state.terms, mark];
-    native.replicaRestore(this.id, mark.index, { ...state, terms });
+  restore(entryId: EntryId, state: MachineState): void {
+    // `terms` must end with the snapshot's term. A snapshot created outside the Raft log can have a term in which no
+    // entry was applied, so add that term if it is missing.
+    const isListed = state.terms.at(-1)?.term === entryId.term;
+    const terms = isListed ? state.terms : [...state.terms, entryId];
+    native.machineRestore(this.id, entryId.index, { ...state, terms });
   }
 
-  /** Frees the recorded changes of the entries up to `index`. */
+  /** Frees the change feed's records of which keys the entries up to `index` changed. */
   compact(index: LogIndex): void {
     native.compactChanges(this.id, index);
   }
 
   /** Publishes the expiry time of the leader lease, or 0. Leased reads on every thread compare it with the clock. */
   publishLease(untilMs: number): void {
-    native.replicaSetLease(this.id, untilMs);
+    native.machineSetLease(this.id, untilMs);
   }
 
-  /** Publishes the expiry time of the read lease, or 0. The keys of all received entries must already be marked. */
+  /**
+   * Publishes the expiry time of the read lease, or 0. Keys that received but unapplied entries may change must already
+   * be marked dirty, or local reads could return stale values.
+   */
   publishReadLease(untilMs: number): void {
-    native.replicaSetReadLease(this.id, untilMs);
+    native.machineSetReadLease(this.id, untilMs);
   }
 
-  /** Treats every key as marked until `index` is applied, and drops the marks of later entries (rule F4). */
-  restartMarks(index: LogIndex): void {
-    native.replicaRestartMarks(this.id, index);
+  /**
+   * Treats every key as dirty (unreadable under the read lease) until `index` is applied, and forgets the dirty keys
+   * recorded for later entries (rule F4).
+   */
+  restartDirtyKeys(index: LogIndex): void {
+    native.machineRestartDirtyKeys(this.id, index);
   }
 
   /** Returns whether any read has wanted a read lease since the last call (rule F7). */
   takeDemand(): boolean {
-    return native.replicaTakeDemand(this.id);
+    return native.machineTakeDemand(this.id);
   }
 
   /** Allows or refuses local reads. */
   publishReady(ready: boolean): void {
-    native.replicaSetReady(this.id, ready);
+    native.machineSetReady(this.id, ready);
   }
 }

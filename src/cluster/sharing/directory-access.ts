@@ -11,7 +11,7 @@ import { clearTimeout, setTimeout, sleep } from '../../base/timers.js';
 import { DirectoryLock } from '../../disk/directory-lock.js';
 import {
   hasIdentity,
-  readFounding,
+  readBootstrap,
   readIdentity,
   type StoredIdentity,
   shardDirectory,
@@ -21,8 +21,8 @@ import type { CheckedOptions } from '../../options/open.js';
 import { warnIfRootCreatesStore } from '../../platform/ownership.js';
 import { removeLeftRdbFiles } from '../../platform/temporary-files.js';
 import type { ArchiveWait, Failure, PeerInfo } from '../protocol.js';
+import { ActiveWait, messageOfWait } from './active-wait.js';
 import { checkSocketPath } from './directory-socket.js';
-import { HolderWait, messageOfWait } from './holder-wait.js';
 import { type OptionListener, OptionWatch } from './option-watch.js';
 import {
   hasOtherProcesses,
@@ -40,26 +40,32 @@ import {
 const TRY_EVERY_MS = { alert: 4, idle: 100, opening: 20 } as const;
 const ALERT_MS = 2_000;
 /**
- * For this long after a connection closes, a process that is still syncing or has risky options lets other processes
- * try the lock first.
+ * For this long after a connection closes, a process that is still syncing or whose options could lose data lets other
+ * processes try the lock first.
  */
 const YIELD_MS = 200;
-/** After a hand-over, how long the former holder leaves the lock to a better holder that is still running. */
+/**
+ * After releasing the lock for a process with more complete options, how long this process avoids retaking it while
+ * that process is running.
+ */
 const HANDED_OVER_MS = 1_000;
 /** How often options are compared and deleted files are recreated. */
 const UPKEEP_EVERY_MS = 500;
-/** Backoff after failed take-overs. Each attempt reads all logs, and blocks other processes from the lock meanwhile. */
+/**
+ * Backoff after this process got the lock but failed to take over the directory's files. Each attempt reads all logs,
+ * and blocks other processes from the lock meanwhile.
+ */
 const RETRY_PAUSES = { minMs: 200, maxMs: 5_000 } as const;
-/** How long the member's successor may need to reconnect after a take-over. */
+/** After this process gets the lock, how long a process waiting to replace this member may need to reconnect. */
 const RECONNECT_MS = 3_000;
 /** Errors that persist until the files are repaired from other members. */
 const DAMAGE_CODES: ReadonlySet<unknown> = new Set(['CORRUPT', 'LOST_STATE']);
-/** Errors that mean that this process can never become the member of the directory. */
+/** Errors that mean that this process can never take over the data directory. */
 const FINAL_CODES: ReadonlySet<unknown> = new Set(['FOREIGN', 'VERSION']);
 
 /** The callbacks through which {@link DirectoryAccess} queries and controls its process. */
 export interface DirectoryUser extends OptionListener {
-  /** Whether this process, the lock holder, could step down to a replica now. */
+  /** Whether this process, which has the directory lock, could step down to a replica now. */
   canHandOver(): boolean;
   /** Makes this process a replica of `member`. Resolves once the files are unused. Rejects if the store is faulted. */
   handOver(member: StoredIdentity): Promise<void>;
@@ -70,19 +76,29 @@ export interface DirectoryUser extends OptionListener {
   /** Returns the members and the connected processes. */
   peers(): readonly PeerInfo[];
   /**
-   * Promotes this process to the directory's member after it has acquired the lock. If that fails and the process
-   * remains a replica, resolves to the reason once no thread uses the files. Rejects if the store is faulted.
+   * Switches this process from in-memory replica to running on the directory's files, after it has acquired the lock.
+   * If that fails and the process remains a replica, resolves to the reason once no thread uses the files. Rejects if
+   * the store is faulted.
    */
-  takeOver(): Promise<Failure | undefined>;
-  /** A take-over failed with a new error code. This process remains a replica and will retry. */
+  promote(): Promise<Failure | undefined>;
+  /**
+   * Called when this process got the directory lock but `promote` failed, unless the previous attempt had the same
+   * error code. The process remains a replica and will retry.
+   */
   onDeclined(failure: Failure): void;
   /** The lock became free before this process finished opening. It must restart and load the directory itself. */
   onAbandoned(): void;
-  /** This process can never take over, for example because the directory it joined was replaced (rule W6). */
+  /**
+   * This process can never take over the data directory, for example because the directory it joined was replaced (rule
+   * W6).
+   */
   onError(failure: Failure): void;
 }
 
-/** One store's access to its data directory, either as the lock holder or as a process waiting for the lock. */
+/**
+ * One store's access to its data directory, as the active process (which has the lock) or as a standby waiting for the
+ * lock.
+ */
 export class DirectoryAccess {
   readonly #dir: string;
   readonly #options: CheckedOptions;
@@ -90,23 +106,31 @@ export class DirectoryAccess {
   readonly #optionWatch: OptionWatch;
   #lock: DirectoryLock | undefined;
   #presence: Presence | undefined;
-  /** The directory's identity at the time this process joined the lock holder as a replica. */
+  /** The directory's identity at the time this process found it locked and joined as a replica. */
   #joined: StoredIdentity | undefined;
   #isWatching = false;
   #timer: NodeJS.Timeout | undefined;
   #upkeepTimer: NodeJS.Timeout | undefined;
   #handedOverAtMs = Number.NEGATIVE_INFINITY;
-  /** Set from the start of a hand-over until any process has the lock again. */
+  /** Set from the start of a voluntary hand-over of the directory lock until any process has the lock again. */
   #isHandingOver = false;
   #alertedAtMs = Number.NEGATIVE_INFINITY;
-  #tookOverAtMs = Number.NEGATIVE_INFINITY;
-  /** Backoff state of consecutive failed take-overs. Reset when another process is seen holding the lock. */
+  #promotedAtMs = Number.NEGATIVE_INFINITY;
+  /**
+   * Backoff state of consecutive failed attempts to take over the directory's files. Reset when another process is seen
+   * holding the lock.
+   */
   #declined: { readonly count: number; readonly code: string; readonly retryAtMs: number } | undefined;
   #hasReachedSocket = false;
   #isClosing = false;
-  /** Set during a take-over or a hand-over. Never rejects. */
-  takingOver: Promise<void> | undefined;
-  /** Why this process can currently neither lock the directory nor reach the lock holder, if that is the case. */
+  /**
+   * Set while this process switches from in-memory replica to running on the directory's files, or back. Never rejects.
+   */
+  transition: Promise<void> | undefined;
+  /**
+   * Why this process can currently neither lock the directory nor reach the process that has locked it, if that is the
+   * case.
+   */
   reasonOfWaiting: string | undefined;
 
   constructor(dir: string, options: CheckedOptions, user: DirectoryUser) {
@@ -130,7 +154,7 @@ export class DirectoryAccess {
     this.#lock ??= DirectoryLock.open(this.#dir);
     if (!this.#lock.tryAcquire()) return false;
     warnIfRootCreatesStore(this.#dir);
-    this.#optionWatch.tookOver(this.#lock.previousOptions);
+    this.#optionWatch.lockAcquired(this.#lock.previousOptions);
     this.#publishOptions();
     // Called for its side effect: it removes the presence files of killed processes, which would make the shard worker
     // open the socket needlessly.
@@ -142,22 +166,24 @@ export class DirectoryAccess {
   #publishOptions(): void {
     if (!this.isLocked) return;
     this.#optionWatch.record();
-    this.#lock?.setMessage('options', this.#optionWatch.holderText());
+    this.#lock?.setMessage('options', this.#optionWatch.lockFileText());
   }
 
   /**
-   * Either locks the directory and resolves to undefined, or resolves to the lock holder's identity (W1). Waits while
-   * the holder has no cluster yet, as during the first start. Also resolves after {@link beginClose}.
+   * Either locks the directory and resolves to undefined, or resolves to the identity of the member that has locked it
+   * (W1). Waits while that member has no cluster yet, as during the first start. Also resolves after
+   * {@link beginClose}.
    *
    * @throws HoldfastError `IO` if this process already has the directory open, or if the directory is unusable.
-   *   `FOREIGN` if the options contradict the directory.
+   * `FOREIGN` if the options contradict the directory.
    */
   async enter(onArchiveWait: (wait: ArchiveWait | undefined) => void): Promise<StoredIdentity | undefined> {
-    const holderWait = new HolderWait(onArchiveWait);
+    const activeWait = new ActiveWait(onArchiveWait);
     for (; !this.#isClosing && !this.tryEnter(); await sleep(TRY_EVERY_MS.opening)) {
-      const holder = this.#lock?.otherProcess();
+      const active = this.#lock?.otherProcess();
       const identity = this.#readIdentity();
-      // Even a process that only waits needs a presence file: a faulted store keeps the lock until it sees one (W7).
+      // Announce this process with a marker file even if it will not join as a replica. A lock holder that has hit a
+      // fatal error releases the lock only once it sees such a file (W7).
       if (identity !== undefined) {
         this.#presence ??= new Presence(this.#dir);
         this.#optionWatch.checkAsWaiter(this.#lock?.message('options'));
@@ -167,12 +193,12 @@ export class DirectoryAccess {
         this.#joined = identity;
         break;
       }
-      const wait = holderWait.read(identity === undefined ? this.#lock?.message('wait') : undefined);
+      const wait = activeWait.read(identity === undefined ? this.#lock?.message('wait') : undefined);
       const notOpened = `which has not opened a store there yet${wait ? `, because ${wait.reason}` : ''}`;
       const reason = identity === undefined ? notOpened : NO_SHARING_WITH_COPIES;
-      this.reasonOfWaiting = `${this.#dir} is in use by ${holder}, ${reason}`;
+      this.reasonOfWaiting = `${this.#dir} is in use by ${active}, ${reason}`;
     }
-    holderWait.read(undefined);
+    activeWait.read(undefined);
     this.reasonOfWaiting = undefined;
     return this.#joined;
   }
@@ -188,36 +214,41 @@ export class DirectoryAccess {
     try {
       return readIdentity(this.#dir, { name: self.name, isUnnamed, expected });
     } catch (error) {
-      // The lock holder will either repair a damaged identity, or fail and release the lock.
+      // The process with the lock will either repair a damaged identity, or fail and release the lock.
       if (codeOf(error) === 'CORRUPT') return undefined;
       throw error;
     }
   }
 
   /**
-   * Resolves once this process has connected to the lock holder, or has stopped watching the lock (W2). Other members
-   * can supply the data, but without the socket this process could not reach the leader whenever its own directory's
-   * member leads.
+   * Resolves once this process has connected to the process with the directory lock, or has stopped watching the lock
+   * (W2). Other members can supply the data, but without the socket this process could not reach the leader whenever
+   * the lock holder is that leader.
    *
    * @throws HoldfastError The errors of {@link enter}.
    */
   async reachSocket(): Promise<void> {
     for (; this.#isWatching; await sleep(TRY_EVERY_MS.opening)) {
-      // The lock holder opens the socket only if it finds a presence file.
+      // The process with the lock only listens on the socket once it finds a waiting process's presence file.
       this.#upkeep(() => this.#restoreFiles());
       const peers = this.#user.peers();
-      // The member gets a new id when it repairs itself (rule C10).
+      // Reread the identity, because the lock holder gets a new Raft id when it replaces damaged files with data from
+      // its peers (rule C10).
       const member = this.#readIdentity() ?? this.#joined;
-      this.#hasReachedSocket = peers.some(({ id, up }) => up && id === member?.id);
+      this.#hasReachedSocket = peers.some(({ id, isConnected }) => isConnected && id === member?.id);
       if (this.#hasReachedSocket) break;
-      const { error = 'no answer' } = peers.find(({ name, up }) => !up && name === member?.name) ?? {};
+      const { error = 'no answer' } =
+        peers.find(({ name, isConnected }) => !isConnected && name === member?.name) ?? {};
       const text = `${this.#dir} is in use by ${this.#lock?.otherProcess()}, which does not reply on its socket (${error})`;
       this.reasonOfWaiting = `${text}. ${SOCKET_ADVICE}`;
     }
     this.reasonOfWaiting = undefined;
   }
 
-  /** Polls the lock until this process has taken over, or until {@link stopWatching}. */
+  /**
+   * Polls the directory lock until this process has acquired it and taken over the files, or until
+   * {@link stopWatching}.
+   */
   watch(): void {
     this.#isWatching = true;
     this.#schedule();
@@ -235,7 +266,7 @@ export class DirectoryAccess {
   }
 
   #schedule(): void {
-    if (!this.#isWatching || this.takingOver !== undefined) return;
+    if (!this.#isWatching || this.transition !== undefined) return;
     clearTimeout(this.#timer);
     const nowMs = native.boottimeMs();
     const everyMs = nowMs - this.#alertedAtMs < ALERT_MS ? TRY_EVERY_MS.alert : TRY_EVERY_MS.idle;
@@ -248,7 +279,7 @@ export class DirectoryAccess {
     try {
       if (this.#yields(isOpen) || !this.#tryAcquire()) this.#schedule();
       else if (isOpen && this.#optionWatch.beginHandOver({ isServing: false })) this.#passOn();
-      else if (isOpen) this.takingOver = this.#takeOver();
+      else if (isOpen) this.transition = this.#promote();
       else {
         this.#giveUp();
         this.#user.onAbandoned();
@@ -262,7 +293,8 @@ export class DirectoryAccess {
   /** Whether another process should get the first chance to take a free lock. */
   #yields(isOpen: boolean): boolean {
     const nowMs = native.boottimeMs();
-    if (nowMs - this.#handedOverAtMs < HANDED_OVER_MS) return this.#optionWatch.betterHolder() !== undefined;
+    if (nowMs - this.#handedOverAtMs < HANDED_OVER_MS)
+      return this.#optionWatch.betterCandidate() !== undefined;
     if (nowMs - this.#alertedAtMs >= YIELD_MS) return false;
     return !isOpen || (this.#optionWatch.isRisky && hasOtherProcesses(this.#dir));
   }
@@ -291,28 +323,28 @@ export class DirectoryAccess {
     this.#lock?.release();
   }
 
-  async #takeOver(): Promise<void> {
+  async #promote(): Promise<void> {
     try {
-      const failure = await (this.#checkCluster() ?? this.#user.takeOver());
+      const failure = await (this.#checkCluster() ?? this.#user.promote());
       if (failure !== undefined) this.#decline(failure);
       else {
-        this.#tookOverAtMs = native.boottimeMs();
+        this.#promotedAtMs = native.boottimeMs();
         this.stopWatching();
         this.#isHandingOver = false;
-        this.#optionWatch.tookOver(this.#lock?.previousOptions);
+        this.#optionWatch.lockAcquired(this.#lock?.previousOptions);
         this.#publishOptions();
       }
     } catch (error) {
       this.#user.onError(failureOf(error));
     }
-    this.takingOver = undefined;
+    this.transition = undefined;
     this.#schedule();
   }
 
   /** Returns a failure if the directory now belongs to another cluster, as after `holdfast recover` (W6). */
   #checkCluster(): Failure | undefined {
     try {
-      if (readFounding(this.#dir)?.clusterId === this.#joined?.founding.clusterId) return undefined;
+      if (readBootstrap(this.#dir)?.clusterId === this.#joined?.bootstrap.clusterId) return undefined;
     } catch (error) {
       return failureOf(error);
     }
@@ -321,9 +353,9 @@ export class DirectoryAccess {
   }
 
   /**
-   * Releases the lock after a failed take-over (W3). Another process may have the resources to succeed, and a process
-   * that opens the directory afresh repairs it (rule C10). Damage is fatal if there are no other members: nothing can
-   * repair the files, and a replica has no leader to follow.
+   * Releases the directory lock after this replica has failed to take over the files (W3). Another process may have the
+   * resources to succeed, and a process that opens the directory afresh repairs it (rule C10). Damage is fatal if there
+   * are no other members: nothing can repair the files, and a replica has no leader to follow.
    */
   #decline(failure: Failure): void {
     const { code } = failure;
@@ -349,9 +381,10 @@ export class DirectoryAccess {
   }
 
   /**
-   * Schedules the next upkeep round. A lock holder that is alone only has work after a file is added or deleted, which
-   * changes the folder's mtime. It runs one extra round after each change, because a second change within the same tick
-   * of the file system's clock leaves the mtime unchanged.
+   * Schedules the next round of restoring deleted files and comparing options. A process that has the directory to
+   * itself only has work after a file is added or deleted, which changes the folder's mtime. It runs one extra round
+   * after each change, because a second change within the same tick of the file system's clock leaves the mtime
+   * unchanged.
    */
   #scheduleUpkeep(last: UpkeepState): void {
     const run = async () => {
@@ -373,9 +406,11 @@ export class DirectoryAccess {
     if (!this.#isClosing) this.#upkeepTimer = setTimeout(run, UPKEEP_EVERY_MS).unref();
   }
 
-  /** Runs `step`, unless the directory is being deleted or was replaced. The disk thread faults the store in that case. */
+  /**
+   * Runs `step`, unless the directory is being deleted or was replaced. The disk thread faults the store in that case.
+   */
   #upkeep(step: () => void): void {
-    if (this.#isClosing || this.takingOver !== undefined) return;
+    if (this.#isClosing || this.transition !== undefined) return;
     try {
       this.#lock?.checkDirectory();
       if (existsSync(shardDirectory(this.#dir, 0))) step();
@@ -396,8 +431,8 @@ export class DirectoryAccess {
 
   #compareOptions(): void {
     if (this.isLocked) {
-      this.#optionWatch.checkAsHolder();
-      this.#lock?.setMessage('options', this.#optionWatch.holderText());
+      this.#optionWatch.checkAsActive();
+      this.#lock?.setMessage('options', this.#optionWatch.lockFileText());
     } else if (this.#isWatching) this.#optionWatch.checkAsWaiter(this.#lock?.message('options'));
   }
 
@@ -412,7 +447,7 @@ export class DirectoryAccess {
     this.#hasReachedSocket = true;
     this.#isWatching = true;
     this.#isHandingOver = true;
-    this.takingOver = this.#handOver(member);
+    this.transition = this.#handOver(member);
   }
 
   async #handOver(member: StoredIdentity): Promise<void> {
@@ -423,21 +458,22 @@ export class DirectoryAccess {
     } catch (error) {
       this.#user.onError(failureOf(error));
     }
-    this.takingOver = undefined;
+    this.transition = undefined;
     this.#schedule();
   }
 
   /**
-   * Called when a log write starts waiting for a resource. During a take-over, nothing is running that could time out
-   * pending calls. So if the take-over has not finished after `timeoutMs`, this faults the store to reject them.
+   * Called when a log write starts waiting for a resource. During a promotion (the switch from in-memory replica to
+   * running on the directory's files), nothing is running that could time out pending calls. So if the promotion has
+   * not finished after `timeoutMs`, this faults the store to reject them.
    */
-  limitTakeOver(): void {
-    const { takingOver } = this;
-    if (takingOver === undefined) return;
-    const text = `cannot ${this.#isHandingOver ? 'hand' : 'take'} over ${this.#dir}: its log could not be written for ${this.#options.timeoutMs} ms`;
+  limitPromotion(): void {
+    const { transition } = this;
+    if (transition === undefined) return;
+    const text = `cannot ${this.#isHandingOver ? 'hand over' : 'become the active process of'} ${this.#dir}: its log could not be written for ${this.#options.timeoutMs} ms`;
     const failure = { code: 'IO', message: `${text}; check the disk, and open the store again` };
     const timer = setTimeout(() => this.#user.onError(failure), this.#options.timeoutMs);
-    void takingOver.then(() => clearTimeout(timer));
+    void transition.then(() => clearTimeout(timer));
   }
 
   /** Removes temporary RDB files left behind by killed processes. Errors are ignored, since the next start retries. */
@@ -448,15 +484,15 @@ export class DirectoryAccess {
   }
 
   /**
-   * Calls `onShared` once, as soon as another process has the directory open. {@link stopWatching} cancels that. A process that waits
-   * in an emptied directory has no presence file, so a missing identity also calls `onShared`.
+   * Calls `onShared` once, as soon as another process has the directory open. {@link stopWatching} cancels that. A
+   * process that waits in an emptied directory has no presence file, so a missing identity also calls `onShared`.
    */
   awaitSharing(onShared: () => void): void {
     if (hasOtherProcesses(this.#dir) || !hasIdentity(this.#dir)) onShared();
     else this.#timer = setTimeout(() => this.awaitSharing(onShared), TRY_EVERY_MS.idle).unref();
   }
 
-  /** Makes {@link enter} return, and tells the lock holder that this process is closing. */
+  /** Makes {@link enter} return, and tells the process with the directory lock that this process is closing. */
   beginClose(): void {
     this.#upkeep(() => this.#restoreFiles());
     this.#isClosing = true;
@@ -471,11 +507,12 @@ export class DirectoryAccess {
   }
 
   /**
-   * Stops watching the lock. Called after {@link beginClose}. First waits to take over if this is the last process and
-   * the previous holder left the member's vote to be passed on (W7), or if no process has completed this process's
-   * hand-over. Resolves to an error message if that take-over does not succeed within `timeoutMs`.
+   * Stops polling the directory lock. Called after {@link beginClose}. In two cases, this process first waits to get
+   * the lock and take over the Raft vote stored in the directory: it is the last process there and must still transfer
+   * that vote to a replacement peer (W7), or it has released the lock and no other process has taken it. Resolves to an
+   * error message if that does not succeed within `timeoutMs`.
    */
-  async takeOverDueVote(timeoutMs: number): Promise<string | undefined> {
+  async promoteForDueVote(timeoutMs: number): Promise<string | undefined> {
     const deadlineMs = native.boottimeMs() + timeoutMs;
     const isDue = () =>
       this.#isWatching &&
@@ -485,20 +522,25 @@ export class DirectoryAccess {
       await sleep(TRY_EVERY_MS.opening);
     const hasFailed = isDue();
     this.stopWatching();
-    return hasFailed ? `it is the last process in ${this.#dir}, but could not take it over` : undefined;
+    return hasFailed
+      ? `it is the last process in ${this.#dir}, but could not become the active process`
+      : undefined;
   }
 
   /**
-   * Called by the lock holder when it closes. Resolves to whether another process stays and inherits the vote (W7).
+   * Called when this process closes while it has the lock. Resolves to whether another process stays in the directory
+   * and inherits the member's vote (W7).
    *
-   * That process may itself start closing before the lock is free. So if a successor is waiting for the vote, the
-   * holder writes the vote-due marker before it reads the presence files. The other processes update their presence
-   * file before they read the marker, so at least one side always sees the other's write.
+   * That process may itself start closing before the lock is free. So if a replacement process is waiting for the vote,
+   * this process writes the `vote-due` file ("the last to close must transfer the vote") before it reads the presence
+   * files. The other processes mark their presence file as closing before they read `vote-due`, so at least one side
+   * always sees the other's write.
    */
   async leaveVoteToOthers(hasSuccessor: () => boolean): Promise<boolean> {
     const dir = this.#dir;
-    // The previous holder saw a successor, which needs a moment to reconnect to this process.
-    const reconnectedAtMs = isVoteDue(dir) ? this.#tookOverAtMs + RECONNECT_MS : 0;
+    // A `vote-due` file means that the last process with the lock saw a replacement waiting for this member's vote.
+    // Give that replacement a moment to reconnect to this process.
+    const reconnectedAtMs = isVoteDue(dir) ? this.#promotedAtMs + RECONNECT_MS : 0;
     const expectsSuccessor = () => native.boottimeMs() < reconnectedAtMs;
     setVoteDue(dir, hasSuccessor() || expectsSuccessor());
     if (hasOtherProcesses(dir)) return true;
@@ -519,12 +561,12 @@ export class DirectoryAccess {
   }
 }
 
-/** What one round of the upkeep passes to the next. */
+/** State carried between runs of the periodic check that restores deleted files and compares options. */
 interface UpkeepState {
   readonly folders: readonly string[];
   /** The mtimes of `folders`, joined into one string. */
   readonly times: string;
-  /** How many consecutive rounds saw these mtimes and had nothing left to do. */
+  /** How many consecutive periodic checks found the folders' mtimes unchanged and had nothing left to do. */
   readonly quietRounds: number;
 }
 
@@ -540,6 +582,6 @@ function failureOf(error: unknown): Failure {
 }
 
 const NO_SHARING_WITH_COPIES =
-  'and with the option copies, only one process at a time can have a directory open. Stop that process, or use the option connect';
+  'and with the copies option, only one process at a time can have a directory open. Stop that process, or use the connect option';
 const SOCKET_ADVICE =
-  'That process must run on this host and not be paused, and the file system must support Unix domain sockets. Otherwise give each process its own directory, or use the option connect';
+  'That process must run on this host and not be paused, and the file system must support Unix domain sockets. Otherwise give each process its own directory, or use the connect option';

@@ -1,6 +1,6 @@
 /**
- * The socket in a data directory, through which waiting processes reach the lock holder (rule W2). Its folder is
- * private, so only processes that can read the data can connect.
+ * The socket in a data directory, through which waiting processes reach the one with the directory lock (rule W2). Its
+ * folder is private, so only processes that can read the data can connect.
  */
 import { randomUUID } from 'node:crypto';
 import { existsSync, rmSync } from 'node:fs';
@@ -19,8 +19,8 @@ import { presenceFiles, processesFolder, protectProcessesFolder, protectSecret }
 export interface DirectorySocket {
   /** True if this process connects to the socket, false if it listens on demand. */
   readonly dials: boolean;
-  /** On the dialing side: the lock holder's id. */
-  readonly holder?: MemberId;
+  /** On the dialing side: the id of the process with the directory lock. */
+  readonly active?: MemberId;
   /** The secret that authenticates connections through the socket, on platforms that need one. */
   readonly secret: string | undefined;
   /** Returns the processes to connect to, given the members that have an address. */
@@ -30,7 +30,9 @@ export interface DirectorySocket {
   close(): void;
 }
 
-/** Returns undefined for a store without a directory, and with `copies`, where other processes only wait for the lock. */
+/**
+ * Returns undefined for a store without a directory, and with `copies`, where other processes only wait for the lock.
+ */
 export function directorySocketOf({ settings, joined }: WorkerSetup): DirectorySocket | undefined {
   if (joined !== undefined) return new SocketRoute(joined.dir, joined.identity);
   const { dir, copies } = settings;
@@ -40,7 +42,7 @@ export function directorySocketOf({ settings, joined }: WorkerSetup): DirectoryS
 /** Throws `IO` if the path of the socket in `dir` is too long for this platform. */
 export function checkSocketPath(dir: string): void {
   if (FolderSocket.isPossible(processesFolder(dir))) return;
-  const reason = `the path of the socket in it would exceed ${limits.socketPathBytesMax} bytes`;
+  const reason = `its socket path would exceed ${limits.socketPathBytesMax} bytes`;
   throw new HoldfastError(
     'IO',
     `${dir} cannot be shared, because ${reason}; use a shorter path or a symbolic link`,
@@ -54,8 +56,9 @@ export function socketOf(dir: string): FolderSocket {
 }
 
 /**
- * The lock holder's side. It starts listening only once another process appears. A store that is never shared therefore
- * works on file systems without sockets, and leaves no socket file for directory copy tools to reject.
+ * Used by the process with the directory lock. It starts listening only once another process appears. A store that is
+ * never shared therefore works on file systems without sockets, and leaves no socket file for directory copy tools to
+ * reject.
  */
 class SocketListener implements DirectorySocket {
   readonly dials = false;
@@ -104,7 +107,10 @@ class SocketListener implements DirectorySocket {
   }
 }
 
-/** A waiting process's side. It reaches the lock holder through the socket, and all other members by address. */
+/**
+ * Used while waiting for the directory lock. Reaches the process with the lock through the socket, and all other
+ * members by address.
+ */
 class SocketRoute implements DirectorySocket {
   readonly dials = true;
   readonly #dir: string;
@@ -121,7 +127,7 @@ class SocketRoute implements DirectorySocket {
     return this.#socket.secret;
   }
 
-  get holder(): MemberId {
+  get active(): MemberId {
     return this.#member.id;
   }
 

@@ -1,8 +1,9 @@
 /**
- * Compares store-wide options between the processes of a directory (rule I7). The lock holder's options apply to all of
- * them, so a mismatch is reported and can trigger a hand-over of the lock. The holder publishes its options in the lock
- * file, and each waiting process in a file next to its presence file. The options in effect are recorded separately in
- * `store-options`, because operators delete lock files that look stale.
+ * Compares store-wide options between the processes of a directory (rule I7). The options of the active process (the
+ * one with the lock) apply to all of them, so a mismatch is reported and can trigger a hand-over of the lock. The
+ * active process publishes its options in the lock file, and each waiting process in a file next to its presence file.
+ * The options in effect are recorded separately in `store-options`, because operators delete lock files that look
+ * stale.
  */
 import { closeSync, existsSync, readdirSync, rmSync, writeSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -25,17 +26,22 @@ import { comparable, type SecretProofs, SecretProver } from './secret-comparison
 
 const PREFIX = 'options-';
 const RECORD_FILE = 'store-options';
-/** Backoff between hand-overs. Each one stalls writes, so this limits the harm of an application in a crash loop. */
+/**
+ * Backoff between hand-overs of the directory lock. Each one stalls client writes, so this limits the harm of an
+ * application in a crash loop.
+ */
 const HAND_OVER_PAUSES = { minMs: 2_000, maxMs: 60_000 } as const;
-/** How long a process must have been open before the holder hands over to it. Most scripts have exited by then. */
+/**
+ * How long a process must have been open before the directory lock is handed to it. Most scripts have exited by then.
+ */
 const HEIR_AGE_MS = 2_000;
 
 /** What a process publishes to the other processes of its directory. */
 interface Published {
-  /** Such as `process 12 on web-1`. */
+  /** The process's label in messages, such as `process 12 on web-1`. */
   readonly process: string;
   readonly options: StoreOptions;
-  /** Whether the process has finished opening, and so can take over. */
+  /** Whether the process has finished opening, and so can be handed the directory lock. */
   readonly isOpen: boolean;
   readonly proofs?: SecretProofs | undefined;
 }
@@ -52,7 +58,10 @@ interface OptionRecord {
 export interface OptionListener {
   /** Receives the current mismatches, one sentence per process. */
   onDifferences(differences: readonly string[]): void;
-  /** Called for a new mismatch, or when a take-over or restart has changed the store's options. */
+  /**
+   * Called for a new mismatch, or when the store's options change because a different process now has the directory
+   * lock.
+   */
   onWarning(warning: { readonly options: readonly string[]; readonly message: string }): void;
 }
 
@@ -65,16 +74,22 @@ export class OptionWatch {
   readonly #listener: OptionListener;
   readonly #prover: SecretProver | undefined;
   #own: Published;
-  /** The last process seen holding the lock. Undefined at startup, when the lock file is from an earlier run. */
-  #holder: Published | undefined;
+  /**
+   * The last process seen holding the lock. Undefined at startup, when the lock file is left over from a process that
+   * has exited.
+   */
+  #active: Published | undefined;
   #inForce: StoreOptions = {};
-  /** The previous lock holder, if it set options that this process does not set. */
+  /** The process that had the directory lock before, if it set options that this process does not set. */
   #predecessor: Published | undefined;
   /** The process that should hold the lock instead, and when it was first seen. */
   #heir: { readonly process: string; readonly sinceMs: number } | undefined;
   #hasFile = false;
   #differences: readonly string[] = [];
-  /** Backoff state. `to` identifies the new holder by its options, because a restarted process has a different pid. */
+  /**
+   * Backoff state. `to` identifies the lock's recipient by its options, because a restarted process has a different
+   * pid.
+   */
   #lastHandOver:
     | { readonly to: StoreOptions; readonly count: number; readonly retryAtMs: number }
     | undefined;
@@ -97,12 +112,12 @@ export class OptionWatch {
     return riskyOptions(this.#own.options, this.#inForce).length > 0;
   }
 
-  /** Returns the line that this process, as the lock holder, writes to the lock file. */
-  holderText(): string {
+  /** Returns the line that this process writes to the lock file while it has the lock. */
+  lockFileText(): string {
     return JSON.stringify(this.#own);
   }
 
-  /** Records the lock holder's options as those in effect. Skipped until open, so a failed `open()` never counts. */
+  /** Records this process's options as those in effect. Skipped until open, so a failed `open()` never counts. */
   record(): void {
     if (!this.#own.isOpen) return;
     const [before, { options }] = [this.#readRecord(), this.#own];
@@ -121,23 +136,26 @@ export class OptionWatch {
     this.#own = { ...this.#own, proofs: attempt(() => this.#prover?.proofsFor(others)) };
   }
 
-  /** `open()` is about to resolve. */
+  /** Marks this process as open, so it may be handed the directory lock. Called just before `open()` resolves. */
   opened(): void {
     this.#own = { ...this.#own, isOpen: true };
   }
 
-  /** Called regularly while this process waits for the lock. `holderText` is the line in the lock file. */
-  checkAsWaiter(holderText: string | undefined): void {
+  /**
+   * Compares our options with those that the lock holder published in `lockFileText`. Called periodically while this
+   * process waits for the directory lock.
+   */
+  checkAsWaiter(lockFileText: string | undefined): void {
     this.#predecessor = undefined;
     this.#readRecord();
-    const holder = this.#noteHolder(holderText);
-    this.#proveTo(holder === undefined ? [] : [holder]);
+    const active = this.#noteActive(lockFileText);
+    this.#proveTo(active === undefined ? [] : [active]);
     this.#publish();
-    if (holder !== undefined) this.#report([[holder, this.#own]]);
+    if (active !== undefined) this.#report([[active, this.#own]]);
   }
 
-  /** Called regularly while this process has the lock. Can change {@link holderText}. */
-  checkAsHolder(): void {
+  /** Called regularly while this process has the lock. Can change {@link lockFileText}. */
+  checkAsActive(): void {
     const waiters = this.#waiters();
     this.#proveTo(waiters);
     this.#report(waiters.map((waiter) => [this.#own, waiter]));
@@ -145,15 +163,17 @@ export class OptionWatch {
   }
 
   /** Called after acquiring the lock, with the lock file's previous line. Warns if the store's options change. */
-  tookOver(previousText: string | undefined): void {
-    const previous = this.#holder && this.#noteHolder(previousText);
+  lockAcquired(previousText: string | undefined): void {
+    const previous = this.#active && this.#noteActive(previousText);
     const record = this.#readRecord();
-    // After a later hand-over, the new holder may exit before this process has ever read its options.
-    this.#holder = this.#own;
+    // Record ourselves as the last lock holder rather than clearing `#active`. If we hand the lock over and the
+    // recipient exits before we have read its options, the next call must still treat that as a failover, not a fresh
+    // start.
+    this.#active = this.#own;
     this.#predecessor = previous && this.#dropped(previous.options).length > 0 ? previous : undefined;
     this.withdraw();
     this.#report([]);
-    if (previous !== undefined) this.#warnOfTakeOver(previous);
+    if (previous !== undefined) this.#warnOfPromotion(previous);
     else if (record !== undefined) this.#warnOfRestart(record);
   }
 
@@ -161,14 +181,20 @@ export class OptionWatch {
     return Object.keys(before).filter((name) => !(name in this.#own.options));
   }
 
-  /** Does not warn about options that this process merely adds, unless they risk data loss. */
-  #warnOfTakeOver(previous: Published): void {
+  /**
+   * Warns that the store's options have changed because this process took over the directory lock from `previous`.
+   * Options that this process merely adds cause no warning, unless they risk data loss.
+   */
+  #warnOfPromotion(previous: Published): void {
     const options = differingOptions(...comparable(previous, this.#own));
     if (!options.some((name) => name in previous.options) && !(this.isRisky && options.length > 0)) return;
-    this.#listener.onWarning({ options, message: `${this.#describeTakeOver(previous)}. ${ADVICE}` });
+    this.#listener.onWarning({ options, message: `${this.#describePromotion(previous)}. ${ADVICE}` });
   }
 
-  /** A restart is the usual way to change a value, so only a dropped option and a change that can lose data are reported. */
+  /**
+   * A restart is the usual way to change a value, so only a dropped option and a change that can lose data are
+   * reported.
+   */
   #warnOfRestart(record: OptionRecord): void {
     const dropped = this.#dropped(record.options);
     const destructive = destructiveOptions(this.#own.options, this.#inForce);
@@ -182,18 +208,18 @@ export class OptionWatch {
     this.#listener.onWarning({ options: [...dropped, ...destructive], message });
   }
 
-  #describeTakeOver(previous: Published): string {
-    const text = `${this.#own.process} has taken over ${this.#dir}, so the options of the store have changed`;
+  #describePromotion(previous: Published): string {
+    const text = `${this.#own.process} is now the active process of ${this.#dir}, so the options of the store have changed`;
     return `${text}: ${describe(previous, this.#own)}`;
   }
 
-  #noteHolder(text: string | undefined): Published | undefined {
-    this.#holder = parse(text) ?? this.#holder;
-    return this.#holder;
+  #noteActive(text: string | undefined): Published | undefined {
+    this.#active = parse(text) ?? this.#active;
+    return this.#active;
   }
 
   /** Returns a waiting process that should hold the lock instead of this process, if any. */
-  betterHolder(): Published | undefined {
+  betterCandidate(): Published | undefined {
     const isBetter = (waiter: Published) =>
       waiter.isOpen && shouldReplace(...comparable(this.#own, waiter), this.#inForce);
     return this.#waiters().find(isBetter);
@@ -205,7 +231,7 @@ export class OptionWatch {
    * @param isServing - Whether this process is running the store, so that a hand-over costs a failover.
    */
   beginHandOver({ isServing }: { isServing: boolean }): boolean {
-    const [heir, nowMs] = [this.betterHolder(), native.boottimeMs()];
+    const [heir, nowMs] = [this.betterCandidate(), native.boottimeMs()];
     if (heir?.process !== this.#heir?.process) this.#heir = heir && { process: heir.process, sinceMs: nowMs };
     if (heir === undefined || (isServing && nowMs < (this.#heir?.sinceMs ?? 0) + HEIR_AGE_MS)) return false;
     const last = this.#lastHandOver;
@@ -225,14 +251,14 @@ export class OptionWatch {
     this.#hasFile = false;
   }
 
-  #report(pairs: readonly (readonly [holder: Published, waiter: Published])[]): void {
+  #report(pairs: readonly (readonly [active: Published, waiter: Published])[]): void {
     const before = this.#differences;
-    const found = pairs.flatMap(([holder, waiter]) => {
-      const options = differingOptions(...comparable(holder, waiter));
-      const text = `${describe(holder, waiter)}. The options of ${holder.process} apply until it stops or hands over the lock of ${this.#dir}`;
+    const found = pairs.flatMap(([active, waiter]) => {
+      const options = differingOptions(...comparable(active, waiter));
+      const text = `${describe(active, waiter)}. The options of ${active.process} apply until it stops or hands over the lock of ${this.#dir}`;
       return options.length === 0 ? [] : { options, text };
     });
-    const dropped = this.#predecessor === undefined ? [] : [this.#describeTakeOver(this.#predecessor)];
+    const dropped = this.#predecessor === undefined ? [] : [this.#describePromotion(this.#predecessor)];
     this.#differences = [...dropped, ...found.map(({ text }) => text)];
     if (!isDeepStrictEqual(before, this.#differences)) this.#listener.onDifferences(this.#differences);
     for (const { options, text } of found)
@@ -275,7 +301,7 @@ export class OptionWatch {
 const ADVICE =
   'These options describe the store, so pass the same ones in every process that opens its directory';
 
-/** Such as `only process 12 on web-1 sets backup, resp`. */
+/** Describes how two processes' options differ, such as `only process 12 on web-1 sets backup, resp`. */
 function describe(one: Published, other: Published): string {
   const names = differingOptions(...comparable(one, other));
   const groups = [

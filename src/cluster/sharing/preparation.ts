@@ -1,7 +1,8 @@
 /**
- * The first phase of a take-over, which runs while the process is still a replica (rule W3). It contains the steps that
- * can fail on a damaged directory, exhausted resources or a wrong address. Stopping the replica is irreversible, so a
- * later failure would fault this process, and then every other process that acquires the lock in turn.
+ * The first phase of a promotion (taking over a directory's Raft log and vote after acquiring its lock), which runs
+ * while the process is still a replica (rule W3). It contains the steps that can fail on a damaged directory, exhausted
+ * resources or a wrong address. Stopping the replica is irreversible, so a later failure would fault this process, and
+ * then every other process that acquires the lock in turn.
  */
 import { closeSync, openSync } from 'node:fs';
 import { devNull } from 'node:os';
@@ -14,22 +15,28 @@ import { checkCanListen, retryWhileInUse } from '../../net/address-in-use.js';
 import type { WorkerSetup } from '../protocol.js';
 import { type BytesAfter, DiskLog, type StoredLog } from '../shard/log-storage.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
-import { type KeptShard, TakeOver } from './take-over.js';
+import { type KeptShard, Promotion } from './promotion.js';
 
-/** Room for the headers of the files, and for the entries that the replica applies until it stops. */
+/**
+ * Extra free disk space needed to take over a directory: for file headers, and for entries that the in-memory replica
+ * applies between the space check and the switch to disk.
+ */
 const SPARE_BYTES = 256 * 1024;
-/** File descriptors reserved for the snapshots, listeners and identity that the take-over's second phase opens. */
+/**
+ * File descriptors reserved for the snapshots, listeners and identity file that a replica still has to open, after the
+ * logs, when it takes over the directory.
+ */
 const SPARE_DESCRIPTORS = 8;
 
-/** The opened files with which the process starts as the member. */
+/** The identity and log files that a replica has opened in order to take over its data directory. */
 export interface Prepared {
   readonly identity: Identity;
-  /** Indexed by shard. */
+  /** Each shard's opened on-disk log, indexed by shard. */
   readonly logs: readonly NonNullable<KeptShard['opened']>[];
 }
 
-/** What {@link prepareTakeOver} needs from the running replica. */
-export interface RunningReplica {
+/** What {@link preparePromotion} needs from the running replica. */
+export interface RunningStandby {
   readonly disk: DiskThread;
   /** Returns the in-memory log, which is still changing. */
   logOf(shard: number): ReplicatedLog | undefined;
@@ -38,21 +45,21 @@ export interface RunningReplica {
 }
 
 /**
- * Opens the identity and the logs in `dir`, and checks the address, the free space and the descriptors. After a rejection, the replica is
- * unchanged, and the caller has to close the logs on `replica.disk`.
+ * Opens the identity and the logs in `dir`, and checks the address, the free space and the descriptors. After a
+ * rejection, the replica is unchanged, and the caller has to close the logs on `standby.disk`.
  *
  * @throws HoldfastError The errors of `Identity.open` and `LogFile.open`. `IO` for the other checks.
  */
-export async function prepareTakeOver(
+export async function preparePromotion(
   dir: string,
   setup: WorkerSetup,
-  replica: RunningReplica,
+  standby: RunningStandby,
 ): Promise<Prepared> {
   const { self, isUnnamed, shards, copies, limits, listen } = setup.settings;
   const expected = { shards, copies, limits: { ...limits } };
   const identity = Identity.open(dir, { name: self.name, isUnnamed, expected });
   const opened = await Promise.all(
-    setup.shards.map((parts) => openLog(dir, parts, identity.founding?.logId, replica)),
+    setup.shards.map((parts) => openLog(dir, parts, identity.bootstrap?.logId, standby)),
   );
   if (listen !== undefined) await retryWhileInUse(() => checkCanListen(listen), true);
   const neededBytes = opened.reduce((sum, log) => sum + log.missingBytes(), 0);
@@ -65,16 +72,16 @@ async function openLog(
   dir: string,
   { shard, keyspace }: WorkerSetup['shards'][number],
   clusterId: string | undefined,
-  replica: RunningReplica,
+  standby: RunningStandby,
 ) {
   if (clusterId === undefined)
     throw new HoldfastError('FOREIGN', `${dir} belongs to no cluster; open the store again`);
   let bytesAfter: BytesAfter = () => 0;
   const location = { dir: shardDirectory(dir, shard), shard, clusterId, versions: native.clusterVersions };
-  const { writer, content } = await replica.disk.open(location, replica.onLogError);
-  const stored = { ...content, log: new DiskLog(writer, content.mark, (index) => bytesAfter(index)) };
+  const { writer, content } = await standby.disk.open(location, standby.onLogError);
+  const stored = { ...content, log: new DiskLog(writer, content.base, (index) => bytesAfter(index)) };
   return {
-    missingBytes: () => missingBytes(replica.logOf(shard), stored, keyspace),
+    missingBytes: () => missingBytes(standby.logOf(shard), stored, keyspace),
     use(ofNewLog: BytesAfter): StoredLog {
       bytesAfter = ofNewLog;
       return stored;
@@ -82,34 +89,37 @@ async function openLog(
   };
 }
 
-/** Estimates the bytes that `TakeOver.storeApplied` will write, using the keyspace's memory usage for a snapshot. */
+/** Estimates the bytes that `Promotion.storeApplied` will write, using the keyspace's memory usage for a snapshot. */
 function missingBytes(replicated: ReplicatedLog | undefined, stored: StoredLog, keyspace: number): number {
-  if (replicated === undefined || stored.mark.index > replicated.applied) return 0;
-  const missing = new TakeOver().missingEntries(replicated, stored);
+  if (replicated === undefined || stored.base.index > replicated.applied) return 0;
+  const missing = new Promotion().missingEntries(replicated, stored);
   if (missing === undefined) return Math.max(1, native.statistics(keyspace).memoryBytes);
   return missing.reduce((sum, { data }) => sum + Math.max(1, data.length), 0);
 }
 
 /**
- * Checks the free disk space. A process with nothing to write may take over on a full disk, like any normal start. That
- * is always the case in a store without peers, where no other member could serve reads.
+ * Checks the free disk space. A process with nothing to write may take over the directory on a full disk, like any
+ * normal start. That is always the case in a store without peers, where no other member could serve reads.
  */
 function checkSpace(dir: string, neededBytes: number): void {
   if (neededBytes === 0) return;
   const freeBytes = freeBytesOf(dir);
   const wantedBytes = neededBytes + SPARE_BYTES;
   if (freeBytes >= wantedBytes) return;
-  const text = `${dir} has ${freeBytes} free bytes, but this process needs ${wantedBytes} to take it over`;
+  const text = `${dir} has ${freeBytes} free bytes, but this process needs ${wantedBytes} to become the active process`;
   throw new HoldfastError('IO', `${text}; free or enlarge the disk`);
 }
 
-/** The logs may have used the last file descriptors, and running out in the second phase would fault this process. */
+/**
+ * Throws unless a few file descriptors are still free after opening the logs. Failing now is harmless, whereas running
+ * out after the in-memory replica has been stopped would fault this process.
+ */
 function checkDescriptors(dir: string): void {
   const spare: number[] = [];
   try {
     while (spare.length < SPARE_DESCRIPTORS) spare.push(openSync(devNull, 'r'));
   } catch (error) {
-    throw fileError('take over', dir, error);
+    throw fileError('become the active process of', dir, error);
   } finally {
     for (const fd of spare) closeSync(fd);
   }

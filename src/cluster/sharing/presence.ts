@@ -29,10 +29,15 @@ import { openPrivateSync } from '../../platform/private-files.js';
 const PREFIX = 'process-';
 /** A process's state is its file's size. Extending a sparse file works even on a full disk, unlike a write. */
 const State = { created: 0, open: 1, closing: 2 } as const;
-/** Marker file: the member has closed, and the last remaining process must pass its vote on (rule W7). */
+/**
+ * Marker file: the process with the lock has closed, so the directory's last process must transfer the member's vote to
+ * its replacement (rule W7).
+ */
 const VOTE_DUE = 'vote-due';
 
-/** Returns the folder with the files of the waiting processes and the socket. Only the owner of the files can enter it. */
+/**
+ * Returns the folder with the files of the waiting processes and the socket. Only the owner of the files can enter it.
+ */
 export function processesFolder(dir: string): string {
   return join(dir, 'processes');
 }
@@ -53,7 +58,7 @@ export function protectProcessesFolder(dir: string): void {
     if (!mayWriteBeside(found.uid, user)) checkDataDirectory(dir);
     if ((found.mode & 0o077) !== 0) chmodSync(folder, 0o700);
   } catch (error) {
-    throw error instanceof HoldfastError ? error : fileError('restrict the access to', folder, error);
+    throw error instanceof HoldfastError ? error : fileError('restrict access to', folder, error);
   }
 }
 
@@ -73,7 +78,7 @@ export function protectSecret(dir: string): void {
     const error = systemError(errno, 'chmod', path);
     if (codeOf(error) === 'EPERM')
       throw unsafeFolder(folder, `${path === folder ? '' : 'the secret in it '}belongs to another user`);
-    if (path === folder || codeOf(error) !== 'ENOENT') throw fileError('restrict the access to', path, error);
+    if (path === folder || codeOf(error) !== 'ENOENT') throw fileError('restrict access to', path, error);
   }
 }
 
@@ -81,23 +86,27 @@ function unsafeFolder(folder: string, reason: string): HoldfastError {
   return new HoldfastError('IO', `${folder} must be a private directory, but ${reason}; remove it`);
 }
 
-/** Whether the last process to close in `dir` must pass the member's vote on to a successor (W7). */
+/** Whether the last process to close in `dir` must transfer the directory's Raft vote to a replacement peer (W7). */
 export function isVoteDue(dir: string): boolean {
   return existsSync(join(processesFolder(dir), VOTE_DUE));
 }
 
-/** Creates or removes the vote-due marker. Only the lock holder may call this. */
+/**
+ * Creates or removes the file that tells the directory's last process to transfer the member's vote when it closes. The
+ * caller must have the directory lock.
+ */
 export function setVoteDue(dir: string, isDue: boolean): void {
   const path = join(processesFolder(dir), VOTE_DUE);
   try {
     if (isDue) closeSync(openPrivateSync(path, 'a'));
     else rmSync(path, { force: true });
   } catch {
-    // The folder exists only if the directory was ever shared. After any other error, the vote is still safe on the disk.
+    // The folder exists only if the directory was ever shared. After any other error, the vote is still safe on the
+    // disk.
   }
 }
 
-/** Whether a presence file exists for `pid`. */
+/** Whether `pid` has a marker file in `dir` saying that it is waiting for the directory lock. */
 export function isWaiting(dir: string, pid: number): boolean {
   return presenceFiles(dir).some((path) => basename(path).startsWith(`${PREFIX}${pid}-`));
 }
@@ -146,13 +155,14 @@ function stateOf(path: string): number | undefined {
   return undefined;
 }
 
-/** This process's presence file. */
+/** The marker file that tells other processes that this process has the data directory open. */
 export class Presence {
   readonly #path: string;
   readonly #fd: number;
 
   /**
-   * A visitor only needs the socket. It is marked as closing, so that no other process expects it to take over.
+   * A visitor, such as `holdfast status`, only needs the socket. It is marked as closing, so that no other process
+   * expects it to acquire the directory lock.
    *
    * @throws HoldfastError `IO` if this process already has `dir` open, or if the folder or file is unusable.
    */
@@ -184,7 +194,7 @@ export class Presence {
     closeSync(this.#fd);
   }
 
-  /** Marks this process as closing, so that the lock holder no longer expects it to take over. */
+  /** Marks this process as closing, so that no other process expects it to acquire the directory lock. */
   beginClose(): void {
     this.#write(State.closing);
   }
@@ -194,7 +204,7 @@ export class Presence {
     try {
       rmSync(this.#path, { force: true });
     } catch {
-      // The next lock holder removes the file.
+      // The next process to lock the directory removes the file.
     }
     closeSync(this.#fd);
   }

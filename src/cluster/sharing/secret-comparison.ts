@@ -1,7 +1,7 @@
 /**
- * Lets two running processes find out whether their secrets are equal, through files that allow no offline guess (rule I7).
- * Each publishes an ephemeral Diffie-Hellman key, and then an HMAC of its secrets under the key that the two share. The private
- * keys never leave memory, so a copy of the directory is useless for a dictionary attack.
+ * Lets two running processes find out whether their secrets are equal, through files that allow no offline guess (rule
+ * I7). Each publishes an ephemeral Diffie-Hellman key, and then an HMAC of its secrets under the key that the two
+ * share. The private keys never leave memory, so a copy of the directory is useless for a dictionary attack.
  */
 import { createECDH, createHmac } from 'node:crypto';
 import type { StoreOptions, StoreSecrets } from '../../options/store-options.js';
@@ -18,7 +18,7 @@ interface Party {
   readonly proofs?: SecretProofs | undefined;
 }
 
-/** Computes the {@link SecretProofs} of this process. */
+/** Computes the HMACs with which other processes check that their secrets equal ours, without revealing the secrets. */
 export class SecretProver {
   readonly #secrets: StoreSecrets;
   readonly #keys = createECDH('prime256v1');
@@ -28,7 +28,10 @@ export class SecretProver {
     this.#secrets = secrets;
   }
 
-  /** Returns the proofs for `others`. Throws if one of their keys is malformed. */
+  /**
+   * Returns our public key and, for each of `others`, HMACs with which it can check that our secrets equal its own.
+   * Throws if one of their keys is malformed.
+   */
   proofsFor(others: readonly Party[]): SecretProofs {
     const { publicKey, macs } = this.#proofs;
     const keys = others.flatMap(({ proofs }) => proofs?.publicKey ?? []);
@@ -44,7 +47,10 @@ export class SecretProver {
   }
 }
 
-/** Returns the options of both processes. Once both have published their proofs, the digests also cover the secrets. */
+/**
+ * Returns both processes' option digests for comparison. They also cover secret values once each process has published
+ * HMACs of its secrets for the other.
+ */
 export function comparable(one: Party, other: Party): [StoreOptions, StoreOptions] {
   const [oneMacs, otherMacs] = [macsBetween(one, other), macsBetween(other, one)];
   if (oneMacs === undefined || otherMacs === undefined) return [one.options, other.options];

@@ -4,8 +4,9 @@ import type { StoredIdentity } from '../../disk/identity.js';
 import type { WorkerSettings } from '../../options/open.js';
 
 /**
- * Returns the settings of a replica without files and without an address. Unlike other replicas, it keeps the default of
- * `readLeases` that a member has, because it runs the same application.
+ * Returns the settings for running as an in-memory replica, with no listening address, while another process has the
+ * directory lock. `readLeases` keeps a member's default rather than a replica's, because this process runs the same
+ * application as the lock holder.
  */
 export function replicaSettingsOf(settings: WorkerSettings, { members }: StoredIdentity): WorkerSettings {
   // Process ids repeat between containers, so the name also has a random part.
@@ -13,12 +14,14 @@ export function replicaSettingsOf(settings: WorkerSettings, { members }: StoredI
   return {
     ...settings,
     self: { name, address: '' },
-    role: 'replica',
+    peerKind: 'replica',
     dir: undefined,
     listen: undefined,
-    // A persistent cluster never recovers by roll call, which a replica without `dir` would otherwise expect.
-    recovery: 'manual',
-    // A sole voter is unreachable during every take-over. Calls should wait out that failover even with `failFast`.
+    // A persistent cluster never resumes automatically after a majority loss, which a replica without `dir` would
+    // otherwise expect.
+    autoHeal: false,
+    // A sole voter is unreachable whenever the directory lock changes hands. Calls should wait out that failover even
+    // with `failFast`.
     failFast: settings.failFast && members.length > 1,
   };
 }

@@ -1,6 +1,6 @@
 /**
  * Collects metrics from the other processes that share this directory (rule W8). Waiting processes are not connected to
- * each other, so the lock holder relays their metrics.
+ * each other, so the process with the directory lock relays their metrics.
  */
 import { count, listOf, objectOf, optional } from '../../base/json-shape.js';
 import { deferred, within } from '../../base/wait.js';
@@ -18,8 +18,8 @@ export interface SiblingsDeps {
   readonly self: MemberId;
   readonly network: Pick<Network, 'send' | 'connected'>;
   readonly clock: Pick<Clock, 'now' | 'after'>;
-  /** Returns the lock holder's id, or undefined if this process is the holder. */
-  holder(): MemberId | undefined;
+  /** Returns the id of the process with the directory lock, or undefined if this process has it. */
+  active(): MemberId | undefined;
   /** Asks the application's thread for the metrics of this process. */
   ownMetrics(): Promise<unknown>;
 }
@@ -44,7 +44,7 @@ export class Siblings {
 
   /** Resolves to the metrics of the other processes that reply in time. Never rejects. */
   async metrics(except?: MemberId): Promise<readonly unknown[]> {
-    const timeoutMs = this.#deps.holder() === undefined ? REPLY_MS.direct : REPLY_MS.relayed;
+    const timeoutMs = this.#deps.active() === undefined ? REPLY_MS.direct : REPLY_MS.relayed;
     const asked = this.#neighbours().filter((id) => id !== except);
     return (await Promise.all(asked.map((id) => this.#ask(id, timeoutMs)))).flat();
   }
@@ -64,9 +64,9 @@ export class Siblings {
 
   /** The processes of this directory to which this one has a connection. */
   #neighbours(): MemberId[] {
-    const { self, network, holder } = this.#deps;
+    const { self, network, active } = this.#deps;
     const peers = [...network.connected.values()];
-    return peers.filter(({ id, waiting }) => id === holder() || waiting?.holder === self).map(({ id }) => id);
+    return peers.filter(({ id, waiting }) => id === active() || waiting?.active === self).map(({ id }) => id);
   }
 
   async #ask(to: MemberId, timeoutMs: number): Promise<readonly unknown[]> {

@@ -1,9 +1,9 @@
-/** Lets `holdfast status --dir` reach a directory's lock holder without joining its store. */
+/** Lets `holdfast status --dir` reach the process that has locked a directory without joining its store. */
 
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { sleep } from '../../base/timers.js';
-import { readFounding } from '../../disk/identity.js';
+import { readBootstrap } from '../../disk/identity.js';
 import { native } from '../../native/addon.js';
 import { connectLocal, type StatusClient } from '../../net/status-client.js';
 import { checkDataDirectory } from '../../platform/ownership.js';
@@ -43,12 +43,13 @@ export async function connectToDirectory(dir: string, timeoutMs: number): Promis
 }
 
 function checkVisit(dir: string): void {
-  const founding = readFounding(dir);
-  if (founding === undefined)
+  const bootstrap = readBootstrap(dir);
+  if (bootstrap === undefined)
     throw new HoldfastError('NOT_FOUND', `${dir} contains no store: check the path`);
-  if (founding.copies !== undefined)
-    throw new HoldfastError('NOT_SUPPORTED', `the store in ${dir} has the option copies: use --peer`);
+  if (bootstrap.copies !== undefined)
+    throw new HoldfastError('NOT_SUPPORTED', `the store in ${dir} has the copies option: use --peer`);
   checkSocketPath(dir);
-  // With `sudo`, the folder `processes` would belong to root, and the next worker of the application could not enter it.
+  // With `sudo`, the folder `processes` would belong to root, and the next worker of the application could not enter
+  // it.
   checkDataDirectory(dir);
 }

@@ -1,18 +1,20 @@
 import type { Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
-import type { ShardHost } from '../shard/shard-host.js';
+import type { ShardDriver } from '../shard/shard-driver.js';
 import type { StateMachine } from '../shard/state-machine.js';
 
 /** The longest a snapshot waits, in total, for multi-part requests to complete. */
 const RECEIVE_MS_MAX = 60_000;
-/** Request parts that remain buffered for a whole period of this length count as abandoned. */
+/**
+ * A large request spans several log entries. If its parts stay buffered this long, the snapshot stops waiting for it.
+ */
 const PERIOD_MS = 5_000;
-/** Up to this total size, copying the buffered parts into the snapshot is cheaper than waiting. */
+/** Up to this size, including partly received requests in a snapshot is cheaper than waiting for them to complete. */
 const COPIED_BYTES_MAX = 1024 * 1024;
 
 /** What an {@link ApplyPause} needs of the shard. */
 export interface ApplyPauseOptions {
-  readonly host: Pick<ShardHost, 'applying' | 'holdApply' | 'releaseApply'>;
+  readonly driver: Pick<ShardDriver, 'applying' | 'holdApply' | 'releaseApply'>;
   readonly machine: Pick<StateMachine, 'receivedBytes'>;
   readonly clock: Clock;
 }
@@ -29,11 +31,11 @@ export class ApplyPause {
   readonly #guard: (work: () => void) => void;
   readonly #beganAtMs: Milliseconds;
   #holding = false;
-  /** Size of the incomplete requests of all processes. */
+  /** The bytes buffered for large requests that span several log entries and are still incomplete. */
   #receivedBytes = 0;
-  /** The minimum of `#receivedBytes` in the current period. */
+  /** The minimum of `#receivedBytes` in the current `PERIOD_MS` sampling interval. */
   #lowestBytes = Number.POSITIVE_INFINITY;
-  /** The minimum of `#receivedBytes` in the previous period. Waiting is not expected to get below this. */
+  /** The estimated size of buffered requests that will never complete: the previous sampling interval's minimum. */
   #abandonedBytes = 0;
   #periodEndsAtMs: Milliseconds;
 
@@ -49,16 +51,17 @@ export class ApplyPause {
    * next call.
    */
   reached(): boolean {
-    const { host, clock } = this.#options;
-    if (!host.applying) {
+    const { driver, clock } = this.#options;
+    if (!driver.applying) {
       // The caller starts the snapshot in this turn of the event loop, so applying can resume in the next turn.
       clock.defer(() => this.end());
       this.#noteReceived();
       return !this.#isReceiving;
     }
-    // The size of the parts can be read only between entries, so each period ends with a pause.
+    // While waiting for multi-entry requests to complete, keep applying entries. Pause once per sampling interval to
+    // measure how much is still buffered, which can be read only between entries.
     if (this.#holding || (this.#isReceiving && clock.now() < this.#periodEndsAtMs)) return false;
-    void host.holdApply();
+    void driver.holdApply();
     this.#holding = true;
     return false;
   }
@@ -87,7 +90,7 @@ export class ApplyPause {
 
   /** Allows the next entry to start. */
   end(): void {
-    if (this.#holding) this.#guard(() => this.#options.host.releaseApply());
+    if (this.#holding) this.#guard(() => this.#options.driver.releaseApply());
     this.#holding = false;
   }
 }

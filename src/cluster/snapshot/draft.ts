@@ -5,7 +5,7 @@ import type { SnapshotsDeps } from './snapshot-deps.js';
 import type { SnapshotState } from './snapshot-store.js';
 
 /** What error messages call a snapshot that has no file. */
-const RECEIVED = 'the snapshot of the leader';
+const RECEIVED = "the leader's snapshot";
 
 /** A snapshot that is being received. Only {@link Draft.load} changes the keyspace. */
 export interface Draft {
@@ -26,9 +26,9 @@ export function createDraft(deps: Pick<SnapshotsDeps, 'store' | 'machine'>, offe
   return (deps.store.isDurable ? fileDraft : stagedDraft)(deps.store, deps.machine.id, offer);
 }
 
-/** With a directory, the snapshot needs a file anyway, which costs no memory. The file is loaded once complete. */
-function fileDraft(store: SnapshotsDeps['store'], keyspace: number, { mark }: SnapshotOffer): Draft {
-  const path = store.draftPath(mark);
+/** Receives a snapshot into a temporary file and loads it once complete. A durable peer needs that file anyway. */
+function fileDraft(store: SnapshotsDeps['store'], keyspace: number, { entryId }: SnapshotOffer): Draft {
+  const path = store.draftPath(entryId);
   const opening = store.io.open(path, 'w');
   opening.catch(() => {});
   return {
@@ -38,8 +38,8 @@ function fileDraft(store: SnapshotsDeps['store'], keyspace: number, { mark }: Sn
       await file.sync();
       await file.close();
     },
-    load: (onReplaced) => store.load(path, keyspace, mark, onReplaced),
-    publish: (wait) => store.publish(path, mark, wait),
+    load: (onReplaced) => store.load(path, keyspace, entryId, onReplaced),
+    publish: (wait) => store.publish(path, entryId, wait),
     remove: async () => {
       await (await opening).close().catch(() => {});
       await store.remove(path);
@@ -60,7 +60,7 @@ function stagedDraft(store: SnapshotsDeps['store'], keyspace: number, offer: Sna
       stream.commit();
       const { aux } = await stream.ended;
       onReplaced();
-      return store.stateOf(RECEIVED, aux, offer.mark);
+      return store.stateOf(RECEIVED, aux, offer.entryId);
     },
     publish: async () => {},
     remove: stream.close,

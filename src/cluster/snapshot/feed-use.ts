@@ -5,7 +5,10 @@
 
 /** Timestamps are rounded down to this step, because every change is reported to peers and persisted. */
 const STEP_MS = 3_600_000;
-/** A consumer that returns within this time finds the entries after its position, unless a compaction has removed them. */
+/**
+ * How long change feeds count as in use after the last reader closes. Meanwhile new processes catch up by log replay
+ * where possible, so that a restarted consumer can resume from its cursor.
+ */
 const EXPIRY_MS = 24 * STEP_MS;
 
 /**

@@ -18,7 +18,7 @@ export interface LogUsage {
 
 /** With this many snapshots running, a requested or post-upgrade snapshot waits. Each needs threads and buffers. */
 const SAVES_MAX = 2;
-/** The size of the logs relative to the data, when the default budget grows. */
+/** For large datasets, the default log size that triggers a snapshot is this fraction of the data size. */
 const LOG_TO_DATA = 0.25;
 
 /** Divides the memory for logs among the shards of a process, and chooses the shard that takes a snapshot (rule S5). */
@@ -43,7 +43,7 @@ export class LogBudget {
   }
 
   /**
-   * The combined size of all logs at which a snapshot is due.
+   * The combined size of all logs that triggers a snapshot.
    *
    * The default grows with the data, because a snapshot writes all keys of its shard. With 2 GB in 16 shards and a
    * fixed budget, every 8 MB of writes would produce a 125 MB file. Each shard's contribution is capped, because a
@@ -57,7 +57,7 @@ export class LogBudget {
     return Math.max(limits.snapshotLogBytes, bytes);
   }
 
-  /** Returns the record that `shard` has to keep up to date. */
+  /** Returns the mutable log size statistics of `shard`, which the shard must keep up to date. */
   usageOf(shard: ShardId): LogUsage {
     const usage = this.#usages[shard];
     if (usage === undefined) throw new RangeError(`there is no shard ${shard}`);
@@ -87,7 +87,10 @@ export class LogBudget {
     return this.total('saves') < SAVES_MAX;
   }
 
-  /** Counts the calls of {@link compacted}. Each one lowers the allowances of the other shards. */
+  /**
+   * The number of log compactions across all shards. Each one shifts some of the shared log budget to the compacted
+   * shard, so the other shards trim their logs when this number changes.
+   */
   get compactions(): number {
     return this.#compactions;
   }
@@ -99,7 +102,7 @@ export class LogBudget {
     this.#compactions += 1;
   }
 
-  /** Returns what `shard` may keep of the entries that its snapshot covers. */
+  /** Returns the limits on how much already snapshotted log `shard` may retain for lagging followers. */
   allowanceOf(shard: ShardId): Allowance {
     return {
       logBytesMax: this.bytesMax,

@@ -1,5 +1,5 @@
 import { delay } from '../../base/wait.js';
-import type { Milliseconds, SnapshotMark } from '../../raft/types.js';
+import type { EntryId, Milliseconds } from '../../raft/types.js';
 import type { SaveStream } from '../../rdb/streams.js';
 import type { Clock } from '../clock.js';
 import type { OutgoingTransfer } from './outgoing-transfer.js';
@@ -7,14 +7,14 @@ import { CHUNK_BYTES, type SnapshotSource } from './snapshot-source.js';
 
 /** The number of buffered chunks, and so the furthest that one follower can be ahead of another. */
 const WINDOW_CHUNKS = 32;
-/** How long a slow follower may keep others waiting. */
+/** How long a slow follower may delay other followers' snapshots before its transfer is aborted. */
 export const PATIENCE_MS = 5_000;
 /** How often a waiting transfer checks whether it can continue. */
 export const POLL_MS = 2;
 
 /** A snapshot that was just taken. */
 export interface TakenSnapshot {
-  readonly mark: SnapshotMark;
+  readonly entryId: EntryId;
   /** The estimated size. */
   readonly sizeBytes: number;
   readonly stream: SaveStream;
@@ -32,11 +32,11 @@ export class SharedStream {
   readonly #clock: Clock;
   /** For each transfer, the number of chunks that it has taken. */
   readonly #positions = new Map<OutgoingTransfer, number>();
-  /** The window. The last chunk of the snapshot is empty. */
+  /** A sliding window of encoded snapshot chunks, shared by all followers. An empty chunk marks the end. */
   readonly #chunks: Buffer[] = [];
-  /** Number of chunks before the window. */
+  /** How many chunks have been evicted from the front of `#chunks`. */
   #dropped = 0;
-  /** How long the faster followers have waited since the window last moved by its whole size. */
+  /** How long faster followers have waited for the slowest one. Reset every `WINDOW_CHUNKS` chunks. */
   #waitedMs: Milliseconds = 0;
   #advancing: Promise<void> | undefined;
   #isCancelled = false;
@@ -47,8 +47,8 @@ export class SharedStream {
     this.#clock = clock;
   }
 
-  get mark(): SnapshotMark {
-    return this.#taken.mark;
+  get entryId(): EntryId {
+    return this.#taken.entryId;
   }
 
   get transfers(): OutgoingTransfer[] {
@@ -60,7 +60,7 @@ export class SharedStream {
     return this.#dropped === 0 && !this.#isCancelled;
   }
 
-  /** Whether the encoder has ended, and only the window is left. */
+  /** Whether snapshot encoding has stopped. Followers may still be reading buffered chunks. */
   get isOver(): boolean {
     return this.#isOver;
   }
@@ -74,9 +74,9 @@ export class SharedStream {
 
   /** Adds a transfer. The caller must close the returned source. */
   join(transfer: OutgoingTransfer): SnapshotSource {
-    const { mark, sizeBytes } = this.#taken;
+    const { entryId, sizeBytes } = this.#taken;
     this.#positions.set(transfer, 0);
-    return { mark, sizeBytes, next: () => this.#next(transfer), close: () => this.#leave(transfer) };
+    return { entryId, sizeBytes, next: () => this.#next(transfer), close: () => this.#leave(transfer) };
   }
 
   async #next(transfer: OutgoingTransfer): ReturnType<SnapshotSource['next']> {
@@ -110,7 +110,7 @@ export class SharedStream {
     if (chunk.length === 0) this.#isOver = true;
   }
 
-  /** Returns the transfers that still need the first chunk of the window. */
+  /** Returns the transfers that still need the oldest buffered chunk. */
   #slowest(): OutgoingTransfer[] {
     return this.transfers.filter((one) => !one.hasEnded && this.#positions.get(one) === this.#dropped);
   }

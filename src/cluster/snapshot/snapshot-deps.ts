@@ -1,21 +1,21 @@
 /** The parts of a shard that its snapshots use. */
 import type { ShardId } from '../../engine/router.js';
 import type { Raft } from '../../raft/raft.js';
-import type { LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
+import type { EntryId, LogIndex, MemberId } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { Failure } from '../protocol.js';
+import type { ShardHooks } from '../shard/hooks.js';
 import type { LogStorage } from '../shard/log-storage.js';
-import type { ShardRole } from '../shard/role.js';
-import type { ShardHost } from '../shard/shard-host.js';
+import type { ShardDriver } from '../shard/shard-driver.js';
 import type { StateMachine } from '../shard/state-machine.js';
 import type { ShardTransport } from '../transport.js';
 import type { LogBudget } from './log-budget.js';
 import type { SnapshotState, SnapshotStore } from './snapshot-store.js';
 
-/** What snapshots need from the host of the shard. */
-export interface SnapshotsHost
+/** What snapshots need from the driver of the shard. */
+export interface SnapshotsDriver
   extends Pick<
-    ShardHost,
+    ShardDriver,
     | 'leads'
     | 'applying'
     | 'holdApply'
@@ -25,7 +25,7 @@ export interface SnapshotsHost
     | 'preferSnapshots'
     | 'snapshotLoaded'
   > {
-  readonly role: Pick<ShardRole, 'hasKeys' | 'lacksEntry' | 'beginsAnew' | 'snapshotFields'>;
+  readonly hooks: Pick<ShardHooks, 'hasKeys' | 'lacksEntry' | 'beginsAnew' | 'snapshotFields'>;
   readonly raft: Pick<
     Raft,
     | 'status'
@@ -46,18 +46,18 @@ export interface SnapshotsHost
 export interface SnapshotsDeps {
   readonly shard: ShardId;
   readonly self: MemberId;
-  readonly host: SnapshotsHost;
+  readonly driver: SnapshotsDriver;
   readonly machine: Pick<
     StateMachine,
     'id' | 'applied' | 'appliedTerm' | 'receivedBytes' | 'memoryBytes' | 'save' | 'restore' | 'drop'
   >;
-  readonly log: Pick<LogStorage, 'bytes' | 'mark' | 'drained' | 'setMark' | 'compact'>;
+  readonly log: Pick<LogStorage, 'bytes' | 'base' | 'drained' | 'setBase' | 'compact'>;
   readonly store: Omit<SnapshotStore, 'loadAt'>;
   readonly transport: Omit<ShardTransport, 'report'>;
   readonly clock: Clock;
   readonly budget: LogBudget;
-  /** Whether the cluster version has risen since `mark`. Later releases may not support older entries. */
-  readonly isOutdated: (mark: SnapshotMark) => boolean;
+  /** Whether the cluster version has risen since `entryId`. Later releases may not support older entries. */
+  readonly isOutdated: (entryId: EntryId) => boolean;
   /** Whether the application uses change feeds, in which case a new process needs the log entries (rule S6). */
   readonly hasFeeds: () => boolean;
   /** Logs up to this size are always replayed, because a snapshot has a fixed cost (rule S6). */
@@ -71,22 +71,22 @@ export interface SnapshotsDeps {
   readonly guard: (work: () => void) => void;
 }
 
-/** Returns the mark and the state of a snapshot that starts now. No entry may be executing (rule S1). */
-export function describeApplied({ machine, host }: SnapshotsDeps): {
-  mark: SnapshotMark;
+/** Returns the entry id and the state of a snapshot that starts now. No entry may be executing (rule S1). */
+export function describeApplied({ machine, driver }: SnapshotsDeps): {
+  entryId: EntryId;
   state: SnapshotState;
 } {
-  const mark = { index: machine.applied, term: machine.appliedTerm };
-  const configuration = host.raft.configurationAt(mark.index);
-  return { mark, state: { ...machine.save(), configuration, ...host.role.snapshotFields() } };
+  const entryId = { index: machine.applied, term: machine.appliedTerm };
+  const configuration = driver.raft.configurationAt(entryId.index);
+  return { entryId, state: { ...machine.save(), configuration, ...driver.hooks.snapshotFields() } };
 }
 
 /**
- * Whether this process is closing and has no directory (rule C12). It may hold the shard's last copy, and waits only
+ * Whether this process is closing and has no directory (rule C12). It may have the shard's last copy, and waits only
  * `closeTimeoutMs` for a transfer to start, so it must not back off after a failed transfer.
  */
-export function isEnding({ host, self }: Pick<SnapshotsDeps, 'host' | 'self'>): boolean {
-  const { departures = [] } = host.raft.members.configuration;
+export function isEnding({ driver, self }: Pick<SnapshotsDeps, 'driver' | 'self'>): boolean {
+  const { departures = [] } = driver.raft.members.configuration;
   return departures.some(({ id, isDurable }) => id === self && !isDurable);
 }
 
@@ -97,8 +97,8 @@ export function isEnding({ host, self }: Pick<SnapshotsDeps, 'host' | 'self'>): 
  * entries tell its new process which keys have changed since.
  */
 export function logExceedsData(deps: SnapshotsDeps, index: LogIndex): boolean {
-  const { host, machine, hasFeeds, replayBytesMin } = deps;
-  const bytes = host.raft.bytesAfter(index) - host.raft.bytesAfter(machine.applied);
+  const { driver, machine, hasFeeds, replayBytesMin } = deps;
+  const bytes = driver.raft.bytesAfter(index) - driver.raft.bytesAfter(machine.applied);
   // A slow entry holds its keys' locks while it is applied, so reading `memoryBytes` then would block this thread.
-  return bytes > replayBytesMin && !hasFeeds() && !host.applying && bytes > machine.memoryBytes;
+  return bytes > replayBytesMin && !hasFeeds() && !driver.applying && bytes > machine.memoryBytes;
 }

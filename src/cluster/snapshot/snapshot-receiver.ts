@@ -12,7 +12,7 @@ import {
   type SnapshotChunk,
   type SnapshotOffer,
 } from '../../net/codec/snapshot-codec.js';
-import type { MemberId, SnapshotMark } from '../../raft/types.js';
+import type { EntryId, MemberId } from '../../raft/types.js';
 import { LOST_COMMIT } from '../comparison.js';
 import { createDraft, type Draft } from './draft.js';
 import { ACK_TIMEOUT_MS } from './outgoing-transfer.js';
@@ -83,7 +83,7 @@ export class SnapshotReceiver {
     if (incoming?.from === peer && !incoming.installing) this.#abandon(incoming);
   }
 
-  /** Ends the transfer. The removal of its draft is passed to {@link ReceiverDeps.track}. */
+  /** Ends the transfer. The removal of the partly received snapshot is passed to {@link ReceiverDeps.track}. */
   close(): void {
     this.#closed = true;
     if (this.#incoming !== undefined) this.#abandon(this.#incoming);
@@ -110,7 +110,8 @@ export class SnapshotReceiver {
     try {
       draft = createDraft(this.#deps, offer);
     } catch (error) {
-      // Without a directory, the draft needs a thread, which may fail to start. The leader will send another offer.
+      // Without a directory, receiving needs a loader thread, which may fail to start. The leader will send another
+      // offer.
       this.#deps.onFailed(messageOf(error));
       this.#refuse(from, offer.transfer, messageOf(error));
       return;
@@ -132,15 +133,15 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Whether the offer comes from a current leader, and contains entries that this peer has not applied. For
-   * an outdated snapshot, `installSnapshot` is called only for its refusal. That reports the position of this
-   * peer, so the leader continues with entries.
+   * Whether the offered snapshot comes from a current leader and covers entries that this peer has not applied. An
+   * outdated snapshot is still passed to Raft's `installSnapshot`, whose rejection tells the leader this peer's log
+   * position, so that the leader goes back to sending entries.
    */
-  #isNewer({ term, mark }: SnapshotOffer): boolean {
-    const { host, clock } = this.#deps;
-    if (term < host.raft.status().term) return false;
-    if (host.role.lacksEntry(mark.index)) return true;
-    host.raft.installSnapshot(clock.now(), mark);
+  #isNewer({ term, entryId }: SnapshotOffer): boolean {
+    const { driver, clock } = this.#deps;
+    if (term < driver.raft.status().term) return false;
+    if (driver.hooks.lacksEntry(entryId.index)) return true;
+    driver.raft.installSnapshot(clock.now(), entryId);
     return false;
   }
 
@@ -152,8 +153,8 @@ export class SnapshotReceiver {
     const incoming = this.#incoming;
     if (incoming === undefined || incoming.isComplete) return;
     const silent = this.#deps.clock.now() - incoming.heardAtMs > ACK_TIMEOUT_MS;
-    const isDeposed = incoming.offer.term < this.#deps.host.raft.status().term;
-    if (!silent && !isDeposed && this.#deps.host.role.lacksEntry(incoming.offer.mark.index)) return;
+    const isDeposed = incoming.offer.term < this.#deps.driver.raft.status().term;
+    if (!silent && !isDeposed && this.#deps.driver.hooks.lacksEntry(incoming.offer.entryId.index)) return;
     this.#reject(incoming, 'the transfer is stale');
   }
 
@@ -205,41 +206,41 @@ export class SnapshotReceiver {
     }
   }
 
-  /** All bytes are received. Makes them durable, then loads the snapshot and records its mark in the log. */
+  /** All bytes are received. Makes them durable, then loads the snapshot and records its entry id in the log. */
   async #finish(incoming: IncomingTransfer): Promise<void> {
-    const { host, log, store, clock } = this.#deps;
-    const { mark } = incoming.offer;
+    const { driver, log, store, clock } = this.#deps;
+    const { entryId } = incoming.offer;
     await incoming.draft.sync();
-    // A local snapshot in progress still reads the old keys. When it finishes, it records its own mark and removes all
-    // other snapshots, so it must finish before the received snapshot is installed.
+    // A local snapshot in progress still reads the old keys. When it finishes, it records its own entry id and removes
+    // all other snapshots, so it must finish before the received snapshot is installed.
     await this.#deps.taking()?.catch(() => {});
-    if (incoming.ended || host.raft.installSnapshot(clock.now(), mark) === 'refused') {
+    if (incoming.ended || driver.raft.installSnapshot(clock.now(), entryId) === 'refused') {
       this.#reject(incoming, 'the log already has its entries');
       return;
     }
     incoming.installing = true;
-    const unchanging = host.holdApply();
+    const unchanging = driver.holdApply();
     try {
       await unchanging;
-      await this.#install(incoming, mark);
+      await this.#install(incoming, entryId);
     } finally {
       this.#incoming = undefined;
-      this.#deps.guard(() => host.releaseApply());
+      this.#deps.guard(() => driver.releaseApply());
     }
-    log.compact(mark.index);
-    await store.keepOnly(mark);
+    log.compact(entryId.index);
+    await store.keepOnly(entryId);
     this.#acknowledge(incoming, 'done');
   }
 
   /**
-   * Loads the snapshot, publishes its file and records its mark, in that order.
+   * Loads the snapshot, publishes its file and records its entry id, in that order.
    *
    * Loading comes first because it verifies the file: a corrupt file changes nothing, and the leader sends another.
    * After the load, the keyspace no longer matches the log, so there is no way back. From then on, resource exhaustion
    * is retried and any other error faults the store.
    */
-  async #install({ draft }: IncomingTransfer, mark: SnapshotMark): Promise<void> {
-    const { host, log, machine, clock, fault } = this.#deps;
+  async #install({ draft }: IncomingTransfer, entryId: EntryId): Promise<void> {
+    const { driver, log, machine, clock, fault } = this.#deps;
     let state: SnapshotState;
     let isReplaced = false;
     try {
@@ -248,13 +249,13 @@ export class SnapshotReceiver {
         isReplaced = true;
       });
     } catch (error) {
-      this.#deps.guard(() => host.raft.snapshotAbandoned(clock.now()));
+      this.#deps.guard(() => driver.raft.snapshotAbandoned(clock.now()));
       if (codeOf(error) === 'VERSION') fault({ code: 'VERSION', message: messageOf(error) });
       else if (isReplaced)
         fault({ code: 'FAULTED', message: `a wrong snapshot was loaded: ${messageOf(error)}` });
       throw error;
     }
-    if (this.#hasAppliedLostEntry(mark, state)) {
+    if (this.#hasAppliedLostEntry(entryId, state)) {
       fault({ code: 'LOST_STATE', message: LOST_COMMIT });
       throw new Error(LOST_COMMIT);
     }
@@ -263,10 +264,10 @@ export class SnapshotReceiver {
         await delay(clock, SHORTAGE_RETRY_MS);
         return !this.#closed;
       });
-      await log.setMark(mark);
+      await log.setBase(entryId);
       this.#deps.guard(() => {
-        machine.restore(mark, state);
-        host.snapshotLoaded(mark, state);
+        machine.restore(entryId, state);
+        driver.snapshotLoaded(entryId, state);
       });
     } catch (error) {
       fault({ code: 'FAULTED', message: `a snapshot was loaded but could not be kept: ${String(error)}` });
@@ -275,16 +276,16 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Whether this peer's last applied entry is missing from the history of the snapshot at `mark` (rule P4).
+   * Whether this peer's last applied entry is missing from the history of the snapshot at `entryId` (rule P4).
    *
    * Suppose a replica applies entries that a majority then loses, and reconnects after the next leader has compacted
    * its log. No `append` can reveal the conflict any more. The snapshot would silently roll back writes that the
    * application has read or made, and the replica's session would be ahead of the session in the snapshot.
    */
-  #hasAppliedLostEntry(mark: SnapshotMark, { terms }: SnapshotState): boolean {
+  #hasAppliedLostEntry(entryId: EntryId, { terms }: SnapshotState): boolean {
     const { applied, appliedTerm } = this.#deps.machine;
-    const { role } = this.#deps.host;
-    if (!role.hasKeys || role.beginsAnew(appliedTerm, mark.term)) return false;
+    const { hooks } = this.#deps.driver;
+    if (!hooks.hasKeys || hooks.beginsAnew(appliedTerm, entryId.term)) return false;
     const start = terms.findLast(({ index }) => index <= applied);
     return start !== undefined && start.term !== appliedTerm;
   }
@@ -296,7 +297,7 @@ export class SnapshotReceiver {
     this.#refuse(incoming.from, incoming.offer.transfer, reason);
   }
 
-  /** Ends a transfer, and removes its draft after the writes that are in progress. */
+  /** Ends a transfer, and removes the partly received snapshot after the writes that are in progress. */
   #abandon(incoming: IncomingTransfer): void {
     if (incoming.ended) return;
     incoming.ended = true;

@@ -1,6 +1,6 @@
 /** The source from which a leader reads a snapshot to send it. */
 import { codeOf } from '../../base/kinds.js';
-import type { SnapshotMark } from '../../raft/types.js';
+import type { EntryId } from '../../raft/types.js';
 import type { OpenFile, SnapshotIo } from '../shard/platform.js';
 
 /** Maximum size of a chunk (rule S4). */
@@ -13,7 +13,7 @@ const READ_BYTES = 8 * CHUNK_BYTES;
 
 /** The bytes of a snapshot, for one transfer. */
 export interface SnapshotSource {
-  readonly mark: SnapshotMark;
+  readonly entryId: EntryId;
   /** The size, or an estimate. Never 0. */
   readonly sizeBytes: number;
   /** Returns the next chunk, or undefined if the transfer cannot continue. The next call may overwrite `data`. */
@@ -25,12 +25,12 @@ export interface SnapshotSource {
 export async function openFileSource(
   io: SnapshotIo,
   path: string,
-  mark: SnapshotMark,
+  entryId: EntryId,
 ): Promise<SnapshotSource | undefined> {
   let file: OpenFile | undefined;
   try {
     file = await io.open(path, 'r');
-    return fileSource(file, (await file.stat()).size, mark);
+    return fileSource(file, (await file.stat()).size, entryId);
   } catch (error) {
     await file?.close();
     if (codeOf(error) === 'ENOENT') return undefined;
@@ -38,7 +38,7 @@ export async function openFileSource(
   }
 }
 
-function fileSource(file: OpenFile, sizeBytes: number, mark: SnapshotMark): SnapshotSource {
+function fileSource(file: OpenFile, sizeBytes: number, entryId: EntryId): SnapshotSource {
   const buffer = Buffer.allocUnsafeSlow(Math.min(READ_BYTES, sizeBytes));
   let unsent = buffer.subarray(0, 0);
   let offset = 0;
@@ -52,5 +52,5 @@ function fileSource(file: OpenFile, sizeBytes: number, mark: SnapshotMark): Snap
     offset += data.length;
     return data.length === 0 ? undefined : { data, last: offset === sizeBytes };
   };
-  return { mark, sizeBytes, next, close: () => file.close() };
+  return { entryId, sizeBytes, next, close: () => file.close() };
 }

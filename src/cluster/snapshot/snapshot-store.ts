@@ -10,7 +10,7 @@ import type { NativeSnapshot } from '../../native/addon.js';
 import { decodeJson } from '../../net/codec/json-body.js';
 import { CONFIGURATION } from '../../net/configuration-shapes.js';
 import type { Configuration } from '../../raft/configuration.js';
-import type { SnapshotMark } from '../../raft/types.js';
+import type { EntryId } from '../../raft/types.js';
 import { takeSnapshot } from '../../rdb/index.js';
 import type { SnapshotIo } from '../shard/platform.js';
 import type { MachineState } from '../shard/state-machine.js';
@@ -30,7 +30,7 @@ export interface SnapshotState extends MachineState {
   readonly isDropped?: boolean;
 }
 
-/** The AUX field of a snapshot with `isDropped`. */
+/** The AUX field that marks the empty snapshot written when a process stops hosting a shard. */
 export const DROPPED_FIELD = 'holdfast-dropped';
 /** The AUX field with the configuration as JSON. */
 export const MEMBERS_FIELD = 'holdfast-members';
@@ -95,37 +95,38 @@ export class SnapshotStore {
     return this.#dir === undefined ? Number.POSITIVE_INFINITY : freeBytesOf(this.#dir);
   }
 
-  /** Returns the path of the snapshot at `mark`, or undefined. */
-  pathOf(mark: SnapshotMark): string | undefined {
-    return this.#files?.list().find((file) => file.mark.index === mark.index && file.mark.term === mark.term)
-      ?.path;
+  /** Returns the path of the snapshot at `entryId`, or undefined. */
+  pathOf(entryId: EntryId): string | undefined {
+    return this.#files
+      ?.list()
+      .find((file) => file.entryId.index === entryId.index && file.entryId.term === entryId.term)?.path;
   }
 
   /** Returns a path for a snapshot that is being received. */
-  draftPath(mark: SnapshotMark): string {
-    return this.#durableFiles.draftPath(mark);
+  draftPath(entryId: EntryId): string {
+    return this.#durableFiles.draftPath(entryId);
   }
 
   /**
-   * Writes and publishes a snapshot. Returns its mark and path.
+   * Writes and publishes a snapshot. Returns its entry id and path.
    *
-   * @param describe - Returns the mark and state of the keyspace when the snapshot is taken. Called again if
+   * @param describe - Returns the entry id and state of the keyspace when the snapshot is taken. Called again if
    * it returns undefined.
    */
   async save(
     keyspace: number,
-    describe: () => { mark: SnapshotMark; state: SnapshotState } | undefined,
+    describe: () => { entryId: EntryId; state: SnapshotState } | undefined,
     signal: AbortSignal,
-  ): Promise<{ mark: SnapshotMark; path: string; memoryBytes: number }> {
-    let saved: { mark: SnapshotMark; draft: string; memoryBytes: number } | undefined;
+  ): Promise<{ entryId: EntryId; path: string; memoryBytes: number }> {
+    let saved: { entryId: EntryId; draft: string; memoryBytes: number } | undefined;
     const take = () => {
       const described = describe();
       if (described === undefined) return undefined;
-      const { mark, state } = described;
-      const draft = this.draftPath(mark);
-      const snapshot = this.#take(keyspace, mark, state);
+      const { entryId, state } = described;
+      const draft = this.draftPath(entryId);
+      const snapshot = this.#take(keyspace, entryId, state);
       if (snapshot === undefined) return undefined;
-      saved = { mark, draft, memoryBytes: snapshot.memoryBytes };
+      saved = { entryId, draft, memoryBytes: snapshot.memoryBytes };
       return { snapshot, path: draft };
     };
     try {
@@ -135,30 +136,30 @@ export class SnapshotStore {
       throw error;
     }
     if (saved === undefined) throw new TypeError('the snapshot was saved but never taken');
-    const { mark, draft, memoryBytes } = saved;
-    return { mark, path: await this.publish(draft, mark), memoryBytes };
+    const { entryId, draft, memoryBytes } = saved;
+    return { entryId, path: await this.publish(draft, entryId), memoryBytes };
   }
 
   /** Takes a snapshot that is encoded while it is read. Returns undefined while another snapshot exists. */
-  stream(keyspace: number, mark: SnapshotMark, state: SnapshotState): TakenSnapshot | undefined {
-    const snapshot = this.#take(keyspace, mark, state);
+  stream(keyspace: number, entryId: EntryId, state: SnapshotState): TakenSnapshot | undefined {
+    const snapshot = this.#take(keyspace, entryId, state);
     if (snapshot === undefined) return undefined;
-    return { mark, sizeBytes: Math.max(1, snapshot.memoryBytes), stream: this.io.saveStream(snapshot) };
+    return { entryId, sizeBytes: Math.max(1, snapshot.memoryBytes), stream: this.io.saveStream(snapshot) };
   }
 
-  #take(keyspace: number, mark: SnapshotMark, state: SnapshotState): NativeSnapshot | undefined {
-    return takeSnapshot([keyspace], { aux: this.#aux(mark, state), exact: true });
+  #take(keyspace: number, entryId: EntryId, state: SnapshotState): NativeSnapshot | undefined {
+    return takeSnapshot([keyspace], { aux: this.#aux(entryId, state), exact: true });
   }
 
-  #aux(mark: SnapshotMark, state: SnapshotState): [string, string][] {
+  #aux(entryId: EntryId, state: SnapshotState): [string, string][] {
     const { clusterId, shard } = this.#owner;
     return [
       // The version comes first, so that a release that does not support it stops before reading any key (rule V3).
       ['holdfast-version', `${state.version}/${state.version}`],
       ['holdfast-cluster', clusterId],
       ['holdfast-shard', String(shard)],
-      ['holdfast-index', String(mark.index)],
-      ['holdfast-term', String(mark.term)],
+      ['holdfast-index', String(entryId.index)],
+      ['holdfast-term', String(entryId.term)],
       ['holdfast-terms', JSON.stringify(state.terms)],
       ['holdfast-clock', JSON.stringify(state.time)],
       [MEMBERS_FIELD, JSON.stringify(state.configuration)],
@@ -168,14 +169,14 @@ export class SnapshotStore {
   }
 
   /** Loads the snapshot that a log refers to. */
-  async loadAt(mark: SnapshotMark, keyspace: number): Promise<SnapshotState> {
-    const path = this.pathOf(mark);
+  async loadAt(entryId: EntryId, keyspace: number): Promise<SnapshotState> {
+    const path = this.pathOf(entryId);
     if (path !== undefined) {
-      return this.load(path, keyspace, mark).catch((error: unknown) => {
+      return this.load(path, keyspace, entryId).catch((error: unknown) => {
         throw codeOf(error) === 'CORRUPT' ? damaged(messageOf(error)) : error;
       });
     }
-    const text = `${this.#dir}: the snapshot at entry ${mark.index} of term ${mark.term} is missing`;
+    const text = `${this.#dir}: the snapshot at entry ${entryId.index} of term ${entryId.term} is missing`;
     throw damaged(`${text}, and the log starts after it`);
   }
 
@@ -188,16 +189,18 @@ export class SnapshotStore {
   async load(
     path: string,
     keyspace: number,
-    mark: SnapshotMark,
+    entryId: EntryId,
     onReplaced = (): void => {},
   ): Promise<SnapshotState> {
     const { aux } = await this.io.load(path, keyspace);
     onReplaced();
-    return this.stateOf(path, aux, mark);
+    return this.stateOf(path, aux, entryId);
   }
 
-  /** Validates the AUX fields of the snapshot at `mark` and parses its state. `source` names the snapshot in errors. */
-  stateOf(source: string, aux: readonly (readonly [string, string])[], mark: SnapshotMark): SnapshotState {
+  /**
+   * Validates the AUX fields of the snapshot at `entryId` and parses its state. `source` names the snapshot in errors.
+   */
+  stateOf(source: string, aux: readonly (readonly [string, string])[], entryId: EntryId): SnapshotState {
     const fields = new Map<string, string>(aux);
     const unknown = aux.find(([name]) => name.startsWith('holdfast-') && !FIELDS.has(name));
     if (unknown !== undefined) {
@@ -208,7 +211,7 @@ export class SnapshotStore {
     const owner = {
       'holdfast-cluster': clusterId,
       'holdfast-shard': `${shard}`,
-      'holdfast-index': `${mark.index}`,
+      'holdfast-index': `${entryId.index}`,
     };
     for (const [name, value] of Object.entries(owner)) {
       if (fields.get(name) === value) continue;
@@ -233,24 +236,24 @@ export class SnapshotStore {
   }
 
   /**
-   * Renames a synced draft to its final name, and returns that path.
+   * Renames a synced temporary file to its final name, and returns that path.
    *
    * @param wait - Called when a resource is exhausted. Waits, then resolves to whether to retry. Default: no retry.
    */
-  async publish(draft: string, mark: SnapshotMark, wait = async () => false): Promise<string> {
-    const path = this.#durableFiles.path(mark);
+  async publish(draft: string, entryId: EntryId, wait = async () => false): Promise<string> {
+    const path = this.#durableFiles.path(entryId);
     await retryDuringShortage(() => this.io.rename(draft, path), wait);
     await retryDuringShortage(() => this.io.syncDirectory(dirname(path)), wait);
     return path;
   }
 
-  /** Removes all snapshots except the one at `mark`. */
-  async keepOnly(mark: SnapshotMark): Promise<void> {
-    const kept = this.pathOf(mark);
+  /** Removes all snapshots except the one at `entryId`. */
+  async keepOnly(entryId: EntryId): Promise<void> {
+    const kept = this.pathOf(entryId);
     for (const { path } of this.#files?.list() ?? []) if (path !== kept) await this.io.remove(path);
   }
 
-  /** Removes a draft. */
+  /** Removes a temporary snapshot file. */
   remove(path: string): Promise<void> {
     return this.io.remove(path);
   }

@@ -1,6 +1,6 @@
 /**
- * Takes, sends and receives the snapshots of one shard. A snapshot is taken when the log has grown, and sent
- * to followers that need entries which the log no longer contains. It is an RDB file with its mark, clocks
+ * Takes, sends and receives the snapshots of one shard. A snapshot is taken when the log has grown, and sent to
+ * followers that need entries which the log no longer contains. It is an RDB file with its last index and term, clocks
  * and sessions in AUX fields (rules S1 to S6, X5).
  */
 
@@ -16,7 +16,7 @@ import {
   encodeSnapshotOffer,
   type SnapshotAck,
 } from '../../net/codec/snapshot-codec.js';
-import type { LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
+import type { EntryId, LogIndex, MemberId } from '../../raft/types.js';
 import { isCurrent } from '../followers.js';
 import { ApplyPause } from './apply-pause.js';
 import type { LogUsage } from './log-budget.js';
@@ -40,7 +40,7 @@ const FULL_WAIT_MS = 5;
 /** How often an empty chunk is sent while the next one is not ready. Far below {@link ACK_TIMEOUT_MS}. */
 const KEEP_ALIVE_MS = 5_000;
 
-/** The snapshots of one shard. With the option `copies`, `SpreadSnapshots` extends them. */
+/** The snapshots of one shard. With the option `copies`, `PartialModeSnapshots` extends them. */
 export class Snapshots {
   readonly statistics: SnapshotStatistics;
   readonly #deps: SnapshotsDeps;
@@ -49,8 +49,8 @@ export class Snapshots {
   protected readonly outgoing = new Map<MemberId, OutgoingTransfer>();
   /**
    * For each follower, the index of the snapshot that it is receiving or has received on its current connection. The
-   * log is retained from that index, which may throttle writes, so followers still waiting for a snapshot are not
-   * listed.
+   * log is retained from that index, which may throttle writes, so followers still waiting for a snapshot are left
+   * out.
    */
   protected readonly sent = new Map<MemberId, LogIndex>();
   #retryAtMs = 0;
@@ -58,7 +58,7 @@ export class Snapshots {
   readonly #usage: LogUsage;
   /** The value of `LogBudget.compactions` when this log was last shortened. */
   #trimmedAt = 0;
-  /** The fraction of the budget above which this shard takes its next snapshot. */
+  /** This shard may take its next snapshot once all logs together exceed this random fraction of their size limit. */
   #dueFraction: number;
   #isRequested = false;
   #transfers = 0;
@@ -90,7 +90,7 @@ export class Snapshots {
    * none while receiving a snapshot, which is about to replace the state anyway.
    */
   tick(): void {
-    const { shard, log, machine, store, host, clock, budget } = this.#deps;
+    const { shard, log, machine, store, driver, clock, budget } = this.#deps;
     if (this.#closed) return;
     this.receiver.tick();
     this.#streams.tick();
@@ -98,14 +98,15 @@ export class Snapshots {
     if (now - this.#limitedAtMs >= LIMIT_EVERY_MS) {
       this.#limitedAtMs = now;
       this.forgetFollowers();
-      this.#usage.lagBytes = host.limitWrites(this.sent, budget.allowanceOf(shard));
+      this.#usage.lagBytes = driver.limitWrites(this.sent, budget.allowanceOf(shard));
       // After a compaction, an empty follower needs a snapshot anyway.
-      host.preferSnapshots(host.leads && host.raft.base.index === 0 && logExceedsData(this.#deps, 0));
+      driver.preferSnapshots(driver.leads && driver.raft.base.index === 0 && logExceedsData(this.#deps, 0));
     }
     this.#usage.bytes = log.bytes;
     this.#usage.coverableBytes = 0;
     if (this.#taking !== undefined || this.receiver.isReceiving || now < this.#retryAtMs) return;
-    if (this.#trimmedAt !== budget.compactions && host.raft.base.index < log.mark.index) this.#trim(log.mark);
+    if (this.#trimmedAt !== budget.compactions && driver.raft.base.index < log.base.index)
+      this.#trim(log.base);
     if (!this.isDue()) return;
     this.#isRequested = false;
     this.#usage.coverableBytes = 0;
@@ -132,21 +133,22 @@ export class Snapshots {
 
   /** Stops retaining the log for replicas that have caught up after their snapshot (C9). */
   protected forgetFollowers(): void {
-    const { transport, host } = this.#deps;
+    const { transport, driver } = this.#deps;
     for (const id of this.sent.keys())
-      if (transport.isReplica(id) && !this.outgoing.has(id) && isCurrent(host.raft, id)) this.sent.delete(id);
+      if (transport.isReplica(id) && !this.outgoing.has(id) && isCurrent(driver.raft, id))
+        this.sent.delete(id);
   }
 
   /** Returns whether this shard should take a snapshot now, and records how much of its log that would cover. */
   protected isDue(): boolean {
-    const { shard, log, host, machine, budget, isOutdated } = this.#deps;
-    if (machine.applied <= log.mark.index) return false;
-    if ((this.#isRequested || isOutdated(log.mark)) && budget.mayBeginSave) return true;
+    const { shard, log, driver, machine, budget, isOutdated } = this.#deps;
+    if (machine.applied <= log.base.index) return false;
+    if ((this.#isRequested || isOutdated(log.base)) && budget.mayBeginSave) return true;
     if (this.isPostponed) return false;
     if (budget.total('bytes') <= budget.bytesMax * (1 - LIMIT_SPREAD)) return false;
     // A restarted peer has a long log, but has applied little of it. If all entries counted, it would take a
     // snapshot near the start of its log, which frees almost nothing.
-    this.#usage.coverableBytes = Math.max(0, log.bytes - host.raft.bytesAfter(machine.applied));
+    this.#usage.coverableBytes = Math.max(0, log.bytes - driver.raft.bytesAfter(machine.applied));
     return budget.isDue(shard, budget.bytesMax * this.#dueFraction);
   }
 
@@ -161,13 +163,13 @@ export class Snapshots {
 
   /** Requests a snapshot on an upcoming tick, if any entry was applied since the last snapshot. */
   request(): void {
-    if (this.#deps.machine.applied > this.#deps.log.mark.index) this.#isRequested = true;
+    if (this.#deps.machine.applied > this.#deps.log.base.index) this.#isRequested = true;
   }
 
   /** Whether a snapshot is requested or being taken. */
   get isCompacting(): boolean {
     const { machine, log } = this.#deps;
-    return this.#taking !== undefined || (this.#isRequested && machine.applied > log.mark.index);
+    return this.#taking !== undefined || (this.#isRequested && machine.applied > log.base.index);
   }
 
   /** Whether snapshots triggered by log size or by archive uploads are on hold. An upload in progress continues. */
@@ -247,8 +249,8 @@ export class Snapshots {
   }
 
   /**
-   * Takes a snapshot of the applied state and records its mark in the log. Resolves to its path, or to undefined if
-   * {@link runAlone} work was already running.
+   * Takes a snapshot of the applied state and records its last index and term in the log. Resolves to its path, or to
+   * undefined if {@link runAlone} work was already running.
    */
   #take(): Promise<string | undefined> {
     this.#taking ??= this.statistics.observe(this.#takeNow()).finally(() => {
@@ -263,43 +265,44 @@ export class Snapshots {
     const describe = () => (pause.reached() ? describeApplied(this.#deps) : undefined);
     const saving = store.save(machine.id, describe, this.#closing.signal);
     this.#usage.saves = 1;
-    const { mark, path, memoryBytes } = await saving.finally(() => {
+    const { entryId, path, memoryBytes } = await saving.finally(() => {
       this.#usage.saves = 0;
       pause.end();
     });
     this.#usage.savedBytes = memoryBytes;
-    await this.#compact(mark);
-    await store.keepOnly(mark);
+    await this.#compact(entryId);
+    await store.keepOnly(entryId);
     return path;
   }
 
-  /** Records `mark` in the log, and removes the entries that no follower needs. */
-  async #compact(mark: SnapshotMark): Promise<void> {
+  /** Records `entryId` in the log, and removes the entries that no follower needs. */
+  async #compact(entryId: EntryId): Promise<void> {
     const { shard, log, budget } = this.#deps;
     const { bytes } = log;
-    await log.setMark(mark);
+    await log.setBase(entryId);
     budget.compacted(shard, bytes);
-    this.#trim(mark);
-    this.shortenFiles(mark);
+    this.#trim(entryId);
+    this.shortenFiles(entryId);
   }
 
-  protected shortenFiles(mark: SnapshotMark): void {
-    this.#deps.log.compact(mark.index);
+  protected shortenFiles(entryId: EntryId): void {
+    this.#deps.log.compact(entryId.index);
   }
 
   /**
-   * Removes the entries up to `mark` that exceed this shard's allowance. Runs again after other shards take snapshots,
-   * because a shard that no longer receives writes would otherwise keep its share of the budget forever.
+   * Removes the entries up to `entryId` that exceed this shard's share of the log budget. Runs again after other
+   * shards take snapshots, because a shard that no longer receives writes would otherwise keep its share of the budget
+   * forever.
    */
-  #trim(mark: SnapshotMark): void {
+  #trim(entryId: EntryId): void {
     this.#trimmedAt = this.#deps.budget.compactions;
-    this.removeEntries(mark);
+    this.removeEntries(entryId);
   }
 
-  protected removeEntries(mark: SnapshotMark): void {
-    const { shard, host, budget } = this.#deps;
-    host.compact(
-      mark,
+  protected removeEntries(entryId: EntryId): void {
+    const { shard, driver, budget } = this.#deps;
+    driver.compact(
+      entryId,
       { ...budget.allowanceOf(shard), archivedIndex: this.#deps.archivedIndex?.() },
       this.sent,
     );
@@ -311,16 +314,16 @@ export class Snapshots {
    * snapshot would no longer be retained.
    */
   async #send(outgoing: OutgoingTransfer): Promise<void> {
-    const { host, clock } = this.#deps;
-    let sent: SnapshotMark | undefined;
+    const { driver, clock } = this.#deps;
+    let sent: EntryId | undefined;
     try {
       const source = await this.#open(outgoing);
       const isSent = source !== undefined && (await this.#stream(outgoing, source).finally(source.close));
-      if (isSent && (await outgoing.waitUntilDurable())) sent = source.mark;
+      if (isSent && (await outgoing.waitUntilDurable())) sent = source.entryId;
     } finally {
       this.outgoing.delete(outgoing.to);
       this.#guard(() => {
-        if (sent !== undefined) host.raft.snapshotSent(clock.now(), outgoing.to, sent);
+        if (sent !== undefined) driver.raft.snapshotSent(clock.now(), outgoing.to, sent);
         else this.#failed(outgoing.to);
       });
     }
@@ -331,15 +334,15 @@ export class Snapshots {
     const indexMin = this.oldestIndexFor(outgoing.to);
     // A peer without a directory compacts its log without a file, so it takes the snapshot only now.
     if (!store.isDurable) return this.#streams.open(outgoing, indexMin);
-    if (log.mark.index > 0 && logExceedsData(this.#deps, log.mark.index)) {
+    if (log.base.index > 0 && logExceedsData(this.#deps, log.base.index)) {
       // S6: if a newer snapshot fails, for example on a full disk, the follower can still use the previous one.
       const refreshed = this.#take().then(() => {});
       this.runReporting(refreshed);
       await refreshed.catch(() => {});
     }
-    let path = log.mark.index >= indexMin ? store.pathOf(log.mark) : undefined;
+    let path = log.base.index >= indexMin ? store.pathOf(log.base) : undefined;
     while (path === undefined) path = await this.#take();
-    return openFileSource(store.io, path, log.mark);
+    return openFileSource(store.io, path, log.base);
   }
 
   /** Returns the lowest index of a snapshot that the follower accepts. */
@@ -349,26 +352,26 @@ export class Snapshots {
 
   /** Reports a failed transfer to the Raft core, which probes the follower's log and may request another snapshot. */
   #failed(to: MemberId): void {
-    const { host, clock } = this.#deps;
+    const { driver, clock } = this.#deps;
     this.sent.delete(to);
-    host.raft.snapshotFailed(clock.now(), to);
+    driver.raft.snapshotFailed(clock.now(), to);
   }
 
   /** Sends the offer and all chunks. Returns false if the transfer ends before. */
   async #stream(outgoing: OutgoingTransfer, source: SnapshotSource): Promise<boolean> {
-    const { shard, self, host } = this.#deps;
+    const { shard, self, driver } = this.#deps;
     const { transfer, to } = outgoing;
-    const { mark, sizeBytes } = source;
-    this.sent.set(to, mark.index);
+    const { entryId, sizeBytes } = source;
+    this.sent.set(to, entryId.index);
     outgoing.totalBytes = sizeBytes;
-    const term = host.raft.status().term;
-    const offer = encodeSnapshotOffer(shard, { transfer, from: self, term, mark, sizeBytes });
-    if (!(await this.#sendFrame(outgoing, mark, offer))) return false;
+    const term = driver.raft.status().term;
+    const offer = encodeSnapshotOffer(shard, { transfer, from: self, term, entryId, sizeBytes });
+    if (!(await this.#sendFrame(outgoing, entryId, offer))) return false;
     for (let offset = 0; ; ) {
       const chunk = await this.#nextChunk(outgoing, source, offset);
       if (chunk === undefined || !(await outgoing.waitForCredit(offset + chunk.data.length))) return false;
       const frame = encodeSnapshotChunk(shard, { transfer, offset, ...chunk });
-      if (!(await this.#sendFrame(outgoing, mark, frame))) return false;
+      if (!(await this.#sendFrame(outgoing, entryId, frame))) return false;
       if (chunk.last) return true;
       offset += chunk.data.length;
     }
@@ -389,8 +392,8 @@ export class Snapshots {
       const chunk = await within(next, KEEP_ALIVE_MS, { clock, onLate: () => 'late' as const });
       if (chunk !== 'late') return chunk;
       const empty = { transfer: outgoing.transfer, offset, data: new Uint8Array(), last: false };
-      if (await this.#sendFrame(outgoing, source.mark, encodeSnapshotChunk(shard, empty))) continue;
-      // The source is still waiting for the chunk, and must not continue after it was closed.
+      if (await this.#sendFrame(outgoing, source.entryId, encodeSnapshotChunk(shard, empty))) continue;
+      // `source.next()` is still pending. End the transfer so that the call stops instead of using a closed source.
       outgoing.end();
       return undefined;
     }
@@ -398,15 +401,15 @@ export class Snapshots {
 
   /**
    * Sends one frame of a transfer, waiting while the connection is full. Each attempt is preceded by a `snapshotChunk`
-   * message, which makes the follower renew its lease promise (rule E4). Returns false if this peer is no longer the
-   * leader, the transfer has ended, or the connection closes or stays full.
+   * message, which makes the follower keep honoring this leader's lease (rule E4). Returns false if this peer is no
+   * longer the leader, the transfer has ended, or the connection closes or stays full.
    */
-  async #sendFrame(outgoing: OutgoingTransfer, mark: SnapshotMark, frame: Buffer): Promise<boolean> {
-    const { transport, host, clock } = this.#deps;
+  async #sendFrame(outgoing: OutgoingTransfer, entryId: EntryId, frame: Buffer): Promise<boolean> {
+    const { transport, driver, clock } = this.#deps;
     const { to } = outgoing;
     const deadlineMs = clock.now() + ACK_TIMEOUT_MS;
     for (let isFirst = true; !outgoing.hasEnded && clock.now() <= deadlineMs; isFirst = false) {
-      const sign = host.raft.snapshotChunk(clock.now(), to, mark);
+      const sign = driver.raft.snapshotChunk(clock.now(), to, entryId);
       if (this.#closed || sign === undefined || !transport.isUp(to)) return false;
       transport.message(sign);
       if (transport.hasCapacityForChunk(to) && transport.snapshot(to, frame)) return true;
@@ -430,7 +433,7 @@ export class Snapshots {
       else {
         this.#retryAtMs = this.#deps.clock.now() + RETRY_MS;
         this.failedWith(error);
-        this.#deps.failed({ code: 'IO', message: `${message}; the next try is in ${RETRY_MS / 1000} s` });
+        this.#deps.failed({ code: 'IO', message: `${message}; the next attempt is in ${RETRY_MS / 1000} s` });
       }
     });
   }

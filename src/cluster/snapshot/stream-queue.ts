@@ -40,10 +40,10 @@ export class StreamQueue {
    * keyspace's only snapshot slot almost continuously. They back off instead, so that saves can run.
    */
   tick(): void {
-    const { clock, host } = this.#deps;
+    const { clock, driver } = this.#deps;
     for (const [id, atMs] of this.#retryAtMs) if (clock.now() >= atMs) this.#retryAtMs.delete(id);
     if (this.#current?.isOver !== false) return;
-    const isOvertaken = host.raft.base.index > this.#current.mark.index;
+    const isOvertaken = driver.raft.base.index > this.#current.entryId.index;
     if (this.#leads && !isOvertaken) return;
     for (const transfer of this.#current.transfers) {
       if (isOvertaken) this.#retryAtMs.set(transfer.to, clock.now() + BACK_OFF_MS);
@@ -68,7 +68,7 @@ export class StreamQueue {
         if (current !== undefined && this.#mayJoin(current, transfer, indexMin))
           return current.join(transfer);
         if (current?.isOver === false || store.io.isSaving(machine.id) || this.#yields(transfer)) {
-          // The wait can be long, so entries must not be held back meanwhile.
+          // Waiting for a turn to take a snapshot can be slow, so resume applying log entries meanwhile.
           pause?.end();
           pause = undefined;
           if (clock.now() - beganAtMs > PATIENCE_MS) this.#overtakeReplicas(transfer);
@@ -87,8 +87,8 @@ export class StreamQueue {
   }
 
   #mayJoin(stream: SharedStream, transfer: OutgoingTransfer, indexMin: LogIndex): boolean {
-    // After a later compaction, the log may lack the entries that follow the snapshot.
-    if (!stream.canJoin || stream.mark.index < Math.max(indexMin, this.#deps.log.mark.index)) return false;
+    // After a later compaction, the log may be missing the entries that follow the snapshot.
+    if (!stream.canJoin || stream.entryId.index < Math.max(indexMin, this.#deps.log.base.index)) return false;
     return stream.transfers.every((other) => this.#isReplica(other) === this.#isReplica(transfer));
   }
 
@@ -102,14 +102,14 @@ export class StreamQueue {
   }
 
   get #leads(): boolean {
-    return this.#deps.host.raft.status().role === 'leader';
+    return this.#deps.driver.raft.status().role === 'leader';
   }
 
   /** Starts a new stream. Returns undefined if a save has taken the keyspace's only snapshot slot in the meantime. */
   #start(): SharedStream | undefined {
     const { store, machine, clock } = this.#deps;
-    const { mark, state } = describeApplied(this.#deps);
-    const taken = store.stream(machine.id, mark, state);
+    const { entryId, state } = describeApplied(this.#deps);
+    const taken = store.stream(machine.id, entryId, state);
     if (taken === undefined) return undefined;
     this.#current = new SharedStream(taken, clock);
     void this.#statistics.observe(this.#current.encoded());

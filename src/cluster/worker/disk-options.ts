@@ -3,7 +3,7 @@ import type { Shortage } from '../../base/shortage.js';
 import type { DiskThreadOptions } from '../../disk/disk-thread.js';
 import type { PostFromShard, WorkerSetup } from '../protocol.js';
 
-/** Returns the options of the disk thread. They stay the same across takeovers and handovers. */
+/** Returns the options of the disk thread. They stay the same when the directory lock changes hands. */
 export function diskOptionsOf(
   { settings, shards, syncDurations }: WorkerSetup,
   post: PostFromShard,
@@ -16,8 +16,11 @@ export function diskOptionsOf(
     fsync: settings.fsync,
     segmentBytes: Math.min(limits.logSegmentBytes, Math.max(limits.logSegmentBytesMin, partBytes)),
     syncDurations,
-    onShortage: (lacks) =>
-      post({ type: 'event', event: { event: 'disk', full: lacks !== undefined, ...(lacks && { lacks }) } }),
+    onShortage: (shortage) =>
+      post({
+        type: 'event',
+        event: { event: 'disk', isFull: shortage !== undefined, ...(shortage && { shortage }) },
+      }),
   };
 }
 

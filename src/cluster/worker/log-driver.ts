@@ -1,7 +1,7 @@
 /**
  * Drives the native logs of all shards (`native/src/log/`): feeds them received bytes, advances them, and sends their
- * frames. A shard's host is called only when its log reports an event. An ordinary write causes no event unless the
- * host has asked for one.
+ * frames. A shard's driver is called only when its log reports an event. An ordinary write causes no event unless the
+ * driver has asked for one.
  */
 
 import type { ShardId } from '../../engine/router.js';
@@ -9,7 +9,7 @@ import type { NativeLogs } from '../../native/addon-log.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { Alarm } from '../shard/alarm.js';
-import type { ShardHost } from '../shard/shard-host.js';
+import type { ShardDriver } from '../shard/shard-driver.js';
 import type { Network } from '../transport.js';
 
 /** The time budget per event loop iteration, so that a log replay does not delay heartbeats or votes (rule G4). */
@@ -28,7 +28,7 @@ export interface LogDriverDeps {
   readonly clock: Clock;
   readonly network: Pick<Network, 'isUp' | 'hasCapacity' | 'sendFrames'>;
   readonly alarm: Pick<Alarm, 'set' | 'changed'>;
-  readonly host: (shard: ShardId) => Pick<ShardHost, 'awaitEntry' | 'flush'> | undefined;
+  readonly driver: (shard: ShardId) => Pick<ShardDriver, 'awaitEntry' | 'flush'> | undefined;
   /** Faults the store. */
   readonly fail: (error: unknown) => void;
 }
@@ -45,7 +45,7 @@ export class LogDriver {
   #isDue = false;
   #isAdvancing = false;
   #isDeferred = false;
-  /** See {@link afterRequests}. */
+  /** Callbacks that wait until the queued client requests have had a chance to be sent. See {@link afterRequests}. */
   readonly #waiting: (() => void)[] = [];
   #waitingSince = 0;
   #congested: readonly MemberId[] = [];
@@ -112,7 +112,9 @@ export class LogDriver {
     this.advanceSoon();
   }
 
-  /** Advances after the I/O phase, so that all events of this iteration share log entries and system calls. */
+  /**
+   * Runs the native logs after the I/O phase, so that one event loop iteration's events share entries and system calls.
+   */
   advanceSoon(): void {
     this.#isDue = true;
     if (this.#isDeferred || this.#isAdvancing) return;
@@ -125,7 +127,7 @@ export class LogDriver {
     if (this.#isDue) this.advance();
   };
 
-  /** Advances until the logs have no more work, or `TURN_MS` is used up. */
+  /** Lets the native logs append, replicate and apply entries until they have no more work, or `TURN_MS` is used up. */
   advance(): void {
     const { clock, fail } = this.#deps;
     const startedAt = clock.now();
@@ -148,17 +150,18 @@ export class LogDriver {
   }
 
   #step(now: Milliseconds, leavesRequests: boolean): void {
-    const { logs, clock, alarm, host } = this.#deps;
+    const { logs, clock, alarm, driver } = this.#deps;
     if (this.#congested.length > 0)
       this.#setCongested(this.#congested.filter((peer) => this.#isCongested(peer)));
     const wakeAt = logs.advance(now, clock.wall(), clock.isWallAccepted(), leavesRequests);
     this.#isDue = wakeAt === Number.NEGATIVE_INFINITY;
     if (!this.#isDue) alarm.set(wakeAt);
-    // Send the frames before any host runs, so that followers write an entry in parallel with the leader (rule R4).
+    // Send the frames before calling any shard driver, so that followers write an entry in parallel with the leader
+    // (rule R4).
     for (let peer = logs.nextReceiver(); peer !== 0; peer = logs.nextReceiver()) this.#send(now, peer);
     for (let shard = logs.nextExecuting(); shard >= 0; shard = logs.nextExecuting())
-      host(shard)?.awaitEntry();
-    for (let shard = logs.nextReport(); shard >= 0; shard = logs.nextReport()) host(shard)?.flush();
+      driver(shard)?.awaitEntry();
+    for (let shard = logs.nextReport(); shard >= 0; shard = logs.nextReport()) driver(shard)?.flush();
   }
 
   #send(now: Milliseconds, peer: MemberId): void {

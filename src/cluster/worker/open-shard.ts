@@ -5,48 +5,51 @@ import type { NativeLogOptions } from '../../native/addon-log.js';
 import { firstConfiguration } from '../../raft/configuration.js';
 import { LIMITS } from '../../raft/limits.js';
 import { Log } from '../../raft/log.js';
+import { PartialHosting } from '../../raft/partial/partial-hosting.js';
 import { Raft } from '../../raft/raft.js';
-import { PartialHolding } from '../../raft/spread/partial-holding.js';
 import type { RaftOptions } from '../../raft/types.js';
 import type { Backups } from '../backup/backups.js';
 import { newestTime } from '../entry-payload.js';
 import type { LeaderReports } from '../leader-reports.js';
 import { MemberChanges, type MemberChangesDeps } from '../members/member-changes.js';
 import { VersionChanges } from '../members/version-changes.js';
-import type { Failure, Founded, PostFromShard, WorkerSetup } from '../protocol.js';
+import { openPartialModeShard } from '../partial/worker/open-partial-shard.js';
+import type { Bootstrapped, Failure, PostFromShard, WorkerSetup } from '../protocol.js';
 import type { Alarm } from '../shard/alarm.js';
 import { GroupClock } from '../shard/group-clock.js';
+import type { ShardHooks } from '../shard/hooks.js';
 import { type BytesAfter, DiskLog, MemoryLog, type StoredLog } from '../shard/log-storage.js';
 import { type Platform, timedIo } from '../shard/platform.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
-import type { ShardRole } from '../shard/role.js';
-import { ShardHost, type ShardHostDeps } from '../shard/shard-host.js';
+import { ShardDriver, type ShardDriverDeps } from '../shard/shard-driver.js';
 import type { StateMachine } from '../shard/state-machine.js';
-import { type KeptShard, TakeOver } from '../sharing/take-over.js';
+import { type KeptShard, Promotion } from '../sharing/promotion.js';
 import type { LogBudget } from '../snapshot/log-budget.js';
 import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
 import { type SnapshotState, SnapshotStore } from '../snapshot/snapshot-store.js';
 import { Snapshots } from '../snapshot/snapshots.js';
-import { openSpreadShard } from '../spread/worker/open-spread-shard.js';
 import { type Network, ShardTransport } from '../transport.js';
 import type { LogDriver } from './log-driver.js';
 
 /** Dependencies of {@link openShard}. */
-export interface ShardDeps extends Omit<Founded, 'type'> {
+export interface ShardDeps extends Omit<Bootstrapped, 'type'> {
   readonly setup: WorkerSetup;
   readonly shard: ShardId;
   /** The id of the keyspace and of its state machine. */
   readonly keyspace: number;
   readonly disk: DiskThread;
-  /** The previous run's state. Set if this process has just acquired or handed over the directory lock (rule W4). */
+  /**
+   * The shard's in-memory state from the previous worker. Set if this process has just acquired or handed over the
+   * directory lock (rule W4).
+   */
   readonly kept: KeptShard | undefined;
   readonly network: Network;
   readonly platform: Platform;
   readonly alarm: Alarm;
-  readonly driver: LogDriver;
+  readonly logDriver: LogDriver;
   readonly budget: LogBudget;
-  /** Returns the roles of this process in all open shards. */
-  readonly roles: () => readonly ShardRole[];
+  /** Returns the hooks of all open shards. */
+  readonly allHooks: () => readonly ShardHooks[];
   readonly reports: LeaderReports;
   readonly backups: Pick<Backups, 'restore' | 'uploads'>;
   readonly post: PostFromShard;
@@ -56,29 +59,29 @@ export interface ShardDeps extends Omit<Founded, 'type'> {
 
 /** The parts of an open shard to which its worker passes messages and ticks. */
 export interface OpenedShard {
-  readonly host: ShardHost;
+  readonly driver: ShardDriver;
   readonly replicated: ReplicatedLog;
   readonly snapshots: Snapshots;
   readonly members: MemberChanges;
   readonly versions: VersionChanges;
-  /** Aborts snapshot transfers and closes the log. The host must already be stopped. */
+  /** Aborts snapshot transfers and closes the log. The driver must already be stopped. */
   close(): Promise<void>;
 }
 
 /**
- * Opens a shard of this peer: its log, its Raft core, its host and its snapshots.
+ * Opens a shard of this peer: its log, its Raft core, its driver and its snapshots.
  *
  * Rejects with `CORRUPT`, `FOREIGN` or `IO` if its directory cannot be used. In this case no
  * file is changed.
  */
 export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
-  const { setup, shard, founding, platform } = deps;
+  const { setup, shard, bootstrap, platform } = deps;
   const { settings } = setup;
   const dir = settings.dir === undefined ? undefined : shardDirectory(settings.dir, shard);
   const stored = await recover(deps, dir, (index) => replicated.native.bytesAfter(index));
   const { log } = stored;
   const timings = setup.timings?.[shard];
-  const store = new SnapshotStore({ clusterId: founding.logId, shard }, dir, timedIo(platform, timings));
+  const store = new SnapshotStore({ clusterId: bootstrap.logId, shard }, dir, timedIo(platform, timings));
   const machine = platform.machine(deps.keyspace);
   const loaded = await load(deps, stored, store, machine).catch(async (error) => {
     await log.close();
@@ -90,20 +93,27 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const raft = newRaft(deps, loaded, { log: replicated, time: () => groupClock.payload() });
   const transport = new ShardTransport(shard, deps.network);
   const parts = { raft, replicated, machine, log, transport, groupClock };
-  const host = newHost(deps, { ...parts, sendSnapshot: (to) => opened.snapshots.send(to) });
-  const opened: OpenedShard = withHost(deps, host, store, parts);
+  const driver = newDriver(deps, { ...parts, sendSnapshot: (to) => opened.snapshots.send(to) });
+  const opened: OpenedShard = withDriver(deps, driver, store, parts);
   return opened;
 }
 
-/** The components from which a shard's host is built. */
-type HostParts = Pick<ShardHostDeps, 'raft' | 'replicated' | 'machine' | 'log' | 'transport' | 'groupClock'>;
+type DriverParts = Pick<
+  ShardDriverDeps,
+  'raft' | 'replicated' | 'machine' | 'log' | 'transport' | 'groupClock'
+>;
 
-/** Creates the components that depend on the host. With `copies`, uses the partial-replication classes and role. */
-function withHost(deps: ShardDeps, host: ShardHost, store: SnapshotStore, own: HostParts): OpenedShard {
-  const { shard, founding, platform, post } = deps;
+/** Creates the components that depend on the driver. With `copies`, uses the partial-replication classes and hooks. */
+function withDriver(
+  deps: ShardDeps,
+  driver: ShardDriver,
+  store: SnapshotStore,
+  own: DriverParts,
+): OpenedShard {
+  const { shard, bootstrap, platform, post } = deps;
   const { settings } = deps.setup;
   const { replicated, log, groupClock } = own;
-  const changing = changesDeps(deps, host);
+  const changing = changesDeps(deps, driver);
   const versions = new VersionChanges({
     ...changing,
     rollbackWindowMs: settings.rollbackWindowMs,
@@ -113,28 +123,28 @@ function withHost(deps: ShardDeps, host: ShardHost, store: SnapshotStore, own: H
   const parts = {
     ...deps,
     ...own,
-    host,
+    driver,
     store,
     clock: platform.clock,
-    isOutdated: (mark) => versions.hasRisenSince(mark.index),
+    isOutdated: (base) => versions.hasRisenSince(base.index),
     hasFeeds: () => deps.network.hasFeeds === true,
-    replayBytesMin: (platform.raft.limits.joinReplayBytesMin ?? LIMITS.joinReplayBytesMin) / founding.shards,
+    replayBytesMin: (platform.raft.limits.joinReplayBytesMin ?? LIMITS.joinReplayBytesMin) / bootstrap.shards,
     archivedIndex: () => deps.backups.uploads?.neededAfter(shard),
     failed: (failure) => post({ type: 'event', event: { event: 'snapshotFailed', shard, ...failure } }),
   } satisfies SnapshotsDeps;
   const { members, snapshots } =
-    founding.copies === undefined
+    bootstrap.copies === undefined
       ? { members: new MemberChanges(changing), snapshots: new Snapshots(parts) }
-      : openSpreadShard({ ...parts, kept: undefined, settings }, changing);
+      : openPartialModeShard({ ...parts, kept: undefined, settings }, changing);
   deps.backups.uploads?.add({ ...parts, snapshots });
   return {
-    host,
+    driver,
     replicated,
     snapshots,
     members,
     versions,
     close: async () => {
-      await Promise.all([host.holdApply(), host.role.close()]);
+      await Promise.all([driver.holdApply(), driver.hooks.close()]);
       await snapshots.close();
       await log.close();
     },
@@ -150,8 +160,8 @@ interface Loaded {
 }
 
 /**
- * Loads the newest snapshot, or restores an empty shard from the archive. After a takeover or handover, the in-memory
- * state is kept instead, unless the snapshot on disk is newer.
+ * Loads the newest snapshot, or restores an empty shard from the archive. If this process has just acquired or released
+ * the directory lock, the in-memory state is kept instead, unless the snapshot on disk is newer.
  */
 async function load(
   deps: ShardDeps,
@@ -159,9 +169,9 @@ async function load(
   store: SnapshotStore,
   machine: StateMachine,
 ): Promise<Loaded> {
-  const { kept, founding } = deps;
-  if (kept === undefined) machine.hashBy(founding.hashSecret);
-  if (kept === undefined && found.mark.index === 0 && found.entries.length === 0) {
+  const { kept, bootstrap } = deps;
+  if (kept === undefined) machine.hashBy(bootstrap.hashSecret);
+  if (kept === undefined && found.base.index === 0 && found.entries.length === 0) {
     const hasLeader = () => deps.reports.get(deps.shard) !== undefined;
     const restored = await deps.backups.restore.prepare({
       ...deps,
@@ -173,53 +183,58 @@ async function load(
     return { ...restored, isRestored: restored.state !== undefined };
   }
   if (kept !== undefined && !store.isDurable)
-    return { ...(await new TakeOver().continueInMemory(kept, found, machine)), isRestored: false };
-  const continued = kept && (await new TakeOver().storeApplied(kept, { stored: found, store, machine }));
+    return { ...(await new Promotion().continueInMemory(kept, found, machine)), isRestored: false };
+  const continued = kept && (await new Promotion().storeApplied(kept, { stored: found, store, machine }));
   const stored = continued?.stored ?? found;
-  if (continued?.state !== undefined || stored.mark.index === 0)
+  if (continued?.state !== undefined || stored.base.index === 0)
     return { stored, state: continued?.state, isRestored: false };
-  const state = await store.loadAt(stored.mark, machine.id);
-  machine.restore(stored.mark, state);
+  const state = await store.loadAt(stored.base, machine.id);
+  machine.restore(stored.base, state);
   return { stored, state, isRestored: true };
 }
 
 /** Whether only some processes host this shard. Every process hosts shard 0 (rule H1). */
-const isSpread = ({ founding, shard }: ShardDeps): boolean => founding.copies !== undefined && shard !== 0;
+const isPartialMode = ({ bootstrap, shard }: ShardDeps): boolean =>
+  bootstrap.copies !== undefined && shard !== 0;
 
 /** Whether a power failure can drop acknowledged entries, or may already have done so (rule P1). */
 const isUnsynced = ({ setup, incomplete }: ShardDeps): boolean =>
   setup.settings.fsync === 'everysec' || incomplete;
 
-/** Creates the native log from the stored log. After a takeover or handover, it inherits the previous log's session. */
+/**
+ * Creates the native log from the stored log. If this process already had the shard open (`deps.kept`), the new log
+ * inherits the client session, which deduplicates retried writes.
+ */
 function newLog(deps: ShardDeps, { stored, state, isRestored }: Loaded): ReplicatedLog {
-  const { log, mark, entries } = stored;
-  const { shard, keyspace, founding, driver, kept } = deps;
+  const { log, base, entries } = stored;
+  const { shard, keyspace, bootstrap, logDriver, kept } = deps;
   const { clock, raft, versions } = deps.platform;
   const options: NativeLogOptions = {
     ...LIMITS,
     ...raft.limits,
     shard,
-    replica: keyspace,
+    machine: keyspace,
     id: deps.self,
-    baseIndex: mark.index,
-    baseTerm: mark.term,
-    heartbeatMs: founding.timers.heartbeatMs,
+    baseIndex: base.index,
+    baseTerm: base.term,
+    heartbeatMs: bootstrap.timers.heartbeatMs,
     timeoutMs: deps.setup.settings.timeoutMs,
-    // After a roll call, as after a power failure, the leader can be missing entries that we applied (rule L6).
-    isUnsynced: isUnsynced(deps) || founding.isDurable === false,
-    isGuest: isSpread(deps),
+    // After quorum loss, a cluster without data directories can restart from the logs of a minority. Then, as after a
+    // power failure, the leader can be missing entries that we applied (rule L6).
+    isUnsynced: isUnsynced(deps) || bootstrap.isDurable === false,
+    isNonHost: isPartialMode(deps),
     oldestVersion: versions.oldest,
     newestVersion: versions.newest,
     seed: clock.random32() + (clock.random32() % 2 ** 21) * 2 ** 32,
   };
-  const configuration = state?.configuration ?? firstConfiguration(founding, shard);
-  if (kept !== undefined) driver.logs.suspend(shard);
+  const configuration = state?.configuration ?? firstConfiguration(bootstrap, shard);
+  if (kept !== undefined) logDriver.logs.suspend(shard);
   const replicated = new Log(
-    (fields) => driver.logs.open(options, fields, log.queue),
+    (fields) => logDriver.logs.open(options, fields, log.queue),
     configuration,
     entries,
   );
-  if (kept !== undefined) driver.logs.continueSuspended(shard, clock.now());
+  if (kept !== undefined) logDriver.logs.continueSuspended(shard, clock.now());
   // The snapshot may cover pending requests of this process, whose entries will never be applied here (rule X2).
   if (kept !== undefined && isRestored && state !== undefined)
     replicated.native.snapshotLoaded(clock.now(), state.time);
@@ -236,7 +251,7 @@ function newRaft(deps: ShardDeps, { stored, state }: Loaded, parts: Pick<RaftOpt
     ...parts,
     hardState: stored.hardState,
     id: deps.self,
-    timers: deps.founding.timers,
+    timers: deps.bootstrap.timers,
     limits: raft.limits,
     random: () => clock.random32() / 2 ** 32,
     now: clock.now(),
@@ -246,20 +261,20 @@ function newRaft(deps: ShardDeps, { stored, state }: Loaded, parts: Pick<RaftOpt
     unsynced: isUnsynced(deps),
     incomplete: deps.incomplete,
   };
-  if (deps.founding.copies === undefined) return new Raft(options, raft.rules);
-  const held = { isOnRequest: isSpread(deps), isDropped: state?.isDropped ?? false };
-  return new Raft(options, raft.rules, (core) => new PartialHolding(core, held));
+  if (deps.bootstrap.copies === undefined) return new Raft(options, raft.rules);
+  const held = { isOnRequest: isPartialMode(deps), isDropped: state?.isDropped ?? false };
+  return new Raft(options, raft.rules, (core) => new PartialHosting(core, held));
 }
 
-/** Creates the host from the shard's own components and those shared by all shards of the worker. */
-function newHost(deps: ShardDeps, parts: HostParts & Pick<ShardHostDeps, 'sendSnapshot'>): ShardHost {
+/** Creates the driver from the shard's own components and those shared by all shards of the worker. */
+function newDriver(deps: ShardDeps, parts: DriverParts & Pick<ShardDriverDeps, 'sendSnapshot'>): ShardDriver {
   const { setup, shard, post, guard, alarm } = deps;
   const { clock } = deps.platform;
-  return new ShardHost({
+  return new ShardDriver({
     ...parts,
     shard,
     clock,
-    driver: deps.driver,
+    logDriver: deps.logDriver,
     versions: deps.platform.versions,
     commitDurations: setup.timings?.[shard]?.commit,
     post,
@@ -275,22 +290,25 @@ function newHost(deps: ShardDeps, parts: HostParts & Pick<ShardHostDeps, 'sendSn
   });
 }
 
-function changesDeps(deps: ShardDeps, host: ShardHost): MemberChangesDeps & { readonly host: ShardHost } {
+function changesDeps(
+  deps: ShardDeps,
+  driver: ShardDriver,
+): MemberChangesDeps & { readonly driver: ShardDriver } {
   const { shard, network, setup } = deps;
   const { settings } = setup;
   const { replaceAfterMs, voters, peers } = settings;
   const self = {
     ...settings.self,
     id: deps.self,
-    role: settings.role,
+    peerKind: settings.peerKind,
     runId: setup.runId,
     ...(settings.zone !== undefined && { zone: settings.zone }),
   };
-  const isVolatile = !(deps.founding.isDurable ?? settings.dir !== undefined);
+  const isVolatile = !(deps.bootstrap.isDurable ?? settings.dir !== undefined);
   return {
     self,
     shard,
-    host,
+    driver,
     clock: deps.platform.clock,
     network,
     replaceAfterMs,
@@ -301,13 +319,13 @@ function changesDeps(deps: ShardDeps, host: ShardHost): MemberChangesDeps & { re
 }
 
 async function recover(deps: ShardDeps, dir: string | undefined, bytesAfter: BytesAfter): Promise<StoredLog> {
-  const { disk, shard, founding, fault, kept } = deps;
+  const { disk, shard, bootstrap, fault, kept } = deps;
   if (kept?.opened !== undefined) return kept.opened(bytesAfter);
   if (dir === undefined) {
     const nothing = { index: 0, term: 0 };
-    return { log: new MemoryLog(bytesAfter), hardState: { term: 0, vote: 0 }, mark: nothing, entries: [] };
+    return { log: new MemoryLog(bytesAfter), hardState: { term: 0, vote: 0 }, base: nothing, entries: [] };
   }
-  const location = { dir, shard, clusterId: founding.logId, versions: deps.platform.versions };
+  const location = { dir, shard, clusterId: bootstrap.logId, versions: deps.platform.versions };
   const { writer, content } = await disk.open(location, ({ code, message }) => fault({ code, message }));
-  return { log: new DiskLog(writer, content.mark, bytesAfter), ...content };
+  return { log: new DiskLog(writer, content.base, bytesAfter), ...content };
 }

@@ -1,27 +1,27 @@
 /** Fills in the public status of a shard. */
 import type { MemberId } from '../../raft/types.js';
 import type { ShardStatus } from '../../status/status.js';
-import type { HostStatus, PeerInfo, ShardReport, WorkerSetup } from '../protocol.js';
+import type { DriverStatus, PeerInfo, ShardReport, WorkerSetup } from '../protocol.js';
 import { nameAmong, withoutWaiting } from '../store-status.js';
 import type { OpenedShard } from './open-shard.js';
 
 /** Builds the public status of a shard. `synced` is the last index that each process has fsynced, for `WAITAOF`. */
 export function shardStatusOf(
   { snapshots }: OpenedShard,
-  state: HostStatus,
-  synced: HostStatus['matches'],
+  state: DriverStatus,
+  synced: DriverStatus['matches'],
   peers: readonly PeerInfo[],
 ): ShardStatus {
   const shown = withoutWaiting(peers);
   // The leader's report can list a process that has since left, or that only the leader is connected to.
-  const byName = (indexes: HostStatus['matches'] = []) =>
+  const byName = (indexes: DriverStatus['matches'] = []) =>
     Object.fromEntries(
       indexes.flatMap(([id, index]) => {
         const name = nameAmong(shown, id);
         return name === undefined ? [] : [[name, index] as const];
       }),
     );
-  const { isHeld, copies: voters, connectedVoters, usedBytes } = state;
+  const { isHosted, copies: voters, connectedVoters, usedBytes } = state;
   return {
     shard: state.shard,
     role: state.role,
@@ -30,9 +30,9 @@ export function shardStatusOf(
     commit: state.commit,
     applied: state.applied,
     lastIndex: state.lastIndex,
-    leased: state.leased,
+    hasLeaderLease: state.hasLeaderLease,
     hasReadLease: state.hasReadLease,
-    ready: state.ready,
+    isReady: state.isReady,
     silentMs: state.silentMs,
     logBytes: state.logBytes,
     snapshotIndex: state.snapshotIndex,
@@ -42,7 +42,7 @@ export function shardStatusOf(
     synced: byName(synced),
     version: state.version.current,
     ...(state.backup && { archivedIndex: state.backup.archived.index }),
-    ...(isHeld !== undefined && { isHeld, voters, connectedVoters, usedBytes }),
+    ...(isHosted !== undefined && { isHosted, voters, connectedVoters, usedBytes }),
   };
 }
 
@@ -56,7 +56,7 @@ export function syncsFirst({ dir, fsync }: WorkerSetup['settings']): boolean {
  * process, that entry is also fsynced. `report` comes from the current term's leader, and is absent on the leader.
  */
 export function storedOf(
-  own: Pick<HostStatus, 'id' | 'leader' | 'applied' | 'durable' | 'matches'>,
+  own: Pick<DriverStatus, 'id' | 'leader' | 'applied' | 'durable' | 'matches'>,
   report: ShardReport | undefined,
 ): [MemberId, number][] {
   const stored = new Map(own.matches);

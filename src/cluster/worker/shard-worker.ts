@@ -20,13 +20,13 @@ import { decodeDigestReport } from '../comparison.js';
 import { failureOf } from '../failure.js';
 import { heirOf } from '../followers.js';
 import { LeaderReports } from '../leader-reports.js';
-import { firstLedBy } from '../members/founding.js';
-import { silentHolderOf } from '../members/remedy.js';
+import { firstLedBy } from '../members/bootstrap.js';
+import { diagnoseSilentActive } from '../members/remedy.js';
 import type {
+  Bootstrapped,
+  DriverStatus,
   Failure,
-  Founded,
   FromWorker,
-  HostStatus,
   OpenedStatus,
   PeerInfo,
   PostFromShard,
@@ -38,8 +38,8 @@ import type { RollCallShard } from '../roll-call/roll-call.js';
 import { Alarm } from '../shard/alarm.js';
 import { type Platform, processPlatform } from '../shard/platform.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
-import type { ShardHost } from '../shard/shard-host.js';
-import type { KeptShard } from '../sharing/take-over.js';
+import type { ShardDriver } from '../shard/shard-driver.js';
+import type { KeptShard } from '../sharing/promotion.js';
 import { LogBudget } from '../snapshot/log-budget.js';
 import type { Network } from '../transport.js';
 import { diskOptionsOf, shortageText } from './disk-options.js';
@@ -47,7 +47,10 @@ import { LogDriver } from './log-driver.js';
 import { type OpenedShard, openShard } from './open-shard.js';
 import { shardStatusOf, storedOf, syncsFirst } from './shard-status.js';
 
-/** If the lease clock gains this much on the awake clock between two ticks, the system was suspended. */
+/**
+ * If `Clock.now` gains this much between two ticks on `Clock.awake`, which stops during sleep, the system was
+ * suspended.
+ */
 const SUSPENDED_MS = 500;
 /** How often {@link ShardWorker.drain} checks whether it is done. */
 const DRAIN_POLL_MS = 5;
@@ -55,9 +58,9 @@ const DRAIN_POLL_MS = 5;
 /** The messages that even an idle shard receives constantly. They do not trigger a maintenance pass. */
 const PERIODIC: ReadonlySet<Message['type']> = new Set(['heartbeat', 'heartbeatReply', 'leaseGrant']);
 
-/** What a suspended worker passes to its successor in the same process. */
+/** The state that a stopped `ShardWorker` passes to its replacement when the directory lock is acquired or released. */
 export interface Suspended {
-  /** Indexed by shard. */
+  /** The in-memory state and pending calls of each shard, indexed by shard. */
   readonly kept: readonly KeptShard[];
   /** Provides the existing native logs, which hold the sessions, and the existing disk thread. */
   readonly platform: Platform;
@@ -65,10 +68,13 @@ export interface Suspended {
 
 /** All shards of a process. */
 export class ShardWorker {
-  /** Why this process failed to take over its directory. Cleared when a peer connects. */
-  takeOverFailure: string | undefined;
+  /**
+   * Why this replica could not start running from its data directory after acquiring the directory lock. Cleared when a
+   * peer connects.
+   */
+  promotionFailure: string | undefined;
   readonly alarm: Alarm;
-  readonly driver: LogDriver;
+  readonly logDriver: LogDriver;
   readonly disk: DiskThread;
   readonly backups: Backups;
   readonly #setup: WorkerSetup;
@@ -83,7 +89,7 @@ export class ShardWorker {
   #starting: Promise<void> = Promise.resolve();
   #stopping = false;
   #faulted = false;
-  /** The lease clock minus the awake clock, as of the last tick. It grows only while the system is suspended. */
+  /** `Clock.now` minus `Clock.awake`, as of the last tick. An increase means that the system was suspended. */
   #clockGapMs: number;
   readonly #platform: Platform;
 
@@ -103,12 +109,12 @@ export class ShardWorker {
     this.#reports = new LeaderReports(platform.clock);
     this.#budget = new LogBudget(setup.settings.snapshotLogBytes, setup.shards.length);
     this.alarm = new Alarm(platform.clock, (maintains) => this.#try(() => this.#tick(maintains)));
-    this.driver = new LogDriver({
+    this.logDriver = new LogDriver({
       logs: platform.logs(setup.shards[0]?.keyspace),
       clock: platform.clock,
       network,
       alarm: this.alarm,
-      host: (shard) => this.host(shard),
+      driver: (shard) => this.driver(shard),
       fail: (error) => this.fault(failureOf(error)),
     });
     this.disk = platform.disk(diskOptionsOf(setup, post));
@@ -129,20 +135,20 @@ export class ShardWorker {
    *
    * @param kept - The per-shard result of {@link suspend} on the previous worker of this process.
    */
-  begin(founded: Founded, kept: readonly KeptShard[] = []): Promise<void> {
-    this.#starting = this.#begin(founded, kept).catch((error) => this.fault(failureOf(error)));
+  begin(bootstrapped: Bootstrapped, kept: readonly KeptShard[] = []): Promise<void> {
+    this.#starting = this.#begin(bootstrapped, kept).catch((error) => this.fault(failureOf(error)));
     return this.#starting;
   }
 
-  async #begin(founded: Founded, kept: readonly KeptShard[]): Promise<void> {
-    const { founding, self, restarted } = founded;
-    this.backups.founded(founded);
+  async #begin(bootstrapped: Bootstrapped, kept: readonly KeptShard[]): Promise<void> {
+    const { bootstrap, self, restarted } = bootstrapped;
+    this.backups.bootstrapped(bootstrapped);
     // Other threads read the logs and load the snapshots, so several shards are opened concurrently. They are added to
     // `#shards` in shard order, even after a fault, because `stop` has to close them.
     const { parallelism = 1 } = this.#platform;
     const opening = new Map<ShardId, Promise<OpenedShard | undefined>>();
     for (const parts of this.#setup.shards) {
-      const open = () => this.#open(parts, founded, kept[parts.shard]);
+      const open = () => this.#open(parts, bootstrapped, kept[parts.shard]);
       opening.set(parts.shard, opening.get(parts.shard - parallelism)?.then(open) ?? open());
     }
     for (const [shard, pending] of opening) {
@@ -150,18 +156,18 @@ export class ShardWorker {
       if (opened !== undefined) this.#shards.set(shard, opened);
     }
     if (this.#stopping || this.#faulted) return;
-    const admission = this.backups.loaded(founded, kept.length > 0);
+    const admission = this.backups.loaded(bootstrapped, kept.length > 0);
     if (admission !== undefined && (!(await admission) || this.#stopping || this.#faulted)) return;
     // A new Raft core assumes that all voters are connected, and has missed all connection events so far.
-    for (const { host } of this.#shards.values()) {
-      const voters = electorateOf(host.raft.members.configuration);
-      for (const id of voters) if (id !== self && !this.#network.isUp(id)) host.peerDown(id);
-      for (const id of this.#network.connected.keys()) host.peerUp(id);
+    for (const { driver } of this.#shards.values()) {
+      const voters = electorateOf(driver.raft.members.configuration);
+      for (const id of voters) if (id !== self && !this.#network.isUp(id)) driver.peerDown(id);
+      for (const id of this.#network.connected.keys()) driver.peerUp(id);
     }
-    if (!restarted) for (const shard of firstLedBy(self, founding)) this.host(shard)?.campaign();
-    // The first flush tells each log what it has to report.
-    for (const { host } of this.#shards.values()) host.flush();
-    this.driver.start();
+    if (!restarted) for (const shard of firstLedBy(self, bootstrap)) this.driver(shard)?.campaign();
+    // Flush each driver before the native logs start, because that tells its log which events the driver wants to see.
+    for (const { driver } of this.#shards.values()) driver.flush();
+    this.logDriver.start();
     const early = this.#earlyMessages ?? [];
     this.#earlyMessages = undefined;
     for (const deliver of early) deliver();
@@ -172,24 +178,24 @@ export class ShardWorker {
   /** Opens one shard. Returns undefined if the store is stopping or faulted. An error faults the store. */
   async #open(
     parts: WorkerSetup['shards'][number],
-    founded: Founded,
+    bootstrapped: Bootstrapped,
     kept: KeptShard | undefined,
   ): Promise<OpenedShard | undefined> {
     if (this.#stopping || this.#faulted) return undefined;
     try {
       return await openShard({
         ...parts,
-        ...founded,
+        ...bootstrapped,
         kept,
         setup: this.#setup,
         network: this.#network,
         platform: this.#platform,
         post: (message) => this.#post(this.#located(message)),
         alarm: this.alarm,
-        driver: this.driver,
+        logDriver: this.logDriver,
         disk: this.disk,
         budget: this.#budget,
-        roles: () => [...this.#shards.values()].map(({ host }) => host.role),
+        allHooks: () => [...this.#shards.values()].map(({ driver }) => driver.hooks),
         reports: this.#reports,
         backups: this.backups,
         fault: (failure) => this.fault(failure),
@@ -210,22 +216,22 @@ export class ShardWorker {
       this.#earlyMessages.push(() => this.application(message));
       return;
     }
-    const host = this.host(message.shard);
-    if (host === undefined) return;
+    const driver = this.driver(message.shard);
+    if (driver === undefined) return;
     this.#guard(() => {
       // Send before cancelling: a blocking pop with a 1 ms timeout must still get an element that is already there.
       if (message.type === 'withdraw')
-        this.driver.afterRequests(() => host.withdraw(message.caller, message.ids));
-      else if (message.type === 'barrier') host.barrier();
+        this.logDriver.afterRequests(() => driver.withdraw(message.caller, message.ids));
+      else if (message.type === 'barrier') driver.barrier();
       else if (message.type === 'compact') this.#shards.get(message.shard)?.snapshots?.request();
-      else host.role.application(message);
+      else driver.hooks.application(message);
     });
   }
 
   /** Handles a Raft message. */
   message(shard: ShardId, message: Message): void {
     if (!PERIODIC.has(message.type)) this.alarm.changed();
-    this.#try(() => this.host(shard)?.message(message));
+    this.#try(() => this.driver(shard)?.message(message));
   }
 
   /**
@@ -245,21 +251,21 @@ export class ShardWorker {
     }
     this.#guard(() => {
       const opened = this.#shards.get(shard) ?? unknownShard(shard);
-      if (opened.host.role.frame(from, kind, body)) return;
-      if (kind === FrameKind.proposeReply) opened.host.refused(from);
-      else if (kind === FrameKind.propose) opened.host.proposal(from, body);
-      else if (kind === FrameKind.digest) opened.host.compared(from, decodeDigestReport(body));
+      if (opened.driver.hooks.frame(from, kind, body)) return;
+      if (kind === FrameKind.proposeReply) opened.driver.refused(from);
+      else if (kind === FrameKind.propose) opened.driver.proposal(from, body);
+      else if (kind === FrameKind.digest) opened.driver.compared(from, decodeDigestReport(body));
       else opened.snapshots.frame(from, kind, body);
     });
   }
 
   /** The connections to a peer are established. */
   up(peer: MemberId): void {
-    this.takeOverFailure = undefined;
+    this.promotionFailure = undefined;
     this.#guard(() => {
-      for (const { host } of this.#shards.values()) {
-        host.peerUp(peer);
-        host.role.peerUp(peer);
+      for (const { driver } of this.#shards.values()) {
+        driver.peerUp(peer);
+        driver.hooks.peerUp(peer);
       }
     });
   }
@@ -267,10 +273,10 @@ export class ShardWorker {
   /** The connections to a peer are closed. */
   down(peer: MemberId): void {
     this.#guard(() => {
-      for (const { host, snapshots } of this.#shards.values()) {
+      for (const { driver, snapshots } of this.#shards.values()) {
         snapshots.peerDown(peer);
-        host.peerDown(peer);
-        host.role.peerDown(peer);
+        driver.peerDown(peer);
+        driver.hooks.peerDown(peer);
       }
     });
   }
@@ -282,7 +288,7 @@ export class ShardWorker {
   transfer(shard: ShardId, to: MemberId | undefined): boolean {
     let hasBegun = false;
     this.#guard(() => {
-      hasBegun = this.host(shard)?.transfer(to) ?? false;
+      hasBegun = this.driver(shard)?.transfer(to) ?? false;
     });
     return hasBegun;
   }
@@ -303,9 +309,9 @@ export class ShardWorker {
     if (first === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
     this.alarm.changed();
     if (request.action === 'transfer') {
-      const to = first.host.raft.members.configuration.members.find(({ name }) => name === request.name);
-      if (to !== undefined && first.host.transfer(to.id)) return { done: true };
-      return { done: false, reason: `${request.name} cannot take over now` };
+      const to = first.driver.raft.members.configuration.members.find(({ name }) => name === request.name);
+      if (to !== undefined && first.driver.transfer(to.id)) return { done: true };
+      return { done: false, reason: `${request.name} cannot become the leader now` };
     }
     return request.action === 'upgrade'
       ? first.versions.upgrade(request.without)
@@ -320,50 +326,58 @@ export class ShardWorker {
     });
   }
 
-  /** Returns the view of a shard that a roll call needs, or undefined until all shards are open. */
+  /**
+   * Returns the view of a shard that a roll call (the unanimous election after a majority loss) needs, or undefined
+   * until all shards are open.
+   */
   rollCallShard(shard: ShardId): RollCallShard | undefined {
     const opened = this.#earlyMessages === undefined ? this.#shards.get(shard) : undefined;
     if (opened === undefined) return undefined;
-    const { host, members } = opened;
-    const { position, leader, electionTimeoutMs } = host.raft;
+    const { driver, members } = opened;
+    const { position, leader, electionTimeoutMs } = driver.raft;
     return {
       position: this.#stopping || this.#faulted ? undefined : position,
       leader,
       electionTimeoutMs,
-      voterAddresses: host.raft.members.configuration.members.flatMap(({ id, address }) =>
+      voterAddresses: driver.raft.members.configuration.members.flatMap(({ id, address }) =>
         id === 0 ? [] : address,
       ),
-      vote: (term) => this.#guard(() => host.endGenerations(term)),
+      vote: (term) => this.#guard(() => driver.endGenerations(term)),
       win: () => this.#guard(() => members.winRollCall()),
     };
   }
 
   /** Returns the state of all shards. */
-  status(): readonly HostStatus[] {
+  status(): readonly DriverStatus[] {
     return [...this.#shards.values()].map((shard) => this.#stateOf(shard));
   }
 
-  #stateOf({ host, members, versions }: OpenedShard): HostStatus {
-    const status = { ...host.status(), ...members.status() };
+  #stateOf({ driver, members, versions }: OpenedShard): DriverStatus {
+    const status = { ...driver.status(), ...members.status() };
     const report = this.#reports.get(status.shard);
-    // A closing process waits until all shards have recorded its departure. If it is still loading a snapshot, its own
-    // log would show the departure only much later, so the revision in the leader's report counts too.
-    if (!status.ready) status.revision = Math.max(status.revision, report?.revision ?? 0);
-    const own = host.raft.followers().map(({ id, match }) => [id, match] as const);
+    // A closing process waits until every shard has committed the membership change (numbered by `revision`) that marks
+    // it as leaving. While it is still loading a snapshot, its own log would show that change only much later, so also
+    // accept the revision that the leader reports.
+    if (!status.isReady) status.revision = Math.max(status.revision, report?.revision ?? 0);
+    const own = driver.raft.followers().map(({ id, match }) => [id, match] as const);
     return {
       ...status,
       version: versions.status(),
       matches: this.#leaderReport(status)?.matches ?? own,
       backup: this.backups.uploads?.statusOf(status.shard),
-      ...host.role.status(),
+      ...driver.hooks.status(),
     };
   }
 
   /**
-   * Returns the current leader's report, except on the leader. A leader also receives its own reports, and if it used
-   * them, it would keep repeating the values of the first one.
+   * Returns the latest status report from the shard's leader in this term, or undefined if this process is that leader.
+   * A leader also receives its own reports, and if it built new ones from them, their values would never change.
    */
-  #leaderReport({ shard, role, term }: Pick<HostStatus, 'shard' | 'role' | 'term'>): ShardReport | undefined {
+  #leaderReport({
+    shard,
+    role,
+    term,
+  }: Pick<DriverStatus, 'shard' | 'role' | 'term'>): ShardReport | undefined {
     const report = this.#reports.get(shard);
     return role !== 'leader' && report?.term === term ? report : undefined;
   }
@@ -385,7 +399,7 @@ export class ShardWorker {
   /** Records another process's report on the shards that it leads. */
   reported(reports: readonly ShardReport[]): void {
     this.#reports.add(reports);
-    this.host(0)?.role.reported();
+    this.driver(0)?.hooks.reported();
   }
 
   /**
@@ -393,16 +407,16 @@ export class ShardWorker {
    * the timeout.
    */
   async drain(): Promise<void> {
-    const hosts = [...this.#shards.values()].map(({ host }) => host);
+    const drivers = [...this.#shards.values()].map(({ driver }) => driver);
     const over = () => this.#faulted || this.#stopping;
-    const isBusy = ({ host }: OpenedShard) =>
-      host.hasPending || host.role.hasPending || this.#heirOf(host) !== undefined;
+    const isBusy = ({ driver }: OpenedShard) =>
+      driver.hasPending || driver.hooks.hasPending || this.#heirOf(driver) !== undefined;
     const busy = () => !over() && [...this.#shards.values()].some(isBusy);
-    this.#try(() => this.driver.takeRequests());
+    this.#try(() => this.logDriver.takeRequests());
     this.backups.beginClose();
     this.endReadLeases();
     while (busy()) {
-      for (const host of hosts) this.#transferToHeir(host);
+      for (const driver of drivers) this.#transferToHeir(driver);
       await delay(this.#platform.clock, DRAIN_POLL_MS);
     }
   }
@@ -412,9 +426,9 @@ export class ShardWorker {
     const { clock } = this.#platform;
     const deadlineMs = clock.now() + timeoutMs;
     while (!this.#faulted && clock.now() < deadlineMs) {
-      const led = [...this.#shards.values()].filter(({ host }) => this.#heirOf(host) !== undefined);
+      const led = [...this.#shards.values()].filter(({ driver }) => this.#heirOf(driver) !== undefined);
       if (led.length === 0) return;
-      for (const { host } of led) this.#transferToHeir(host);
+      for (const { driver } of led) this.#transferToHeir(driver);
       await delay(clock, DRAIN_POLL_MS);
     }
   }
@@ -424,13 +438,15 @@ export class ShardWorker {
    * would hand the shard straight back. Peers that all get SIGTERM together would then hold hundreds of elections until
    * their timeouts expire.
    */
-  #heirOf(host: ShardHost): MemberId | undefined {
-    return host.leads ? heirOf(host.raft, (id) => !this.#network.connected.get(id)?.isClosing) : undefined;
+  #heirOf(driver: ShardDriver): MemberId | undefined {
+    return driver.leads
+      ? heirOf(driver.raft, (id) => !this.#network.connected.get(id)?.isClosing)
+      : undefined;
   }
 
-  #transferToHeir(host: ShardHost): void {
-    const heir = this.#heirOf(host);
-    if (heir !== undefined) this.#try(() => host.transfer(heir));
+  #transferToHeir(driver: ShardDriver): void {
+    const heir = this.#heirOf(driver);
+    if (heir !== undefined) this.#try(() => driver.transfer(heir));
   }
 
   /**
@@ -444,29 +460,30 @@ export class ShardWorker {
     // An accepted snapshot keeps loading after its sender disconnects. Until it is done, the keys match no log index.
     while (!this.#faulted && shards.some(({ snapshots }) => snapshots.isReceiving))
       await delay(this.#platform.clock, DRAIN_POLL_MS);
-    await Promise.all(shards.map(({ host }) => host.holdApply()));
-    this.#try(() => this.driver.handOver());
+    await Promise.all(shards.map(({ driver }) => driver.holdApply()));
+    this.#try(() => this.logDriver.handOver());
     if (this.#faulted) return undefined;
     // This also ends a running `drain`, which would wait forever for calls that are moving to the next worker.
     this.#stopping = true;
     this.alarm.stop();
-    const kept = shards.map(({ host, replicated }) => ({
+    const kept = shards.map(({ driver, replicated }) => ({
       replicated,
-      term: host.raft.term,
-      calls: host.suspend(),
+      term: driver.raft.term,
+      calls: driver.suspend(),
     }));
     await Promise.all(shards.map((opened) => opened.close()));
-    const { logs } = this.driver;
+    const { logs } = this.logDriver;
     const { knownRuns } = this.backups;
     const platform = { ...this.#platform, knownRuns, logs: () => logs, disk: () => this.disk };
     return this.#faulted ? undefined : { kept, platform };
   }
 
   /**
-   * Gives back the read leases and stops requesting them, so that leaders do not wait for them after this run stops.
+   * Gives back the read leases and stops requesting them, so that leaders do not wait for them to expire after this
+   * worker stops.
    */
   endReadLeases(): void {
-    for (const { host } of this.#shards.values()) this.#try(() => host.endReadLeases());
+    for (const { driver } of this.#shards.values()) this.#try(() => driver.endReadLeases());
   }
 
   /**
@@ -478,17 +495,21 @@ export class ShardWorker {
     await this.backups.close();
     await this.#starting;
     this.alarm.stop();
-    this.driver.stop();
-    for (const { host } of this.#shards.values()) host.stop();
+    this.logDriver.stop();
+    for (const { driver } of this.#shards.values()) driver.stop();
     await Promise.all([...this.#shards.values()].map((opened) => opened.close()));
     return !this.#faulted;
   }
 
-  /** Returns the terms that let the next run skip its commit barriers (rule E15). Only valid after {@link stop}. */
+  /**
+   * Returns, per shard, the current term if this peer leads it and no other process's lease relies on it, or else null.
+   * After a restart in that term, the peer can commit without waiting for leases to expire (rule E15). Only valid after
+   * {@link stop}.
+   */
   settledTerms(): SettledTerms {
     if (this.#faulted) return [];
     const now = this.#platform.clock.now();
-    return this.#setup.shards.map(({ shard }) => this.host(shard)?.raft.settledTerm(now) ?? null);
+    return this.#setup.shards.map(({ shard }) => this.driver(shard)?.raft.settledTerm(now) ?? null);
   }
 
   /** Faults the store, for example on a disk failure. Revokes the leases before notifying the application thread. */
@@ -497,8 +518,8 @@ export class ShardWorker {
     this.#faulted = true;
     void this.backups.close();
     this.alarm.stop();
-    this.driver.stop();
-    for (const { host } of this.#shards.values()) host.stop();
+    this.logDriver.stop();
+    for (const { driver } of this.#shards.values()) driver.stop();
     this.#post({ type: 'fault', failure });
     this.#onFault(failure);
   }
@@ -507,14 +528,14 @@ export class ShardWorker {
   #located(message: FromWorker): FromWorker {
     const isFailedRead = message.type === 'barriers' && message.failure?.code === 'NO_QUORUM';
     if (message.type !== 'abandoned' && !isFailedRead) return message;
-    const { host, members } = this.#shards.get(message.shard) ?? {};
+    const { driver, members } = this.#shards.get(message.shard) ?? {};
     const { joined } = this.#setup;
     const hasNoPeers = joined !== undefined && (this.#network.members ?? joined.identity).members.length <= 1;
     const { reason, remedy } = hasNoPeers
-      ? silentHolderOf(joined.dir, this.takeOverFailure)
+      ? diagnoseSilentActive(joined.dir, this.promotionFailure)
       : { reason: undefined, remedy: members?.remedy() };
     const stall = shortageText(this.disk.shortage, this.#setup.settings.dir);
-    const context = { where: host?.role.describe(), reason, remedy, stall };
+    const context = { where: driver?.hooks.describe(), reason, remedy, stall };
     if (message.type === 'abandoned')
       return { ...message, abandoned: message.abandoned.map((one) => ({ ...one, ...context })) };
     const { failure } = message;
@@ -526,22 +547,22 @@ export class ShardWorker {
   #tick(maintains: boolean): void {
     const wasSuspended = this.#wasSuspended();
     const now = this.#platform.clock.now();
-    for (const { host, snapshots, members, versions } of this.#shards.values()) {
-      if (wasSuspended) host.stepDown();
-      if (maintains) host.role.maintain();
+    for (const { driver, snapshots, members, versions } of this.#shards.values()) {
+      if (wasSuspended) driver.stepDown();
+      if (maintains) driver.hooks.maintain();
       if (maintains) for (const part of [snapshots, members, versions]) part.tick();
-      const { wakeAt } = host;
-      if (maintains || now >= wakeAt) host.tick(this.disk.shortage !== undefined);
+      const { wakeAt } = driver;
+      if (maintains || now >= wakeAt) driver.tick(this.disk.shortage !== undefined);
       else this.alarm.set(wakeAt);
     }
-    if (maintains) this.host(0)?.role.maintained();
+    if (maintains) this.driver(0)?.hooks.maintained();
     if (maintains) this.disk.recordSyncs();
-    this.driver.advanceSoon();
+    this.logDriver.advanceSoon();
   }
 
   /**
-   * Whether the system was suspended since the last tick (rule E10). The lease clock keeps running during a suspension
-   * while the awake clock stops, so their difference grows by the time spent suspended.
+   * Whether the system was suspended since the last tick (rule E10). `Clock.now` keeps running during a suspension
+   * while `Clock.awake` stops, so their difference grows by the time spent suspended.
    */
   #wasSuspended(): boolean {
     const { least, most } = this.#clockGap();
@@ -551,8 +572,9 @@ export class ShardWorker {
   }
 
   /**
-   * Returns bounds on the difference between the two clocks. A starved thread can be descheduled between two readings.
-   * With a single pair of readings, that would look like a suspension, and a healthy leader would resign.
+   * Returns bounds on `clock.now()` minus `clock.awake()`, which grows while the system is suspended. A starved thread
+   * can be descheduled between the two readings. With a single pair of readings, that would look like a suspension, and
+   * a healthy leader would resign.
    */
   #clockGap(): { readonly least: number; readonly most: number } {
     const { clock } = this.#platform;
@@ -560,9 +582,9 @@ export class ShardWorker {
     return { least: now - after, most: now - before };
   }
 
-  /** Returns the host of a shard, or undefined before it is open. */
-  host(shard: ShardId): ShardHost | undefined {
-    return this.#shards.get(shard)?.host;
+  /** Returns the driver of a shard, or undefined before it is open. */
+  driver(shard: ShardId): ShardDriver | undefined {
+    return this.#shards.get(shard)?.driver;
   }
 
   /** Returns the in-memory log of a shard, or undefined before the shard is open. */

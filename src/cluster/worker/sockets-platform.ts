@@ -7,7 +7,7 @@ import { SubscriberCounts } from './subscriber-counts.js';
 
 /** The connections of one process, as `Sockets` uses them. */
 export type PeerLinks = Omit<Link, 'address' | 'isUp' | 'admitLocal'> &
-  // Only real processes can connect to the socket in a directory.
+  // Optional, because simulated processes never connect through the local socket of a shared data directory.
   Partial<Pick<Link, 'admitLocal'>>;
 
 /** The clock of `Sockets`, and factories for its connections, peer list and subscriber counts. */

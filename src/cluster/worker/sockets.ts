@@ -1,7 +1,7 @@
 import { HoldfastError, protocolError } from '../../base/errors.js';
 import { objectOf, optional } from '../../base/json-shape.js';
 import { limits } from '../../base/limits.js';
-import type { FoundingRecord } from '../../disk/identity.js';
+import type { BootstrapRecord } from '../../disk/identity.js';
 import type { LeaderlessRequest, MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { splitAddress } from '../../net/address.js';
@@ -15,11 +15,12 @@ import { type Configuration, type Member, memberOf, versionOf } from '../../raft
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../../raft/types.js';
 import type { RespPort } from '../../status/status.js';
 import { repeat } from '../clock.js';
+import { decodeBootstrap } from '../members/bootstrap.js';
 import { CLONED } from '../members/cloned-directory.js';
-import { decodeFounding } from '../members/founding.js';
 import { KnownMembers } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
 import { Mesh } from '../members/mesh.js';
+import { PartialModeMemberService, PartialModeReports } from '../partial/worker/partial-reports.js';
 import type { PeerInfo, WorkerSetup } from '../protocol.js';
 import { MemberService } from '../reports/member-service.js';
 import { MEMBER_REQUEST } from '../reports/member-shapes.js';
@@ -29,7 +30,6 @@ import { Roster } from '../reports/roster.js';
 import { decodeRollCall } from '../roll-call/messages.js';
 import { type DirectorySocket, directorySocketOf } from '../sharing/directory-socket.js';
 import { Siblings } from '../sharing/siblings.js';
-import { SpreadMemberService, SpreadReports } from '../spread/worker/spread-reports.js';
 import { storeStatusOf } from '../store-status.js';
 import type { ConnectedPeer, Listing, Network } from '../transport.js';
 import { ListedPeers } from './listed-peers.js';
@@ -40,7 +40,7 @@ import { type PeerLinks, processSockets, type SocketsPlatform } from './sockets-
 export interface SocketsOwner
   extends ReportsOwner,
     Pick<ShardWorker, 'message' | 'frame' | 'change' | 'openedStatus' | 'rollCallShard'> {
-  /** See `LinkOptions.onBytes`. */
+  /** Offers received bytes to the native logs. Returns the offset of the first frame that they did not handle. */
   offer(from: MemberId, bytes: Buffer, start: number, end: number): number;
   up(peer: ConnectedPeer): void;
   down(peer: ConnectedPeer): void;
@@ -61,7 +61,10 @@ export interface SocketsOwner
 
 /** How often peers exchange reports, such as how many members they can reach, and rebalance leadership. */
 const MAINTENANCE_EVERY_MS = 500;
-/** How long the clone check in `open()` waits for a listed address that does not respond (rule I6). */
+/**
+ * How long `open()` waits for a silent peer while it checks whether another process runs on a copy of this directory
+ * (rule I6).
+ */
 const CLONE_CHECK_MS = 1_000;
 const STATUS_REQUEST = objectOf<{ members?: MemberRequest }>({ members: optional(MEMBER_REQUEST) });
 
@@ -91,6 +94,7 @@ export class Sockets implements Network {
   #listKnownAtMs: number | undefined;
   #cancelMaintenance: (() => void) | undefined;
 
+  // biome-ignore lint/complexity/noExcessiveLinesPerFunction: it only wires up readonly fields, which a method cannot assign.
   constructor(
     setup: WorkerSetup,
     { self, membership, members }: { self: Member; membership: Membership; members: readonly Member[] },
@@ -116,12 +120,12 @@ export class Sockets implements Network {
       list,
       clock: platform.clock,
       network: this,
-      founding: membership,
+      bootstrap: membership,
       shard: (shard) => owner.rollCallShard(shard),
       archive: () => owner.backups().rollCall,
       keepOnly: (ids) =>
         this.#link?.keepOnly(ids, new HoldfastError('IO', 'an election has reset the connections')),
-      guard: (work) => this.#guardFounding(work),
+      guard: (work) => this.#guardBootstrap(work),
       emit: (event) => owner.emit(event),
       refuse: ({ id, name }, error) => {
         this.disconnect(id, error);
@@ -133,8 +137,8 @@ export class Sockets implements Network {
     const sharesCluster = (id: MemberId) => membership.sharesCluster(id);
     this.mesh = new Mesh({ self: self.id, connected: this.connected, sharesCluster });
     const { copies, isDiscovered, dir } = setup.settings;
-    const isSpread = copies !== undefined;
-    this.service = new (isSpread ? SpreadMemberService : MemberService)({
+    const isPartialMode = copies !== undefined;
+    this.service = new (isPartialMode ? PartialModeMemberService : MemberService)({
       shardCount: setup.settings.shards,
       network: this,
       mesh: this.mesh,
@@ -150,12 +154,12 @@ export class Sockets implements Network {
     this.#roster = new Roster({
       ...parts,
       self: () => this.#self,
-      isReplica: setup.settings.role === 'replica',
+      isReplica: setup.settings.peerKind === 'replica',
       isStandby: setup.joined !== undefined,
       errorOf: (name) => this.#link?.lastErrors().get(name),
       onChange: (peers) => owner.peers(peers),
     });
-    this.#reports = new (isSpread ? SpreadReports : Reports)({
+    this.#reports = new (isPartialMode ? PartialModeReports : Reports)({
       ...parts,
       self: self.id,
       network: this,
@@ -178,7 +182,7 @@ export class Sockets implements Network {
       self: self.id,
       network: this,
       clock: platform.clock,
-      holder: () => this.#directory?.holder,
+      active: () => this.#directory?.active,
       ownMetrics: async () => owner.metrics?.(),
     });
     this.#link = isAlone && !this.#directory?.dials ? undefined : this.#newLink();
@@ -192,7 +196,7 @@ export class Sockets implements Network {
     this.#maintainDirectory();
     this.#roster.announce();
     this.#cancelMaintenance = repeat(this.#platform.clock, MAINTENANCE_EVERY_MS, () => this.#maintain());
-    this.#guardFounding(() => this.listed.rollCall.start());
+    this.#guardBootstrap(() => this.listed.rollCall.start());
     this.listed.report();
   }
 
@@ -218,7 +222,10 @@ export class Sockets implements Network {
     this.listed.report();
   }
 
-  /** Accepts standbys that share the directory (rule W2). A store without peers creates its link only for them. */
+  /**
+   * Accepts connections from other processes that share the data directory (rule W2). A store without peers creates its
+   * link only for them.
+   */
   #maintainDirectory(): void {
     this.#directory?.maintain((socket) => {
       if (this.#link === undefined) {
@@ -229,17 +236,17 @@ export class Sockets implements Network {
     });
   }
 
-  get founding(): FoundingRecord | undefined {
-    return this.#membership.founding;
+  get bootstrap(): BootstrapRecord | undefined {
+    return this.#membership.bootstrap;
   }
 
   get listing(): Listing {
     return this.listed.listing;
   }
 
-  /** On a standby: the process that holds the directory lock. */
-  get holder(): MemberId | undefined {
-    return this.#directory?.holder;
+  /** Set while this process waits for its directory's lock: the process that has the lock. */
+  get active(): MemberId | undefined {
+    return this.#directory?.active;
   }
 
   get listProblem(): string | undefined {
@@ -251,7 +258,7 @@ export class Sockets implements Network {
   }
 
   get awaitsListing(): boolean {
-    return this.listed.awaitsOwnAddress || this.listed.awaitsHolder;
+    return this.listed.awaitsOwnAddress || this.listed.awaitsActive;
   }
 
   /**
@@ -280,8 +287,8 @@ export class Sockets implements Network {
   }
 
   /**
-   * Returns the addresses to dial. Addresses learned from other peers are added only here (rule C18), because
-   * `known.targets` also serves as evidence of who is listed (rule I5).
+   * Returns the addresses to dial, including those learned from other peers (rule C18). The learned addresses must stay
+   * out of `known.targets`, which also tells a joining process whether this cluster expects it (rule I5).
    */
   #targets(): LinkTarget[] {
     const { isDiscovered, listen } = this.#setup.settings;
@@ -294,7 +301,10 @@ export class Sockets implements Network {
     this.#link?.setPeers(this.#targets());
   }
 
-  /** Called when the listed addresses, or the processes found at them, change. One of them may be this process. */
+  /**
+   * Called when the addresses that `peers` resolves to, or the processes found at them, change. One of them may be this
+   * process.
+   */
   #listChanged(): void {
     const { ownAddress: address, answer } = this.listed.list;
     if (answer !== undefined) this.#listKnownAtMs ??= this.#platform.clock.now();
@@ -303,18 +313,22 @@ export class Sockets implements Network {
       this.#self = { ...this.#self, address };
       this.membersChanged();
     }
-    // A process without a cluster may be waiting to hear that our list includes it.
+    // A connected process that has not joined yet may be waiting to hear that our `peers` option now includes it.
     if (this.listed.hasEmptyPeer) this.#reports.send();
     this.#join();
     this.listed.tick();
     this.listed.report();
   }
 
-  /** Joins the cluster whose bootstrap record was offered, once there is enough evidence that it is ours (rule I5). */
+  /**
+   * Accepts a peer's invitation to join its cluster, once it is clear that our `peers` option means that cluster (rule
+   * I5).
+   */
   #join(): void {
-    this.#guardFounding(() => {
+    this.#guardBootstrap(() => {
       const from = this.#membership.join();
-      // The record names only the initial members. The leader's address may appear only in the current membership.
+      // The bootstrap record names only the initial members. Also dial the current members, as reported by the peer
+      // that invited us, because the leader may have joined later.
       const members = from && this.connected.get(from)?.members;
       if (!members) return;
       this.known.heard(from, members);
@@ -368,10 +382,10 @@ export class Sockets implements Network {
   }
 
   /** Switches to a recovered cluster in which this process is the sole voter. The caller informs the shards. */
-  recovered(founding: FoundingRecord, members: Configuration): void {
-    this.#membership.refound(founding);
+  recovered(bootstrap: BootstrapRecord, members: Configuration): void {
+    this.#membership.rebootstrap(bootstrap);
     this.service.reports.clear();
-    this.known.founded(members.members);
+    this.known.bootstrapped(members.members);
     this.setMembers(members);
   }
 
@@ -420,11 +434,12 @@ export class Sockets implements Network {
   }
 
   /** Offers the cluster's bootstrap record to a process, which invites it to join. */
-  sendFounding(to: MemberId, founding: FoundingRecord): void {
+  sendBootstrap(to: MemberId, bootstrap: BootstrapRecord): void {
     const terms = this.#owner.status().map(({ term }) => term);
     this.listed.rollCall.admit(to, terms);
-    this.#link?.send(to, 'control', encodeJson(FrameKind.founding, founding));
-    // Resend the membership. The recipient discards what it heard earlier, which could have been another cluster's.
+    this.#link?.send(to, 'control', encodeJson(FrameKind.bootstrap, bootstrap));
+    // Resend our member list. On joining, the recipient discards the members that it heard of earlier, because they
+    // could have belonged to another cluster.
     this.#reports.sendComplete();
   }
 
@@ -449,8 +464,8 @@ export class Sockets implements Network {
       },
       random: Math.random,
       hello: () => {
-        const { holder } = this;
-        const waiting = holder === undefined ? undefined : { holder, pid: process.pid };
+        const { active } = this;
+        const waiting = active === undefined ? undefined : { active, pid: process.pid };
         return { ...this.#membership.hello(), listeningMs: this.#listeningMs, waiting };
       },
       checkPeer: (hello) => this.#membership.checkPeer(hello),
@@ -458,11 +473,11 @@ export class Sockets implements Network {
         this.#membership.sharesCluster(from) ? this.#owner.offer(from, bytes, start, end) : start,
       onFrame: (from, frame) => this.#receive(from, frame),
       onUp: (id, hello) => {
-        const { runId, name, address, zone, role, versions, syncsFirst, waiting } = hello;
+        const { runId, name, address, zone, peerKind, versions, syncsFirst, waiting } = hello;
         const member = { id, name, address, ...(zone !== undefined && { zone }) };
         const host = this.#link?.hostOf(id);
-        this.#connect({ ...member, host, runId, role, syncsFirst, waiting, newest: versions.newest });
-        this.#guardFounding(() => this.#membership.up(hello));
+        this.#connect({ ...member, host, runId, peerKind, syncsFirst, waiting, newest: versions.newest });
+        this.#guardBootstrap(() => this.#membership.up(hello));
         this.#roster.announce();
         this.listed.tick();
       },
@@ -481,7 +496,7 @@ export class Sockets implements Network {
 
   #connect(peer: ConnectedPeer): void {
     this.connected.set(peer.id, peer);
-    if (peer.role !== 'replica') this.#placement.up(peer.id, this.#platform.clock.now());
+    if (peer.peerKind !== 'replica') this.#placement.up(peer.id, this.#platform.clock.now());
     this.#roster.announce();
     this.#owner.up(peer);
     this.#subscribers.up(peer);
@@ -505,7 +520,7 @@ export class Sockets implements Network {
     this.#roster.announce();
     // Report a lost connection to a member immediately. Otherwise another voter may stop in the belief that the
     // remaining majority is still connected (rule C17). Other disconnects wait for the periodic report, or scaling down
-    // by 50 spares would make each process broadcast 50 reports.
+    // by 50 non-members would make each process broadcast 50 reports.
     if (this.known.members?.some((member) => member.id === id)) this.#reports.send();
   }
 
@@ -524,14 +539,14 @@ export class Sockets implements Network {
       this.#reports.received(from, frame.body);
       this.#join();
     } else if (frame.kind === FrameKind.subscribers) this.#subscribers.received(from, frame.body);
-    else if (frame.kind === FrameKind.founding) {
-      // Decode outside `#guardFounding`, so that a malformed frame closes its connection instead of faulting the store.
-      const founding = decodeFounding(frame.body);
-      this.#membership.received(from, founding);
+    else if (frame.kind === FrameKind.bootstrap) {
+      // Decode outside `#guardBootstrap`, so that a malformed frame closes its connection instead of faulting the store.
+      const bootstrap = decodeBootstrap(frame.body);
+      this.#membership.received(from, bootstrap);
       this.#join();
     } else if (frame.kind === FrameKind.rollCall) {
       const message = decodeRollCall(frame.body);
-      this.#guardFounding(() => this.listed.rollCall.receive(from, message));
+      this.#guardBootstrap(() => this.listed.rollCall.receive(from, message));
     } else if (this.#membership.sharesCluster(from)) this.#receiveWithinCluster(from, frame);
   }
 
@@ -563,7 +578,7 @@ export class Sockets implements Network {
   }
 
   /** Runs a step that may persist a bootstrap record. A failure, such as a full disk, faults the store. */
-  #guardFounding(work: () => void): void {
+  #guardBootstrap(work: () => void): void {
     try {
       work();
     } catch (error) {

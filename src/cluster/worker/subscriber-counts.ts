@@ -6,7 +6,7 @@ import type { MemberId } from '../../raft/types.js';
 import type { ConnectedPeer, Network } from '../transport.js';
 
 const HEADER_BYTES = 12;
-/** No more names are added to a frame once it reaches this size. */
+/** No more subscriber counts are added to a frame once it reaches this size. */
 const FRAME_BYTES = 64 * 1024;
 
 /** The topic byte followed by the channel or pattern name, as a latin1 string. */
@@ -22,7 +22,7 @@ interface Counts {
 interface Remote {
   readonly isReplica: boolean;
   readonly counts: Map<Name, Counts>;
-  /** The names whose counts still have to be sent to this peer. */
+  /** The channels and patterns whose subscriber counts still have to be sent to this peer. */
   readonly unsent: Set<Name>;
 }
 
@@ -33,7 +33,7 @@ export function decodeCounts(body: Buffer): Map<Name, Counts> {
     const start = at + HEADER_BYTES;
     const end = start < body.length ? start + body.readUInt32LE(at + 8) : start;
     if (end === start || end > body.length || body.readUInt8(start) > Topic.shardChannel) {
-      throw protocolError(`malformed numbers of subscribers at offset ${at}`);
+      throw protocolError(`malformed subscriber counts at offset ${at}`);
     }
     counts.set(body.toString('latin1', start, end), {
       own: body.readUInt32LE(at),
@@ -63,9 +63,9 @@ export class SubscriberCounts {
     this.send();
   }
 
-  up({ id, role }: ConnectedPeer): void {
+  up({ id, peerKind }: ConnectedPeer): void {
     this.down(id);
-    const isReplica = role === 'replica';
+    const isReplica = peerKind === 'replica';
     const relayed = isReplica ? this.#replicas().flatMap(({ counts }) => [...counts.keys()]) : [];
     this.#remotes.set(id, {
       isReplica,
@@ -120,8 +120,8 @@ export class SubscriberCounts {
   }
 
   /**
-   * Recomputes the totals of `names` after `origin`'s counts changed. A replica's counts are relayed to the other
-   * replicas.
+   * Recomputes the total subscriber counts of these channels or patterns after the peer `origin` changed its counts.
+   * Replicas are not connected to each other, so one replica's change is also relayed to the others.
    */
   #changed(origin: Remote, names: Iterable<Name>): void {
     const remotes = [...this.#remotes.values()];

@@ -11,14 +11,14 @@ import { type Member, revisionOf, withOnlyVoter } from '../../raft/configuration
 import { hasQuorum } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
 import { stalenessOf } from '../freshness.js';
-import { recoveredFounding } from '../members/founding.js';
+import { recoveredBootstrap } from '../members/bootstrap.js';
 import { READING_ARCHIVE } from '../members/member-changes.js';
 import type { Membership } from '../members/membership.js';
-import type { HostStatus, WorkerSetup } from '../protocol.js';
+import type { DriverStatus, WorkerSetup } from '../protocol.js';
 import type { ShardWorker } from './shard-worker.js';
 import type { Sockets } from './sockets.js';
 
-/** The components of the surviving process. */
+/** The components of the process from whose data the cluster is restarted after quorum loss. */
 export interface Survivor {
   readonly setup: WorkerSetup;
   readonly self: Member;
@@ -35,8 +35,8 @@ export interface Survivor {
  * Whether all shards have a quorum. Being connected to a quorum of the voters is enough, because a shard that is merely
  * catching up needs no recovery.
  */
-function hasMajorities(shards: readonly HostStatus[], isUp: (id: MemberId) => boolean): boolean {
-  const works = (shard: HostStatus) => (shard.ready && shard.hasMajority) || hasQuorum(shard, isUp);
+function hasMajorities(shards: readonly DriverStatus[], isUp: (id: MemberId) => boolean): boolean {
+  const works = (shard: DriverStatus) => (shard.isReady && shard.hasMajority) || hasQuorum(shard, isUp);
   return shards.length > 0 && shards.every(works);
 }
 
@@ -49,12 +49,12 @@ function hasMajorities(shards: readonly HostStatus[], isUp: (id: MemberId) => bo
  */
 export function refuseIfWorking(
   name: string,
-  shards: readonly HostStatus[],
+  shards: readonly DriverStatus[],
   isUp: (id: MemberId) => boolean,
 ): void {
   if (!hasMajorities(shards, isUp)) return;
   const text = `${name} is connected to a majority of the voters, so the cluster needs no recovery`;
-  const leaderless = shards.find(({ ready, leader }) => ready && leader === 0);
+  const leaderless = shards.find(({ isReady, leader }) => isReady && leader === 0);
   const hint =
     leaderless &&
     `. If shard ${leaderless.shard} stays without a leader, recover a peer that is connected to this one: it may have a newer log`;
@@ -62,26 +62,26 @@ export function refuseIfWorking(
 }
 
 /**
- * Starts the recovery of the whole cluster. Each shard then elects this process.
+ * Recovers from quorum loss by making this process the sole voter of a new cluster. Each shard then elects it.
  *
  * @throws HoldfastError `NOT_READY` if this process has no complete copy; `HAS_QUORUM` if the cluster still has a
  * majority; `IO` if the directory cannot be written. In these cases nothing is changed.
  */
 export function recoverSurvivor(survivor: Survivor, request: LeaderlessRequest): MemberReply {
   if (request.action !== 'recover' || request.emptyShards?.length)
-    throw new HoldfastError('NOT_ALLOWED', 'emptyShards needs the option copies');
+    throw new HoldfastError('NOT_ALLOWED', 'emptyShards needs the copies option');
   const { setup, self, identity, membership, network, worker } = survivor;
-  const { founding } = membership;
+  const { bootstrap } = membership;
   const previous = network.members;
   const shards = worker.status();
-  if (setup.settings.role === 'replica')
+  if (setup.settings.peerKind === 'replica')
     throw new HoldfastError(
       'NOT_ALLOWED',
       `${self.name} is a replica and cannot lead. Recover a member instead`,
     );
   refuseIfWorking(self.name, shards, (id) => id === self.id || network.isUp(id));
-  const isReady = shards.length === setup.settings.shards && shards.every(({ ready }) => ready);
-  if (founding === undefined || previous === undefined || !isReady) {
+  const isReady = shards.length === setup.settings.shards && shards.every(({ isReady }) => isReady);
+  if (bootstrap === undefined || previous === undefined || !isReady) {
     const step =
       identity === undefined
         ? 'Recover a peer that is open'
@@ -89,14 +89,14 @@ export function recoverSurvivor(survivor: Survivor, request: LeaderlessRequest):
     throw new HoldfastError('NOT_READY', `${self.name} has not caught up since its start. ${step}`);
   }
   const ends = shards.map(({ shard, lastIndex: index }) => {
-    return { shard, last: { index, term: worker.host(shard)?.raft.termAt(index) ?? 0 } };
+    return { shard, last: { index, term: worker.driver(shard)?.raft.termAt(index) ?? 0 } };
   });
   if (!request.ignoreArchive && !worker.backups.allowsRecovery(ends)) return READING_ARCHIVE;
   const members = withOnlyVoter(previous.members, self);
-  const recovered = recoveredFounding(founding, members, survivor.newClusterId?.());
+  const recovered = recoveredBootstrap(bootstrap, members, survivor.newClusterId?.());
   // Persist the new cluster id first. In the opposite order, a crash in between would restart this peer as the sole
   // voter of the old cluster, alongside that cluster's other members.
-  identity?.refound(recovered, members);
+  identity?.rebootstrap(recovered, members);
   const configuration = { ...previous, members, revision: revisionOf(previous) + 1 };
   const stalenessMs = stalenessOf(Math.min(...setup.freshness), native.boottimeMs());
   network.recovered(recovered, configuration);

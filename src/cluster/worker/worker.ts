@@ -9,8 +9,8 @@ import { digestOf } from '../../base/digest.js';
 import { HoldfastError, storeClosed } from '../../base/errors.js';
 import { queueMicrotask } from '../../base/timers.js';
 import { type Deferred, deferred } from '../../base/wait.js';
-import type { FoundingLimits } from '../../disk/founding-limits.js';
-import { type FoundingRecord, Identity } from '../../disk/identity.js';
+import type { BootstrapLimits } from '../../disk/bootstrap-limits.js';
+import { type BootstrapRecord, Identity } from '../../disk/identity.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import { native } from '../../native/addon.js';
 import { type LinkMessage, ThreadLink } from '../../native/thread-link.js';
@@ -22,25 +22,25 @@ import { closePreloadedArchive, preloadArchive } from '../archive/thread.js';
 import { type Caller, Callers } from '../callers.js';
 import { processClock } from '../clock.js';
 import { failureOf } from '../failure.js';
-import { checkTimers, foundingOf, newId } from '../members/founding.js';
+import { bootstrapOf, checkTimers, newId } from '../members/bootstrap.js';
 import { joined, type LifeCycleDeps, leave, type VoteRules } from '../members/life-cycle.js';
 import { Membership, type MembershipDeps } from '../members/membership.js';
 import { ServedTime } from '../members/served-time.js';
+import { partialModeLayout } from '../partial/worker/partial-worker.js';
 import type {
   ApplicationCalls,
+  Bootstrapped,
   Failure,
-  Founded,
-  HostEvent,
   OpenedStatus,
   PeerInfo,
   ToShard,
   WorkerCalls,
+  WorkerEvent,
   WorkerSetup,
 } from '../protocol.js';
 import type { Platform } from '../shard/platform.js';
-import { type Prepared, prepareTakeOver } from '../sharing/preparation.js';
+import { type Prepared, preparePromotion } from '../sharing/preparation.js';
 import { lastFeedRead } from '../snapshot/feed-use.js';
-import { spreadLayout } from '../spread/worker/spread-worker.js';
 import type { ConnectedPeer } from '../transport.js';
 import { syncsFirst } from './shard-status.js';
 import { ShardWorker, type Suspended } from './shard-worker.js';
@@ -52,22 +52,25 @@ import { recoverSurvivor, type Survivor } from './survivor.js';
  * the members dial it several times in this window, and it joins them instead. A process that is alone in its `peers`
  * has no other way to find them, so it waits longer.
  */
-const FOUND_AFTER_MS = { alone: 1_000, withPeers: 200 } as const;
+const BOOTSTRAP_AFTER_MS = { alone: 1_000, withPeers: 200 } as const;
 
 /** The parts that differ between full and partial replication. */
 interface Layout {
   readonly Callers: typeof Callers;
   readonly platform?: Platform;
   readonly voteRules?: VoteRules;
-  /** Returns the membership and the handler for recovery requests. `parts` must not be called during this call. */
+  /**
+   * Creates the component that bootstraps or joins a cluster, and the handler for requests to recover from quorum loss.
+   * `parts` must not be called until this function has returned.
+   */
   newMembership(
     deps: MembershipDeps,
     parts: () => Survivor,
   ): Pick<Survivor, 'membership'> & Pick<SocketsOwner, 'recover'>;
-  /** Adds layout-specific fields to the bootstrap record of a new cluster. */
-  completeFounding(founding: FoundingRecord): FoundingRecord;
+  /** Adds the fields that the replication mode (full or partial) needs to the bootstrap record of a new cluster. */
+  completeBootstrap(bootstrap: BootstrapRecord): BootstrapRecord;
   /** Called with each committed configuration. Returns a warning event for the application, if one is needed. */
-  warningOf?(configuration: Configuration): HostEvent | undefined;
+  warningOf?(configuration: Configuration): WorkerEvent | undefined;
 }
 
 const FULL_COPIES: Layout = {
@@ -76,49 +79,53 @@ const FULL_COPIES: Layout = {
     membership: new Membership(deps),
     recover: (request) => recoverSurvivor(parts(), request),
   }),
-  completeFounding: (founding) => founding,
+  completeBootstrap: (bootstrap) => bootstrap,
 };
 
-/** A handover's timeout for the leadership transfers, and then again for the final upload. */
+/**
+ * When giving up the directory lock: the timeout for the leadership transfers, and again for the final backup upload.
+ */
 const HAND_OVER_STEP_MS = 2_000;
 
-/** Replaced on a takeover or handover of the directory lock, as are `settings`, `worker` and `network`. */
+/** Replaced when this process acquires or releases the directory lock, as are `settings`, `worker` and `network`. */
 let setup: WorkerSetup = workerData;
 let { settings } = setup;
 const port = parentPort;
-if (port === null) throw new Error('this file is the entry of a worker thread');
+if (port === null) throw new Error('this file is the entry point of a worker thread');
 const toApplication: Caller = (message) => port.postMessage(message);
 const toRespWorker: Caller = (message) => setup.respPort?.postMessage(message);
-const layout: Layout = settings.copies === undefined ? FULL_COPIES : spreadLayout(settings, settings.copies);
+const layout: Layout =
+  settings.copies === undefined ? FULL_COPIES : partialModeLayout(settings, settings.copies);
 const callers = new layout.Callers(toApplication, toRespWorker);
 const post = callers.post.bind(callers);
 
-/** Undefined without a directory, if the identity could not be opened, and until lost data is replaced. */
+/**
+ * The data directory's `identity` file. Undefined without a directory, if the file could not be opened, and while a
+ * directory that has lost data is waiting to be replaced.
+ */
 let identity: Identity | undefined;
 let servedTime: ServedTime | undefined;
 /** The names of the committed voters and members, as last reported to the application. */
 let reportedVoters: StoreEvents['voters'][0] | undefined;
-/** During a takeover or handover: the handlers of the messages that arrived meanwhile. */
+/** While this process switches between replica and member: the handlers of the messages that arrived meanwhile. */
 let postponed: (() => void)[] | undefined;
-/** Set when the application has begun to close the store. */
+/** Created when `close()` starts. Resolves once leadership is transferred where possible and no request is pending. */
 let drained: Deferred | undefined;
 /** Set when `open()` has finished waiting for the cluster. */
 let hasJoined = false;
 /** Set after a fault, and when the worker stops. */
 let hasEnded = false;
 /** The state last reported to the application about this process and its peers. */
-let founded: Founded | undefined;
+let bootstrapped: Bootstrapped | undefined;
 let peers: readonly PeerInfo[] = [];
 let optionDifferences: readonly string[] = [];
-/**
- * When any process of the cluster last had a change feed (rule S6). Kept here because a takeover replaces `network`.
- */
+/** When any process of the cluster last had a change feed (rule S6). Kept here because `continueAs` replaces `network`. */
 let feedReadAtMs: number | undefined;
 let { worker, network } = start();
 const archiveLoaded = prepareUploads();
 const stopListening = listenForWakeUps(
-  () => worker.driver.logs.listen(),
-  () => worker.driver.wake(),
+  () => worker.logDriver.logs.listen(),
+  () => worker.logDriver.wake(),
   (error) => worker.fault(failureOf(error)),
 );
 
@@ -130,14 +137,14 @@ const calls: WorkerCalls = {
     return { ...opened, sendQueueBytes: network.queuedBytes };
   },
   siblingMetrics: () => network.siblings.metrics(),
-  standings: () => worker.status(),
+  voteStates: () => worker.status(),
   changeMembers,
   transfer: (shard, to) => worker.transfer(shard, to),
   setTls: (tls) => network.setTls(tls),
   setResp: (resp) => network.setResp(resp),
   caughtUp: () => identity?.caughtUp(),
   joined: awaitJoined,
-  takeOver,
+  promote,
   handOver,
   stopWaiting: () => worker.disk.stopWaiting(),
   setOptionDifferences: (differences) => {
@@ -145,7 +152,7 @@ const calls: WorkerCalls = {
   },
   restoreIdentity: () => void (hasEnded || identity?.restore()),
   declined: (reason) => {
-    worker.takeOverFailure = reason;
+    worker.promotionFailure = reason;
   },
   drain: () => {
     drained = deferred();
@@ -203,7 +210,10 @@ function changeMembers(request: MemberRequest): Promise<MemberReply> {
   });
 }
 
-/** Waits until this process has joined, then sends a report immediately, because its standbys are waiting for it. */
+/**
+ * Waits until this process has joined the cluster, then tells its peers immediately. In the other processes that share
+ * the data directory, `open()` waits for that report.
+ */
 async function awaitJoined(): Promise<void> {
   await Promise.all([joined(lifeCycle), archiveLoaded]);
   hasJoined = true;
@@ -211,17 +221,20 @@ async function awaitJoined(): Promise<void> {
 }
 
 async function leaveCluster(isShared: boolean, timeoutMs: number): Promise<string | undefined> {
-  if (founded === undefined) return undefined;
-  const self = { id: founded.self, runId: setup.runId, isDurable: settings.dir !== undefined, isShared };
+  if (bootstrapped === undefined) return undefined;
+  const self = { id: bootstrapped.self, runId: setup.runId, isDurable: settings.dir !== undefined, isShared };
   const announce = () => post({ type: 'event', event: { event: 'awaitsSuccessor' } });
   return leave(lifeCycle, self, {
     timeoutMs,
-    isolatedMs: founded.founding.timers.electionTimeoutMs,
+    isolatedMs: bootstrapped.bootstrap.timers.electionTimeoutMs,
     onAwaitingSuccessor: settings.awaitsSuccessor ? announce : undefined,
   });
 }
 
-/** Drains the current worker. A takeover interrupts this without resolving `drained`, then calls `drain` again. */
+/**
+ * Drains the current worker. If `continueAs` replaces the worker meanwhile, `drained` stays pending, and `continueAs`
+ * calls `drain` again.
+ */
 async function drain(): Promise<void> {
   const draining = worker;
   network.leave();
@@ -229,12 +242,15 @@ async function drain(): Promise<void> {
   if (draining === worker && postponed === undefined) drained?.resolve();
 }
 
-/** Promotes this standby to the directory's member (rule W3), or returns why it remains a replica. */
-async function takeOver(next: WorkerSetup): Promise<Failure | undefined> {
+/**
+ * Makes this in-memory replica take over the identity and log files in its data directory, now that it has the
+ * directory lock (rule W3). On failure, returns why it remains a replica.
+ */
+async function promote(next: WorkerSetup): Promise<Failure | undefined> {
   let isDeclined = false;
   let prepared: Prepared;
   try {
-    prepared = await prepareTakeOver(next.settings.dir ?? '', next, {
+    prepared = await preparePromotion(next.settings.dir ?? '', next, {
       disk: worker.disk,
       logOf: (shard) => worker.logOf(shard),
       onLogError: (error) => isDeclined || worker.fault(failureOf(error)),
@@ -251,21 +267,22 @@ async function takeOver(next: WorkerSetup): Promise<Failure | undefined> {
 
 /**
  * Demotes this member to a replica (rule W7). Like `close()`, it first transfers leadership, which avoids waiting for
- * an election. It also uploads the last writes, because all processes may stop before the next lock holder becomes
- * leader. If the archive is unreachable, the next holder uploads them.
+ * an election. It also uploads the last writes, because all processes may stop before the next process to lock the
+ * directory becomes leader. If the archive is unreachable, that process uploads them.
  */
 async function handOver(next: WorkerSetup): Promise<void> {
   network.leave();
   await worker.transferAll(HAND_OVER_STEP_MS);
   await worker.backups.uploadLastWrites(HAND_OVER_STEP_MS);
   await continueAs(next, undefined);
-  // After a fault, the logs are still open.
+  // `continueAs` leaves the log files open if the store has faulted. Close them before the directory lock is released.
   await worker.disk.closeLogs();
 }
 
 /**
- * Stops the current run, and starts a new one with the same in-memory state and sessions (rule W4). With `prepared`
- * files the new run is the member, and otherwise a replica. An error faults the store.
+ * Replaces the shard worker and its connections, keeping the in-memory state and client sessions (rule W4). With
+ * `prepared`, this process continues with the data directory's identity and log files, and otherwise as an in-memory
+ * replica. An error faults the store.
  */
 async function continueAs(next: WorkerSetup, prepared: Prepared | undefined): Promise<void> {
   const messages: (() => void)[] = [];
@@ -301,7 +318,7 @@ async function stop(): Promise<void> {
   hasEnded = true;
   closePreloadedArchive();
   const isClean = await worker.stop();
-  // A shard that failed to open, or an interrupted takeover, can leave a log open.
+  // A shard that failed to open, or an interrupted `promote`, can leave a log open.
   await worker.disk.closeLogs();
   await network.close();
   await servedTime?.close();
@@ -319,11 +336,11 @@ async function stop(): Promise<void> {
  */
 function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; begun: Promise<void> } {
   const { self, dir, zone } = settings;
-  const limits: FoundingLimits = { ...settings.limits };
+  const limits: BootstrapLimits = { ...settings.limits };
   if (!setup.lostData) identity ??= openIdentity(limits);
   if (dir !== undefined && identity !== undefined)
     servedTime = new ServedTime(dir, identity.incarnation, () => deps.isServing());
-  const restarted = identity?.founding !== undefined;
+  const restarted = identity?.bootstrap !== undefined;
   const { isSameBoot = previous !== undefined, incomplete = false, settledTerms = [] } = identity ?? {};
   const incarnation = identity?.incarnation ?? newId();
   const id = memberIdOf(incarnation);
@@ -336,18 +353,18 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
     isLongListed: (peer) => network.listed.isLongListed(peer),
     limits,
     incarnation,
-    founding: (identity ?? setup.joined?.identity)?.founding,
+    bootstrap: (identity ?? setup.joined?.identity)?.bootstrap,
     reportRival: reportRefusal,
     members: () => network.known.members ?? [],
     fail: (error) => faultSoon(worker, error),
-    found: newFounding,
-    store: (founding) => storeFounding(founding, incarnation),
-    holder: () => network.holder,
-    update: (founding) => identity?.refound(founding, identity.members),
+    newBootstrap,
+    store: (bootstrap) => storeBootstrap(bootstrap, incarnation),
+    active: () => network.active,
+    update: (bootstrap) => identity?.rebootstrap(bootstrap, identity.members),
     disconnect: (peer, error) => network.disconnect(peer, error),
-    send: (to, founding) => network.sendFounding(to, founding),
+    send: (to, bootstrap) => network.sendBootstrap(to, bootstrap),
     isServing: () => network.service.isServing(),
-    founded: (founding) => void started(founding),
+    bootstrapped: (bootstrap) => void started(bootstrap),
   };
   const parts = (): Survivor => ({ setup, self: known.self, identity, membership, network, worker });
   const { membership, recover } = layout.newMembership(deps, parts);
@@ -359,20 +376,21 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
   };
   const network: Sockets = new Sockets(setup, known, socketsOwner(recover));
   const worker = new ShardWorker(setup, network, post, onFault, previous?.platform ?? layout.platform);
-  const started = (founding: FoundingRecord): Promise<void> => {
-    checkTimers(founding, settings.givenTimers);
-    founded = { type: 'founded', founding, self: id, restarted, settledTerms, isSameBoot, incomplete };
+  const started = (bootstrap: BootstrapRecord): Promise<void> => {
+    checkTimers(bootstrap, settings.givenTimers);
+    const lastRun = { restarted, settledTerms, isSameBoot, incomplete };
+    bootstrapped = { type: 'bootstrapped', bootstrap, self: id, ...lastRun };
     network.membersChanged();
-    post(founded);
-    return worker.begin(founded, previous?.kept);
+    post(bootstrapped);
+    return worker.begin(bootstrapped, previous?.kept);
   };
   if (dir !== undefined && identity === undefined && !setup.lostData)
     return { worker, network, begun: Promise.resolve() };
-  const { founding } = membership;
+  const { bootstrap } = membership;
   const begun = retryWhileInUse(() => network.start(), previous !== undefined)
     .then(() => {
       worker.backups.start();
-      return founding ? started(founding) : network.listed.foundAfter(foundingDelayMs());
+      return bootstrap ? started(bootstrap) : network.listed.bootstrapAfter(bootstrapDelayMs());
     })
     .catch((error) => worker.fault(failureOf(error)));
   return { worker, network, begun };
@@ -384,10 +402,10 @@ function faultSoon(faulted: ShardWorker, error: unknown): void {
 }
 
 /** Returns the bootstrap record for a cluster that this process creates. */
-function newFounding(members: readonly Member[], version: number): FoundingRecord {
+function newBootstrap(members: readonly Member[], version: number): BootstrapRecord {
   const { shards, timers, dir } = settings;
   const fixed = { shards, timers, limits: { ...settings.limits }, version, isDurable: dir !== undefined };
-  return worker.backups.completeFounding(layout.completeFounding(foundingOf(members, fixed)));
+  return worker.backups.completeBootstrap(layout.completeBootstrap(bootstrapOf(members, fixed)));
 }
 
 /** A faulted store closes its connections, so that its peers notice immediately. */
@@ -400,10 +418,10 @@ function onFault({ code, message }: Failure): void {
 
 /** Returns the options and release information that this process announces in a handshake. */
 function describeProcess() {
-  const { role, shards, copies, zone, voters, dir } = settings;
+  const { peerKind, shards, copies, zone, voters, dir } = settings;
   const { runId, lostData } = setup;
   return {
-    role,
+    peerKind,
     voters,
     isDurable: dir !== undefined,
     shards,
@@ -423,17 +441,17 @@ function describePeers(): unknown {
   return peerSource?.kind === 'addresses' ? peerSource.addresses.toSorted() : (peerSource ?? peers);
 }
 
-function foundingDelayMs(): number {
+function bootstrapDelayMs(): number {
   if (settings.listen === undefined) return 0;
   return settings.peers.length === 1 && !settings.isDiscovered
-    ? FOUND_AFTER_MS.alone
-    : FOUND_AFTER_MS.withPeers;
+    ? BOOTSTRAP_AFTER_MS.alone
+    : BOOTSTRAP_AFTER_MS.withPeers;
 }
 
 /** Forwards socket events to the worker. No event arrives before `worker` is set. */
 function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
   return {
-    offer: (from, bytes, start, end) => worker.driver.receive(from, bytes, start, end),
+    offer: (from, bytes, start, end) => worker.logDriver.receive(from, bytes, start, end),
     message: (shard, message) => worker.message(shard, message),
     frame: (from, kind, shard, body) => worker.frame(from, kind, shard, body),
     up: (peer) => connected(peer, true),
@@ -461,8 +479,8 @@ function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
 }
 
 /**
- * On a standby, preloads the upload code, so that a takeover loads no code (rule W3). Call only after the replica run
- * has started.
+ * Preloads the upload code while this process waits for the directory lock, so that it has no code to load once it gets
+ * the lock (rule W3). Call only after `start`.
  */
 async function prepareUploads(): Promise<void> {
   if (setup.joined?.backup !== undefined) await preloadArchive(setup.joined.backup);
@@ -490,14 +508,14 @@ function storeConfiguration(configuration: Configuration): void {
 }
 
 /** Handles a peer connecting or disconnecting. */
-function connected({ id, name }: ConnectedPeer, up: boolean): void {
-  if (up) worker.up(id);
+function connected({ id, name }: ConnectedPeer, isConnected: boolean): void {
+  if (isConnected) worker.up(id);
   else worker.down(id);
-  post({ type: 'event', event: { event: 'peer', name, up } });
+  post({ type: 'event', event: { event: 'peer', name, isConnected } });
 }
 
 /** Opens the directory's identity. Returns undefined without a directory, or after reporting a failure as a fault. */
-function openIdentity(limits: FoundingLimits): Identity | undefined {
+function openIdentity(limits: BootstrapLimits): Identity | undefined {
   const { self, isUnnamed, dir, shards, copies } = settings;
   if (dir === undefined) return undefined;
   try {
@@ -519,17 +537,17 @@ function reportRefusal(name: string | undefined, error: unknown): void {
 }
 
 /** Persists the bootstrap record on joining a cluster. If this process had lost data, its old files are moved aside. */
-function storeFounding(founding: FoundingRecord, incarnation: string): void {
+function storeBootstrap(bootstrap: BootstrapRecord, incarnation: string): void {
   const { self, dir, givenTimers } = settings;
-  checkTimers(founding, givenTimers);
+  checkTimers(bootstrap, givenTimers);
   if (dir === undefined || !setup.lostData) {
-    identity?.found(founding);
-    network.known.founded(founding.members);
+    identity?.bootstrapCluster(bootstrap);
+    network.known.bootstrapped(bootstrap.members);
     return;
   }
   const nowMs = processClock.wall();
-  const replaced = Identity.replace(dir, { name: self.name, incarnation, founding, nowMs });
-  network.known.founded(founding.members);
+  const replaced = Identity.replace(dir, { name: self.name, incarnation, bootstrap, nowMs });
+  network.known.bootstrapped(bootstrap.members);
   identity = replaced.identity;
   servedTime = new ServedTime(dir, incarnation, () => network.service.isServing());
   post({ type: 'event', event: { event: 'repair', path: replaced.lostPath } });

@@ -32,7 +32,7 @@ import { Transaction } from './transaction.js';
 // `install` below adds the methods that the interface declares.
 export interface AsyncCommands<B extends Bulk> extends Commands<Async<B>>, BlockingCommands<B> {}
 
-/** All commands, with promises. Misuse throws at once, every other error rejects. */
+/** The promise-based command API. Invalid usage throws synchronously; all other errors reject. */
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: every method of the interface is installed
 export class AsyncCommands<B extends Bulk> {
   /** @internal */
@@ -60,10 +60,10 @@ export class AsyncCommands<B extends Bulk> {
   }
 
   /**
-   * Runs any command by its name and its arguments. Integers above 2^53 are returned as bigint. A blocking
-   * command waits, at most for the timeout among its arguments.
+   * Runs any command by name, with raw arguments. Integers above 2^53 are returned as bigint. A blocking command waits
+   * for up to its timeout argument.
    *
-   * @throws TypeError at once, if an argument has a wrong type. Errors of the command reject.
+   * @throws TypeError synchronously if an argument has the wrong type. Command errors reject the promise.
    * @example
    * const encoding = await store.call('OBJECT', 'ENCODING', 'cart:42');
    */
@@ -82,10 +82,11 @@ export class AsyncCommands<B extends Bulk> {
   }
 
   /**
-   * Calls `body`, then runs its writes atomically if no key that it has read has changed. Otherwise calls it
-   * again. Resolves to its result. If `body` throws, nothing is written. All keys must belong to one shard.
+   * Runs an optimistic transaction: calls `body`, then commits its writes atomically. If a key that `body` read has
+   * changed, retries from the start. Resolves to the return value of `body`. If `body` throws, nothing is written. All
+   * keys must belong to one shard.
    *
-   * @throws HoldfastError `CONFLICT` after the last attempt, and the errors of `multi().exec()`.
+   * @throws HoldfastError `CONFLICT` after the last attempt, and any error from `multi().exec()`.
    * @example
    * await store.transaction(async (tx) => {
    *   if (Number(await tx.get('stock')) > 0) tx.decr('stock');
@@ -96,10 +97,9 @@ export class AsyncCommands<B extends Bulk> {
   }
 
   /**
-   * Acquires a lock for `ttlMs` milliseconds, and waits while it is held. It is not reentrant, and waiting
-   * callers have no order.
+   * Acquires a lock for `ttlMs` milliseconds, waiting if it is already held. Locks are neither reentrant nor fair.
    *
-   * @throws HoldfastError `LOCKED` after `waitMs`, and the errors of a write.
+   * @throws HoldfastError `LOCKED` after `waitMs`, and any write error.
    * @example
    * const lock = await store.lock('invoices', { ttlMs: 30_000 });
    * try {
@@ -113,11 +113,11 @@ export class AsyncCommands<B extends Bulk> {
   }
 
   /**
-   * Returns methods that store values as JSON, and that compute a missing value once for all callers. With a `schema`,
-   * each value is checked when it is written and when it is read. A type argument alone checks nothing at run time, and
-   * reads return its JSON form, in which a `Date` is a string.
+   * Returns helpers that store values as JSON and compute a missing value once for all callers. With a `schema`, values
+   * are validated on every read and write. A type argument alone validates nothing at runtime, and reads return its
+   * JSON form, so a `Date` comes back as a string.
    *
-   * @throws TypeError if `schema` is no Standard Schema.
+   * @throws TypeError if `schema` is not a Standard Schema.
    * @example
    * const users = store.json<{ name: string }>(); // or, with Zod: store.json(z.object({ name: z.string() }))
    * await users.set('user:42', { name: 'Ann' }, { ex: 3600 });
@@ -129,7 +129,7 @@ export class AsyncCommands<B extends Bulk> {
   }
 
   /**
-   * Iterates over the keys with `SCAN`. Here and in the other iterators, an element that exists during the whole scan is
+   * Iterates over the keys with `SCAN`. Here and in the other iterators, an element that exists throughout the scan is
    * returned at least once. An element that is added or removed meanwhile may be missing.
    *
    * @example

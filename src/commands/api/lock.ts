@@ -29,13 +29,13 @@ local token = math.max((redis.call('GET', KEYS[2]) or ARGV[3]) + 1, time[1] * 10
 redis.call('SET', KEYS[2], string.format('%.0f', token))
 return token`;
 
-/** Options of `lock`. */
+/** Options for `lock`. */
 export interface LockOptions {
-  /** The lock ends after this number of milliseconds, unless it is extended. */
+  /** Milliseconds until the lock expires, unless it is extended. */
   ttlMs: number;
-  /** How long to wait for a lock that is held, in milliseconds. 0: not at all. Can be `Infinity`. Default: 10,000. */
+  /** Milliseconds to wait if the lock is held: 0 fails immediately, `Infinity` waits forever. Default: 10,000. */
   waitMs?: number | undefined;
-  /** Ends the wait. The call rejects with the signal's reason. */
+  /** Cancels the wait. The call rejects with the signal's reason. */
   signal?: AbortSignal | undefined;
 }
 
@@ -60,7 +60,7 @@ export class Lock implements AsyncDisposable {
 
   /** @internal Waits for a lock. Misuse throws at once. */
   static acquire(runner: RequestRunner, name: string, options: LockOptions): Promise<Lock> {
-    if (typeof name !== 'string') throw new TypeError('the name of a lock must be a string');
+    if (typeof name !== 'string') throw new TypeError('the lock name must be a string');
     if (options === undefined) throw new TypeError('lock needs a time limit, such as { ttlMs: 30_000 }');
     checkNames('lock', options, ['ttlMs', 'waitMs', 'signal']);
     const { ttlMs, waitMs = WAIT_MS, signal } = options;
@@ -69,16 +69,16 @@ export class Lock implements AsyncDisposable {
   }
 
   /**
-   * The fencing token: a safe integer above those of all earlier holders. A holder can pause beyond its time
-   * limit. So the protected resource should refuse tokens below the highest that it has seen. Tokens also
-   * grow after the store has lost its last writes, unless its clock was set back meanwhile.
+   * The fencing token: a safe integer greater than that of every previous owner. An owner can stall past its TTL, so
+   * the protected resource should reject any token lower than the highest it has seen. Tokens keep increasing even if
+   * the store loses its latest writes, unless its clock has also been set back.
    */
   get token(): number {
     return this.#token;
   }
 
   /**
-   * Lets the lock end `ttlMs` milliseconds from now. Default: the original limit. Returns false if it has ended.
+   * Resets the TTL to `ttlMs` milliseconds (default: the original TTL). Returns false if the lock is no longer held.
    *
    * @example
    * if (!(await lock.extend(30_000))) throw new Error('another process may hold the lock now');
@@ -89,7 +89,7 @@ export class Lock implements AsyncDisposable {
   }
 
   /**
-   * Releases the lock. Returns false if it had ended before. A later holder is not affected.
+   * Releases the lock. Returns false if it was no longer held. Never affects a later owner.
    *
    * @example
    * if (!(await lock.release())) console.warn('the lock ended before the work was done');

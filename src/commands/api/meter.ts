@@ -26,7 +26,7 @@ export interface CommandTrace {
   readonly store: string;
   /** Name of the command in lower case, or `exec` for a transaction. */
   readonly command: string;
-  /** The name and the arguments. They must not be changed. */
+  /** The command name and arguments. Do not modify them. */
   readonly argv: readonly Argument[];
 }
 

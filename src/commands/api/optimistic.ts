@@ -17,15 +17,15 @@ import { StoredWatch } from './watch.js';
 
 const ATTEMPTS = 100;
 
-/** Options of `transaction`. */
+/** Options for `transaction`. */
 export interface TransactionOptions {
-  /** How often the function runs at most. Default: 100. */
+  /** Maximum number of times to run the callback. Default: 100. */
   attempts?: number | undefined;
   /** Prevents the commit and further attempts. The call rejects with the signal's reason. */
   signal?: AbortSignal | undefined;
 }
 
-/** The function of a transaction. It can run several times, so it should have no effects except through `tx`. */
+/** A transaction callback. It may be retried, so it should have no side effects except through `tx`. */
 export type TransactionBody<B extends Bulk, T> = (tx: OptimisticTransaction<B>) => T | Promise<T>;
 
 /** The reads and writes of one run of the function. */
@@ -87,7 +87,7 @@ class Recording {
 
   #keysOf({ argv }: Request): Buffer[] | null {
     if (this.#hasEnded)
-      throw new TypeError('this transaction has ended; await all of its reads in the function');
+      throw new TypeError('this transaction has finished; await all of its reads in the function');
     return native.keysOf(argv);
   }
 }
@@ -98,10 +98,11 @@ export interface OptimisticTransaction<B extends Bulk>
     WriteCommands<Deferred<B>> {}
 
 /**
- * The commands in the function of `transaction`. Reads return promises, and watch their keys. Writes return
- * nothing: they run together after the function has returned.
+ * The commands available inside a `transaction` callback. Reads return promises and watch their keys. Writes return
+ * nothing: they are queued and run together after the callback returns.
  *
- * A read throws a `TypeError` if the transaction has written its key, or if it can read any key, as `scan` does.
+ * A read throws a `TypeError` if the transaction has already written the key, or if the command can read arbitrary
+ * keys, as `scan` does.
  */
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: every method of the interface is installed
 // biome-ignore lint/correctness/noUnusedVariables: the interface uses `B`

@@ -49,7 +49,7 @@ export interface Backend<B extends Bulk> {
 // `install` below adds the methods that the interface declares.
 export interface ReadOnlyCommands<B extends Bulk> extends ReadCommands<Sync<B>> {}
 
-/** The commands that read, run synchronously on the memory of this process. */
+/** Read-only commands that run synchronously against local memory. */
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: every method of the interface is installed
 export class ReadOnlyCommands<B extends Bulk> {
   /** @internal */
@@ -67,10 +67,9 @@ export class ReadOnlyCommands<B extends Bulk> {
   }
 
   /**
-   * Runs any command that only reads by its name and its arguments. Integers above 2^53 are returned as
-   * bigint.
+   * Runs any read-only command by name, with raw arguments. Integers above 2^53 are returned as bigint.
    *
-   * @throws TypeError for a command that writes.
+   * @throws TypeError for a write command.
    * @throws HoldfastError if the command fails.
    * @example
    * const encoding = store.local.call('OBJECT', 'ENCODING', 'cart:42');
@@ -82,7 +81,7 @@ export class ReadOnlyCommands<B extends Bulk> {
   }
 
   /**
-   * Iterates over the keys with `SCAN`. Here and in the other iterators, an element that exists during the whole scan is
+   * Iterates over the keys with `SCAN`. Here and in the other iterators, an element that exists throughout the scan is
    * returned at least once. An element that is added or removed meanwhile may be missing.
    *
    * @example
@@ -164,7 +163,7 @@ export interface WritableBackend<B extends Bulk> extends Backend<B> {
 // `install` below adds the methods that the interface declares.
 export interface SyncCommands<B extends Bulk> extends WriteCommands<Sync<B>>, BlockingCommands<B> {}
 
-/** All commands, run synchronously on the memory of this process. Blocking commands return promises. */
+/** All commands, run synchronously against local memory. Blocking commands return promises. */
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: every method of the interface is installed
 export class SyncCommands<B extends Bulk> extends ReadOnlyCommands<B> {
   /** @internal The handle of a {@link WritableBackend} also has the functions that write. */
@@ -184,8 +183,8 @@ export class SyncCommands<B extends Bulk> extends ReadOnlyCommands<B> {
   }
 
   /**
-   * Runs any command by its name and its arguments. Integers above 2^53 are returned as bigint. Blocking
-   * commands do not wait, as in a transaction: they return `null`. Use their methods to wait.
+   * Runs any command by name, with raw arguments. Integers above 2^53 are returned as bigint. Blocking commands do not
+   * wait, as in a transaction: they return `null`. Use their methods to wait.
    *
    * @throws HoldfastError if the command fails.
    * @example
@@ -206,10 +205,10 @@ export class SyncCommands<B extends Bulk> extends ReadOnlyCommands<B> {
   }
 
   /**
-   * Calls `body`, then runs its writes atomically if no key that it has read has changed. Otherwise calls it
-   * again. Resolves to its result. If `body` throws, nothing is written.
+   * Runs an optimistic transaction: calls `body`, then commits its writes atomically. If a key that `body` read has
+   * changed, retries from the start. Resolves to the return value of `body`. If `body` throws, nothing is written.
    *
-   * @throws HoldfastError `CONFLICT` after the last attempt, and the errors of `multi().exec()`.
+   * @throws HoldfastError `CONFLICT` after the last attempt, and any error from `multi().exec()`.
    * @example
    * await keyspace.transaction(async (tx) => {
    *   if (Number(await tx.get('stock')) > 0) tx.decr('stock');
@@ -220,10 +219,9 @@ export class SyncCommands<B extends Bulk> extends ReadOnlyCommands<B> {
   }
 
   /**
-   * Acquires a lock for `ttlMs` milliseconds, and waits while it is held. It is not reentrant, and waiting
-   * callers have no order.
+   * Acquires a lock for `ttlMs` milliseconds, waiting if it is already held. Locks are neither reentrant nor fair.
    *
-   * @throws HoldfastError `LOCKED` after `waitMs`, and the errors of a write.
+   * @throws HoldfastError `LOCKED` after `waitMs`, and any write error.
    * @example
    * const lock = await keyspace.lock('invoices', { ttlMs: 30_000 });
    * try {

@@ -17,8 +17,7 @@ export type Delivered<D extends Delivery, T> = D extends 'now' ? T : Promise<T>;
 export type RunTogether<D extends Delivery> = (requests: readonly Request[]) => Delivered<D, ReplyValue[]>;
 
 /**
- * Methods add the command to a transaction and return the transaction. Its type contains the types of the
- * results.
+ * The chainable API variant: each method queues a command and returns the transaction, whose type tracks the results.
  */
 export interface Queued<B extends Bulk, D extends Delivery, Results extends readonly unknown[]>
   extends Chained {
@@ -35,8 +34,8 @@ interface QueuedCommand {
 }
 
 /**
- * A command of a transaction has failed. As in Redis there is no rollback: the other commands have taken
- * effect. `code` and `message` are those of the first error.
+ * Thrown when a command inside a transaction fails. As in Redis there is no rollback: the other commands have taken
+ * effect. `code` and `message` come from the first error.
  */
 export class TransactionError extends HoldfastError {
   /** The replies of all commands in order, with a {@link HoldfastError} for each command that failed. */
@@ -84,7 +83,7 @@ export class Transaction<B extends Bulk, D extends Delivery, Results extends rea
   }
 
   /**
-   * Queues any command by its name and its arguments.
+   * Queues any command by name, with raw arguments.
    *
    * @example
    * const [dump] = await store.multi().call('DUMP', 'cart:42').del('cart:42').exec();

@@ -26,18 +26,18 @@ export interface BitcountRange {
 export interface BitposRange {
   /** The first position. Default: 0. */
   start?: number | undefined;
-  /** The last position, inclusive. Without it, the string counts as followed by zeros. */
+  /** The last position, inclusive. If omitted, the string is treated as zero-padded on the right. */
   end?: number | undefined;
-  /** The unit of `start` and `end`. Default: `byte`. Needs `end`. */
+  /** The unit of `start` and `end`. Default: `byte`. Requires `end`. */
   unit?: BitUnit | undefined;
 }
 
 /**
- * A bitwise operation. Shorter strings are padded with zeros. `not` takes a single string. These are from Redis 8.2:
- * - `diff`: the bits of the first string that none of the others has
- * - `diff1`: the bits of the other strings that the first one lacks
- * - `andor`: the bits of the first string that at least one of the others has
- * - `one`: the bits that exactly one string has
+ * A bitwise operation. Shorter strings are padded with zeros. `not` takes a single string. Added in Redis 8.2:
+ * - `diff`: bits set in the first string and in no other
+ * - `diff1`: bits set in any other string but not in the first
+ * - `andor`: bits set in the first string and in at least one other
+ * - `one`: bits set in exactly one string
  */
 export type BitOperation = 'and' | 'or' | 'xor' | 'not' | 'diff' | 'diff1' | 'andor' | 'one';
 
@@ -97,23 +97,23 @@ export interface BitmapReads<F extends Variant> {
    * Returns the bit at `offset`, or 0 if the string is shorter.
    *
    * Redis: `GETBIT`. O(1).
-   * @throws HoldfastError `WRONGTYPE` if the key holds no string (this applies to all bitmap commands); `ERR`
+   * @throws HoldfastError `WRONGTYPE` if the key holds a non-string value (this applies to all bitmap commands); `ERR`
    * for an offset above 2^32 - 1.
    */
   getbit(key: Bytes, offset: number): Reply<F, Bit>;
   /** Returns the number of set bits in the string or a range of it. Redis: `BITCOUNT`. O(n). */
   bitcount(key: Bytes, range?: BitcountRange): Reply<F, number>;
   /**
-   * Returns the offset of the first bit with this value, or -1 if there is none. Without `end`, the string
-   * counts as followed by zeros.
+   * Returns the offset of the first bit with this value, or -1 if there is none. Without `end`, the string is treated
+   * as zero-padded on the right.
    *
    * Redis: `BITPOS`. O(n).
    */
   bitpos(key: Bytes, bit: Bit, range?: BitposRange): Reply<F, number>;
   /**
-   * Like `bitfield`, but only reads. It therefore also exists in `store.local` and `store.leased`.
+   * Read-only variant of `bitfield`, also available on `store.local` and `store.leased`.
    *
-   * Redis: `BITFIELD_RO`. O(1) for each operation.
+   * Redis: `BITFIELD_RO`. O(1) per operation.
    */
   bitfield_ro(key: Bytes, steps: OneOrMore<BitfieldGet>): Reply<F, number[]>;
 }
@@ -128,17 +128,17 @@ export interface BitmapWrites<F extends Variant> {
    */
   setbit(key: Bytes, offset: number, bit: Bit): Reply<F, Bit>;
   /**
-   * Combines strings, stores the result at `destination`, and returns its length in bytes, that of the
-   * longest string. Replaces a value of any type. An empty result deletes `destination`.
+   * Combines strings, stores the result at `destination`, and returns its length in bytes (the length of the longest
+   * input). Replaces a value of any type. An empty result deletes `destination`.
    *
    * Redis: `BITOP`. O(n).
    */
   bitop(operation: BitOperation, destination: Bytes, keys: OneOrMore<Bytes>): Reply<F, number>;
   /**
-   * Reads and writes integers of any width inside a string, in order. Returns the result of each operation.
-   * Integers above 2^53 are rounded to the nearest number; `call` returns them exactly.
+   * Reads and writes integers of any width inside a string, in order. Returns the result of each operation. Integers
+   * above 2^53 are rounded to the nearest number; `call` returns them exactly.
    *
-   * Redis: `BITFIELD`. O(1) for each operation.
+   * Redis: `BITFIELD`. O(1) per operation.
    * @throws HoldfastError `ERR` for an invalid type, or an offset above 2^32 - 1.
    */
   bitfield(key: Bytes, steps: OneOrMore<BitfieldStep>): Reply<F, (number | null)[]>;

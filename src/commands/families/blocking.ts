@@ -27,30 +27,30 @@ import { SCORE_ENDS, sortedSetWrites } from './sorted-sets.js';
 import { streamGroupWrites, type XreadgroupOptions } from './stream-groups.js';
 import { type StreamEntries, streamReads, type XreadOptions } from './streams.js';
 
-/** Options of all blocking commands. */
+/** Options for all blocking commands. */
 export interface WaitOptions {
   /**
-   * Maximum wait in milliseconds, at least 1. Default: no limit. Unlike in Redis, 0 is refused. To return at once, use the
-   * command that does not block, such as `lpop`.
+   * Maximum wait in milliseconds, at least 1. Default: no limit. Unlike in Redis, 0 is rejected. To return immediately,
+   * use a non-blocking command, such as `lpop`.
    */
   timeoutMs?: number | undefined;
   /**
-   * Ends the wait. The promise rejects with the reason of the signal, and no element was removed. If a pop is already on its
-   * way to the log, the promise resolves with its element, and rejects only if there is none.
+   * Cancels the wait: the promise rejects with the signal's reason and nothing is removed. If a pop is already in
+   * flight, the promise still resolves with its element, and rejects only if the pop finds nothing.
    */
   signal?: AbortSignal | undefined;
 }
 
-/** Options of `blmpop`. */
+/** Options for `blmpop`. */
 export interface BlmpopOptions extends LmpopOptions, WaitOptions {}
 
-/** Options of `bzmpop`. */
+/** Options for `bzmpop`. */
 export interface BzmpopOptions extends ZmpopOptions, WaitOptions {}
 
-/** Options of `xreadBlocking`. */
+/** Options for `xreadBlocking`. */
 export interface XreadBlockingOptions extends XreadOptions, WaitOptions {}
 
-/** Options of `xreadgroupBlocking`. */
+/** Options for `xreadgroupBlocking`. */
 export interface XreadgroupBlockingOptions extends XreadgroupOptions, WaitOptions {}
 
 /** The result of `blpop`. */
@@ -68,27 +68,27 @@ export interface PoppedMember<B extends Bytes = Bytes> extends ScoredMember<B> {
 }
 
 /**
- * Commands that wait until they have a result. Clients are served in the order of their calls. The promise resolves to `null`
+ * Commands that block until a result is available. Clients are served in call order. The promise resolves to `null`
  * after `timeoutMs`.
  *
- * In a cluster, waiting needs no majority, and a change of the leader does not end it. The pop itself goes through the log,
+ * In a cluster, waiting does not require a majority and survives a leader change. The pop itself goes through the log,
  * when the wait begins and after each push. Without a majority, it fails like any other write.
  *
- * All methods reject with `BUSY` if 100,000 calls of the process are already waiting, and with `CLOSED` when the keyspace or
- * store is closed.
+ * All methods reject with `BUSY` if 100,000 calls of the process are already waiting, and with `CLOSED` when the
+ * keyspace or store is closed.
  */
 export interface BlockingCommands<B extends Bulk> {
   /**
-   * Removes and returns the first element of the first list that is not empty, as `{key, item}`. Waits if all are empty.
+   * Removes and returns the first element of the first non-empty list, as `{key, item}`. Waits if all are empty.
    *
    * Redis: `BLPOP`. O(keys).
-   * @throws HoldfastError `WRONGTYPE` if a key holds no list when the wait begins.
+   * @throws HoldfastError `WRONGTYPE` if a key holds a non-list value when the wait begins.
    */
   blpop(keys: OneOrMore<Bytes>, options?: WaitOptions): Promise<PoppedItem<B> | null>;
   /** Like {@link blpop}, but for the last element. Redis: `BRPOP`. */
   brpop(keys: OneOrMore<Bytes>, options?: WaitOptions): Promise<PoppedItem<B> | null>;
   /**
-   * Removes up to `count` elements (default: 1) from one end of the first list that is not empty. Returns them as
+   * Removes up to `count` elements (default: 1) from one end of the first non-empty list. Returns them as
    * `{key, items}`. Waits if all lists are empty.
    *
    * Redis: `BLMPOP`. O(keys + removed elements).
@@ -109,37 +109,37 @@ export interface BlockingCommands<B extends Bulk> {
   /** Like {@link blmove} from the right end to the left one. Redis: `BRPOPLPUSH`. */
   brpoplpush(source: Bytes, destination: Bytes, options?: WaitOptions): Promise<B | null>;
   /**
-   * Removes and returns the member with the lowest score of the first sorted set that is not empty, as
-   * `{key, member, score}`. Waits if all are empty.
+   * Removes and returns the member with the lowest score of the first non-empty sorted set, as `{key, member, score}`.
+   * Waits if all are empty.
    *
    * Redis: `BZPOPMIN`. O(keys + log n).
-   * @throws HoldfastError `WRONGTYPE` if a key holds no sorted set when the wait begins.
+   * @throws HoldfastError `WRONGTYPE` if a key holds anything but a sorted set when the wait begins.
    */
   bzpopmin(keys: OneOrMore<Bytes>, options?: WaitOptions): Promise<PoppedMember<B> | null>;
   /** Like {@link bzpopmin}, but for the highest score. Redis: `BZPOPMAX`. */
   bzpopmax(keys: OneOrMore<Bytes>, options?: WaitOptions): Promise<PoppedMember<B> | null>;
   /**
-   * Removes up to `count` members (default: 1) with the lowest or highest scores from the first sorted set that is not empty.
+   * Removes up to `count` members (default: 1) with the lowest or highest scores from the first non-empty sorted set.
    * Returns them as `{key, members}`. Waits if all sorted sets are empty.
    *
    * Redis: `BZMPOP`. O(keys + removed members * log n).
    */
   bzmpop(keys: OneOrMore<Bytes>, from: ScoreEnd, options?: BzmpopOptions): Promise<PoppedMembers<B> | null>;
   /**
-   * Returns the entries after an id of each stream, like `xread`. Waits if there are none. The id `'$'` stands for the last
-   * entry at the time of the call.
+   * Returns the entries after an id of each stream, like `xread`. Waits if there are none. The id `'$'` stands for the
+   * last entry at the time of the call.
    *
-   * Redis: `XREAD BLOCK`. O(log n + returned entries) for each stream.
+   * Redis: `XREAD BLOCK`. O(log n + returned entries) per stream.
    */
   xreadBlocking(
     streams: Pairs<Bytes, string>,
     options?: XreadBlockingOptions,
   ): Promise<StreamEntries<B>[] | null>;
   /**
-   * Reads streams as a consumer of a group, like `xreadgroup`. Waits if there are no new entries. Ids other than `'>'` return
-   * at once.
+   * Reads streams as a consumer of a group, like `xreadgroup`. Waits if there are no new entries. Ids other than `'>'`
+   * return immediately.
    *
-   * Redis: `XREADGROUP BLOCK`. O(log n + returned entries) for each stream.
+   * Redis: `XREADGROUP BLOCK`. O(log n + returned entries) per stream.
    * @throws HoldfastError `NOGROUP` if a key or group does not exist, or is deleted during the wait.
    */
   xreadgroupBlocking(

@@ -7,7 +7,7 @@ import { checkNames, checkObject, choice, countOption, flag, optionsOf } from '.
 import * as shape from '../shapes.js';
 import type { Bulk, Flag, Reply, Sync, Variant } from '../variants.js';
 
-/** A position on the earth. */
+/** A geographic position. */
 export interface GeoPosition {
   /** Longitude in degrees, -180 to 180. */
   longitude: number;
@@ -47,7 +47,7 @@ export type GeoShape =
       unit?: GeoUnit | undefined;
     };
 
-/** Options of `geoadd`. */
+/** Options for `geoadd`. */
 export interface GeoaddOptions {
   /** Only add new members. */
   nx?: boolean | undefined;
@@ -70,7 +70,7 @@ export interface GeoLimit {
   any?: boolean | undefined;
 }
 
-/** Options of `geosearch`. */
+/** Options for `geosearch`. */
 export interface GeosearchOptions<
   Coord extends Flag = Flag,
   Dist extends Flag = Flag,
@@ -84,7 +84,7 @@ export interface GeosearchOptions<
   withHash?: Hash;
 }
 
-/** Options of `geosearchstore`. */
+/** Options for `geosearchstore`. */
 export interface GeosearchstoreOptions extends GeoLimit {
   /** Store distances as scores, in the unit of the area. Default: encoded positions. */
   storeDist?: boolean | undefined;
@@ -115,16 +115,16 @@ export type GeoMatches<Coord extends Flag, Dist extends Flag, Hash extends Flag,
 /** Geo commands that read. */
 export interface GeoReads<F extends Variant> {
   /**
-   * Returns the positions of members in order, with `null` for each missing member. They differ from the
-   * positions passed to `geoadd` by less than half a meter.
+   * Returns the positions of members in order, with `null` for each missing member. They differ from the positions
+   * passed to `geoadd` by less than half a meter.
    *
    * Redis: `GEOPOS`. O(n).
-   * @throws HoldfastError `WRONGTYPE` if the key holds no sorted set. This applies to all geo commands.
+   * @throws HoldfastError `WRONGTYPE` if the key holds anything but a sorted set. This applies to all geo commands.
    */
   geopos(key: Bytes, members: OneOrMore<Bytes>): Reply<F, (GeoPosition | null)[]>;
   /**
-   * Returns the distance between two members, or `null` if one is missing. The earth counts as a sphere,
-   * which causes an error of up to 0.5 %.
+   * Returns the distance between two members, or `null` if one is missing. Assumes a spherical Earth, so the error can
+   * reach 0.5%.
    *
    * Redis: `GEODIST`. O(1).
    */
@@ -148,10 +148,10 @@ export interface GeoReads<F extends Variant> {
 /** Geo commands that write. */
 export interface GeoWrites<F extends Variant> {
   /**
-   * Adds members with their positions, or moves existing ones. Returns the number of added members, with `ch`
-   * the number of added and moved ones.
+   * Adds members with their positions, or moves existing ones. Returns the number of added members. With `ch`, moved
+   * members count too.
    *
-   * Redis: `GEOADD`. O(log n) for each member.
+   * Redis: `GEOADD`. O(log n) per member.
    * @throws HoldfastError `ERR` for an invalid position, or for `nx` with `xx`.
    */
   geoadd(key: Bytes, members: OneOrMore<GeoMember>, options?: GeoaddOptions): Reply<F, number>;

@@ -24,19 +24,21 @@ import { EXPIRY_OPTIONS, type ExpiryOptions, type GetexOptions } from './strings
 /** A field and its value. */
 export type FieldValue<B extends Bulk> = [field: B, value: B];
 
-/** Options of `hrandfield`. */
+/** Options for `hrandfield`. */
 export interface HrandfieldOptions {
-  /** Return `[field, value]` instead of fields. Needs a count. */
+  /** Return `[field, value]` instead of fields. Requires a count. */
   withValues?: boolean | undefined;
 }
 
-/** Options of `hscan`. */
+/** Options for `hscan`. */
 export interface HscanOptions extends ScanOptions {
-  /** Return `fields` instead of `entries`, so that large values are not copied. Needs Redis 7.4 on a Redis server. */
+  /**
+   * Return `fields` instead of `entries`, so that large values are not copied. Requires Redis 7.4 on a Redis server.
+   */
   noValues?: boolean | undefined;
 }
 
-/** Options of `hsetex`. Without an expiry or `keepTtl`, the fields lose their expiry. */
+/** Options for `hsetex`. Without an expiry or `keepTtl`, the fields lose their expiry. */
 export interface HsetexOptions extends ExpiryOptions {
   /** Keep the expiry of each field. */
   keepTtl?: boolean | undefined;
@@ -62,7 +64,7 @@ export interface HashReads<F extends Variant> {
    * Returns the value of a field, or `null` if the field or key does not exist.
    *
    * Redis: `HGET`. O(1).
-   * @throws HoldfastError `WRONGTYPE` if the key holds no hash. This applies to all hash commands.
+   * @throws HoldfastError `WRONGTYPE` if the key holds a non-hash value. This applies to all hash commands.
    */
   hget(key: Bytes, field: Bytes): Reply<F, F['bulk'] | null>;
   /**
@@ -89,25 +91,24 @@ export interface HashReads<F extends Variant> {
    */
   hstrlen(key: Bytes, field: Bytes): Reply<F, number>;
   /**
-   * Returns a random field, or `null` if the key does not exist. With `count`, returns an array of at most
-   * `count` different fields. With a negative `count`, returns exactly `-count` fields, which may repeat.
+   * Returns a random field, or `null` if the key does not exist. With `count`, returns an array of at most `count`
+   * distinct fields. With a negative `count`, returns exactly `-count` fields, which may repeat.
    *
-   * Redis: `HRANDFIELD`. O(1) for each field.
+   * Redis: `HRANDFIELD`. O(1) per field.
    */
   hrandfield<How extends [...OptionalCount, options?: HrandfieldOptions | undefined]>(
     key: Bytes,
     ...how: How
   ): Reply<F, RandomFields<Chosen<How[1], 'withValues'>, How[0], F['bulk']>>;
-  /** Returns all fields, in the order of the hash. Redis: `HKEYS`. O(n). */
+  /** Returns all fields, in the hash's iteration order. Redis: `HKEYS`. O(n). */
   hkeys(key: Bytes): Reply<F, F['bulk'][]>;
-  /** Returns all values, in the order of the hash. Redis: `HVALS`. O(n). */
+  /** Returns all values, in the hash's iteration order. Redis: `HVALS`. O(n). */
   hvals(key: Bytes): Reply<F, F['bulk'][]>;
   /**
-   * Returns some of the fields and the next cursor. Start with cursor 0. The scan is complete when the
-   * returned cursor is `'0'`. A field that exists during the whole scan is returned at least once.
-   * `hscanIterator` is a loop over `hscan`.
+   * Returns a batch of fields and the next cursor. Start with cursor 0. The scan is complete when the returned cursor
+   * is `'0'`. A field that exists throughout the scan is returned at least once. `hscanIterator` wraps `hscan`.
    *
-   * Redis: `HSCAN`. O(`count`) for each call.
+   * Redis: `HSCAN`. O(`count`) per call.
    */
   hscan<How extends [options?: HscanOptions | undefined]>(
     key: Bytes,
@@ -115,8 +116,7 @@ export interface HashReads<F extends Variant> {
     ...how: How
   ): Reply<F, HashPage<Chosen<How[0], 'noValues'>, F['bulk']>>;
   /**
-   * Returns for each field the seconds until it expires, rounded up. -1: no expiry. -2: the field or key does
-   * not exist.
+   * Returns each field's TTL in seconds, rounded up. -1: no expiry. -2: the field or key does not exist.
    *
    * Redis: `HTTL` (7.4). O(n).
    */
@@ -124,8 +124,8 @@ export interface HashReads<F extends Variant> {
   /** Like {@link httl}, in milliseconds. Redis: `HPTTL` (7.4). */
   hpttl(key: Bytes, fields: OneOrMore<Bytes>): Reply<F, number[]>;
   /**
-   * Returns for each field the Unix time in seconds at which it expires, rounded up. -1: no expiry. -2: the
-   * field or key does not exist.
+   * Returns each field's expiry as Unix time in seconds, rounded up. -1: no expiry. -2: the field or key does not
+   * exist.
    *
    * Redis: `HEXPIRETIME` (7.4). O(n).
    */
@@ -139,40 +139,39 @@ export interface HashWrites<F extends Variant> {
   /**
    * Sets one or several fields, and returns the number of new ones. Removes the expiry of these fields.
    *
-   * Redis: `HSET`. O(1) for each field.
+   * Redis: `HSET`. O(1) per field.
    */
   hset<T extends object>(
     key: Bytes,
     ...fields: [field: Bytes, value: Argument] | [fields: Pairs<Bytes, Argument, T>]
   ): Reply<F, number>;
   /**
-   * Deletes fields, and returns how many existed. A hash without fields is deleted.
+   * Deletes fields, and returns how many existed. Removing the last field deletes the key.
    *
    * Redis: `HDEL`. O(n).
    */
   hdel(key: Bytes, fields: OneOrMore<Bytes>): Reply<F, number>;
   /**
-   * Adds `by` to an integer field, and returns the sum. A missing field counts as 0. A sum above 2^53 is
-   * rounded to the nearest number.
+   * Adds `by` to an integer field, and returns the sum. A missing field counts as 0. A sum above 2^53 is rounded to the
+   * nearest number.
    *
    * Redis: `HINCRBY`. O(1).
-   * @throws HoldfastError `ERR` if the value is no integer or the sum exceeds 64 bits.
+   * @throws HoldfastError `ERR` if the value is not an integer or the sum exceeds 64 bits.
    */
   hincrby(key: Bytes, field: Bytes, by: number | bigint): Reply<F, number>;
   /**
-   * Adds `by` to a field that may have a fraction, and returns the sum. A missing field counts as 0. As in
-   * Redis, the field holds the sum as a long double. If it exceeds 1.8e308, the method returns `Infinity` or
-   * `-Infinity`, and `hget` returns all digits.
+   * Adds `by` to a floating-point field, and returns the sum. A missing field counts as 0. As in Redis, the field holds
+   * the sum as a long double. If it exceeds 1.8e308, the method returns `Infinity` or `-Infinity`, and `hget` returns
+   * all digits.
    *
    * Redis: `HINCRBYFLOAT`. O(1).
-   * @throws HoldfastError `ERR` if the value is no number or the sum exceeds a long double (1.2e4932).
+   * @throws HoldfastError `ERR` if the value is not a number or the sum exceeds a long double (1.2e4932).
    */
   hincrbyfloat(key: Bytes, field: Bytes, by: number): Reply<F, number>;
   /** Sets a field if it does not exist. Returns whether it was set. Redis: `HSETNX`. O(1). */
   hsetnx(key: Bytes, field: Bytes, value: Argument): Reply<F, boolean>;
   /**
-   * Sets the expiry of fields. Expired fields do not exist any more, and neither does a hash without other
-   * fields.
+   * Sets a TTL on fields. When the last field expires, the key disappears too.
    *
    * Returns for each field:
    * - 1: the expiry was set
@@ -180,8 +179,8 @@ export interface HashWrites<F extends Variant> {
    * - 0: the condition is not met
    * - -2: the field or key does not exist
    *
-   * Conditions are those of `expire`. For `GT` and `LT`, a field without expiry counts as one that expires
-   * last.
+   * Takes the same conditions as `expire`. For `GT` and `LT`, a field with no expiry is treated as having an infinite
+   * TTL.
    *
    * Redis: `HEXPIRE` (7.4). O(n).
    * @throws HoldfastError `ERR` for a negative time, or if the milliseconds exceed 46 bits.
@@ -192,7 +191,7 @@ export interface HashWrites<F extends Variant> {
     fields: OneOrMore<Bytes>,
     condition?: ExpireCondition,
   ): Reply<F, number[]>;
-  /** As {@link hexpire}, in milliseconds. Redis: `HPEXPIRE` (7.4). */
+  /** Like {@link hexpire}, in milliseconds. Redis: `HPEXPIRE` (7.4). */
   hpexpire(
     key: Bytes,
     milliseconds: number,
@@ -200,8 +199,8 @@ export interface HashWrites<F extends Variant> {
     condition?: ExpireCondition,
   ): Reply<F, number[]>;
   /**
-   * Like {@link hexpire}, with a point in time: Unix time in seconds, or a Date. A field is deleted (2) if
-   * the time has passed.
+   * Like {@link hexpire}, with an absolute time: Unix time in seconds, or a Date. A field is deleted (2) if the time
+   * has passed.
    *
    * Redis: `HEXPIREAT` (7.4).
    */
@@ -232,14 +231,14 @@ export interface HashWrites<F extends Variant> {
    */
   hgetdel(key: Bytes, fields: OneOrMore<Bytes>): Reply<F, (F['bulk'] | null)[]>;
   /**
-   * Returns the values of fields like `hmget`, and changes their expiry. A time that has passed deletes them.
+   * Returns the values of fields like `hmget`, and changes their expiry. An expiry in the past deletes them.
    *
    * Redis: `HGETEX` (8.0). O(n).
-   * @throws HoldfastError `ERR` for options that exclude each other, or for a time that `hexpire` refuses.
+   * @throws HoldfastError `ERR` for mutually exclusive options, or for a time that `hexpire` rejects.
    */
   hgetex(key: Bytes, fields: OneOrMore<Bytes>, options?: GetexOptions): Reply<F, (F['bulk'] | null)[]>;
   /**
-   * Sets fields together with their expiry. Returns whether they were set, which `fnx` and `fxx` can prevent.
+   * Sets fields together with their expiry. Returns false if `fnx` or `fxx` prevented the write.
    *
    * Redis: `HSETEX` (8.0). O(n).
    * @throws HoldfastError `ERR` as for `hgetex`.

@@ -1,6 +1,5 @@
 /**
- * HyperLogLog commands: estimate the number of different elements with a standard error of 0.81 %, in at most
- * 12 KiB.
+ * HyperLogLog commands: estimate the number of distinct elements with a standard error of 0.81 %, in at most 12 KiB.
  */
 import type { Argument, Bytes } from '../../native/addon.js';
 import { argument, bytes, type OneOrMore, pushAll } from '../arguments.js';
@@ -11,11 +10,11 @@ import type { Bulk, Reply, Sync, Variant } from '../variants.js';
 /** HyperLogLog commands that read. */
 export interface HyperloglogReads<F extends Variant> {
   /**
-   * Returns the approximate number of different elements in one or several keys, or 0 if none exists. Unlike
-   * Redis, it does not store the computed number in the key, because it is a read.
+   * Returns the approximate number of distinct elements in one or several keys, or 0 if none exists. Unlike Redis, it
+   * does not cache the count in the key, because it is a read.
    *
-   * Redis: `PFCOUNT`. O(1) for each key, but reads 16,384 registers.
-   * @throws HoldfastError `WRONGTYPE` if a key holds no HyperLogLog (this applies to all HyperLogLog
+   * Redis: `PFCOUNT`. O(1) per key, but reads 16,384 registers.
+   * @throws HoldfastError `WRONGTYPE` if a key holds a non-HyperLogLog value (this applies to all HyperLogLog
    * commands); `INVALIDOBJ` if it is damaged.
    */
   pfcount(keys: OneOrMore<Bytes>): Reply<F, number>;
@@ -24,16 +23,16 @@ export interface HyperloglogReads<F extends Variant> {
 /** HyperLogLog commands that write. */
 export interface HyperloglogWrites<F extends Variant> {
   /**
-   * Adds elements. Returns false if they changed nothing, because all of them were probably added before.
-   * Without elements, creates the key if it does not exist.
+   * Adds elements. Returns false if they changed nothing, because all of them were probably added before. Without
+   * elements, creates the key if it does not exist.
    *
-   * Redis: `PFADD`. O(1) for each element.
+   * Redis: `PFADD`. O(1) per element.
    */
   pfadd(key: Bytes, elements?: Argument | readonly Argument[]): Reply<F, boolean>;
   /**
    * Adds the elements of `sources` to `destination`.
    *
-   * Redis: `PFMERGE`. O(1) for each key, but reads 16,384 registers.
+   * Redis: `PFMERGE`. O(1) per key, but reads 16,384 registers.
    */
   pfmerge(destination: Bytes, sources: OneOrMore<Bytes>): Reply<F, void>;
 }

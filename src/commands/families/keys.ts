@@ -17,13 +17,13 @@ export type KeyType = 'none' | 'string' | 'hash' | 'list' | 'set' | 'zset' | 'st
  */
 export type ExpireCondition = 'NX' | 'XX' | 'GT' | 'LT';
 
-/** Options of `scan`. */
+/** Options for `scan`. */
 export interface KeyScanOptions extends ScanOptions {
   /** Return only keys of this type. */
   type?: Exclude<KeyType, 'none'> | undefined;
 }
 
-/** Options of `copy`. */
+/** Options for `copy`. */
 export interface CopyOptions {
   /** Replace the destination if it exists. */
   replace?: boolean | undefined;
@@ -38,17 +38,16 @@ export interface KeyReads<F extends Variant> {
   /** Returns the type of a key's value. Redis: `TYPE`. O(1). */
   type(key: Bytes): Reply<F, KeyType>;
   /**
-   * Returns the rounded seconds until a key expires, -1 without expiry, -2 if the key does not exist. Redis:
-   * `TTL`. O(1).
+   * Returns a key's TTL rounded to seconds, -1 if it has no expiry, or -2 if the key does not exist. Redis: `TTL`.
+   * O(1).
    */
   ttl(key: Bytes): Reply<F, number>;
   /**
-   * Returns the milliseconds until a key expires, -1 without expiry, -2 if the key does not exist. Redis:
-   * `PTTL`. O(1).
+   * Returns a key's TTL in milliseconds, -1 if it has no expiry, or -2 if the key does not exist. Redis: `PTTL`. O(1).
    */
   pttl(key: Bytes): Reply<F, number>;
   /**
-   * Returns the Unix time in seconds at which a key expires, -1 without expiry, -2 if the key does not exist.
+   * Returns the Unix time in seconds at which a key expires, -1 if it has no expiry, or -2 if the key does not exist.
    *
    * Redis: `EXPIRETIME`. O(1).
    */
@@ -56,11 +55,10 @@ export interface KeyReads<F extends Variant> {
   /** Like {@link expiretime}, in milliseconds. Redis: `PEXPIRETIME`. */
   pexpiretime(key: Bytes): Reply<F, number>;
   /**
-   * Returns some of the keys and the next cursor. Start with cursor 0. The scan is complete when the returned
-   * cursor is `'0'`. A key that exists during the whole scan is returned at least once. `scanIterator` is a
-   * loop over `scan`.
+   * Returns a batch of keys and the next cursor. Start with cursor 0. The scan is complete when the returned cursor is
+   * `'0'`. A key that exists throughout the scan is returned at least once. `scanIterator` wraps `scan`.
    *
-   * Redis: `SCAN`. O(`count`) for each call.
+   * Redis: `SCAN`. O(`count`) per call.
    */
   scan(cursor: Cursor, options?: KeyScanOptions): Reply<F, { cursor: string; keys: F['bulk'][] }>;
   /**
@@ -87,8 +85,8 @@ export interface KeyWrites<F extends Variant> {
   /** Like {@link del}. Redis: `UNLINK`. */
   unlink(keys: OneOrMore<Bytes>): Reply<F, number>;
   /**
-   * Sets the expiry of a key. If `seconds` is 0 or negative, the key is deleted at once. Returns false if the
-   * key does not exist, or if the condition is not met.
+   * Sets the expiry of a key. If `seconds` is 0 or negative, the key is deleted immediately. Returns false if the key
+   * does not exist, or if the condition is not met.
    *
    * Redis: `EXPIRE`. O(1).
    * @throws HoldfastError `ERR` for a time that exceeds 64 bits.
@@ -96,9 +94,9 @@ export interface KeyWrites<F extends Variant> {
   expire(key: Bytes, seconds: number, condition?: ExpireCondition): Reply<F, boolean>;
   /** Like {@link expire}, in milliseconds. Redis: `PEXPIRE`. */
   pexpire(key: Bytes, milliseconds: number, condition?: ExpireCondition): Reply<F, boolean>;
-  /** Like {@link expire}, with a point in time: Unix time in seconds, or a Date. Redis: `EXPIREAT`. */
+  /** Like {@link expire}, with an absolute time: Unix time in seconds, or a Date. Redis: `EXPIREAT`. */
   expireat(key: Bytes, at: number | Date, condition?: ExpireCondition): Reply<F, boolean>;
-  /** Like {@link expire}, with a point in time: Unix time in milliseconds, or a Date. Redis: `PEXPIREAT`. */
+  /** Like {@link expire}, with an absolute time: Unix time in milliseconds, or a Date. Redis: `PEXPIREAT`. */
   pexpireat(key: Bytes, at: number | Date, condition?: ExpireCondition): Reply<F, boolean>;
   /** Removes the expiry of a key. Returns whether it had one. Redis: `PERSIST`. O(1). */
   persist(key: Bytes): Reply<F, boolean>;

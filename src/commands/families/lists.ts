@@ -19,7 +19,7 @@ import type { Bulk, OneOrMany, OptionalCount, Reply, Sync, Variant } from '../va
 /** An end of a list: `left` is the head, `right` the tail. */
 export type ListEnd = 'left' | 'right';
 
-/** Options of `lpos`. */
+/** Options for `lpos`. */
 export interface LposOptions<N extends number | undefined = number | undefined> {
   /** Start with this match: 1 is the first from the head, -1 the first from the tail. Default: 1. */
   rank?: number | undefined;
@@ -29,7 +29,7 @@ export interface LposOptions<N extends number | undefined = number | undefined> 
   maxLen?: number | undefined;
 }
 
-/** Options of `lmpop`. */
+/** Options for `lmpop`. */
 export interface LmpopOptions {
   /** Maximum number of items to pop, at least 1. Default: 1. */
   count?: number | undefined;
@@ -49,7 +49,7 @@ export interface ListReads<F extends Variant> {
    * Returns the number of items, or 0 if the key does not exist.
    *
    * Redis: `LLEN`. O(1).
-   * @throws HoldfastError `WRONGTYPE` if the key holds no list. This applies to all list commands.
+   * @throws HoldfastError `WRONGTYPE` if the key holds a non-list value. This applies to all list commands.
    */
   llen(key: Bytes): Reply<F, number>;
   /**
@@ -81,10 +81,9 @@ export interface ListReads<F extends Variant> {
 /** List commands that write. */
 export interface ListWrites<F extends Variant> {
   /**
-   * Inserts values at the head one after the other, so the last value becomes the head. Returns the new
-   * length.
+   * Inserts values at the head one after the other, so the last value becomes the head. Returns the new length.
    *
-   * Redis: `LPUSH`. O(1) for each value.
+   * Redis: `LPUSH`. O(1) per value.
    */
   lpush(key: Bytes, values: OneOrMore<Argument>): Reply<F, number>;
   /** Like {@link lpush}, at the tail. Redis: `RPUSH`. */
@@ -94,17 +93,17 @@ export interface ListWrites<F extends Variant> {
   /** Like {@link rpush}, but returns 0 if the list does not exist. Redis: `RPUSHX`. */
   rpushx(key: Bytes, values: OneOrMore<Argument>): Reply<F, number>;
   /**
-   * Removes and returns the head, or `null` if the key does not exist. With `count`, returns an array of at
-   * most `count` items, empty if the key does not exist. An empty list is deleted.
+   * Removes and returns the head, or `null` if the key does not exist. With `count`, returns an array of at most
+   * `count` items, empty if the key does not exist. An empty list is deleted.
    *
-   * Redis: `LPOP`. O(1) for each item.
+   * Redis: `LPOP`. O(1) per item.
    */
   lpop<C extends OptionalCount>(key: Bytes, ...count: C): Reply<F, OneOrMany<C[0], F['bulk']>>;
   /** Like {@link lpop}, from the tail. Redis: `RPOP`. */
   rpop<C extends OptionalCount>(key: Bytes, ...count: C): Reply<F, OneOrMany<C[0], F['bulk']>>;
   /**
-   * Removes items from one end of the first list that is not empty. Returns them with the list's key, or
-   * `null` if all lists are empty.
+   * Removes items from one end of the first non-empty list. Returns them with the list's key, or `null` if all lists
+   * are empty.
    *
    * Redis: `LMPOP`. O(keys + items).
    */

@@ -8,7 +8,7 @@ import type { Bulk, Reply, Sync, Variant } from '../variants.js';
 /** Commands that publish messages. */
 export interface PubsubWrites<F extends Variant> {
   /**
-   * Sends a message to the subscribers of a channel on all peers, and returns their number. New subscribers on
+   * Publishes a message to a channel's subscribers on all peers, and returns the subscriber count. New subscribers on
    * other peers receive the message even if they are not counted yet. Needs a majority, like a write.
    *
    * Redis: `PUBLISH`. O(subscribers of the channel + subscribed patterns).

@@ -11,7 +11,7 @@ export type Cursor = string | number | bigint;
 /** The cursor of the first call. When a call returns it, the scan is complete. */
 export const FIRST_PAGE = '0';
 
-/** Options of the scan commands. */
+/** Options for the scan commands. */
 export interface ScanOptions {
   /** Return only elements that match this glob pattern: `*`, `?`, `[a-z]`, and `\` to escape a character. */
   match?: Bytes | undefined;

@@ -14,7 +14,7 @@ export interface ScriptOptions {
   args?: readonly Argument[];
 }
 
-/** Options of `functionList`. */
+/** Options for `functionList`. */
 export interface FunctionListOptions {
   /** A glob pattern for the names of the libraries. Default: all. */
   libraryName?: Bytes;
@@ -34,36 +34,36 @@ export interface FunctionInfo {
 
 /** A function library. */
 export interface LibraryInfo {
-  /** The name in its first line. */
+  /** The library name, from the first line of its source. */
   name: string;
-  /** Its functions. */
+  /** The functions that the library registers. */
   functions: FunctionInfo[];
-  /** Its code, with the option `withCode`. */
+  /** The source code. Only present with `withCode`. */
   code?: string;
 }
 
 /** Script commands that read. */
 export interface ScriptReads<F extends Variant> {
   /**
-   * As `eval`, for a script that only reads. It runs on the memory of this process, without a log entry.
+   * Read-only variant of `eval`. Runs against local memory, without a log entry.
    *
    * Redis: `EVAL_RO`.
    */
   evalRo(script: Bytes, options?: ScriptOptions): Reply<F, ReplyValue>;
   /**
-   * As `evalsha`, for a script that only reads.
+   * Read-only variant of `evalsha`.
    *
    * Redis: `EVALSHA_RO`.
    */
   evalshaRo(sha: Bytes, options?: ScriptOptions): Reply<F, ReplyValue>;
   /**
-   * As `fcall`, for a function with the flag `no-writes`.
+   * Like `fcall`, for a function with the `no-writes` flag.
    *
    * Redis: `FCALL_RO`.
    */
   fcallRo(name: Bytes, options?: ScriptOptions): Reply<F, ReplyValue>;
   /**
-   * Returns the time of the store in Unix milliseconds.
+   * Returns the store's current time in Unix milliseconds.
    *
    * Redis: `TIME`. O(1).
    */
@@ -73,23 +73,24 @@ export interface ScriptReads<F extends Variant> {
 /** Script commands that go through the log. */
 export interface ScriptWrites<F extends Variant> {
   /**
-   * Runs a Lua 5.1 script atomically, and returns its result. Numbers lose their fraction, `true` becomes 1,
-   * `false` and `nil` become null, and tables become arrays. If the script fails, its earlier writes remain.
+   * Runs a Lua 5.1 script atomically, and returns its result. Numbers are truncated to integers, `true` becomes 1,
+   * `false` and `nil` become null, and tables become arrays. If the script fails, its earlier writes are not rolled
+   * back.
    *
    * Redis: `EVAL`. The complexity depends on the script.
-   * @throws HoldfastError with the code of the script's error; `SCRIPT_LIMIT` if it needs too many steps or too
-   * much memory; `CROSSSLOT` if it uses keys of several shards.
+   * @throws HoldfastError with the code of the script's error; `SCRIPT_LIMIT` if it needs too many steps or too much
+   * memory; `CROSSSLOT` if it uses keys from multiple shards.
    */
   eval(script: Bytes, options?: ScriptOptions): Reply<F, ReplyValue>;
   /**
-   * As `eval`, with the digest from `scriptLoad` instead of the code.
+   * Like `eval`, with the digest from `scriptLoad` instead of the code.
    *
    * Redis: `EVALSHA`.
    * @throws HoldfastError `NOSCRIPT` if the script is not loaded.
    */
   evalsha(sha: Bytes, options?: ScriptOptions): Reply<F, ReplyValue>;
   /**
-   * As `eval`, for a function from `functionLoad`.
+   * Like `eval`, for a function from `functionLoad`.
    *
    * Redis: `FCALL`.
    */
@@ -101,9 +102,9 @@ export interface ScriptWrites<F extends Variant> {
    */
   scriptLoad(script: Bytes): Reply<F, string>;
   /**
-   * Returns for each digest whether its script is loaded.
+   * Returns one boolean per digest: whether that script is loaded.
    *
-   * Redis: `SCRIPT EXISTS`. O(log N) for each digest, with N scripts.
+   * Redis: `SCRIPT EXISTS`. O(log N) per digest, with N scripts.
    */
   scriptExists(shas: OneOrMore<Bytes>): Reply<F, boolean[]>;
   /**

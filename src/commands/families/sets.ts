@@ -16,7 +16,7 @@ import * as shape from '../shapes.js';
 import type { Bulk, OneOrMany, OptionalCount, Reply, Sync, Variant } from '../variants.js';
 import { type Cursor, cursorArgument, pushScanOptions, type ScanOptions } from './scan.js';
 
-/** Options of `sintercard`. */
+/** Options for `sintercard`. */
 export interface SintercardOptions {
   /** Stop counting at this number. Default: 0, no limit. */
   limit?: number | undefined;
@@ -28,20 +28,20 @@ export interface SetReads<F extends Variant> {
    * Returns whether a value is a member.
    *
    * Redis: `SISMEMBER`. O(1).
-   * @throws HoldfastError `WRONGTYPE` if the key holds no set. This applies to all set commands.
+   * @throws HoldfastError `WRONGTYPE` if the key holds a non-set value. This applies to all set commands.
    */
   sismember(key: Bytes, member: Argument): Reply<F, boolean>;
-  /** Returns for each value whether it is a member. Redis: `SMISMEMBER`. O(n). */
+  /** Returns whether each value is a member. Redis: `SMISMEMBER`. O(n). */
   smismember(key: Bytes, members: OneOrMore<Argument>): Reply<F, boolean[]>;
   /** Returns all members in unspecified order. Redis: `SMEMBERS`. O(n). */
   smembers(key: Bytes): Reply<F, F['bulk'][]>;
   /** Returns the number of members, or 0 if the key does not exist. Redis: `SCARD`. O(1). */
   scard(key: Bytes): Reply<F, number>;
   /**
-   * Returns a random member, or `null` if the key does not exist. With `count`, returns an array of at most
-   * `count` different members. With a negative `count`, returns exactly `-count` members, which may repeat.
+   * Returns a random member, or `null` if the key does not exist. With `count`, returns an array of at most `count`
+   * distinct members. With a negative `count`, returns exactly `-count` members, which may repeat.
    *
-   * Redis: `SRANDMEMBER`. O(1) for each member.
+   * Redis: `SRANDMEMBER`. O(1) per member.
    */
   srandmember<C extends OptionalCount>(key: Bytes, ...count: C): Reply<F, OneOrMany<C[0], F['bulk']>>;
   /** Returns the union of sets. Redis: `SUNION`. O(members of all sets). */
@@ -58,11 +58,10 @@ export interface SetReads<F extends Variant> {
    */
   sintercard(keys: OneOrMore<Bytes>, options?: SintercardOptions): Reply<F, number>;
   /**
-   * Returns some of the members and the next cursor. Start with cursor 0. The scan is complete when the
-   * returned cursor is `'0'`. A member that exists during the whole scan is returned at least once.
-   * `sscanIterator` is a loop over `sscan`.
+   * Returns a batch of members and the next cursor. Start with cursor 0. The scan is complete when the returned cursor
+   * is `'0'`. A member that exists throughout the scan is returned at least once. `sscanIterator` wraps `sscan`.
    *
-   * Redis: `SSCAN`. O(`count`) for each call.
+   * Redis: `SSCAN`. O(`count`) per call.
    */
   sscan(
     key: Bytes,
@@ -73,12 +72,9 @@ export interface SetReads<F extends Variant> {
 
 /** Set commands that write. */
 export interface SetWrites<F extends Variant> {
-  /** Adds members, and returns the number of new ones. Redis: `SADD`. O(1) for each member. */
+  /** Adds members, and returns the number of new ones. Redis: `SADD`. O(1) per member. */
   sadd(key: Bytes, members: OneOrMore<Argument>): Reply<F, number>;
-  /**
-   * Removes members, and returns how many existed. An empty set is deleted. Redis: `SREM`. O(1) for each
-   * member.
-   */
+  /** Removes members, and returns how many existed. An empty set is deleted. Redis: `SREM`. O(1) per member. */
   srem(key: Bytes, members: OneOrMore<Argument>): Reply<F, number>;
   /**
    * Moves a member from one set to another. Returns false if it was not in `source`.
@@ -93,10 +89,10 @@ export interface SetWrites<F extends Variant> {
   /** Stores the result of `sdiff` as a set at `destination`, and returns its size. Redis: `SDIFFSTORE`. */
   sdiffstore(destination: Bytes, keys: OneOrMore<Bytes>): Reply<F, number>;
   /**
-   * Removes and returns a random member, or `null` if the key does not exist. With `count`, returns an array
-   * of at most `count` members.
+   * Removes and returns a random member, or `null` if the key does not exist. With `count`, returns an array of at most
+   * `count` members.
    *
-   * Redis: `SPOP`. O(1) for each member.
+   * Redis: `SPOP`. O(1) per member.
    */
   spop<C extends OptionalCount>(key: Bytes, ...count: C): Reply<F, OneOrMany<C[0], F['bulk']>>;
 }

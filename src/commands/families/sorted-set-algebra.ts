@@ -10,9 +10,9 @@ import * as shape from '../shapes.js';
 import type { Bulk, Flag, Reply, Sync, Variant } from '../variants.js';
 import { type Ranged, scoredMembers } from './sorted-sets.js';
 
-/** Options of `zunionstore` and `zinterstore`. */
+/** Options for `zunionstore` and `zinterstore`. */
 export interface ZunionstoreOptions {
-  /** A factor for the scores of each key. Default: 1 for all. */
+  /** One score multiplier per key. Default: 1 for all. */
   weights?: readonly number[] | undefined;
   /**
    * How the scores of a member are combined. `count` (Redis 8.8) ignores them, and adds the weights of the keys that
@@ -21,19 +21,19 @@ export interface ZunionstoreOptions {
   aggregate?: 'sum' | 'min' | 'max' | 'count' | undefined;
 }
 
-/** Options of `zunion` and `zinter`. */
+/** Options for `zunion` and `zinter`. */
 export interface ZunionOptions<Scores extends Flag = Flag> extends ZunionstoreOptions {
   /** Return `{member, score}` instead of members. */
   withScores?: Scores;
 }
 
-/** Options of `zdiff`. */
+/** Options for `zdiff`. */
 export interface ZdiffOptions<Scores extends Flag = Flag> {
   /** Return `{member, score}` instead of members. */
   withScores?: Scores;
 }
 
-/** Options of `zintercard`. */
+/** Options for `zintercard`. */
 export interface ZintercardOptions {
   /** Stop counting at this number. Default: 0, no limit. */
   limit?: number | undefined;

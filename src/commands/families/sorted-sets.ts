@@ -41,7 +41,7 @@ export type ScoredMembers =
  */
 export type ScoreBound = number | Bytes;
 
-/** Options of `zadd`. */
+/** Options for `zadd`. */
 export interface ZaddOptions {
   /** Only add new members. */
   nx?: boolean | undefined;
@@ -55,7 +55,7 @@ export interface ZaddOptions {
   ch?: boolean | undefined;
 }
 
-/** Options of `zrangestore`. */
+/** Options for `zrangestore`. */
 export interface ZrangestoreOptions {
   /**
    * The meaning of `start` and `stop`. Default: ranks. For `lex`: `'[a'` (inclusive), `'(a'` (exclusive),
@@ -64,13 +64,11 @@ export interface ZrangestoreOptions {
   by?: 'score' | 'lex' | undefined;
   /** Return the highest scores first. With `by`, `start` is then the higher bound. */
   rev?: boolean | undefined;
-  /**
-   * Skip `offset` members of the range, then return up to `count`; a negative `count` means all. Needs `by`.
-   */
+  /** Skip `offset` members of the range, then return up to `count`; a negative `count` means all. Requires `by`. */
   limit?: { offset: number; count: number } | undefined;
 }
 
-/** Options of `zrange`. */
+/** Options for `zrange`. */
 export interface ZrangeOptions<Scores extends Flag = Flag> extends ZrangestoreOptions {
   /** Return `{member, score}` instead of members. */
   withScores?: Scores;
@@ -79,7 +77,7 @@ export interface ZrangeOptions<Scores extends Flag = Flag> extends ZrangestoreOp
 /** An end of a sorted set: `min` has the lowest score. */
 export type ScoreEnd = 'min' | 'max';
 
-/** Options of `zmpop`. */
+/** Options for `zmpop`. */
 export interface ZmpopOptions {
   /** Maximum number of members to pop, at least 1. Default: 1. */
   count?: number | undefined;
@@ -103,13 +101,13 @@ export interface RankedScore {
   score: number;
 }
 
-/** Options of `zrank` and `zrevrank`. */
+/** Options for `zrank` and `zrevrank`. */
 export interface ZrankOptions<Score extends Flag = Flag> {
   /** Return `{rank, score}` instead of the rank. */
   withScore?: Score;
 }
 
-/** Options of `zincrby`. With any of them, the result is `null` if the condition is not met. */
+/** Options for `zincrby`. With any of them, the result is `null` if the condition is not met. */
 export interface ZincrbyOptions {
   /** Only if the member does not exist. */
   nx?: boolean | undefined;
@@ -121,9 +119,9 @@ export interface ZincrbyOptions {
   lt?: boolean | undefined;
 }
 
-/** Options of `zrandmember`. */
+/** Options for `zrandmember`. */
 export interface ZrandmemberOptions {
-  /** Return `{member, score}` instead of members. Needs a count. */
+  /** Return `{member, score}` instead of members. Requires a count. */
   withScores?: boolean | undefined;
 }
 
@@ -143,7 +141,7 @@ export interface SortedSetReads<F extends Variant> {
    * Returns the score of a member, or `null`.
    *
    * Redis: `ZSCORE`. O(1).
-   * @throws HoldfastError `WRONGTYPE` if the key holds no sorted set. This applies to all sorted set
+   * @throws HoldfastError `WRONGTYPE` if the key holds anything but a sorted set. This applies to all sorted set
    * commands.
    */
   zscore(key: Bytes, member: Bytes): Reply<F, number | null>;
@@ -174,10 +172,10 @@ export interface SortedSetReads<F extends Variant> {
     options?: ZrankOptions<Score>,
   ): Reply<F, Ranked<Score>>;
   /**
-   * Returns a random member, or `null` if the key does not exist. With `count`, returns an array of at most
-   * `count` different members. With a negative `count`, returns exactly `-count` members, which may repeat.
+   * Returns a random member, or `null` if the key does not exist. With `count`, returns an array of at most `count`
+   * distinct members. With a negative `count`, returns exactly `-count` members, which may repeat.
    *
-   * Redis: `ZRANDMEMBER`. O(log n) for each member.
+   * Redis: `ZRANDMEMBER`. O(log n) per member.
    */
   zrandmember<How extends [...OptionalCount, options?: ZrandmemberOptions | undefined]>(
     key: Bytes,
@@ -200,11 +198,11 @@ export interface SortedSetReads<F extends Variant> {
     options?: ZrangeOptions<Scores>,
   ): Reply<F, Ranged<Scores, F['bulk']>>;
   /**
-   * Returns some of the members with their scores, and the next cursor. Start with cursor 0. The scan is
-   * complete when the returned cursor is `'0'`. A member that exists during the whole scan is returned at
-   * least once. `zscanIterator` is a loop over `zscan`.
+   * Returns a batch of members with their scores, and the next cursor. Start with cursor 0. The scan is complete when
+   * the returned cursor is `'0'`. A member that exists throughout the scan is returned at least once. `zscanIterator`
+   * wraps `zscan`.
    *
-   * Redis: `ZSCAN`. O(`count`) for each call.
+   * Redis: `ZSCAN`. O(`count`) per call.
    */
   zscan(
     key: Bytes,
@@ -216,13 +214,12 @@ export interface SortedSetReads<F extends Variant> {
 /** Sorted set commands that write. */
 export interface SortedSetWrites<F extends Variant> {
   /**
-   * Adds members or updates their scores. Returns the number of added members, with `ch` the number of added
-   * and changed ones. Accepts a score and a member, `{member, score}`, an array of these, or an object or Map
-   * from member to score.
+   * Adds members or updates their scores. Returns the number of added members. With `ch`, updated members count too.
+   * Accepts a score and a member, `{member, score}`, an array of these, or an object or Map from member to score.
    *
-   * Redis: `ZADD`. O(log n) for each member.
+   * Redis: `ZADD`. O(log n) per member.
    * @throws RangeError for a score that is NaN.
-   * @throws HoldfastError `ERR` for options that exclude each other.
+   * @throws HoldfastError `ERR` for mutually exclusive options.
    */
   zadd(
     key: Bytes,
@@ -241,17 +238,15 @@ export interface SortedSetWrites<F extends Variant> {
     options?: ZrangestoreOptions,
   ): Reply<F, number>;
   /**
-   * Removes members, and returns how many existed. An empty sorted set is deleted. Redis: `ZREM`. O(log n)
-   * for each member.
+   * Removes members, and returns how many existed. An empty sorted set is deleted. Redis: `ZREM`. O(log n) per member.
    */
   zrem(key: Bytes, members: OneOrMore<Bytes>): Reply<F, number>;
   /**
-   * Adds `by` to the score of a member, and returns the new score. A missing member counts as 0. With
-   * options, returns `null` if the condition is not met.
+   * Adds `by` to the score of a member, and returns the new score. A missing member counts as 0. With options, returns
+   * `null` if the condition is not met.
    *
    * Redis: `ZINCRBY`, or `ZADD` with `INCR`. O(log n).
-   * @throws HoldfastError `ERR` if the sum is NaN (infinity and -infinity), or for options that exclude each
-   * other.
+   * @throws HoldfastError `ERR` if the sum is NaN (infinity and -infinity), or for mutually exclusive options.
    */
   zincrby<O extends ZincrbyOptions | undefined = undefined>(
     key: Bytes,
@@ -260,17 +255,17 @@ export interface SortedSetWrites<F extends Variant> {
     options?: O,
   ): Reply<F, O extends undefined ? number : number | null>;
   /**
-   * Removes and returns the member with the lowest score as `{member, score}`, or `null` if the key does not
-   * exist. With `count`, returns an array of at most `count` members, the lowest score first.
+   * Removes and returns the member with the lowest score as `{member, score}`, or `null` if the key does not exist.
+   * With `count`, returns an array of at most `count` members, the lowest score first.
    *
-   * Redis: `ZPOPMIN`. O(log n) for each member.
+   * Redis: `ZPOPMIN`. O(log n) per member.
    */
   zpopmin<C extends OptionalCount>(key: Bytes, ...count: C): Reply<F, Popped<C[0], F['bulk']>>;
   /** Like {@link zpopmin}, but for the highest score. Redis: `ZPOPMAX`. */
   zpopmax<C extends OptionalCount>(key: Bytes, ...count: C): Reply<F, Popped<C[0], F['bulk']>>;
   /**
-   * Removes members from one end of the first sorted set that is not empty. Returns them with the key, or
-   * `null` if all sorted sets are empty.
+   * Removes members from one end of the first non-empty sorted set. Returns them with the key, or `null` if all sorted
+   * sets are empty.
    *
    * Redis: `ZMPOP`. O(keys + members * log n).
    */
@@ -280,18 +275,18 @@ export interface SortedSetWrites<F extends Variant> {
     options?: ZmpopOptions,
   ): Reply<F, PoppedMembers<F['bulk']> | null>;
   /**
-   * Removes the members in a range of ranks, and returns their number. Redis: `ZREMRANGEBYRANK`. O(log n +
+   * Removes the members in a range of ranks, and returns how many were removed. Redis: `ZREMRANGEBYRANK`. O(log n +
    * removed members).
    */
   zremrangebyrank(key: Bytes, start: number, stop: number): Reply<F, number>;
   /**
-   * Removes the members in a range of scores, and returns their number. Redis: `ZREMRANGEBYSCORE`. O(log n +
+   * Removes the members in a range of scores, and returns how many were removed. Redis: `ZREMRANGEBYSCORE`. O(log n +
    * removed members).
    */
   zremrangebyscore(key: Bytes, min: ScoreBound, max: ScoreBound): Reply<F, number>;
   /**
-   * Removes the members in a lexicographical range, and returns their number. All scores must be equal.
-   * Redis: `ZREMRANGEBYLEX`.
+   * Removes the members in a lexicographical range, and returns how many were removed. All scores must be equal. Redis:
+   * `ZREMRANGEBYLEX`.
    */
   zremrangebylex(key: Bytes, min: Bytes, max: Bytes): Reply<F, number>;
 }

@@ -7,11 +7,11 @@ import * as shape from '../shapes.js';
 import type { Bulk, Reply, Sync, Variant } from '../variants.js';
 
 /**
- * Options of `sort_ro`.
+ * Options for `sort_ro`.
  *
  * `by` and `get` are patterns. A pattern is a key in which the first `*` is replaced by the element, such as
- * `'weight:*'`. With `->` it selects a field of a hash, such as `'user:*->name'`. The pattern `'#'` is the
- * element itself.
+ * `'weight:*'`. With `->` it selects a field of a hash, such as `'user:*->name'`. The pattern `'#'` is the element
+ * itself.
  */
 export interface SortRoOptions<Get extends OneOrMore<Bytes> | undefined = OneOrMore<Bytes> | undefined> {
   /**
@@ -32,7 +32,7 @@ export interface SortRoOptions<Get extends OneOrMore<Bytes> | undefined = OneOrM
   alpha?: boolean | undefined;
 }
 
-/** Options of `sort`. */
+/** Options for `sort`. */
 export interface SortOptions<
   Get extends OneOrMore<Bytes> | undefined = OneOrMore<Bytes> | undefined,
   Store extends Bytes | undefined = Bytes | undefined,
@@ -54,12 +54,12 @@ export type Sorted<Get, B extends Bulk> = Get extends readonly Bytes[]
 /** The sort command that only reads. */
 export interface SortReads<F extends Variant> {
   /**
-   * Returns the sorted elements of a list, set or sorted set, or an empty array if the key does not exist.
-   * With several shards, `by` and `get` must not contain `*`, because their keys can belong to other shards.
+   * Returns the sorted elements of a list, set or sorted set, or an empty array if the key does not exist. With several
+   * shards, `by` and `get` must not contain `*`, because their keys can belong to other shards.
    *
    * Redis: `SORT_RO`. O(n * log n).
-   * @throws HoldfastError `ERR` if a compared value is no number and `alpha` is not set; `CROSSSLOT` with
-   * several shards.
+   * @throws HoldfastError `ERR` if a compared value is not a number and `alpha` is not set; `CROSSSLOT` with several
+   * shards.
    */
   sort_ro<const Get extends OneOrMore<Bytes> | undefined = undefined>(
     key: Bytes,
@@ -70,7 +70,7 @@ export interface SortReads<F extends Variant> {
 /** The sort command that can write. */
 export interface SortWrites<F extends Variant> {
   /**
-   * Like `sort_ro`, and can store the result in a list. It counts as a write even without `store`, so prefer
+   * Like `sort_ro`, but can also store the result in a list. It counts as a write even without `store`, so prefer
    * `sort_ro`.
    *
    * Redis: `SORT`. O(n * log n).

@@ -16,31 +16,31 @@ import {
   type XreadOptions,
 } from './streams.js';
 
-/** Options of `xreadgroup`. */
+/** Options for `xreadgroup`. */
 export interface XreadgroupOptions extends XreadOptions {
   /** Acknowledge entries when they are delivered. Default: false. */
   noack?: boolean | undefined;
   /**
-   * For the id `'>'`: first take over the pending entries that were last delivered at least this number of milliseconds ago.
-   * The oldest come first. Each returned entry then has `idleMs` and `deliveries`. O(log n) for each entry, after the
-   * first use has built an index of the group.
+   * For the id `'>'`: first claim pending entries that were last delivered at least this many milliseconds ago. The
+   * oldest come first. Each returned entry then has `idleMs` and `deliveries`. O(log n) per entry, after the first use
+   * has built an index for the group.
    */
   claim?: number | undefined;
 }
 
-/** Options of `xgroupSetId`. */
+/** Options for `xgroupSetId`. */
 export interface XgroupSetIdOptions {
   /** Number of entries read up to the id. Default: unknown. */
   entriesRead?: number | undefined;
 }
 
-/** Options of `xgroupCreate`. */
+/** Options for `xgroupCreate`. */
 export interface XgroupCreateOptions extends XgroupSetIdOptions {
   /** Create an empty stream if the key does not exist. Default: false. */
   mkstream?: boolean | undefined;
 }
 
-/** Options of `xclaim`. */
+/** Options for `xclaim`. */
 export interface XclaimOptions<JustId extends Flag = Flag> {
   /** Set the time since the last delivery, in milliseconds. Default: 0. */
   idle?: number | undefined;
@@ -56,7 +56,7 @@ export interface XclaimOptions<JustId extends Flag = Flag> {
   lastId?: string | undefined;
 }
 
-/** Options of `xautoclaim`. */
+/** Options for `xautoclaim`. */
 export interface XautoclaimOptions<JustId extends Flag = Flag> {
   /** Maximum number of entries to claim, at least 1. Default: 100. */
   count?: number | undefined;
@@ -74,7 +74,7 @@ export interface PendingRange {
   count: number;
   /** Only entries of this consumer. */
   consumer?: Bytes | undefined;
-  /** Only entries last delivered at least this number of milliseconds ago. */
+  /** Only entries last delivered at least this many milliseconds ago. */
   idle?: number | undefined;
 }
 
@@ -103,7 +103,7 @@ export interface PendingSummary<B extends Bulk = Bulk> {
 
 /** The result of `xautoclaim`. */
 export interface Autoclaimed<Claimed> {
-  /** The start of the next call. `'0-0'`: all entries were examined. */
+  /** The `start` for the next call, or `'0-0'` when the scan is complete. */
   next: string;
   /** The claimed entries, or with `justId` their ids. */
   claimed: Claimed[];
@@ -188,7 +188,7 @@ export interface StreamGroupWrites<F extends Variant> {
   /** Adds a consumer to a group. Returns false if it exists. Redis: `XGROUP CREATECONSUMER`. O(consumers). */
   xgroupCreateConsumer(key: Bytes, group: Bytes, consumer: Bytes): Reply<F, boolean>;
   /**
-   * Removes a consumer, and returns the number of its pending entries, which are lost.
+   * Removes a consumer, and returns how many pending entries it had. Those entries are no longer pending.
    *
    * Redis: `XGROUP DELCONSUMER`. O(consumers + entries).
    */
@@ -196,11 +196,11 @@ export interface StreamGroupWrites<F extends Variant> {
   /** Removes a group. Returns whether it existed. Redis: `XGROUP DESTROY`. O(groups). */
   xgroupDestroy(key: Bytes, group: Bytes): Reply<F, boolean>;
   /**
-   * Reads streams as a consumer of a group. `streams` maps each key to an id. `'>'` returns entries that were
-   * not yet delivered to the group, which are then pending until `xack`. Any other id returns the pending
-   * entries of this consumer after that id. Streams without matches are omitted. Does not block.
+   * Reads streams as a consumer of a group. `streams` maps each key to an id. `'>'` returns entries that were not yet
+   * delivered to the group, which are then pending until `xack`. Any other id returns the pending entries of this
+   * consumer after that id. Streams without matches are omitted. Does not block.
    *
-   * Redis: `XREADGROUP`. O(log n + returned entries) for each stream.
+   * Redis: `XREADGROUP`. O(log n + returned entries) per stream.
    * @throws HoldfastError `NOGROUP` if a key or group does not exist.
    */
   xreadgroup(
@@ -209,13 +209,13 @@ export interface StreamGroupWrites<F extends Variant> {
     streams: Pairs<Bytes, string>,
     options?: XreadgroupOptions,
   ): Reply<F, StreamEntries<F['bulk']>[]>;
-  /** Acknowledges entries, and returns how many were pending. Redis: `XACK`. O(log n) for each entry. */
+  /** Acknowledges entries, and returns how many were pending. Redis: `XACK`. O(log n) per entry. */
   xack(key: Bytes, group: Bytes, ids: OneOrMore<string>): Reply<F, number>;
   /**
-   * Assigns pending entries to another consumer, if their last delivery was at least `minIdleMs` milliseconds
-   * ago. Returns the assigned entries.
+   * Assigns pending entries to another consumer, if their last delivery was at least `minIdleMs` milliseconds ago.
+   * Returns the assigned entries.
    *
-   * Redis: `XCLAIM`. O(log n) for each entry.
+   * Redis: `XCLAIM`. O(log n) per entry.
    * @throws HoldfastError `NOGROUP` if the group does not exist.
    */
   xclaim<JustId extends Flag = false>(

@@ -49,7 +49,7 @@ export interface StreamEntries<B extends Bulk = Bulk> {
  */
 export type DeletionPolicy = 'keepRef' | 'delRef' | 'acked';
 
-/** Options of `xdelex` and `xackdel`. */
+/** Options for `xdelex` and `xackdel`. */
 export interface StreamDeleteOptions {
   /** How consumer groups affect the deletion (Redis 8.2). Default: `'keepRef'`. */
   policy?: DeletionPolicy | undefined;
@@ -57,9 +57,9 @@ export interface StreamDeleteOptions {
 
 /** Which of the oldest entries to delete: `maxLen` or `minId`, not both. */
 export interface StreamTrimOptions extends StreamDeleteOptions {
-  /** Keep this number of latest entries. */
+  /** Keep this many of the newest entries. */
   maxLen?: number | undefined;
-  /** Keep the entries from this id on. */
+  /** Keep entries with this id or a greater one. */
   minId?: string | undefined;
   /** Delete only whole blocks, which is faster, but can keep more entries. Default: false. */
   approximate?: boolean | undefined;
@@ -67,7 +67,7 @@ export interface StreamTrimOptions extends StreamDeleteOptions {
   limit?: number | undefined;
 }
 
-/** Options of `xadd`. */
+/** Options for `xadd`. */
 export interface XaddOptions<Nomkstream extends Flag = Flag> extends StreamTrimOptions {
   /**
    * The id, greater than that of any earlier entry. `'<ms>-*'` generates the sequence number. Default: `'*'`,
@@ -78,19 +78,19 @@ export interface XaddOptions<Nomkstream extends Flag = Flag> extends StreamTrimO
   nomkstream?: Nomkstream;
 }
 
-/** Options of `xrange` and `xrevrange`. */
+/** Options for `xrange` and `xrevrange`. */
 export interface XrangeOptions {
   /** Maximum number of entries. Default: all. */
   count?: number | undefined;
 }
 
-/** Options of `xread`. */
+/** Options for `xread`. */
 export interface XreadOptions {
   /** Maximum number of entries from each stream. Default: all. */
   count?: number | undefined;
 }
 
-/** Options of `xsetid`. */
+/** Options for `xsetid`. */
 export interface XsetidOptions {
   /** Number of entries ever added. */
   entriesAdded?: number | undefined;
@@ -104,7 +104,7 @@ export interface StreamInfo<B extends Bulk = Bulk> {
   length: number;
   /** Number of blocks with entries. */
   radixTreeKeys: number;
-  /** Number of blocks and of the index over them. */
+  /** Number of nodes, counting both the entry blocks and their index. */
   radixTreeNodes: number;
   /** Greatest id ever added. */
   lastGeneratedId: string;
@@ -128,7 +128,7 @@ export interface StreamReads<F extends Variant> {
    * Returns the number of entries, or 0 if the key does not exist.
    *
    * Redis: `XLEN`. O(1).
-   * @throws HoldfastError `WRONGTYPE` if the key holds no stream. This applies to all stream commands.
+   * @throws HoldfastError `WRONGTYPE` if the key holds a non-stream value. This applies to all stream commands.
    */
   xlen(key: Bytes): Reply<F, number>;
   /**
@@ -146,10 +146,10 @@ export interface StreamReads<F extends Variant> {
     options?: XrangeOptions,
   ): Reply<F, StreamEntry<F['bulk']>[]>;
   /**
-   * Returns the entries after an id from several streams. `streams` maps each key to an id. `'$'` is the last
-   * id of a stream, `'+'` returns its last entry. Streams without matches are omitted. Does not block.
+   * Returns the entries after an id from several streams. `streams` maps each key to an id. `'$'` is the last id of a
+   * stream, `'+'` returns its last entry. Streams without matches are omitted. Does not block.
    *
-   * Redis: `XREAD`. O(log n + returned entries) for each stream.
+   * Redis: `XREAD`. O(log n + returned entries) per stream.
    */
   xread(streams: Pairs<Bytes, string>, options?: XreadOptions): Reply<F, StreamEntries<F['bulk']>[]>;
   /**
@@ -175,24 +175,21 @@ export interface StreamWrites<F extends Variant> {
     fields: Pairs<Bytes, Argument, T>,
     options?: XaddOptions<Nomkstream>,
   ): Reply<F, Nomkstream extends true ? string | null : string>;
-  /**
-   * Deletes entries, and returns how many existed. An empty stream is kept. Redis: `XDEL`. O(log n) for each
-   * entry.
-   */
+  /** Deletes entries, and returns how many existed. An empty stream is kept. Redis: `XDEL`. O(log n) per entry. */
   xdel(key: Bytes, ids: OneOrMore<string>): Reply<F, number>;
   /**
-   * Deletes entries with regard to the consumer groups. Returns for each id: 1 if the entry was deleted, -1 if it
-   * does not exist, and 2 if the policy `'acked'` has prevented the deletion.
+   * Deletes entries according to a consumer group `policy`. Returns for each id: 1 if the entry was deleted, -1 if it
+   * does not exist, and 2 if the `'acked'` policy prevented the deletion.
    *
-   * Redis: `XDELEX` (8.2). O(log n) for each entry and group.
+   * Redis: `XDELEX` (8.2). O(log n) per entry and group.
    */
   xdelex(key: Bytes, ids: OneOrMore<string>, options?: StreamDeleteOptions): Reply<F, number[]>;
   /**
    * Acknowledges entries in a group, and deletes them. Returns for each id: 1 if it was acknowledged and deleted, and
-   * -1 if it was not pending in the group. 2 means that it was acknowledged, but the policy `'acked'` has kept it
-   * for another group.
+   * -1 if it was not pending in the group. 2 means that it was acknowledged, but the `'acked'` policy has kept it for
+   * another group.
    *
-   * Redis: `XACKDEL` (8.2). O(log n) for each entry and group.
+   * Redis: `XACKDEL` (8.2). O(log n) per entry and group.
    */
   xackdel(
     key: Bytes,
@@ -200,7 +197,7 @@ export interface StreamWrites<F extends Variant> {
     ids: OneOrMore<string>,
     options?: StreamDeleteOptions,
   ): Reply<F, number[]>;
-  /** Deletes the oldest entries, and returns their number. Redis: `XTRIM`. O(deleted or skipped entries). */
+  /** Deletes the oldest entries, and returns how many were removed. Redis: `XTRIM`. O(deleted or skipped entries). */
   xtrim(key: Bytes, options: StreamTrimOptions): Reply<F, number>;
   /**
    * Sets the last id of a stream. The next entry must have a greater one.

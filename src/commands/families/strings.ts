@@ -25,14 +25,11 @@ import {
 import * as shape from '../shapes.js';
 import type { Bulk, Flag, Reply, Sync, Variant } from '../variants.js';
 
-/**
- * When a value expires: at most one of these. Without any, `set` removes an existing expiry and `getex` keeps
- * it.
- */
+/** Expiry options. Set at most one. If none is set, `set` removes an existing expiry and `getex` keeps it. */
 export interface ExpiryOptions {
-  /** Expire after this number of seconds. */
+  /** Expire after this many seconds. */
   ex?: number | undefined;
-  /** Expire after this number of milliseconds. */
+  /** Expire after this many milliseconds. */
   px?: number | undefined;
   /** Expire at this time: Unix time in seconds, or a Date. */
   exAt?: number | Date | undefined;
@@ -41,21 +38,21 @@ export interface ExpiryOptions {
 }
 
 /**
- * A condition on the present value: at most one of these. A missing key differs from every value. A condition
- * that is `undefined` throws a `TypeError`, because ignoring it would make the write unconditional.
+ * A condition on the current value. Set at most one of these. A missing key differs from every value. A condition that
+ * is `undefined` throws a `TypeError`, because ignoring it would make the write unconditional.
  */
 export interface ComparisonOptions {
-  /** Only if the value equals this one. */
+  /** Only if the current value equals the given value. */
   ifEq?: Argument;
-  /** Only if the value differs from this one. */
+  /** Only if the current value differs from the given value. */
   ifNe?: Argument;
-  /** Only if the value has this result of `digestOf`. */
+  /** Only if the current value's digest (see `digestOf`) matches. */
   ifDeq?: string;
-  /** Only if the value does not have this result of `digestOf`. */
+  /** Only if the current value's digest (see `digestOf`) does not match. */
   ifDne?: string;
 }
 
-/** Options of `set`. A comparison excludes `nx` and `xx`. */
+/** Options for `set`. A comparison cannot be combined with `nx` or `xx`. */
 export interface SetOptions<Get extends Flag = Flag> extends ExpiryOptions, ComparisonOptions {
   /** Keep the expiry of the key. Default: false, the expiry is removed. */
   keepTtl?: boolean | undefined;
@@ -67,10 +64,10 @@ export interface SetOptions<Get extends Flag = Flag> extends ExpiryOptions, Comp
   get?: Get;
 }
 
-/** Options of `compareAndSet`. */
+/** Options for `compareAndSet`. */
 export type CompareAndSetOptions = Omit<SetOptions, 'nx' | 'xx' | 'get' | keyof ComparisonOptions>;
 
-/** Options of `msetex`. */
+/** Options for `msetex`. */
 export interface MsetexOptions extends ExpiryOptions {
   /** Keep the expiry of each key. Default: false, the expiry is removed. */
   keepTtl?: boolean | undefined;
@@ -80,17 +77,17 @@ export interface MsetexOptions extends ExpiryOptions {
   xx?: boolean | undefined;
 }
 
-/** Options of `increx`. Without an expiry or `persist`, the key keeps its expiry. */
+/** Options for `increx`. Without an expiry or `persist`, the key keeps its expiry. */
 export interface IncrexOptions extends GetexOptions {
   /** The integer to add. Default: 1. */
   byInt?: number | bigint | undefined;
-  /** The number to add, if the value or the bounds can have a fraction. Not with `byInt`. */
+  /** The floating-point increment. Use it if the value or bounds can be fractional. Cannot be combined with `byInt`. */
   byFloat?: number | undefined;
   /** The lowest allowed result. Default: the lowest 64-bit integer, or with `byFloat` the lowest long double. */
   lBound?: number | bigint | undefined;
-  /** The highest allowed result. Default: the highest such number. */
+  /** The highest allowed result. Default: the highest 64-bit integer, or with `byFloat` the highest long double. */
   uBound?: number | bigint | undefined;
-  /** Set the value to the bound that the sum would cross. Default: false, the key stays unchanged. */
+  /** Clamp an out-of-range result to the bound. Default: false, which leaves the key unchanged. */
   saturate?: boolean | undefined;
   /** Only set the expiry if the key has none, so that later calls do not extend the window of a rate limit. */
   enx?: boolean | undefined;
@@ -100,21 +97,21 @@ export interface IncrexOptions extends GetexOptions {
 export interface Incremented {
   /** The value after the call. */
   value: number;
-  /** The amount that was really added. It is 0 if a bound has prevented the change. */
+  /** The amount actually added, or 0 if a bound prevented the change. */
   increment: number;
 }
 
-/** Options of `getex` and `hgetex`. */
+/** Options for `getex` and `hgetex`. */
 export interface GetexOptions extends ExpiryOptions {
   /** Remove the expiry. */
   persist?: boolean | undefined;
 }
 
-/** Options of `lcs`. */
+/** Options for `lcs`. */
 export interface LcsOptions<Len extends Flag = Flag, Idx extends Flag = Flag> {
   /** Return only the length. */
   len?: Len;
-  /** Return the length and the positions of all matching ranges. Not with `len`. */
+  /** Return the length and the positions of all matching ranges. Cannot be combined with `len`. */
   idx?: Idx;
   /** With `idx`: the minimum length of the returned ranges in bytes. Default: 0. */
   minMatchLen?: number | undefined;
@@ -144,12 +141,12 @@ export interface StringReads<F extends Variant> {
    * Returns the value of a key, or `null` if it does not exist.
    *
    * Redis: `GET`. O(1).
-   * @throws HoldfastError `WRONGTYPE` if the key holds no string.
+   * @throws HoldfastError `WRONGTYPE` if the key holds a non-string value.
    */
   get(key: Bytes): Reply<F, F['bulk'] | null>;
   /**
-   * Returns the values of several keys in order, with `null` for each key that does not exist or holds no
-   * string.
+   * Returns the values of several keys in order, with `null` for each key that does not exist or holds a non-string
+   * value.
    *
    * Redis: `MGET`. O(n).
    */
@@ -162,8 +159,8 @@ export interface StringReads<F extends Variant> {
    */
   strlen(key: Bytes): Reply<F, number>;
   /**
-   * Returns the XXH3 hash of a value as 16 hexadecimal digits, or `null` if the key does not exist. The options
-   * `ifDeq` and `ifDne` accept it, so that a comparison need not send a long value. It is no cryptographic hash.
+   * Returns the XXH3 hash of a value as 16 hexadecimal digits, or `null` if the key does not exist. The options `ifDeq`
+   * and `ifDne` accept it, so that a comparison need not send a long value. The hash is not cryptographic.
    * `Store.digest` is unrelated: it covers all keys.
    *
    * Redis: `DIGEST` (8.4). O(n).
@@ -179,11 +176,11 @@ export interface StringReads<F extends Variant> {
    */
   getrange(key: Bytes, start: number, end: number): Reply<F, F['bulk']>;
   /**
-   * Returns the longest common subsequence of two strings. With `len` it returns the length, with `idx` the
-   * positions of the matching ranges.
+   * Returns the longest common subsequence of two strings. With `len` it returns the length, with `idx` the positions
+   * of the matching ranges.
    *
    * Redis: `LCS`. O(n * m). Needs n * m / 8 bytes of memory.
-   * @throws HoldfastError `ERR` if a key holds no string, or if n * m exceeds 2^27.
+   * @throws HoldfastError `ERR` if a key holds a non-string value, or if n * m exceeds 2^27.
    */
   lcs<Len extends Flag = false, Idx extends Flag = false>(
     first: Bytes,
@@ -195,12 +192,12 @@ export interface StringReads<F extends Variant> {
 /** String commands that write. */
 export interface StringWrites<F extends Variant> {
   /**
-   * Sets a key to a string. An existing value of any type is replaced. Returns whether the key was set, which
-   * a condition can prevent. With `get: true`, returns the previous value or `null`.
+   * Sets a key to a string. An existing value of any type is replaced. Returns false if a condition prevented the
+   * write. With `get: true`, returns the previous value or `null`.
    *
    * Redis: `SET`. O(1).
-   * @throws HoldfastError `ERR` for options that exclude each other or an invalid expiry; `WRONGTYPE` if
-   * `get` or a comparison finds another type.
+   * @throws HoldfastError `ERR` for mutually exclusive options or an invalid expiry; `WRONGTYPE` if `get` or a
+   * comparison finds another type.
    */
   set<Get extends Flag = false>(
     key: Bytes,
@@ -208,7 +205,7 @@ export interface StringWrites<F extends Variant> {
     options?: SetOptions<Get>,
   ): Reply<F, Get extends true ? F['bulk'] | null : boolean>;
   /**
-   * Sets a key only if its value equals `expected`. `null` expects that the key does not exist. Returns whether
+   * Sets a key only if its value equals `expected`. Pass `null` to require that the key does not exist. Returns whether
    * the key was set.
    *
    * Redis 8.4 and Valkey 8.1: `SET` with `IFEQ`. O(n) for n compared bytes.
@@ -228,11 +225,11 @@ export interface StringWrites<F extends Variant> {
    */
   compareAndDelete(key: Bytes, expected: Argument): Reply<F, boolean>;
   /**
-   * Deletes a key if its value meets the condition, and returns whether it was deleted. Without a condition, it
-   * deletes a key of any type.
+   * Deletes a key if its value meets the condition, and returns whether it was deleted. Without a condition, it deletes
+   * a key of any type.
    *
    * Redis: `DELEX` (8.4). O(n) for n compared or hashed bytes.
-   * @throws HoldfastError `ERR` for several conditions, or for a condition on a key that holds no string.
+   * @throws HoldfastError `ERR` for several conditions, or for a condition on a key that holds a non-string value.
    */
   delex(key: Bytes, condition?: ComparisonOptions): Reply<F, boolean>;
   /**
@@ -268,8 +265,7 @@ export interface StringWrites<F extends Variant> {
    */
   msetnx<T extends object>(values: Pairs<Bytes, Argument, T>): Reply<F, boolean>;
   /**
-   * Sets several keys atomically, all with the same expiry. Returns whether they were set, which `nx` and `xx`
-   * can prevent.
+   * Sets several keys atomically, all with the same expiry. Returns false if `nx` or `xx` prevented the write.
    *
    * Redis: `MSETEX` (8.4). O(n).
    * @throws HoldfastError `ERR` as for `set`.
@@ -291,11 +287,11 @@ export interface StringWrites<F extends Variant> {
    */
   setrange(key: Bytes, offset: number, value: Argument): Reply<F, number>;
   /**
-   * Adds 1 to an integer, and returns the sum. A missing key counts as 0. A sum above 2^53 is rounded to the
-   * nearest number; `call` returns it exactly.
+   * Adds 1 to an integer, and returns the sum. A missing key counts as 0. A sum above 2^53 is rounded to the nearest
+   * number; `call` returns it exactly.
    *
    * Redis: `INCR`. O(1).
-   * @throws HoldfastError `WRONGTYPE`; `ERR` if the value is no integer or the sum exceeds 64 bits.
+   * @throws HoldfastError `WRONGTYPE`; `ERR` if the value is not an integer or the sum exceeds 64 bits.
    */
   incr(key: Bytes): Reply<F, number>;
   /** Like {@link incr}, but subtracts 1. Redis: `DECR`. */
@@ -305,21 +301,21 @@ export interface StringWrites<F extends Variant> {
   /** Like {@link incr}, but subtracts `by`. Redis: `DECRBY`. */
   decrby(key: Bytes, by: number | bigint): Reply<F, number>;
   /**
-   * Adds `by` to a number that may have a fraction, and returns the sum. A missing key counts as 0. As in
-   * Redis, the key holds the sum as a long double. If it exceeds 1.8e308, the method returns `Infinity` or
-   * `-Infinity`, and `get` returns all digits.
+   * Adds `by` to a floating-point value, and returns the sum. A missing key counts as 0. As in Redis, the key holds the
+   * sum as a long double. If it exceeds 1.8e308, the method returns `Infinity` or `-Infinity`, and `get` returns all
+   * digits.
    *
    * Redis: `INCRBYFLOAT`. O(1).
-   * @throws HoldfastError `WRONGTYPE`; `ERR` if the value is no number or the sum exceeds a long double
-   * (1.2e4932).
+   * @throws HoldfastError `WRONGTYPE`; `ERR` if the value is not a number or the sum exceeds a long double (1.2e4932).
    */
   incrbyfloat(key: Bytes, by: number): Reply<F, number>;
   /**
-   * Adds to a number within bounds, and changes its expiry in the same step. A missing key counts as 0. If the
-   * sum would cross a bound, neither the value nor the expiry changes, unless `saturate` is set.
+   * Adds to a number within bounds, and changes its expiry in the same step. A missing key counts as 0. If the sum
+   * would cross a bound, neither the value nor the expiry changes, unless `saturate` is set.
    *
    * Redis: `INCREX` (8.8). O(1).
-   * @throws HoldfastError `WRONGTYPE`; `ERR` if the value is no such number, or for options that exclude each other.
+   * @throws HoldfastError `WRONGTYPE`; `ERR` if the value is not a number of the requested kind, or for mutually
+   * exclusive options.
    * @example
    * const { increment } = await store.increx('requests:ann', { uBound: 100, ex: 60, enx: true });
    * if (increment === 0) console.log('more than 100 requests in this minute');

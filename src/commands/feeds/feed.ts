@@ -3,11 +3,11 @@ import type { Bulk } from '../variants.js';
 
 /** A published message. */
 export interface Message<B extends Bulk = string> {
-  /** The channel in which it was published. */
+  /** The channel the message was published to. */
   readonly channel: B;
-  /** The content. */
+  /** The payload. */
   readonly message: B;
-  /** The pattern of `psubscribe` that matches the channel. */
+  /** The `psubscribe` pattern that matched the channel. */
   readonly pattern?: B;
 }
 
@@ -15,7 +15,7 @@ export interface Message<B extends Bulk = string> {
 export interface Change<B extends Bulk = string> {
   /** The key, or `null` if all keys may have changed, as after `flushall`. */
   readonly key: B | null;
-  /** The value of the option `after` that continues after this change. */
+  /** Pass this as the `after` option to resume after this change. */
   readonly position: string;
 }
 
@@ -28,8 +28,8 @@ export interface Source<T> {
 }
 
 /**
- * An iterator for `for await` that waits for further items. It keeps the process alive until it is closed.
- * Leaving the loop closes it, and so does closing its store.
+ * An async iterator over live items, for use with `for await`. An open feed keeps the process alive. Leaving the loop
+ * or closing the store closes the feed.
  */
 export class Feed<T> implements AsyncIterableIterator<T>, Disposable {
   readonly #source: Source<T>;
@@ -80,7 +80,7 @@ export class Feed<T> implements AsyncIterableIterator<T>, Disposable {
     this.close();
   }
 
-  /** Calls {@link close}, when a loop is left. */
+  /** Calls {@link close} when a loop exits early. */
   async return(): Promise<IteratorResult<T, undefined>> {
     this.close();
     return { done: true, value: undefined };
@@ -124,7 +124,6 @@ export class ChangeFeed<B extends Bulk = string> extends Feed<Change<B>> {
 
   /**
    * The position after all returned changes. While the iterator waits, it advances over keys that do not match.
-   * In a light client it is `undefined` until the iteration has begun.
    */
   get position(): string | undefined {
     return this.#progress.position;

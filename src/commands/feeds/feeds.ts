@@ -1,5 +1,6 @@
 import { copyError, type HoldfastError, storeClosed } from '../../base/errors.js';
 import { trueOrFalse } from '../../base/option-checks.js';
+import { untilAborted } from '../../base/wait.js';
 import type { Bytes } from '../../native/addon.js';
 import { bytes, type OneOrMore, pushAll } from '../arguments.js';
 import { checkNames, checkSignal } from '../options.js';
@@ -7,21 +8,21 @@ import type { Bulk, Flag } from '../variants.js';
 import { type Change, ChangeFeed, Feed, type Message, type Progress, type Source } from './feed.js';
 import { endOfPage, type PageSource, type Sources, type Subscribing } from './sources.js';
 
-/** Options of `subscribe` and `psubscribe`. */
+/** Options for `subscribe` and `psubscribe`. */
 export interface FeedOptions<Binary extends Flag = Flag> {
   /** Returns Buffers instead of strings. Default: false. */
   bytes?: Binary;
-  /** Ends the iteration with the reason of the signal. */
+  /** Aborts the iteration, which rejects with the signal's reason. */
   signal?: AbortSignal | undefined;
 }
 
-/** Options of `changes`. */
+/** Options for `changes`. */
 export interface ChangesOptions<Binary extends Flag = Flag> extends FeedOptions<Binary> {
-  /** Continues after this position, which can be from any peer of the cluster. Default: the time of the call. */
+  /** Resume after this position, which may come from any peer in the cluster. Default: start from now. */
   after?: string | undefined;
 }
 
-/** The type of keys and messages for a value of the option `bytes`. */
+/** The type of keys and messages for a value of the `bytes` option. */
 export type FeedBulk<Binary extends Flag> = Binary extends true ? Buffer : string;
 
 /** Opens the feeds of a store or keyspace, and ends them with it. */
@@ -46,35 +47,34 @@ export class Feeds {
       this.#checkOpen(options);
       const source = this.#sources().messages({ topic, names, bytes: options.bytes ?? false });
       const feed = this.#add(source, options, (own) => new Feed(own as Source<Message<B>>));
-      try {
-        await source.start();
-        this.#checkOpen(options);
-        return feed;
-      } catch (error) {
-        feed.close();
-        throw error;
-      }
+      await this.#awaitStart(feed, () => source.start(), options);
+      return feed;
     };
     return start();
   }
 
-  changes<B extends Bulk>(given: Bytes, options: ChangesOptions): ChangeFeed<B> {
+  changes<B extends Bulk>(given: Bytes, options: ChangesOptions): Promise<ChangeFeed<B>> {
     const pattern = Buffer.from(bytes(given, 'pattern'));
     checkOptions('changes', options, ['after']);
     const progress = { position: options.after };
     if (options.after !== undefined && typeof options.after !== 'string') {
       throw new TypeError("option 'after' must be the position of a change");
     }
-    try {
+    // Nothing may be awaited before `pages.now()`, or a write right after this call would be missed.
+    const start = async () => {
       this.#checkOpen(options);
       const pages = this.#sources().changes(pattern, options.bytes ?? false);
-      return this.#add(changesOf<B>(pages, progress), options, (own) => new ChangeFeed(own, progress));
-    } catch (error) {
-      return new ChangeFeed<B>({ read: () => Promise.reject(error), close: () => {} }, progress);
-    }
+      const position = options.after ?? pages.now();
+      const source = changesOf<B>(pages, position, progress);
+      const feed = this.#add(source, options, (own) => new ChangeFeed(own, progress));
+      const started = () => untilAborted(Promise.resolve(position), options.signal);
+      progress.position = await this.#awaitStart(feed, started, options);
+      return feed;
+    };
+    return start();
   }
 
-  /** Ends all feeds with the error of a faulted store. */
+  /** Ends all feeds with the fault error if the store has faulted. */
   fail(error: HoldfastError): void {
     this.#refusal ??= error;
     for (const feed of this.#open) feed.fail(copyError(error));
@@ -85,6 +85,18 @@ export class Feeds {
     this.#refusal = storeClosed();
     for (const feed of this.#open) feed.close();
     return this.#released;
+  }
+
+  /** Closes `feed` if `start` fails, or if the store closes or the signal aborts in the meantime. */
+  async #awaitStart<T>(feed: Feed<unknown>, start: () => T | Promise<T>, options: FeedOptions): Promise<T> {
+    try {
+      const result = await start();
+      this.#checkOpen(options);
+      return result;
+    } catch (error) {
+      feed.close();
+      throw error;
+    }
   }
 
   #checkOpen({ signal }: FeedOptions): void {
@@ -121,11 +133,12 @@ function checkOptions(method: string, options: FeedOptions, others: readonly str
   checkSignal(options.signal);
 }
 
-function changesOf<B extends Bulk>(pages: PageSource, progress: Progress): Source<Change<B>> {
-  let next = progress.position ?? pages.now();
-  if (typeof next === 'string') progress.position = next;
-  // The first read reports the error.
-  else next.catch(() => {});
+function changesOf<B extends Bulk>(
+  pages: PageSource,
+  start: string | Promise<string>,
+  progress: Progress,
+): Source<Change<B>> {
+  let next = start;
   return {
     read: async () => {
       progress.position = await next;

@@ -46,7 +46,7 @@ export class Reader {
     }
   }
 
-  /** Like {@link page}. Calls must not overlap. With the option `copies`, `SpreadReader` extends it. */
+  /** Like {@link page}. Calls must not overlap. With the option `copies`, `PartialModeReader` extends it. */
   async wholePage(pattern: Buffer, after: string | undefined): Promise<Buffer> {
     return this.page(pattern, after);
   }

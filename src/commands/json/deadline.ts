@@ -31,5 +31,5 @@ export class Deadline {
 function timeoutOf(key: Bytes, timeoutMs: number): HoldfastError {
   const name = keyNameOf(key);
   const text = `the value for ${JSON.stringify(name)} was not computed within ${timeoutMs} ms`;
-  return new HoldfastError('TIMEOUT', `${text}; see the option timeoutMs of getOrCompute`, { key: name });
+  return new HoldfastError('TIMEOUT', `${text}; see the timeoutMs option of getOrCompute`, { key: name });
 }

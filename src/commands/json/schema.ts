@@ -5,22 +5,22 @@ import type { Bytes } from '../../native/addon.js';
 import { subjectOf } from '../call-error.js';
 import { requestOf } from '../client-api.js';
 
-/** One reason for which a schema refuses a value. */
+/** A validation issue. */
 export interface SchemaIssue {
-  /** The text of the schema library. */
+  /** The schema library's error message. */
   readonly message: string;
-  /** The properties that lead to the refused part of the value. */
+  /** The path to the invalid part of the value. */
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
 
-/** The result of a schema: the value for the application, or the reasons for the refusal. */
+/** A validation result: either the output value or the issues found. */
 export type SchemaResult<Output> =
   | { readonly value: Output; readonly issues?: undefined }
   | { readonly issues: readonly SchemaIssue[] };
 
 /**
- * A schema of a library that implements version 1 of [Standard Schema](https://standardschema.dev), such as Zod, Valibot
- * or ArkType. It accepts values of the type `Input`, and converts them to `Output`.
+ * A schema from any library that implements version 1 of [Standard Schema](https://standardschema.dev), such as Zod,
+ * Valibot or ArkType. It accepts values of the type `Input`, and converts them to `Output`.
  */
 export interface StandardSchema<Input = unknown, Output = Input> {
   /** The part of the standard that holdfast uses. */
@@ -68,7 +68,7 @@ type ParsedName<Name, T> = Name extends symbol
 export function checkSchema(schema: StandardSchema<unknown, unknown> | undefined): void {
   if (schema === undefined || typeof schema?.['~standard']?.validate === 'function') return;
   throw new TypeError(
-    'json takes a Standard Schema, such as one of Zod, or nothing; to read a key, call json().get(key)',
+    'json takes a Standard Schema, such as a Zod schema, or nothing; to read a key, call json().get(key)',
   );
 }
 
@@ -99,7 +99,7 @@ function lostKindOf(value: unknown, original: unknown): string | undefined {
   return tag === '[object Object]' ? undefined : tag;
 }
 
-/** Parses the text of `key`. Throws `INVALID_VALUE` if it is no JSON. */
+/** Parses the text of `key`. Throws `INVALID_VALUE` if it is not valid JSON. */
 export function parse(key: Bytes, text: string): unknown {
   try {
     return JSON.parse(text);

@@ -25,14 +25,17 @@ import {
 const TIMEOUT_MS = 60_000;
 const EXPIRY_NAMES = ['ex', 'px', 'exAt', 'pxAt'];
 
-/** Options of `getOrCompute`. The expiry is that of a computed value. Without one, the value stays until it is deleted. */
+/**
+ * Options for `getOrCompute`. The expiry applies to the computed value. Without one, the value stays until it is
+ * deleted.
+ */
 export interface ComputeOptions extends ExpiryOptions {
   /**
-   * Milliseconds that this caller waits for a computation in any process, before it rejects with `TIMEOUT`. A computation
-   * that this call starts is aborted after the same time. Default: 60,000.
+   * Milliseconds to wait for the value, whichever process computes it, before rejecting with `TIMEOUT`. A computation
+   * started by this call is aborted at the same deadline. Default: 60,000.
    */
   timeoutMs?: number | undefined;
-  /** Ends the wait of this caller, which rejects with the signal's reason. A running computation continues. */
+  /** Cancels this caller's wait, which rejects with the signal's reason. A running computation continues. */
   signal?: AbortSignal | undefined;
 }
 
@@ -58,9 +61,10 @@ export class JsonValues<Input, Output = Parsed<Input>> {
   }
 
   /**
-   * Returns the value of a key, or `undefined` if the key does not exist or is being computed. `null` is a stored value.
+   * Returns the value of a key, or `undefined` if the key does not exist or is being computed. `null` is a stored
+   * value.
    *
-   * @throws HoldfastError `INVALID_VALUE` if the string is no JSON, or if the schema refuses it; `WRONGTYPE`.
+   * @throws HoldfastError `INVALID_VALUE` if the string is not valid JSON, or if the schema rejects it; `WRONGTYPE`.
    * @example
    * const user = await store.json<{ name: string }>().get('user:42');
    * console.log(user?.name);
@@ -73,10 +77,11 @@ export class JsonValues<Input, Output = Parsed<Input>> {
 
   /**
    * Sets a key to the JSON text of `value`. Without an expiry in `options`, an existing expiry is removed. The schema
-   * checks the value as a reader will receive it, so a `Date` has become a string.
+   * validates the value after a JSON round trip, so it sees a `Date` as a string.
    *
-   * @throws TypeError at once, if `value` is `undefined`, or contains what JSON would lose, such as a Map or `NaN`.
-   * @throws HoldfastError `INVALID_VALUE` if the schema refuses the value; the errors of `set`.
+   * @throws TypeError synchronously if `value` is `undefined`, or contains something that JSON would lose, such as a
+   * Map or `NaN`.
+   * @throws HoldfastError `INVALID_VALUE` if the schema rejects the value; any error from `set`.
    * @example
    * await store.json().set('user:42', { name: 'Ann' }, { ex: 3600 });
    */
@@ -87,15 +92,15 @@ export class JsonValues<Input, Output = Parsed<Input>> {
   }
 
   /**
-   * Returns the value of a key. If the key is missing, or if the schema refuses its value, calls `compute` and stores the
-   * result. Concurrent callers in all processes share one computation. If its process stops, another one computes after
-   * 5 seconds. If the key is written or deleted meanwhile, the result is returned but not stored.
+   * Returns the value of a key. If the key is missing, or its value fails validation, calls `compute` and stores the
+   * result. Concurrent callers in all processes share one computation. If the computing process stops, another process
+   * starts over after 5 seconds. If the key is written or deleted meanwhile, the result is returned but not stored.
    *
-   * If `compute` throws, the callers in its process reject with that error, and another process with callers computes.
-   * The signal for `compute` is aborted after `timeoutMs`, and when the store closes.
+   * If `compute` throws, the callers in its process reject with that error, and another process with waiting callers
+   * tries next. The signal for `compute` is aborted after `timeoutMs`, and when the store closes.
    *
-   * @throws HoldfastError `TIMEOUT` after `timeoutMs`; `INVALID_VALUE` if the key contains no JSON, or if the schema refuses the
-   * result; `WRONGTYPE`; the errors of a write.
+   * @throws HoldfastError `TIMEOUT` after `timeoutMs`; `INVALID_VALUE` if the key does not hold valid JSON, or if the
+   * schema rejects the result; `WRONGTYPE`; any write error.
    * @example
    * const load = async (signal: AbortSignal) => (await fetch('https://example.com/rates', { signal })).json();
    * const rates = await store.json().getOrCompute('rates', load, { ex: 60 });

@@ -6,8 +6,8 @@ import { heavyReadRefusal } from '../keys/heavy-reads.js';
 import type { KeyRules } from '../keys/key-rules.js';
 import { LocalSource } from '../keys/local-source.js';
 import type { KeySource } from '../keys/source.js';
-import { spreadReadRefusal } from '../spread/read-estimate.js';
-import { SpreadSource } from '../spread/spread-source.js';
+import { PartialModeSource } from '../partial/partial-source.js';
+import { partialModeReadRefusal } from '../partial/read-estimate.js';
 
 interface KeyAccess {
   /** `connect` returns a connection with all permissions. */
@@ -32,8 +32,8 @@ export function keyAccessOf({ keyspaces }: LocalData, cluster: Cluster | undefin
       estimateElsewhere: async () => undefined,
     };
   return {
-    source: async (rules, connect) => new SpreadSource(await connect(), rules),
+    source: async (rules, connect) => new PartialModeSource(await connect(), rules),
     estimateHere: () => undefined,
-    estimateElsewhere: (...request) => spreadReadRefusal(keyspaces, ...request),
+    estimateElsewhere: (...request) => partialModeReadRefusal(keyspaces, ...request),
   };
 }

@@ -30,7 +30,7 @@ const LINE_BYTES_MAX = 128 * 1024;
 /** What is shown of a reply. */
 const SHOWN = { items: 1_000, bytes: 256 * 1024, bulkBytes: 64 * 1024, depth: 16 } as const;
 const STREAMS = ['SUBSCRIBE', 'PSUBSCRIBE', 'SSUBSCRIBE', 'MONITOR'];
-const LOST = 'ERR the connection has ended, and with it MULTI and WATCH; this command has not run';
+const LOST = 'ERR the connection was closed, which discarded MULTI and WATCH; this command has not run';
 
 /** Converts a reply. `left` is what may still be shown, and shrinks. */
 function replyOf(value: ReplyValue, left: { items: number; bytes: number } = { ...SHOWN }, depth = 0): Reply {

@@ -1,7 +1,7 @@
 /** The events of a store as sentences. */
 
 import type { StoreEvents } from '../../status/events.js';
-import { moveText } from '../../status/spread.js';
+import { moveText } from '../../status/partial.js';
 import type { PeerStatus } from '../../status/status.js';
 import type { PastEvent } from '../../store/monitoring/emitter.js';
 import type { ClusterEvent } from '../protocol.js';
@@ -16,11 +16,11 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
     leader === undefined ? `Shard ${shard} has no leader` : `${leader} leads shard ${shard} in term ${term}`,
   role: ({ shard, role }) => `This peer is now ${role} in shard ${shard}`,
   failover: ({ shard, leader, unavailableMs }) =>
-    `${leader} has taken over shard ${shard} after ${Math.round(unavailableMs)} ms`,
-  quorum: ({ lost, missing }) =>
-    lost ? `The quorum is lost. Missing: ${namesOf(missing)}` : 'The quorum is back',
-  shardQuorum: ({ shard, lost, members, missing }) =>
-    lost
+    `${leader} became the leader of shard ${shard} after ${Math.round(unavailableMs)} ms`,
+  quorum: ({ isLost, missing }) =>
+    isLost ? `The quorum is lost. Missing: ${namesOf(missing)}` : 'The quorum is back',
+  shardQuorum: ({ shard, isLost, members, missing }) =>
+    isLost
       ? `Shard ${shard} (on ${members.join(', ')}) has lost its majority. Missing: ${namesOf(missing)}`
       : `Shard ${shard} has a majority again`,
   move: (move) =>
@@ -32,30 +32,32 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
   rollCall: ({ message }) => message,
   unlisted: ({ message }) => message,
   listFailed: ({ message }) => message,
-  peer: ({ name, up }) => `${name} is ${up ? 'connected' : 'disconnected'}`,
+  peer: ({ name, isConnected }) => `${name} is ${isConnected ? 'connected' : 'disconnected'}`,
   refused: ({ name = 'a peer', message }) => `The connection with ${name} was refused: ${message}`,
-  disk: ({ full, lacks = 'space' }) =>
-    full ? `The log cannot be written for lack of ${lacks}` : 'The log can be written again',
+  disk: ({ isFull, shortage = 'space' }) =>
+    isFull
+      ? `The log cannot be written because of a shortage of ${shortage}`
+      : 'The log can be written again',
   repair: ({ path, message }) =>
     `The data is being copied from the other peers, and the old files are in ${path}: ${message}`,
   directory: ({ hasLock }) =>
-    hasLock ? 'This process has taken over the directory' : 'Another process has the directory',
-  optionsDiffer: ({ message }) => `The processes of the directory have different options: ${message}`,
-  directoryFailed: ({ message }) => `This process cannot take over its directory: ${message}`,
+    hasLock ? 'This process was promoted to the active process' : 'Another process has the directory lock',
+  optionsDiffer: ({ message }) => `The processes sharing the directory have different options: ${message}`,
+  directoryFailed: ({ message }) => `This standby cannot be promoted: ${message}`,
   certificate: ({ option }) => `New connections use the new certificate of ${option}`,
   certificateFailed: ({ option, message }) => `The certificate of ${option} cannot be used: ${message}`,
   follow: (news) =>
-    news.state === 'takenOver'
-      ? 'The store has taken over from Redis'
+    news.state === 'cutOver'
+      ? 'The store has cut over from Redis'
       : `Following ${news.server}: ${news.state}`,
   followFailed: ({ message }) => `Following Redis has failed: ${message}`,
-  backup: ({ to }) => `Uploads to ${to} are working`,
+  backup: ({ archive: to }) => `Uploads to ${to} are working`,
   backupFailed: ({ message }) => `Uploads to the archive are failing: ${message}`,
   emptyArchive: ({ message }) => message,
   restore: ({ shard, isDone, lastEntryAt, skippedTimeline }) =>
     `Shard ${shard} ${isDone ? 'was restored' : 'is being restored'} from the archive${lastEntryAt ? `, up to ${lastEntryAt}` : ''}${skippedTimeline ? `, without the incomplete timeline ${skippedTimeline}` : ''}`,
   snapshotFailed: ({ shard, message }) => `A snapshot of shard ${shard} has failed: ${message}`,
-  slowEntry: ({ shard, index }) => `The writes of shard ${shard} wait for the slow log entry ${index}`,
+  slowEntry: ({ shard, index }) => `Writes to shard ${shard} are waiting for the slow log entry ${index}`,
   shutdown: ({ client }) => `${client} has sent SHUTDOWN`,
   clientDropped: ({ client, message }) => `The client ${client} was dropped: ${message}`,
   fault: ({ message }) => `The store has failed: ${message}`,

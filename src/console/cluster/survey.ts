@@ -69,11 +69,11 @@ export class Survey {
   get #own(): StoreStatus | undefined {
     // A call of a light client without a connection waits, so its last status would stay on the screen.
     if (this.inside.engine.remote?.connections === 0) return undefined;
-    return this.#status.value ?? (this.holder ?? this.metrics)?.cluster;
+    return this.#status.value ?? (this.active ?? this.metrics)?.cluster;
   }
 
   /** The metrics of the process that has the lock of the directory, if that is another one. It speaks for this peer (rule W8). */
-  get holder(): StoreMetrics | undefined {
+  get active(): StoreMetrics | undefined {
     return this.metrics?.otherProcesses?.find(({ cluster }) => cluster?.shards.length && !cluster.isStandby);
   }
 
@@ -81,13 +81,13 @@ export class Survey {
   get peers(): PeerStatus[] {
     return (this.#own?.peers ?? []).map((peer) => {
       const remote = this.#remotes.get(peer.address);
-      return remote?.isFrozen ? { ...peer, up: false, error: messageOf(remote.failure) } : peer;
+      return remote?.isFrozen ? { ...peer, isConnected: false, error: messageOf(remote.failure) } : peer;
     });
   }
 
   /** Whether this is the process that has reported {@link peers}. During a deployment, another one can have the same name. */
-  isReporter({ name, address, up }: PeerStatus): boolean {
-    return up && name === this.#own?.name && address === this.#own.address;
+  isReporter({ name, address, isConnected }: PeerStatus): boolean {
+    return isConnected && name === this.#own?.name && address === this.#own.address;
   }
 
   /** Returns the status that a peer has reported about itself. */
@@ -115,7 +115,7 @@ export class Survey {
   #askOthers(cluster: Cluster): Promise<void>[] {
     const peers = this.#own?.peers ?? [];
     // Only connected peers are asked. An attempt with a wrong secret would be logged by the other side each time.
-    const others = peers.filter((peer) => peer.up && peer.address !== '' && !this.isReporter(peer));
+    const others = peers.filter((peer) => peer.isConnected && peer.address !== '' && !this.isReporter(peer));
     for (const [address, remote] of this.#remotes) {
       if (others.some((peer) => peer.address === address)) continue;
       void remote.close();

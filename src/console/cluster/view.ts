@@ -8,7 +8,7 @@ import type { ClusterView, PeerView } from '../protocol.js';
 import type { Survey } from './survey.js';
 
 function peerViewOf(peer: PeerStatus, survey: Survey): PeerView {
-  const stop = peer.up ? survey.stopOf(peer) : undefined;
+  const stop = peer.isConnected ? survey.stopOf(peer) : undefined;
   return {
     ...peer,
     status: survey.statusOf(peer),
@@ -30,14 +30,14 @@ function stateOf(
   if (state !== 'ready' || survey === undefined) return state;
   const { peers } = survey;
   const follows = peers.some(
-    (peer) => peer.name === leader && peer.hasVote && peer.up && !survey.isReporter(peer),
+    (peer) => peer.name === leader && peer.hasVote && peer.isConnected && !survey.isReporter(peer),
   );
   return lacksMajority(peers) && !follows ? 'no quorum' : state;
 }
 
 /** Adds the problems that only the process with the lock can see, such as a full disk. */
-function withHolder(own: Problem[], survey: Survey | undefined): Problem[] {
-  const added = survey?.holder?.problems.filter(({ name }) => own.every((one) => one.name !== name)) ?? [];
+function withActive(own: Problem[], survey: Survey | undefined): Problem[] {
+  const added = survey?.active?.problems.filter(({ name }) => own.every((one) => one.name !== name)) ?? [];
   return [...own, ...added].sort((a, b) => PROBLEM_NAMES.indexOf(a.name) - PROBLEM_NAMES.indexOf(b.name));
 }
 
@@ -55,6 +55,6 @@ export function clusterViewOf(health: Health, survey: Survey | undefined): Clust
     uptimeMs: survey?.metrics?.uptimeMs ?? 0,
     voters: survey?.peers.filter(({ hasVote }) => hasVote).length ?? 0,
     pid: process.pid,
-    problems: withHolder(problemsOf({ ...cluster, self: processFactsOf(health, survey, state) }), survey),
+    problems: withActive(problemsOf({ ...cluster, self: processFactsOf(health, survey, state) }), survey),
   };
 }

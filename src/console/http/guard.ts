@@ -45,11 +45,11 @@ export function checkSite(headers: IncomingHttpHeaders, { hosts = [], origins = 
   const host = String(headers.host ?? headers[':authority'] ?? '').toLowerCase();
   const [, bracketed, name = bracketed ?? ''] = HOST.exec(host) ?? [];
   if (name !== 'localhost' && isIP(name) === 0 && !hosts.includes(name) && !hosts.includes(host))
-    throw forbidden('the console does not know this host name; add it to the option hosts');
+    throw forbidden('the console does not know this host name; add it to the hosts option');
   const { origin } = headers;
   if (origin !== undefined && ![`http://${host}`, `https://${host}`, ...origins].includes(origin))
     throw forbidden(
-      'the request comes from another origin; if that is a proxy, add it to the option origins',
+      'the request comes from another origin; if that is a proxy, add it to the origins option',
     );
 }
 

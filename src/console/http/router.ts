@@ -141,7 +141,7 @@ export class Router {
       if (authorize === undefined || (await authorize(request as never)) === true) return;
     } catch {
       // The error belongs to the application, and could show a stranger how its login works.
-      throw new HoldfastError('UNAUTHORIZED', "the application's function authorize has failed");
+      throw new HoldfastError('UNAUTHORIZED', "the application's authorize function failed");
     }
     throw new HoldfastError('UNAUTHORIZED', 'the application does not allow this request; log in first');
   }
@@ -159,7 +159,7 @@ export class Router {
       }
     };
     const onLate = (): never => {
-      throw new HoldfastError('TIMEOUT', 'the application has to authorize this stream anew; start it again');
+      throw new HoldfastError('TIMEOUT', 'the application has to reauthorize this stream; start it again');
     };
     within(ask(), this.#times.streamMs, { signal, onLate })
       .catch((error) => exchange.fail(error))

@@ -105,7 +105,7 @@ async function plainSetField(input: Input, connection: Connection): Promise<Argu
   const [ttlMs = -1] = input.has('absent') ? [] : await fieldTtlsMs(connection, key, [field]);
   if (ttlMs < 0) return ['HSET', key, field, input.bytes('value')];
   const reason =
-    'the edit would remove the expiry of this field, because the server or the user lacks HSETEX';
+    'the edit would remove the expiry of this field, because the server or the user cannot run HSETEX';
   throw new HoldfastError('NOT_SUPPORTED', `${reason}; use the command line`);
 }
 

@@ -175,7 +175,7 @@ export function heavyReadRefusal(
   const keyCount = keyspaces.reduce((sum, id) => sum + (native.databaseSizes(id)[db]?.[0] ?? 0), 0);
   if (walksManyKeys(argv) && keyCount > KEYS_MAX) return WALK_REFUSAL;
   if (walkedBytes(argv, db, keyspaces, keyCount) > REPLY_BYTES_MAX)
-    return refusal('The names of the keys are long, so use SCAN with a small COUNT');
+    return refusal('The key names are long, so use SCAN with a small COUNT');
   const values = keysOf(argv, command).flatMap((key) => partOf(keyspaces, { db, name: key }, NO_ROWS) ?? []);
   return refusalOfValues(command, argv, values);
 }

@@ -24,7 +24,7 @@ const DENIED: readonly string[] = ['WRONGPASS', 'NOAUTH', 'DENIED'];
 /** The events of a {@link LightClient}. */
 export interface LightClientEvents {
   /** The connection to an address was opened or closed. */
-  onPeer(address: string, up: boolean): void;
+  onPeer(address: string, isConnected: boolean): void;
   /** The server at an address cannot be used. */
   onRefused(address: string, error: HoldfastError): void;
   /** Receives the messages of a client that only subscribes. */

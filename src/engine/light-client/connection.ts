@@ -1,4 +1,4 @@
-/** A connection of a light client to the port for Redis clients of a peer. */
+/** A light client's connection to a peer's RESP server. */
 
 import { connect, type Socket } from 'node:net';
 import { HoldfastError, protocolError } from '../../base/errors.js';

@@ -1,4 +1,4 @@
-/** A store without a copy of the data. It uses the port for Redis clients of a peer. */
+/** A store without a copy of the data. It sends commands to a peer's RESP server. */
 
 import type { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
@@ -52,7 +52,7 @@ export class LightEngine implements Engine, RemoteData {
     const emit = <E extends 'peer' | 'refused'>(event: E, news: StoreEvents[E][0]): void =>
       queueMicrotask(() => (events as EventEmitter).emit(event, news));
     this.#client = new LightClient(options, {
-      onPeer: (name, up) => emit('peer', { name, up }),
+      onPeer: (name, isConnected) => emit('peer', { name, isConnected }),
       onRefused: (name, { code, message }) => emit('refused', { name, code, message }),
     });
     this.#waits = new Waits(this.#client);
@@ -69,7 +69,7 @@ export class LightEngine implements Engine, RemoteData {
     socket.on('error', () => socket.destroy()).on('close', () => this.#sockets.delete(socket));
     socket.on('error', () => this.#client.noteFailure(address));
     if (this.#options.auth.length > 0) await prepare(socket, this.#options.auth, 'username and password');
-    // The port may have the option `cluster`. The reply also proves that the peer is there: a Redis client that received
+    // The RESP server may be in cluster mode. The reply also proves that the peer is there: a Redis client that received
     // the socket earlier would take it for connected, and send its queued commands only to lose them.
     await prepare(socket, ['HOLDFAST.FORWARD', ...(wantsGoodbye ? ['GOODBYE'] : [])], 'the connection');
     return socket;

@@ -62,8 +62,8 @@ function messages(options: ConnectOptions, { topic, names, bytes }: Subscribing)
   // With several names in a request, the number of replies would depend on the permissions.
   const start = () => Promise.all(names.map((name) => client.call([command, name])));
   const client: FeedClient = new FeedClient(options, {
-    onPeer: (_, up) => {
-      if (up) start().catch(() => {});
+    onPeer: (_, isConnected) => {
+      if (isConnected) start().catch(() => {});
     },
     onPush: (push) => {
       const message = messageOfPush(decodeMessages(push, bytes)[0] ?? []);

@@ -41,8 +41,8 @@ export const FrameKind = {
   snapshotAck: 12,
   statusRequest: 13,
   statusReply: 14,
-  /** The founding record, for a peer that does not have it. */
-  founding: 15,
+  /** The bootstrap record, for a peer that does not have it. */
+  bootstrap: 15,
   /**
    * A digest of a part of a shard's keys at one log entry. Sent to the leader, and returned to a peer that
    * differs.
@@ -56,7 +56,7 @@ export const FrameKind = {
   /** The numbers of the sender's subscribers. */
   subscribers: 26,
   /** Like `propose`, from a process that lacks the shard and needs the outcomes in frames. */
-  guestPropose: 27,
+  nonHostPropose: 27,
   /** Reads for the leader of a shard. */
   reads: 28,
   /** A piece of the outcomes of one of these two kinds. */

@@ -7,7 +7,7 @@
 import { protocolError } from '../../base/errors.js';
 import { limits } from '../../base/limits.js';
 import { ByteReader, type ByteWriter } from '../../disk/byte-cursor.js';
-import type { Heartbeat, HeartbeatReply, Message, SnapshotMark } from '../../raft/types.js';
+import type { EntryId, Heartbeat, HeartbeatReply, Message } from '../../raft/types.js';
 import { beginFrame, encodeFrame, endFrame, FrameKind, noShard } from './frame.js';
 import { memberIdBytes, readMemberId, writeMemberId } from './member-id.js';
 
@@ -19,10 +19,10 @@ type FieldCodec<V> = V extends boolean
   ? 'flag'
   : V extends number
     ? 'count' | 'countOrNone' | 'time'
-    : V extends SnapshotMark
-      ? 'mark'
+    : V extends EntryId
+      ? 'entryId'
       : 'bytes';
-type AnyCodec = 'flag' | 'count' | 'countOrNone' | 'time' | 'mark' | 'bytes';
+type AnyCodec = 'flag' | 'count' | 'countOrNone' | 'time' | 'entryId' | 'bytes';
 type Layout<M> = {
   readonly [K in Exclude<keyof M, 'type' | 'from' | 'to' | 'term' | 'body'>]: FieldCodec<M[K]>;
 };
@@ -52,7 +52,7 @@ const layouts: { readonly [T in MessageType]: Layout<MessageOf<T>> } = {
   },
   append: {},
   appendReply: {},
-  snapshotChunk: { mark: 'mark', sentAt: 'time' },
+  snapshotChunk: { entryId: 'entryId', sentAt: 'time' },
   snapshotReply: { ok: 'flag', index: 'count', sentAt: 'time' },
   timeoutNow: {},
   readIndex: { id: 'count' },
@@ -101,7 +101,7 @@ const fixedBytes: { readonly [C in Exclude<AnyCodec, 'bytes'>]: number } = {
   count: 8,
   countOrNone: 8,
   time: 8,
-  mark: 16,
+  entryId: 16,
 };
 
 type Fields = Record<string, unknown>;
@@ -143,8 +143,8 @@ function writeField(writer: ByteWriter, codec: AnyCodec, value: unknown): void {
     case 'time':
       writer.f64(value as number);
       return;
-    case 'mark':
-      writer.count((value as SnapshotMark).index).count((value as SnapshotMark).term);
+    case 'entryId':
+      writer.count((value as EntryId).index).count((value as EntryId).term);
       return;
     case 'bytes':
       writer.u8((value as Uint8Array).length).bytes(value as Uint8Array);
@@ -173,7 +173,7 @@ function readField(reader: ByteReader, codec: AnyCodec): unknown {
       return reader.count() - 1;
     case 'time':
       return reader.f64();
-    case 'mark':
+    case 'entryId':
       return { index: reader.count(), term: reader.count() };
     case 'bytes':
       // A copy, because a view would keep the whole frame in memory.

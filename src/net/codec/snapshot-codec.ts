@@ -4,7 +4,7 @@
  */
 
 import { ByteReader } from '../../disk/byte-cursor.js';
-import type { MemberId, SnapshotMark, Term } from '../../raft/types.js';
+import type { EntryId, MemberId, Term } from '../../raft/types.js';
 import { beginFrame, endFrame, FrameKind } from './frame.js';
 import { memberIdBytes, readMemberId, writeMemberId } from './member-id.js';
 
@@ -15,7 +15,7 @@ export interface SnapshotOffer {
   /** The leader and its term. */
   readonly from: MemberId;
   readonly term: Term;
-  readonly mark: SnapshotMark;
+  readonly entryId: EntryId;
   /** Size of the snapshot, or an estimate if it is encoded while it is sent. */
   readonly sizeBytes: number;
 }
@@ -53,8 +53,8 @@ export function encodeSnapshotOffer(shard: number, offer: SnapshotOffer): Buffer
   const writer = beginFrame(FrameKind.snapshotOffer, shard, bodyBytes).count(offer.transfer);
   writeMemberId(writer, offer.from)
     .count(offer.term)
-    .count(offer.mark.index)
-    .count(offer.mark.term)
+    .count(offer.entryId.index)
+    .count(offer.entryId.term)
     .count(offer.sizeBytes);
   return endFrame(writer);
 }
@@ -66,7 +66,7 @@ export function decodeSnapshotOffer(body: Uint8Array): SnapshotOffer {
     transfer: reader.count(),
     from: readMemberId(reader),
     term: reader.count(),
-    mark: { index: reader.count(), term: reader.count() },
+    entryId: { index: reader.count(), term: reader.count() },
     sizeBytes: reader.count(),
   };
   reader.finish();

@@ -9,7 +9,7 @@ import { openTarget, type RdbTarget } from './target.js';
 import { toolWork } from './tasks.js';
 import { convertFrom } from './tools.js';
 
-/** Options of {@link convertRdb}. */
+/** Options for {@link convertRdb}. */
 export interface ConvertOptions extends KeySelection, Watched, SkipUnsupported {
   /**
    * RDB version of the new file. 9: Redis 5 and later, 10: Redis 7.0, 11: Redis 7.2 and Valkey, 12: Redis
@@ -31,11 +31,11 @@ export interface ConvertOptions extends KeySelection, Watched, SkipUnsupported {
 export interface Converted {
   /** Number of written keys. */
   keys: number;
-  /** Number of keys that were not selected, and of empty collections. */
+  /** Number of keys skipped because they were not selected or were empty collections. */
   keysLeftOut: number;
-  /** The keys that `skipUnsupported` has left out. */
+  /** The keys skipped by `skipUnsupported`. */
   unsupported: UnsupportedKeys;
-  /** Size of the new file. */
+  /** Size of the new file in bytes. */
   bytes: number;
 }
 
@@ -54,16 +54,16 @@ const OPTIONS = [
 ];
 
 /**
- * Converts an RDB file to another version, or copies a selection of its keys, with other names if desired.
- * Each key stays in its database. Values are copied unchanged if the new version supports their encoding. A target path
- * is replaced when the new file is complete and synced. A Writable is not ended.
+ * Converts an RDB file to another version, or copies a subset of its keys, optionally renaming them. Each key stays in
+ * its database. Values are copied unchanged if the new version supports their encoding. A target path is replaced when
+ * the new file is complete and synced. A Writable is not ended.
  *
  * O(bytes). Holds at most one value in memory.
  *
  * @throws HoldfastError `NOT_SUPPORTED` for a key that the version cannot store (hash fields with an expiry need 12) or
  * a function library (needs 10); `NOT_SUPPORTED` for a selected key that holdfast cannot store, except for values of
- * modules, which are copied; `CORRUPT` (a `CorruptRdbError` with `offset` and `reason`); `IO`. RangeError
- * or TypeError for an invalid option.
+ * modules, which are copied; `CORRUPT` (a `CorruptRdbError` with `offset` and `reason`); `IO`. RangeError or TypeError
+ * for an invalid option.
  */
 export async function convertRdb(
   source: RdbSource,

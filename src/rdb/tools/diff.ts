@@ -8,11 +8,11 @@ import type { RdbBytes } from './shapes.js';
 import { toolWork } from './tasks.js';
 import { diffFrom } from './tools.js';
 
-/** Options of {@link diffRdb}. */
+/** Options for {@link diffRdb}. */
 export interface DiffOptions extends Watched {
   /** Return keys as strings (UTF-8) instead of Buffers. Default: false. */
   strings?: boolean;
-  /** Directory for temporary files, which have no names. Default: that of the system. */
+  /** Directory for anonymous temporary files. Default: the system temp directory. */
   tmpDir?: string;
 }
 
@@ -24,7 +24,7 @@ export interface DiffSide {
   expireAtMs?: number;
 }
 
-/** What has changed. A change of the type includes the value. */
+/** What changed. A type change implies a value change. */
 export type Change = 'type' | 'value' | 'expiry';
 
 /** A key that exists in only one of the files, or differs between them. */
@@ -42,17 +42,17 @@ export interface LibraryDifference {
   key?: undefined;
 }
 
-/** A difference of a key or, if `library` is set, of a function library. */
+/** A key difference or, if `library` is set, a function library difference. */
 export type Difference<B extends RdbBytes = Buffer> = KeyDifference<B> | LibraryDifference;
 
 /**
- * Compares two RDB files. Returns the different keys, ordered by database and key, and then the function
- * libraries. The order and encoding of the data do not matter. Idle times of keys and consumers, access
- * frequencies and empty collections are ignored.
+ * Compares two RDB files. Returns the keys that differ, ordered by database and key, and then the function libraries.
+ * The order and encoding of the data do not matter. Idle times of keys and consumers, access frequencies and empty
+ * collections are ignored.
  *
- * Two paths are read by a worker thread, other sources by the calling thread in slices. O(bytes + n log n)
- * for n keys. It stores a digest of each key: about 60 bytes and the name. Above 64 MiB it uses temporary
- * files.
+ * If both sources are paths, a worker thread reads them; otherwise the calling thread reads incrementally. O(bytes + n
+ * log n) for n keys. It stores a digest of each key: about 60 bytes plus the key name. Above 64 MiB it spills to
+ * temporary files.
  *
  * @throws HoldfastError `CORRUPT` (a `CorruptRdbError` with `path`, `offset` and `reason`); `IO`.
  */
@@ -61,7 +61,7 @@ export function diffRdb(
   after: RdbSource,
   options: DiffOptions & { strings: true },
 ): AsyncGenerator<Difference<string>, void, undefined>;
-/** With keys as Buffers. */
+/** Compares two RDB files, returning keys as Buffers. */
 export function diffRdb(
   before: RdbSource,
   after: RdbSource,

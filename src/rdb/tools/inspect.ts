@@ -5,7 +5,7 @@ import { runWatched, type Watched } from '../watched.js';
 import { toolWork } from './tasks.js';
 import { inspectFrom } from './tools.js';
 
-/** Options of {@link inspectRdb}. */
+/** Options for {@link inspectRdb}. */
 export interface InspectOptions extends Watched {
   /** Number of biggest keys to return, 0 to 10,000. Default: 20. */
   biggest?: number;
@@ -16,7 +16,7 @@ export interface InspectOptions extends Watched {
 /** One of the biggest keys. */
 export interface BigKey {
   db: number;
-  /** UTF-8 text, or a character for each byte if it is not valid. At most 256 bytes. */
+  /** The key as UTF-8, or one character per byte if it is not valid UTF-8. Truncated to 256 bytes. */
   key: string;
   type: string;
   encoding: string;
@@ -25,10 +25,7 @@ export interface BigKey {
   bytes: number;
 }
 
-/**
- * Number of keys by remaining time to live at the time of the call. Each class begins where the previous one
- * ends.
- */
+/** A histogram of keys by remaining TTL at the time of the call. Buckets are not cumulative. */
 export interface TimesToLive {
   /** Keys without an expiry. */
   none: number;
@@ -53,7 +50,7 @@ export interface SlotCounts {
   heaviest: { slot: number; keys: number; bytes: number }[];
 }
 
-/** The result of {@link inspectRdb}. Sizes of keys and values are those in the file. */
+/** The result of {@link inspectRdb}. Key and value sizes are as encoded in the file. */
 export interface Report {
   /** Size of the file up to the end of its checksum. */
   bytes: number;
@@ -87,7 +84,7 @@ export interface Report {
   types: { type: string; encoding: string; rdbType: number; keys: number; elements: number; bytes: number }[];
   /** The biggest keys in descending order. */
   biggest: BigKey[];
-  /** Only with the option `slots`. */
+  /** Only with the `slots` option. */
   slots?: SlotCounts;
 }
 
@@ -95,11 +92,11 @@ const BIGGEST_DEFAULT = 20;
 const BIGGEST_MAX = 10_000;
 
 /**
- * Verifies the structure and checksum of an RDB file, and returns statistics. Paths are read by a worker
- * thread, bytes and streams by the calling thread in slices. O(bytes) with constant memory.
+ * Verifies the structure and checksum of an RDB file, and returns statistics. Paths are read by a worker thread, bytes
+ * and streams incrementally by the calling thread. O(bytes) with constant memory.
  *
- * @throws HoldfastError `CORRUPT` (a `CorruptRdbError` with `offset` and `reason`); `IO`. RangeError or
- * TypeError for an invalid option.
+ * @throws HoldfastError `CORRUPT` (a `CorruptRdbError` with `offset` and `reason`); `IO`. RangeError or TypeError for
+ * an invalid option.
  */
 export async function inspectRdb(source: RdbSource, options: InspectOptions = {}): Promise<Report> {
   checkOptions(options, ['biggest', 'slots', 'onProgress', 'signal']);

@@ -6,20 +6,20 @@ import type { Watched } from '../watched.js';
 import { toolWork } from './tasks.js';
 import { jsonFrom } from './tools.js';
 
-/** Options of {@link rdbJson}. */
+/** Options for {@link rdbJson}. */
 export interface JsonOptions extends Watched {
   /**
-   * Return everything in the file, in sorted order, so that two texts can be compared. Default: false, an
-   * array with an object of keys and values for each database.
+   * Output everything in the file in sorted order, suitable for diffing. Default: false, an array with an object of
+   * keys and values for each database.
    */
   canonical?: boolean;
-  /** Directory for temporary files, which have no names. Default: that of the system. */
+  /** Directory for anonymous temporary files. Default: the system temp directory. */
   tmpDir?: string;
 }
 
 /**
- * Converts an RDB file to JSON text, in chunks. With `canonical`, the text starts after the whole file was
- * read, and temporary files are used if memory does not suffice.
+ * Converts an RDB file to JSON text, in chunks. With `canonical`, output starts only after the whole file has been
+ * read, and large inputs spill to temporary files.
  *
  * O(bytes), with `canonical` O(bytes + n log n) for n keys. Holds at most one value in memory.
  *

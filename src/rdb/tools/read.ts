@@ -10,7 +10,7 @@ import type { RdbBytes, RdbKey, RdbOmittedKey } from './shapes.js';
 
 export type { Oversized } from './decode.js';
 
-/** Options of {@link readRdb}. */
+/** Options for {@link readRdb}. */
 export interface ReadOptions extends Watched, SkipUnsupported {
   /** Return strings (UTF-8, with replacement characters) instead of Buffers. Default: false. */
   strings?: boolean;
@@ -19,10 +19,10 @@ export interface ReadOptions extends Watched, SkipUnsupported {
   /**
    * What happens if a value exceeds `valueBytesMax`. Default: `error`.
    *
-   * - `error`: reading ends with `TOO_LARGE`.
+   * - `error`: reading fails with `TOO_LARGE`.
    * - `omit`: the key is returned without its value, and `omitted` is true.
-   * - `parts`: a list, set, hash or sorted set is returned as several keys with the same name and a `part`
-   *   number. `more` is true except for the last one. Other types end with `TOO_LARGE`.
+   * - `parts`: a list, set, hash or sorted set is returned as several keys with the same name and a `part` number.
+   *   `more` is true except for the last one. Other types fail with `TOO_LARGE`.
    */
   oversized?: Oversized;
 }
@@ -35,9 +35,8 @@ const PUSH_BYTES = 64 * 1024;
 const OPTIONS = ['strings', 'valueBytesMax', 'oversized', 'skipUnsupported', 'onProgress', 'signal'];
 
 /**
- * An RDB file that is being read. Iterate over it to get its keys, in the order of the file. The other
- * properties contain what was already read. The checksum is verified at the end, so earlier keys may be
- * wrong.
+ * A streaming RDB reader. Iterate over it to get the keys in file order. The other properties reflect what has been
+ * read so far. The checksum is only verified at the end, so a corrupt file can yield bad keys before it fails.
  */
 export class RdbReading<K> implements AsyncIterable<K> {
   readonly #source: RdbSource;
@@ -69,7 +68,7 @@ export class RdbReading<K> implements AsyncIterable<K> {
     return this.#decoder.file.version;
   }
 
-  /** Metadata, in the order of the file. At most 10,000 fields. */
+  /** Metadata, in file order. At most 10,000 fields. */
   get aux(): [string, string][] {
     return this.#decoder.file.aux;
   }
@@ -84,7 +83,7 @@ export class RdbReading<K> implements AsyncIterable<K> {
     return this.#decoder.file.checksum;
   }
 
-  /** The keys that `skipUnsupported` has left out. Set when the iteration ends. */
+  /** The keys skipped by `skipUnsupported`. Set when the iteration ends. */
   get unsupported(): UnsupportedKeys {
     return this.#unsupported;
   }
@@ -168,8 +167,8 @@ export class RdbReading<K> implements AsyncIterable<K> {
 }
 
 /**
- * Reads the keys of an RDB file of Redis (up to version 14) or Valkey (80 and 81). The calling thread parses
- * it in slices of 64 KiB. O(bytes). Holds at most one value in memory.
+ * Reads keys from an RDB file written by Redis (up to version 14) or Valkey (80 and 81). The calling thread parses it
+ * in 64 KiB chunks. O(bytes). Holds at most one value in memory.
  *
  * @example
  * ```ts
@@ -184,22 +183,22 @@ export function readRdb(
   source: RdbSource,
   options: ReadOptions & { strings: true; oversized: 'omit' },
 ): RdbReading<RdbKey<string> | RdbOmittedKey<string>>;
-/** With strings. */
+/** Reads an RDB file, returning strings. */
 export function readRdb(
   source: RdbSource,
   options: ReadOptions & { strings: true; oversized?: 'error' | 'parts' },
 ): RdbReading<RdbKey<string>>;
-/** With Buffers. Keys may lack their values. */
+/** Reads an RDB file, returning Buffers. Oversized values may be omitted. */
 export function readRdb(
   source: RdbSource,
   options: ReadOptions & { strings?: false; oversized: 'omit' },
 ): RdbReading<RdbKey | RdbOmittedKey>;
-/** With Buffers. */
+/** Reads an RDB file, returning Buffers. */
 export function readRdb(
   source: RdbSource,
   options?: ReadOptions & { strings?: false; oversized?: 'error' | 'parts' },
 ): RdbReading<RdbKey>;
-/** With options that are only known at run time. */
+/** Reads an RDB file with options that are only known at runtime. */
 export function readRdb(
   source: RdbSource,
   options: ReadOptions,

@@ -1,10 +1,10 @@
 /** Types for the keys and values of an RDB file. */
 import type { RdbType } from '../filter.js';
 
-/** A string, or a Buffer, depending on the option `strings`. */
+/** A string, or a Buffer, depending on the `strings` option. */
 export type RdbBytes = Buffer | string;
 
-/** A 64-bit integer. Above 2^53 a bigint. */
+/** A 64-bit integer: a number, or a bigint above 2^53. */
 export type RdbCount = number | bigint;
 
 /** A field of a hash. */
@@ -91,9 +91,9 @@ export interface RdbKeyHead<B extends RdbBytes = RdbBytes> {
   key: B;
   /** Unix time in milliseconds. */
   expireAtMs?: number;
-  /** Seconds since the last access. Only in files of servers with an LRU policy. */
+  /** Seconds since the last access. Only in files from servers with an LRU policy. */
   idleS?: RdbCount;
-  /** Access frequency on a logarithmic scale, 0 to 255. Only in files of servers with an LFU policy. */
+  /** Access frequency on a logarithmic scale, 0 to 255. Only in files from servers with an LFU policy. */
   freq?: number;
 }
 
@@ -112,7 +112,7 @@ export type RdbTyped<B extends RdbBytes = RdbBytes> =
 export interface RdbStorage {
   /** Name of the encoding, such as `listpack`, `intset` or `plain`. */
   encoding: string;
-  /** Number of the encoding. */
+  /** The numeric RDB type code. */
   rdbType: number;
   /** Offset of the record, after its expiry. */
   offset: number;
@@ -122,7 +122,7 @@ export interface RdbStorage {
   more?: boolean;
 }
 
-/** A key of a file. */
+/** A key read from an RDB file. */
 export type RdbKey<B extends RdbBytes = Buffer> = RdbKeyHead<B> & RdbTyped<B> & RdbStorage;
 
 /** A key without its value, which exceeded the limit (`oversized: 'omit'`). */
@@ -155,7 +155,7 @@ export type RdbWritten =
 export interface RdbWrittenField {
   field: string | Uint8Array;
   value: string | Uint8Array;
-  /** Unix time in milliseconds. Needs RDB version 12. */
+  /** Unix time in milliseconds. Requires RDB version 12. */
   expireAtMs?: number;
 }
 

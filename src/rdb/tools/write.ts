@@ -12,7 +12,7 @@ import { writeHead, writeValue } from './encode.js';
 import type { RdbWrittenKey } from './shapes.js';
 import { type OpenTarget, openTarget, type RdbTarget } from './target.js';
 
-/** Options of {@link writeRdb}. */
+/** Options for {@link writeRdb}. */
 export interface WriteOptions extends Watched {
   /**
    * RDB version. 9: Redis 5 and later, 10: Redis 7.0, 11: Redis 7.2 and Valkey, 12: Redis 7.4. Default: 10.
@@ -23,11 +23,11 @@ export interface WriteOptions extends Watched {
   /** Metadata as pairs of name and value. Default: none. */
   aux?: readonly (readonly [string, string | Uint8Array])[];
   /**
-   * Source code of function libraries. Each must start with a line such as `#!lua name=mylib`. Needs version
-   * 10. Default: none.
+   * Source code of function libraries. Each must start with a line such as `#!lua name=mylib`. Requires version 10.
+   * Default: none.
    */
   functions?: readonly (string | Uint8Array)[];
-  /** Directory for temporary files, which have no names. Default: that of the system. */
+  /** Directory for anonymous temporary files. Default: the system temp directory. */
   tmpDir?: string;
 }
 
@@ -35,7 +35,7 @@ export interface WriteOptions extends Watched {
 export interface Written {
   /** Number of written keys. Empty collections are skipped. */
   keys: number;
-  /** Size of the file. */
+  /** Size of the file in bytes. */
   bytes: number;
 }
 
@@ -44,12 +44,12 @@ const BATCH_BYTES = 64 * 1024;
 const OPTIONS = ['version', 'compress', 'aux', 'functions', 'tmpDir', 'onProgress', 'signal'];
 
 /**
- * Writes an RDB file. The keys can come from `readRdb` or from any other source, and keep their order.
- * Encodings are selected by size. A target path is replaced when the new file is complete and synced. A
- * Writable is not ended. `onProgress` receives the number of keys.
+ * Writes an RDB file. The keys can come from `readRdb` or from any other source, and keep their order. Encodings are
+ * selected by size. A target path is replaced when the new file is complete and synced. A Writable is not ended.
+ * `onProgress` receives the number of keys.
  *
- * O(bytes). The calling thread works in slices. Holds at most one value in memory. Above a million keys, it
- * writes 24 bytes for each key to temporary files.
+ * O(bytes). The calling thread works incrementally. Holds at most one value in memory. Above a million keys, it writes
+ * 24 bytes for each key to temporary files.
  *
  * @example
  * ```ts

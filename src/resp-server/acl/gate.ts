@@ -15,7 +15,7 @@ const NO_AUTH = encode.error('NOAUTH Authentication required.');
 /** The reply to a client beyond loopback in protected mode. */
 export const PROTECTED = encode.error(
   'DENIED holdfast is running in protected mode, because the default user has no password. It only serves clients ' +
-    'on the loopback interface. Set a password, require client certificates, or set the option insecure.',
+    'on the loopback interface. Set a password, require client certificates, or set the insecure option.',
 );
 
 /** The request that a client needs for as long as it tracks keys. */

@@ -74,7 +74,7 @@ export function logScriptDenial(reply: string, client: Client, server: ServerCon
   if (reason !== undefined) logDenial([reason as Denial[0], object], client, server, { context: 'lua' });
 }
 
-/** Usually only the port has entries. `ACL LOG` then does not wait for a busy application. */
+/** Usually only the RESP server thread has entries. `ACL LOG` then does not wait for a busy application. */
 const otherHasLogged = ({ counters, users }: ServerContext): boolean =>
   counters.get('aclLogEntries') > users.log.createdCount;
 const readEntries = onEveryThread('readAclLog', ({ users }) => users.log.entries, otherHasLogged);

@@ -39,7 +39,7 @@ type Section = (
 
 /**
  * The role of this peer in the terms of Redis: see {@link topologyOf}. Unlike in Redis, replicas accept writes. A peer
- * without a port for Redis clients appears with port 0.
+ * without a RESP port appears with port 0.
  */
 export interface RedisRole {
   readonly master: boolean;
@@ -63,7 +63,7 @@ export function roleOf(server: ServerContext, status: StoreStatus): RedisRole {
     leaderHost: leader?.host ?? '',
     leaderPort: leader?.port ?? 0,
     offset: self.offset,
-    replicas: peers.filter((node) => node !== self && node.up && isReplica(node)),
+    replicas: peers.filter((node) => node !== self && node.isConnected && isReplica(node)),
   };
 }
 
@@ -205,7 +205,7 @@ function clientCounts(
   return [
     ['connected_clients', counters.get('connectedClients')],
     ['maxclients', maxClientsOf(clientSettings.get())],
-    ['cluster_connections', peers.filter((peer) => peer.up && peer.name !== name).length],
+    ['cluster_connections', peers.filter((peer) => peer.isConnected && peer.name !== name).length],
     ['client_recent_max_input_buffer', largest('inputBytes')],
     ['client_recent_max_output_buffer', largest('outputBytes')],
     ['clients_in_timeout_table', own.filter(({ blocking }) => blocking.hasTimeout).length],

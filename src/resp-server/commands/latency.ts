@@ -80,8 +80,7 @@ function diagnosis(server: ServerContext): string {
   const { spikes, worstSpikeMs } = activityOf(server);
   const { spikeMs } = native.slowThresholds(activityId(server));
   if (spikes.length > 0) {
-    const advice =
-      'SLOWLOG GET lists the commands. The time of a write includes the disk and the other peers.';
+    const advice = 'SLOWLOG GET lists the commands. Write latency includes the disk and the other peers.';
     return `Recent spikes: ${spikes.length}. The longest took ${worstSpikeMs} ms.\n${advice}\n`;
   }
   if (spikeMs > 0) return `No command has taken ${spikeMs} ms or more.\n`;

@@ -17,7 +17,7 @@ const seconds = (ms: number): number => Math.floor(ms / 1000);
 function startSave(server: ServerContext): Promise<void> {
   const [dir, file = ''] = ['dir', 'dbfilename'].map((name) => server.settings.get(name));
   if (!dir) {
-    throw errorOfLine(`ERR there is no directory for ${file}: set the option dir, or call store.save(path)`);
+    throw errorOfLine(`ERR there is no directory for ${file}: set the dir option, or call store.save(path)`);
   }
   if (server.counters.add('runningSaves', 1) === 1) return writeDump(server, join(dir, file));
   server.counters.add('runningSaves', -1);
@@ -102,7 +102,7 @@ export function persistenceFields(server: ServerContext, { shards }: StoreStatus
     seconds(Math.max(-1, ...snapshots.map((one) => one[time])));
   const failures = sum(snapshots.map((one) => one.failures));
   return Object.entries({
-    loading: Number(shards.some(({ ready }) => !ready)),
+    loading: Number(shards.some(({ isReady }) => !isReady)),
     current_cow_size: totals('snapshotBytes'),
     rdb_changes_since_last_save: totals('changes') - counters.get('savedChanges'),
     rdb_bgsave_in_progress: Number(isSaving),

@@ -9,10 +9,10 @@ import type { Field } from '../statistics.js';
 
 /** Runs `REPLICAOF host port [REPLACE]` and `REPLICAOF NO ONE [FORCE]`. */
 export async function replicaOf(argv: readonly Buffer[], _: Client, server: ServerContext): Promise<string> {
-  const takesOver = nameOf(argv[1]) === 'NO' && nameOf(argv[2]) === 'ONE';
-  const hasOption = nameOf(argv[3]) === (takesOver ? 'FORCE' : 'REPLACE');
+  const isCutover = nameOf(argv[1]) === 'NO' && nameOf(argv[2]) === 'ONE';
+  const hasOption = nameOf(argv[3]) === (isCutover ? 'FORCE' : 'REPLACE');
   if (argv.length !== (hasOption ? 4 : 3)) return encode.error('ERR syntax error');
-  if (takesOver) return server.store.takeOver(hasOption).then(() => encode.OK);
+  if (isCutover) return server.store.cutOver(hasOption).then(() => encode.OK);
   const [host, port] = [String(argv[1]), Number(integerOf(argv[2]))];
   if (!(port >= 1 && port <= 0xffff)) return encode.error('ERR Invalid master port');
   if (!/^[\w.:-]+$/.test(host) || !isAddress(formatAddress({ host, port })))

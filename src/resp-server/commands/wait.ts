@@ -8,7 +8,7 @@ import type { Goal } from '../distribution.js';
 
 /** During a deployment, two processes can have the same name. */
 export function connectedNames({ peers }: StoreStatus): string[] {
-  return [...new Set(peers.filter(({ up }) => up).map(({ name }) => name))];
+  return [...new Set(peers.filter(({ isConnected }) => isConnected).map(({ name }) => name))];
 }
 
 export function followersWith(indexes: readonly number[], status: StoreStatus): number {

@@ -20,7 +20,7 @@ import type { Users } from '../users/users.js';
 import { MemorySocket } from './memory-socket.js';
 import { RespServer, type SharedSetup } from './server.js';
 
-/** The address for Redis clients. */
+/** The RESP server's address. */
 export interface RespAddress {
   /** Host name or IP address. */
   readonly host: string;
@@ -46,19 +46,19 @@ export interface ApplicationFunctions {
 export interface WorkerFunctions {
   /** Does nothing. The reply shows that the worker has loaded its code. */
   loaded(): void;
-  listen(addresses: CheckedRespOptions<TlsMaterial>, isTakenOver: boolean): Promise<RespAddress | undefined>;
+  listen(addresses: CheckedRespOptions<TlsMaterial>, isPromoted: boolean): Promise<RespAddress | undefined>;
   setTls(tls: TlsMaterial): void;
   endPortClients(): void;
   close(): Promise<void>;
   task(name: string, args: readonly unknown[]): unknown;
 }
 
-/** How often an address is tried that could not be used after a take-over. */
+/** Retry interval for an address that a newly promoted standby could not bind. */
 const LISTEN_RETRY_MS = 500;
 
 /** The servers of both threads. */
 export class Endpoint {
-  /** The address of the port, if there is one. */
+  /** The TCP address, if the server has one. */
   address: RespAddress | undefined;
   readonly #cluster: Cluster | undefined;
   readonly #store: StoreServices;
@@ -113,7 +113,7 @@ export class Endpoint {
       task: (name, args) => this.#server.runTask(name, args),
     });
     worker.on('error', (cause) => {
-      const text = `the worker for Redis clients failed: ${cause.message}`;
+      const text = `the RESP server's worker failed: ${cause.message}`;
       const error = new HoldfastError('FAULTED', text, { cause });
       link.refuse(error);
       onFault(error);
@@ -130,8 +130,8 @@ export class Endpoint {
   /**
    * Opens the addresses. Port 0 selects a free port.
    *
-   * `onUnusable` is given after a take-over of the directory. The application already uses the store then, so an address that
-   * cannot be used is only reported, and tried again until the store closes.
+   * A promoted standby passes `onUnusable`. Its application is already using the store, so an address that
+   * cannot be bound is only reported, and retried until the store closes.
    *
    * @throws HoldfastError `IO` if an address cannot be used, for example because the port is in use.
    */
@@ -151,11 +151,11 @@ export class Endpoint {
     this.#retry = setTimeout(retry, LISTEN_RETRY_MS);
   }
 
-  async #openAddresses(addresses: CheckedRespOptions, isTakenOver: boolean): Promise<void> {
+  async #openAddresses(addresses: CheckedRespOptions, isPromoted: boolean): Promise<void> {
     this.address = await this.#link?.call(
       'listen',
       { ...addresses, tls: addresses.tls?.current },
-      isTakenOver,
+      isPromoted,
     );
     const { host, port = this.address?.port, isTls, isShared } = addresses.discovery;
     if (port !== undefined && host !== '' && isShared)
@@ -167,7 +167,7 @@ export class Endpoint {
     return this.#server.context().users;
   }
 
-  /** Makes the Redis clients of the port look for another peer, because this one has lost the majority. */
+  /** Makes the RESP server's clients fail over to another peer, because this peer has lost the majority. */
   endPortClients(): void {
     this.#link?.call('endPortClients').catch(() => {});
   }

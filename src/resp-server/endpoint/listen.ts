@@ -107,7 +107,7 @@ async function refuseUsed(path: string): Promise<void> {
   } finally {
     probe.destroy();
   }
-  throw unusable(path, 'another process uses it; stop that process, or use the option `connect`', {
+  throw unusable(path, 'another process uses it; stop that process, or use the `connect` option', {
     code: 'EADDRINUSE',
   });
 }

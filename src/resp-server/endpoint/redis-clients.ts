@@ -30,8 +30,8 @@ export class RedisClients {
 
   constructor(deps: RedisClientsDeps) {
     this.#deps = deps;
-    deps.events.on('disk', ({ full }) => this.endpoint?.counters.set('isDiskFull', Number(full)));
-    deps.events.on('quorum', ({ lost }) => lost && this.endpoint?.endPortClients());
+    deps.events.on('disk', ({ isFull }) => this.endpoint?.counters.set('isDiskFull', Number(isFull)));
+    deps.events.on('quorum', ({ isLost }) => isLost && this.endpoint?.endPortClients());
   }
 
   /** Opens the addresses of the option `resp`. Of the processes that share a directory, only the one with the lock has them (rule W3). */
@@ -44,7 +44,7 @@ export class RedisClients {
       void store.close();
       events.emit('fault', fault);
     };
-    // A process that waits for the lock starts the worker as well, because its code may be missing during a take-over.
+    // A process that waits for the lock starts the worker as well, because its code may be missing during a promotion.
     const started = resp && this.use((endpoint) => endpoint.start(resp, onFault));
     const start = async (onUnusable?: (error: HoldfastError) => void): Promise<void> => {
       await started;
@@ -52,12 +52,12 @@ export class RedisClients {
     };
     const onUnusable = ({ code, message }: HoldfastError) =>
       events.emit('directoryFailed', { code, message });
-    const onTakeOverFailed = (error: unknown): void => {
+    const onPromotionFailed = (error: unknown): void => {
       if (store.isClosed || isFaulted()) return;
       onFault(error instanceof HoldfastError ? error : new HoldfastError('FAULTED', messageOf(error)));
     };
     events.prependListener('directory', ({ hasLock }) => {
-      if (hasLock) start(onUnusable).catch(onTakeOverFailed);
+      if (hasLock) start(onUnusable).catch(onPromotionFailed);
       // A process that hands the lock over has no port, and keeps its in-process clients.
       else if (isFaulted()) void this.endpoint?.close();
     });

@@ -13,11 +13,11 @@ import { ClientLimits } from '../client-limits.js';
 import { descriptorCeiling } from '../client-settings.js';
 import { Connection } from '../connection/connection.js';
 import { Dispatcher } from '../connection/dispatcher.js';
+import { PartialModeDispatcher } from '../partial/dispatcher.js';
+import { partialModeDistribution } from '../partial/distribution.js';
+import { CLUSTER_STEPS } from '../partial/topology.js';
 import { ReplicaOfSettings } from '../replicaof-settings.js';
 import type { SharedCounters } from '../shared/shared-counters.js';
-import { SpreadDispatcher } from '../spread/dispatcher.js';
-import { spreadDistribution } from '../spread/distribution.js';
-import { CLUSTER_STEPS } from '../spread/topology.js';
 import { activityId } from '../statistics.js';
 import { runTask } from '../threads.js';
 import type { AclSetup } from '../users/setup.js';
@@ -53,7 +53,7 @@ export interface RespDependencies extends SharedSetup {
 const plainDispatcher = (client: Client, server: ServerContext): Dispatcher =>
   server.distribution === FULL_COPIES
     ? new Dispatcher(server.executor, client, server)
-    : new SpreadDispatcher(client, server);
+    : new PartialModeDispatcher(client, server);
 
 /** The server for the Redis clients of one thread. It supports RESP2 and RESP3. */
 export class RespServer {
@@ -66,7 +66,8 @@ export class RespServer {
   constructor(dependencies: RespDependencies) {
     const { leaderReads } = dependencies.executor;
     const nodeSteps = dependencies.discovery?.isCluster ? CLUSTER_STEPS : FULL_COPIES;
-    const distribution = leaderReads === undefined ? FULL_COPIES : spreadDistribution(leaderReads, nodeSteps);
+    const distribution =
+      leaderReads === undefined ? FULL_COPIES : partialModeDistribution(leaderReads, nodeSteps);
     this.#dependencies = { ...dependencies, distribution };
     this.#users = new Users(dependencies.acl);
     this.#limits = new ClientLimits({ ...dependencies, clients: this.#clients });

@@ -1,11 +1,11 @@
-/** The entry point of the thread that serves the port and the Unix domain socket. */
+/** Entry point for the RESP server thread, which serves the TCP port and the Unix domain socket. */
 
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
 import { limits } from '../../base/limits.js';
 import { attachEngine } from '../../cluster/app/attached-engine.js';
 import { LOCAL_READS } from '../../cluster/app/executor.js';
-import { LEADER_READS } from '../../cluster/spread/app/read-path.js';
+import { LEADER_READS } from '../../cluster/partial/app/read-path.js';
 import { ThreadLink } from '../../native/thread-link.js';
 import { Acceptor, startsTls } from '../../net/acceptor.js';
 import { formatAddress, isLoopback } from '../../net/address.js';
@@ -16,8 +16,8 @@ import type { CheckedRespOptions } from '../../options/resp.js';
 import * as encode from '../../resp/codec/encode.js';
 import type { StoreServices } from '../client.js';
 import { sharedClientSettings } from '../client-settings.js';
+import { PartialModeWatcher } from '../partial/topology.js';
 import { SharedCounters } from '../shared/shared-counters.js';
-import { SpreadWatcher } from '../spread/topology.js';
 import { TopologyWatcher } from '../topology/watcher.js';
 import type { ApplicationFunctions, RespAddress, RespWorkerSetup, WorkerFunctions } from './endpoint.js';
 import { listenOnPath, listenOnPort } from './listen.js';
@@ -25,10 +25,10 @@ import { RespServer } from './server.js';
 
 const HANDSHAKE_LIMITS = { timeoutMs: 10_000, pendingMax: limits.respConnectionsMax };
 
-if (parentPort === null) throw new Error('this file is the entry of a worker thread');
+if (parentPort === null) throw new Error('this file is the entry point of a worker thread');
 const setup: RespWorkerSetup = workerData;
-const isSpread = setup.attachment.status.spread !== undefined;
-const engine = attachEngine(setup.attachment, isSpread ? LEADER_READS : LOCAL_READS);
+const isPartialMode = setup.attachment.status.placement !== undefined;
+const engine = attachEngine(setup.attachment, isPartialMode ? LEADER_READS : LOCAL_READS);
 const counters = new SharedCounters(setup.counters);
 const clientSettings = sharedClientSettings(setup.clientSettings);
 const listeners: Server[] = [];
@@ -59,16 +59,16 @@ const server: RespServer = new RespServer({
   otherThread: (name, args) => link.call('task', name, args),
   recentTopology: () => watcher.topology,
 });
-const watcher = new (isSpread ? SpreadWatcher : TopologyWatcher)(() => server.context());
+const watcher = new (isPartialMode ? PartialModeWatcher : TopologyWatcher)(() => server.context());
 engine.onChange = () => void watcher.refresh();
 
 async function listen(
   { tcp, path, tls }: CheckedRespOptions<TlsMaterial>,
-  isTakenOver: boolean,
+  isPromoted: boolean,
 ): Promise<RespAddress | undefined> {
   acceptor ??= tls && new Acceptor(HANDSHAKE_LIMITS, { tls });
   if (tcp !== undefined && address === undefined) {
-    const listener = await retryWhileInUse(() => listenOnPort(tcp), isTakenOver);
+    const listener = await retryWhileInUse(() => listenOnPort(tcp), isPromoted);
     const { address: host, port } = listener.address() as AddressInfo;
     address = { host, port };
     counters.set('port', port);
@@ -77,7 +77,7 @@ async function listen(
   }
   const dataDir = setup.shared.settings.get('dir') || undefined;
   if (path !== undefined)
-    serve(await retryWhileInUse(() => listenOnPath(path, dataDir), isTakenOver), `${path}:0`);
+    serve(await retryWhileInUse(() => listenOnPath(path, dataDir), isPromoted), `${path}:0`);
   return address;
 }
 
@@ -111,7 +111,7 @@ function addressOf(host = '', port = 0): string {
 function refusingTls(socket: Socket): Socket {
   return socket.once('data', (piece: Buffer) => {
     if (!startsTls(piece)) return;
-    writeText(socket, encode.error('TLS the port does not use TLS'));
+    writeText(socket, encode.error('TLS the RESP server does not use TLS'));
     socket.destroy();
   });
 }

@@ -183,7 +183,7 @@ export const CATALOG = byName(COMMAND_LIST);
 const INTERNAL_CATALOG = byName(describeGroup(['internal', INTERNAL]));
 
 /**
- * Returns the description of a command or subcommand that the port implements, by its name in upper case. Unlike
+ * Returns the description of a command or subcommand that the RESP server implements, by uppercase name. Unlike
  * {@link CATALOG}, it includes the internal commands. Throws if the command has no entry.
  */
 export function serverCommandOf(name: string): Description {

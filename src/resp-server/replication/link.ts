@@ -53,7 +53,8 @@ export async function prepareSnapshot(
 function saveRefusal(error: unknown): string {
   const code = error instanceof HoldfastError ? error.code : 'IO';
   const reason = messageOf(error).replace(`${code} `, '');
-  const step = '. To save the data that this peer has, which can lack the last writes, set stale (--stale)';
+  const step =
+    '. To save the data that this peer has, which may be missing the latest writes, set stale (--stale)';
   return `${code} ${reason}${code === 'NO_QUORUM' ? step : ''}`;
 }
 

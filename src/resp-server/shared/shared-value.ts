@@ -79,7 +79,7 @@ export class SharedValue<T> {
   #locked<R>(work: () => R): R {
     while (Atomics.compareExchange(this.#header, LOCK, 0, 1) !== 0) {
       if (Atomics.wait(this.#header, LOCK, 1, LOCK_MS_MAX) === 'timed-out') {
-        throw new HoldfastError('FAULTED', 'the other thread for Redis clients has stopped');
+        throw new HoldfastError('FAULTED', 'the other RESP server thread has stopped');
       }
     }
     try {

@@ -44,7 +44,7 @@ export function rangeReply(
   replicas: readonly Node[],
   metadata: string,
 ): string {
-  const nodes = [master, ...replicas.filter(({ up }) => up)];
+  const nodes = [master, ...replicas.filter(({ isConnected }) => isConnected)];
   const places = nodes.map(({ host, port, id }) => array([bulk(host), integer(port), bulk(id), metadata]));
   return array([integer(first), integer(last), ...places]);
 }
@@ -58,7 +58,7 @@ export function slotsReply(topology: Topology, { protocol }: Client, { discovery
 }
 
 const shards: Describe = (topology, { protocol }, { discovery }) => {
-  const nodeReply = ({ id, host, port, master, offset, up }: Node): string => {
+  const nodeReply = ({ id, host, port, master, offset, isConnected }: Node): string => {
     const fields = {
       id: bulk(id),
       [discovery?.isTls ? 'tls-port' : 'port']: integer(port),
@@ -66,7 +66,7 @@ const shards: Describe = (topology, { protocol }, { discovery }) => {
       endpoint: bulk(host),
       role: bulk(master === undefined ? 'master' : 'replica'),
       'replication-offset': integer(offset),
-      health: bulk(up ? 'online' : 'fail'),
+      health: bulk(isConnected ? 'online' : 'fail'),
     };
     return record(fields, protocol);
   };
@@ -79,9 +79,9 @@ const shards: Describe = (topology, { protocol }, { discovery }) => {
 };
 
 function nodeLine(topology: Topology, node: Node): string {
-  const { id, host, port, peerPort, master, up } = node;
+  const { id, host, port, peerPort, master, isConnected } = node;
   const role = node.shards.length > 0 ? 'master' : 'slave';
-  const flags = `${node === topology.self ? 'myself,' : ''}${role}${up ? '' : ',fail'}`;
+  const flags = `${node === topology.self ? 'myself,' : ''}${role}${isConnected ? '' : ',fail'}`;
   return [
     ...[
       id,
@@ -92,7 +92,7 @@ function nodeLine(topology: Topology, node: Node): string {
       0,
       epochOf(topology),
     ],
-    up ? 'connected' : 'disconnected',
+    isConnected ? 'connected' : 'disconnected',
     ...rangesOf(topology, node).map(({ first, last }) => `${first}-${last}`),
   ].join(' ');
 }
@@ -132,7 +132,7 @@ function confirmed(describe: Describe): Run {
     const known = await confirmedTopology(client, server, isCluster ? 'all shards' : 'first shard');
     const topology = server.distribution.forClients(known, server);
     if (!topology.masters.includes(undefined)) return describe(topology, client, server);
-    // After `ERR`, tools treat the port as a single server.
+    // After `ERR`, tools treat this peer as a standalone server.
     return error(`${isCluster ? 'CLUSTERDOWN' : 'ERR'} ${whyNoMaster(topology)}`);
   };
 }

@@ -13,16 +13,16 @@ import type { Client } from '../client.js';
 import type { Topology } from '../nodes.js';
 import { readableShards } from './view.js';
 
-/** The mark of a cursor whose scan includes all shards, so that no change of a master affects it. */
-export const ALL_SHARDS_MARK = 15;
+/** The tag of a cursor whose scan includes all shards, so that no change of a master affects it. */
+export const ALL_SHARDS_TAG = 15;
 
 /** A position of `SCAN` for a cluster client. */
-export interface MarkedPosition {
+export interface TaggedPosition {
   readonly shard: number;
   /** The cursor within the shard. */
   readonly cursor: string;
-  /** The {@link markOf} the topology in which the scan has begun, or {@link ALL_SHARDS_MARK}. */
-  readonly mark: number;
+  /** The {@link tagOf} the topology in which the scan has begun, or {@link ALL_SHARDS_TAG}. */
+  readonly tag: number;
 }
 
 /**
@@ -47,25 +47,25 @@ export function coveredShards(now: Topology, client: Client, since = client.clus
 }
 
 /**
- * Counts the changes of masters, modulo {@link ALL_SHARDS_MARK}. A cursor carries this number, because a client can
+ * Counts the changes of masters, modulo {@link ALL_SHARDS_TAG}. A cursor carries this number, because a client can
  * continue its scan on a newer connection. A closing leader is replaced twice: by a substitute, and then by an election.
  */
-export function markOf({ masters, status }: Topology): number {
+export function tagOf({ masters, status }: Topology): number {
   let changes = 0;
   for (const { shard, term, leader } of status.shards)
     changes += 2 * term + Number(masters[shard]?.name !== leader);
-  return changes % ALL_SHARDS_MARK;
+  return changes % ALL_SHARDS_TAG;
 }
 
-/** A cursor has 10 bits for the shard, and a store needs 6 of them. The mark uses the others. */
-export function joinCursor({ shard, cursor, mark }: MarkedPosition): string {
-  return native.joinScanCursor({ shard: mark * limits.shardsMax + shard, cursor });
+/** A cursor has 10 bits for the shard, and a store needs 6 of them. The tag uses the others. */
+export function joinCursor({ shard, cursor, tag }: TaggedPosition): string {
+  return native.joinScanCursor({ shard: tag * limits.shardsMax + shard, cursor });
 }
 
 /** The reverse of {@link joinCursor}. Returns `undefined` for an invalid cursor. */
-export function splitCursor(text: Buffer | undefined): MarkedPosition | undefined {
+export function splitCursor(text: Buffer | undefined): TaggedPosition | undefined {
   const position = text && native.splitScanCursor(text);
   if (!position) return undefined;
   const { shard, cursor } = position;
-  return { shard: shard % limits.shardsMax, cursor, mark: Math.floor(shard / limits.shardsMax) };
+  return { shard: shard % limits.shardsMax, cursor, tag: Math.floor(shard / limits.shardsMax) };
 }

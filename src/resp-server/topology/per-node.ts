@@ -18,11 +18,11 @@ import type { Client, ServerContext } from '../client.js';
 import { type ClientRequest, excerpt, nameOf } from '../command.js';
 import type { Topology } from '../nodes.js';
 import {
-  ALL_SHARDS_MARK,
+  ALL_SHARDS_TAG,
   coveredShards,
   joinCursor,
-  markOf,
   splitCursor,
+  tagOf,
   takesReplicaForMaster,
 } from './coverage.js';
 import { lacksMajority, passesBarrier, presentTopology, readableShards, whyNoMaster } from './view.js';
@@ -68,7 +68,7 @@ export function executeOnOwnShards(
   }
   if (command.name === 'scan') {
     if (masters.length > 1) return scan(argv, run, topology, client, server);
-    // The cursor of a single shard has no room for a mark. A scan that has begun is completed.
+    // The cursor of a single shard has no room for a tag. A scan that has begun is completed.
     if (excerpt(argv[1]) !== FIRST_CURSOR) return run();
   }
   const runOn = (shards: readonly number[]) => {
@@ -154,11 +154,11 @@ async function scan(
   const position = splitCursor(given);
   // The store has the error for an invalid cursor.
   if (position === undefined) return run();
-  const again = joinCursor({ shard: 0, cursor: FIRST_CURSOR, mark: ALL_SHARDS_MARK });
+  const again = joinCursor({ shard: 0, cursor: FIRST_CURSOR, tag: ALL_SHARDS_TAG });
   const all = [...topology.masters.keys()];
-  const shards = position.mark === ALL_SHARDS_MARK ? all : coveredShards(topology, client);
-  const mark = position.mark === ALL_SHARDS_MARK ? ALL_SHARDS_MARK : markOf(topology);
-  if (position.mark !== mark && joinCursor(position) !== FIRST_CURSOR) return pageOf(again);
+  const shards = position.tag === ALL_SHARDS_TAG ? all : coveredShards(topology, client);
+  const tag = position.tag === ALL_SHARDS_TAG ? ALL_SHARDS_TAG : tagOf(topology);
+  if (position.tag !== tag && joinCursor(position) !== FIRST_CURSOR) return pageOf(again);
   const lastPage = async (keys?: Buffer) =>
     pageOf((await stillCovers(shards, client, server)) ? FIRST_CURSOR : again, keys);
   // A shard that the scan has begun is completed.
@@ -171,7 +171,7 @@ async function scan(
   const [head, keys] = splitArray(reply) as [Buffer, Buffer];
   const next = splitCursor(decodeOrThrow(head) as Buffer);
   if (next === undefined || joinCursor(next) === FIRST_CURSOR) return lastPage(keys);
-  return pageOf(joinCursor({ ...next, mark }), keys);
+  return pageOf(joinCursor({ ...next, tag }), keys);
 }
 
 /**

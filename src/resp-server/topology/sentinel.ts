@@ -1,4 +1,4 @@
-/** `SENTINEL`. Each member with a port is a sentinel, and the master is that of shard 0. */
+/** `SENTINEL`. Each member with a RESP port acts as a sentinel, and reports shard 0's master. */
 import type { ReplyEncoding } from '../../native/addon.js';
 import { formatAddress } from '../../net/address.js';
 import { array, bulk, error, map, nilArray, OK, status } from '../../resp/codec/encode.js';
@@ -12,7 +12,7 @@ type Answer = (client: Client, server: ServerContext) => Promise<string>;
 
 const NO_SUCH_MASTER = error('ERR No such master with that name');
 /** Stands for a master that this peer cannot confirm. */
-const UNKNOWN = { host: '?', port: 0, id: '', up: false };
+const UNKNOWN = { host: '?', port: 0, id: '', isConnected: false };
 
 /** Returns the option `resp.masterName`. */
 export function masterNameOf({ discovery }: ServerContext): string {
@@ -37,14 +37,14 @@ function fieldsReply(fields: Fields, protocol: ReplyEncoding): string {
 }
 
 /** Returns the fields of all instances. Clients require those about pings, which do not exist here. */
-function commonFields(name: string, { host, port, id, up }: typeof UNKNOWN, role: string): Fields {
+function commonFields(name: string, { host, port, id, isConnected }: typeof UNKNOWN, role: string): Fields {
   const downFlags = role === 'master' ? 's_down,o_down' : 's_down';
   return {
     name,
     ip: host,
     port,
     runid: id,
-    flags: up ? role : `${downFlags},${role},disconnected`,
+    flags: isConnected ? role : `${downFlags},${role},disconnected`,
     'link-pending-commands': 0,
     'link-refcount': 1,
     'last-ping-sent': 0,
@@ -87,11 +87,11 @@ const replicas: Answer = async (client, server) => {
   const topology = await confirmedTopology(client, server, 'first shard');
   const [node] = topology.masters;
   const replies = replicasOf(topology, node).map((replica) => {
-    const up = replica.up && node !== undefined;
+    const isConnected = replica.isConnected && node !== undefined;
     const fields = {
-      ...commonFields(formatAddress(replica), { ...replica, up }, 'slave'),
+      ...commonFields(formatAddress(replica), { ...replica, isConnected }, 'slave'),
       'master-link-down-time': 0,
-      'master-link-status': up ? 'ok' : 'err',
+      'master-link-status': isConnected ? 'ok' : 'err',
       'master-host': (node ?? UNKNOWN).host,
       'master-port': (node ?? UNKNOWN).port,
       'slave-priority': replica.isMember ? 100 : 0,
@@ -125,7 +125,9 @@ const failover: Answer = async (client, server) => {
   const topology = await confirmedTopology(client, server, 'first shard');
   const [node] = topology.masters;
   if (node === undefined) return noMaster(topology);
-  const candidates = replicasOf(topology, node).filter(({ isMember, up }) => isMember && up);
+  const candidates = replicasOf(topology, node).filter(
+    ({ isMember, isConnected }) => isMember && isConnected,
+  );
   const [best] = candidates.sort((a, b) => b.offset - a.offset);
   if (best === undefined) return error('NOGOODSLAVE No suitable replica to promote');
   const reply = await server.store.transferTo(best.name);

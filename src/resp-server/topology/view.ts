@@ -17,24 +17,25 @@ export const CONFIRM_MS = 1_000;
 
 /**
  * Returns the topology for a status. The master of a shard is its leader. Without the option `cluster`, the leader of
- * shard 0 is the master of all shards. If a leader has no port, the first member with a port forwards for it.
+ * shard 0 is the master of all shards. If a leader has no RESP port, the first member with one forwards for it.
  */
 export function topologyOf(server: ServerContext, status: StoreStatus, client?: Client): Topology {
   const known = onePerName(status.peers);
   const own = known.find(({ name }) => name === status.name);
-  const ownPeer = own ?? { name: status.name, address: '', isMember: true, hasVote: true, up: true };
+  const ownPeer = own ?? { name: status.name, address: '', isMember: true, hasVote: true, isConnected: true };
   const self = { ...nodeOf(ownPeer, server, status), ...ownAddress(server, ownPeer, client) };
   const others = known.filter((peer) => peer !== own);
   const peers = [self, ...others.map((peer) => nodeOf(peer, server, status))];
   peers.sort((a, b) => (a.name < b.name ? -1 : 1));
   const nodes = peers.filter(({ port }) => port !== 0);
-  const members = nodes.filter(({ isMember, up }) => isMember && up);
+  const members = nodes.filter(({ isMember, isConnected }) => isMember && isConnected);
   const { distribution } = server;
   const masters = status.shards.map((own) => {
     const { leader } = (server.discovery?.isCluster ? own : status.shards[0]) ?? own;
-    if (![ownPeer, ...others].some(({ name, up }) => name === leader && up)) return undefined;
+    if (![ownPeer, ...others].some(({ name, isConnected }) => name === leader && isConnected))
+      return undefined;
     return (
-      nodes.find(({ name, up }) => name === leader && up) ??
+      nodes.find(({ name, isConnected }) => name === leader && isConnected) ??
       distribution.forwarderOf(members, own.shard, status) ??
       nodes.find((node) => node === self)
     );
@@ -48,7 +49,7 @@ export function topologyOf(server: ServerContext, status: StoreStatus, client?: 
 /** Counts the members with a vote. */
 export function votesOfMembers({ peers }: StoreStatus): Votes {
   const voters = peers.filter(({ hasVote }) => hasVote);
-  const [reached, quorum] = [voters.filter(({ up }) => up).length, majority(voters.length)];
+  const [reached, quorum] = [voters.filter(({ isConnected }) => isConnected).length, majority(voters.length)];
   const lackText = `this peer reaches ${reached} of the ${quorum} members that it needs; ask another peer`;
   return { reached, quorum, lackText };
 }
@@ -76,7 +77,7 @@ function assignReplicas(peers: readonly Node[], { distribution }: ServerContext,
 }
 
 function nodeOf(peer: PeerStatus, { discovery }: ServerContext, status: StoreStatus): Node {
-  const { name, address, resp, isMember, up } = peer;
+  const { name, address, resp, isMember, isConnected } = peer;
   const { host, port: peerPort } = address === '' ? { host: '', port: 0 } : parseAddress(address);
   // A client uses TLS for all nodes or for none.
   const isUsable = resp !== undefined && resp.isTls === (discovery?.isTls ?? resp.isTls);
@@ -85,7 +86,7 @@ function nodeOf(peer: PeerStatus, { discovery }: ServerContext, status: StoreSta
     name,
     peerPort,
     isMember,
-    up,
+    isConnected,
     shards: [],
     ...(isUsable ? parseAddress(resp.address) : { host, port: 0 }),
     id: createHash('sha1').update(name).digest('hex'),

@@ -15,7 +15,7 @@ interface Instance {
 
 const placeOf = ({ host, port }: Node): string => `${host} ${port}`;
 
-/** Keeps the topology of the port's thread up to date, and publishes its changes as Sentinel does. */
+/** Keeps the RESP server thread's topology up to date, and publishes its changes as Sentinel does. */
 export class TopologyWatcher {
   /** `undefined` before the first {@link refresh}, and after a fault. */
   topology: Topology | undefined;
@@ -45,7 +45,7 @@ export class TopologyWatcher {
   }
 
   /**
-   * Closes the connections of the port if another peer has one, because ioredis only asks for the master when it connects.
+   * Disconnects clients if another peer has a RESP port, because ioredis only looks up the master when it connects.
    * Pending requests receive their replies first. Otherwise clients would repeat writes that can still take effect.
    */
   endPortClients(): void {
@@ -81,16 +81,16 @@ function instancesOf(topology: Topology, master: Node, name: string): Map<string
   const { masters, nodes, reached, quorum } = topology;
   const group = `${name} ${placeOf(master)}`;
   // A transfer of the leadership also leaves the shard without a leader for a moment.
-  const isLost = reached < quorum || !nodes.some(({ id, up }) => id === master.id && up);
+  const isLost = reached < quorum || !nodes.some(({ id, isConnected }) => id === master.id && isConnected);
   const isDown = masters[0] === undefined && isLost;
   const instances = new Map<string, Instance>([[group, { type: 'master', text: `master ${group}`, isDown }]]);
   for (const node of replicasOf(topology, master)) {
     const text = `slave ${formatAddress(node)} ${placeOf(node)} @ ${group}`;
-    instances.set(text, { type: 'slave', text, isDown: !node.up });
+    instances.set(text, { type: 'slave', text, isDown: !node.isConnected });
   }
   for (const node of sentinelsOf(topology)) {
     const key = `sentinel ${node.id} ${placeOf(node)}`;
-    instances.set(key, { type: 'sentinel', text: `${key} @ ${group}`, isDown: !node.up });
+    instances.set(key, { type: 'sentinel', text: `${key} @ ${group}`, isDown: !node.isConnected });
   }
   return instances;
 }

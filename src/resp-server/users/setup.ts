@@ -43,7 +43,7 @@ function parseUser(place: string, name: string, words: readonly string[]): User 
   }
 }
 
-/** Adds the user `default` if it is missing. Without a password it is off, so that the other users protect the port. */
+/** Adds the `default` user if missing. Without a password it is disabled, so clients must log in as another user. */
 function withDefault(users: readonly User[], passwordHash: string | undefined): User[] {
   const given = users.find(({ name }) => name === 'default');
   const base = given ?? withRules(newUser('default'), passwordHash ? EVERYTHING : []);

@@ -109,7 +109,7 @@ export class RedisConnection extends RespClient {
   }
 
   /**
-   * Asks a holdfast peer to accept the keys of all shards on this connection, even if its port has the option `cluster`.
+   * Asks a holdfast peer to accept the keys of all shards on this connection, even if it has `resp.cluster` set.
    * Requests for different shards may then overtake each other.
    * Every user may send this request. Returns false for another server, which does not know the command.
    */

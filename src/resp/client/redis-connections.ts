@@ -15,7 +15,7 @@ export class RedisConnections {
   /** Returns the connection to a server. Opens a new one if it was closed. */
   async to(server: string): Promise<RedisConnection> {
     for (;;) {
-      if (this.#closed) throw new HoldfastError('CLOSED', 'the restore has ended');
+      if (this.#closed) throw new HoldfastError('CLOSED', 'the restore has stopped');
       const there = this.#open.get(server) ?? this.#connect(server);
       const connection = await there;
       if (!connection.isClosed) return connection;

@@ -1,4 +1,4 @@
-/** Encodes requests as RESP arrays of bulk strings: for the log, for the port of a peer, and for Redis servers. */
+/** Encodes requests as RESP arrays of bulk strings: for the log, for a peer's RESP server, and for Redis servers. */
 import type { Argument, Encoded } from '../../native/addon.js';
 
 const DOLLAR = 0x24;

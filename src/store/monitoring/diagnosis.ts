@@ -1,10 +1,11 @@
-/** Applies the table of problems in `status/problems.ts` to this process, for the metrics and for the console. */
+/** Applies the table of problems in `status/problems.ts` to this process, for the status, metrics and console. */
 import { messageOf } from '../../base/kinds.js';
 import { native } from '../../native/addon.js';
 import { clusterStatusOf } from '../../status/cluster.js';
 import type { Health, HealthState } from '../../status/health.js';
 import { memberRows } from '../../status/peers.js';
 import { type Problem, type ProcessFacts, problemsOf } from '../../status/problems.js';
+import type { StoreStatus } from '../../status/status.js';
 import type { StoreInside } from './health-source.js';
 
 /** A store, and what was last read from it. */
@@ -39,8 +40,11 @@ export function processFactsOf(
 }
 
 /** Returns the problems that a process can find without asking another one. */
-export function ownProblems(health: Health, { inside, metrics }: Omit<Observed, 'peers'>): Problem[] {
-  const own = metrics?.cluster;
+export function ownProblems(
+  health: Health,
+  { inside, metrics }: Omit<Observed, 'peers'>,
+  own: StoreStatus | undefined = metrics?.cluster,
+): Problem[] {
   const peers = own?.peers ?? [];
   const rows = memberRows(peers).map((peer) => {
     const isSelf = peer.name === own?.name && peer.address === own.address;

@@ -5,7 +5,7 @@ import { native } from '../../native/addon.js';
 import type { StoreListeners } from '../../options/open.js';
 import { EVENTS, type Logger, type StoreEvents } from '../../status/events.js';
 
-/** A message of the diagnostics channel `holdfast:event`. `detail` is the argument of the event's listeners. */
+/** A message on the `holdfast:event` diagnostics channel. `detail` is the event's listener argument. */
 export type EventMessage = {
   [E in keyof StoreEvents]: { readonly store: string; readonly event: E; readonly detail: StoreEvents[E][0] };
 }[keyof StoreEvents];
@@ -49,7 +49,7 @@ export class StoreEmitter extends EventEmitter<StoreEvents> {
       this.#logger === undefined &&
       this.listenerCount(message.event) === 0
     )
-      process.emitWarning(message.detail.message, { code: 'HOLDFAST_TAKE_OVER_FAILED' });
+      process.emitWarning(message.detail.message, { code: 'HOLDFAST_PROMOTION_FAILED' });
     // A logger that throws or rejects has no place left to report it.
     this.#log(message).catch(() => {});
     return EventEmitter.prototype.emit.call(this, message.event, ...args);
@@ -63,13 +63,13 @@ export class StoreEmitter extends EventEmitter<StoreEvents> {
 }
 
 function levelOf({ event, detail }: EventMessage): keyof Logger {
-  if (event === 'fault' || (event === 'disk' && detail.full)) return 'error';
-  if ((event === 'quorum' || event === 'shardQuorum') && detail.lost) return 'error';
+  if (event === 'fault' || (event === 'disk' && detail.isFull)) return 'error';
+  if ((event === 'quorum' || event === 'shardQuorum') && detail.isLost) return 'error';
   if (event === 'unsafeClose' || (event === 'voters' && detail.voters.length < detail.members.length))
     return 'warn';
   if (event === 'rollCall' || event === 'unlisted' || event === 'listFailed' || event === 'emptyArchive')
     return 'warn';
   if (event === 'optionsDiffer') return 'warn';
-  if (event === 'failover' || event === 'waiting' || (event === 'peer' && !detail.up)) return 'warn';
+  if (event === 'failover' || event === 'waiting' || (event === 'peer' && !detail.isConnected)) return 'warn';
   return 'code' in detail || event === 'slowEntry' || event === 'tooFewMembers' ? 'warn' : 'info';
 }

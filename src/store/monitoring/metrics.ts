@@ -4,18 +4,18 @@ import { addDuration, type Histogram, histogramOf, newDurations } from '../../ba
 import { residentBytes } from '../../base/shortage.js';
 import { countedCode, METER, type Meter } from '../../commands/api/meter.js';
 import type { Engine, LocalData } from '../../engine/engine.js';
-import { largestShardOf } from '../../engine/spread/shard-memory.js';
+import { largestShardOf } from '../../engine/partial/shard-memory.js';
 import { native } from '../../native/addon.js';
 import type { SharedCounters } from '../../resp-server/shared/shared-counters.js';
 import type { StoreEvents } from '../../status/events.js';
 import type { ClusterMetrics, KeyspaceMetrics } from '../../status/metrics.js';
-import type { Problem } from '../../status/problems.js';
+import type { MemoryUsage, Problem } from '../../status/problems.js';
 import type { CertificateStatus } from '../../status/status.js';
 
-/** The origin of a call: a method with a promise, `store.local`, `store.leased`, or a Redis client or light client. */
+/** The origin of a call: a promise-based method, `store.local`, `store.leased`, or a Redis client or light client. */
 export type CallSource = 'store' | 'local' | 'leased' | 'resp';
 
-/** The calls of one command from one source. */
+/** Call statistics for one command from one source. */
 export interface CommandMetrics {
   /** In lower case, such as `get`. A transaction is `exec`. */
   readonly command: string;
@@ -24,15 +24,15 @@ export interface CommandMetrics {
   readonly calls: number;
   /** Number of calls that have failed or were refused. */
   readonly failed: number;
-  /** The time until the reply. Frequent calls of methods are sampled, and blocking methods are not timed. */
+  /** Call latency. Frequently called methods are sampled, and blocking methods are not timed. */
   readonly latency: Histogram;
 }
 
-/** The connections of Redis clients and light clients to this store. */
+/** Connection counts for this store's Redis clients and light clients. */
 export interface ClientMetrics {
   /** Number of open connections. */
   readonly connected: number;
-  /** Number of clients that wait in a command such as `BLPOP`. */
+  /** Number of clients blocked in a command such as `BLPOP`. */
   readonly blocked: number;
   /** Number of accepted connections. */
   readonly accepted: number;
@@ -42,38 +42,44 @@ export interface ClientMetrics {
   readonly sentBytes: number;
 }
 
-/** The metrics of a store in this process. Counts start at `open`. Parts that do not apply are missing. */
+/** A store's metrics in this process. Counters start at `open`. Sections that do not apply are absent. */
 export interface StoreMetrics {
   /** Name of the store. */
   readonly name: string;
-  /** Tells the processes of one directory apart: the pid and a random suffix, because pids repeat between containers. */
+  /**
+   * Distinguishes processes that share a directory: the pid plus a random suffix, since pids can collide across
+   * containers.
+   */
   readonly process: string;
   /**
-   * The metrics of the other processes that share the directory, such as the workers of PM2. Missing until there is one. A
-   * process that does not reply within a second is left out.
+   * Metrics from any other processes that share the directory, such as PM2 workers. Absent until there is one.
+   * Processes that do not reply within a second are omitted.
    */
   readonly otherProcesses?: readonly StoreMetrics[] | undefined;
-  /** `member` or `replica` (see the option `replica`) for a store with `peers` or `dir`. Otherwise the place of the data. */
+  /**
+   * `member` or `replica` (see the `replica` option) for a store with `peers` or `dir`. Otherwise `memory`,
+   * `light-client` or `redis`.
+   */
   readonly kind: Engine['kind'];
   /** Milliseconds since `open` was called. */
   readonly uptimeMs: number;
-  /** Resident memory of the whole process. Missing if the system does not report it. */
+  /** Resident memory of the whole process. Absent if the system does not report it. */
   readonly residentBytes?: number | undefined;
-  /** The error of the event `fault`, if there was one. */
+  /** The error from the `fault` event, if any. */
   readonly fault?: { readonly code: string; readonly message: string } | undefined;
-  /** What is wrong as far as this process knows, with the errors first and in the words of the console. Empty after `close`. */
+  /** Problems known to this process, errors first, worded as in the console. Empty after `close`. */
   readonly problems: readonly Problem[];
-  /** How often each event was emitted. */
+  /** How many times each event was emitted. */
   readonly events: Readonly<Record<keyof StoreEvents, number>>;
   /** The commands that were called. */
   readonly commands: readonly CommandMetrics[];
-  /** Failed calls by the code of their error. */
+  /** Failed calls by error code. */
   readonly errors: readonly { readonly code: string; readonly source: CallSource; readonly count: number }[];
-  /** Calls of methods that wait for their reply, including blocking ones. */
+  /** Method calls awaiting a reply, including blocking calls. */
   readonly pendingCalls: number;
-  /** Missing if this process has no data, or cannot read it any more. */
+  /** Absent if this process has no data, or cannot read it any more. */
   readonly keyspace?: KeyspaceMetrics | undefined;
-  /** Missing together with `keyspace`. */
+  /** Client connection counts. Absent whenever `keyspace` is. */
   readonly clients?: ClientMetrics | undefined;
   /** With `peers` or `dir`. */
   readonly cluster?: ClusterMetrics | undefined;
@@ -129,6 +135,17 @@ function nativeMetrics(data: LocalData | undefined, counters: SharedCounters | u
     // The keyspaces are closed or faulted.
     return { commands: [], errors: [] };
   }
+}
+
+/**
+ * Returns the memory usage, or undefined without a limit. Unlike the full metrics, it takes no segment locks, so a
+ * long-running script cannot block the caller.
+ */
+export function memoryUsage(keyspaces: readonly number[] = []): MemoryUsage | undefined {
+  const budget = keyspaces[0] === undefined ? null : native.memoryBudget(keyspaces[0]);
+  if (budget === null) return undefined;
+  const { usedBytes: memoryBytes, maxMemory, policy: maxMemoryPolicy } = budget;
+  return { memoryBytes, maxMemory, maxMemoryPolicy, largestShard: largestShardOf(keyspaces) };
 }
 
 function keyspaceMetrics(keyspaces: readonly number[]): KeyspaceMetrics {

@@ -20,8 +20,8 @@ async function peerEngine(
   attempt: Attempt,
 ): Promise<Engine> {
   if (options.copies !== undefined) {
-    const { SpreadEngine } = await import('../../cluster/spread/app/spread-engine.js');
-    return new SpreadEngine(options, events, attempt);
+    const { PartialModeEngine } = await import('../../cluster/partial/app/partial-engine.js');
+    return new PartialModeEngine(options, events, attempt);
   }
   const { PeerEngine } = await import('../../cluster/app/peer-engine.js');
   return new PeerEngine(options, events, attempt);
@@ -52,27 +52,27 @@ async function openRemote(options: OpenOptions): Promise<Store> {
 /**
  * Opens a store.
  *
- * Without `peers` and `dir`, it is the memory of this process. With `dir`, its data survives a restart. With
- * `peers`, this process is a peer of a cluster. The first start of a cluster needs all peers, later starts
- * need a majority. The promise resolves when this peer has the data and its vote, so a deployment may then stop the
- * next peer. If another process with its name still runs, it resolves with the data, and the vote follows when that
- * process closes.
+ * By default, data lives only in this process's memory. With `dir`, it survives restarts. With `peers`, this process
+ * joins a cluster. Bootstrapping a cluster requires all peers; later starts require a majority. The promise resolves
+ * once this peer has the data and is a voter, so a rollout can then stop the next peer. If an older process with the
+ * same name is still running, the promise resolves once the data has arrived, and the vote transfers when that process
+ * closes.
  *
- * Any number of processes on one machine can open the same `dir`. Each has all data in its memory. The one with the lock of
- * the directory writes the files, and another one takes over when it ends. See the event `directory`.
+ * Any number of processes on one machine can open the same `dir`, each with all data in memory. The active process
+ * holds the directory lock and writes the files; when it exits, a standby is promoted. See the `directory` event.
  *
- * A store with `dir` or `peers` keeps its process alive until `close()`, as a client of Redis does.
+ * Like a Redis client, a store with `dir` or `peers` keeps the process alive until `close()`.
  *
- * If the directory of a peer is damaged or lacks acknowledged data, the peer copies the data from the others. See
- * the event `repair`.
+ * If a peer's directory is corrupt or is missing acknowledged writes, the peer resyncs from the other peers. See the
+ * `repair` event.
  *
- * With `connect`, this process is a light client: it uses the data of a peer through a connection. The promise resolves when
- * the connection is open. With `redis`, the same methods run on Redis, Valkey or a Redis Cluster.
+ * With `connect`, this process is a light client that accesses a peer's data remotely, and the promise resolves once it
+ * is connected. With `redis`, the same methods run against Redis, Valkey or a Redis Cluster.
  *
  * @throws TypeError or RangeError for an unknown option or an invalid value.
- * @throws HoldfastError `NO_QUORUM` after `openTimeoutMs`, or `TIMEOUT` if the cluster works but this peer is too slow; `IO` if the address or directory cannot be used;
- * `FOREIGN` if the directory belongs to another cluster; `CORRUPT` if a file in it is damaged and there are no
- * other peers; `TLS` if a certificate or key cannot be used.
+ * @throws HoldfastError `NO_QUORUM` after `openTimeoutMs`, or `TIMEOUT` if the cluster works but this peer is too slow;
+ * `IO` if the address or directory cannot be used; `FOREIGN` if the directory belongs to another cluster; `CORRUPT` if
+ * a file in it is damaged and there are no other peers; `TLS` if a certificate or key cannot be used.
  * @example
  * const store = await open({
  *   name: 'a',

@@ -26,5 +26,5 @@ function ofWorker({ replicated, clock }: CheckedOptions): string | undefined {
   if (replicated || clock !== undefined || !(cluster.isWorker || isInstance)) return undefined;
   const problem =
     'this worker has opened a store in its own memory, so the other workers do not see its data';
-  return `${problem}. To share one store, give all workers the same absolute path as the option dir, or in HOLDFAST_DIR`;
+  return `${problem}. To share one store, give all workers the same absolute path as the dir option, or in HOLDFAST_DIR`;
 }

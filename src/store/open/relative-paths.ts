@@ -14,8 +14,8 @@ export function warnOfRelativePaths(given: OpenOptions, { dir, backup }: Checked
   if (dir !== undefined && isRelative(given.dir) && !hasIdentity(dir))
     warn('dir', dir, 'creates a new, empty store in');
   // An archive is often a network volume. Looking for its content could block the application.
-  if (backup !== undefined && isRelative(given.backup?.to))
-    warn('backup.to', backup.to, 'uses the archive in');
+  if (backup !== undefined && isRelative(given.backup?.archive))
+    warn('backup.archive', backup.archive, 'uses the archive in');
 }
 
 /** A string can also be a URL, such as `file:///data` or `s3://bucket`. */

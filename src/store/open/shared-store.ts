@@ -36,14 +36,14 @@ function sharedStores(): Map<string, Shared> {
 
 /**
  * Like {@link open}, but all calls with the same `id` in this thread return the same store. Use it in modules that
- * `next dev`, Vite or another development server evaluates again after an edit. A second `open()` there would find its
+ * `next dev`, Vite or another development server hot-reloads after an edit. A second `open()` there would find its
  * directory and its ports in use, or start without the data.
  *
- * If the store has failed to open, is closed or is faulted, the next call opens a new one. The option `on` replaces
- * the listeners of earlier calls. `logger` and `signal` are those of the call that opens the store.
+ * If the store has failed to open, is closed or is faulted, the next call opens a new one. The `on` option replaces the
+ * listeners of earlier calls. `logger` and `signal` come from the call that opens the store.
  *
- * @param id - Any text that distinguishes this store from other shared stores. It is not the name of the peer.
- * @throws TypeError if the store is open with other options, because it cannot change them. Also the errors of `open`.
+ * @param id - Any string that distinguishes this store from other shared stores. It is not the peer name.
+ * @throws TypeError if the store is already open with different options. Also any error from `open`.
  * @example
  * // Open on first use: Next.js also imports pages in other processes, which cannot share the directory.
  * const getStore = () => openShared('app', { dir: process.env.DATA_DIR ?? 'data' });
@@ -117,7 +117,7 @@ function differences(first: Map<string, unknown>, later: Map<string, unknown>): 
 function otherOptions(id: string, names: readonly string[]): TypeError {
   const text = `the shared store '${id}' is open with other values of ${names.join(', ')}`;
   // A new `Health` would report `opening` forever, because the store reports to the first one.
-  if (names.includes('health')) return new TypeError(`${text}; omit the option health, and use store.health`);
+  if (names.includes('health')) return new TypeError(`${text}; omit the health option, and use store.health`);
   return new TypeError(`${text}; restart the process to apply them, or use another id for a second store`);
 }
 

@@ -18,8 +18,8 @@ import {
 import type { UpstreamServices } from '../../resp-server/client.js';
 import type { StoreEvents } from '../../status/events.js';
 import { type LinkStatus, UpstreamLink } from './link.js';
+import { SHARD_0_LAST } from './partial-shards.js';
 import { ALL_AT_ONCE, type ShardAccess } from './shards.js';
-import { SHARD_0_LAST } from './spread-shards.js';
 
 const FOLLOW_TYPES = {
   replace: 'boolean',
@@ -28,27 +28,30 @@ const FOLLOW_TYPES = {
   onProgress: 'function',
   signal: 'object',
 };
-const TAKE_OVER_MS = 30_000;
+const CUTOVER_MS = 30_000;
 
-/** Options of {@link Upstream.follow}. */
+/** Options for {@link Upstream.follow}. */
 export interface FollowOptions {
-  /** Begins with a new copy, which replaces all keys and function libraries of the store. Default: false. */
+  /** Start with a fresh full sync, replacing all of the store's keys and function libraries. Default: false. */
   replace?: boolean;
-  /** Certificates for a `rediss://` address. Default: the authorities that Node.js trusts. */
+  /** Certificates for a `rediss://` address. Default: the CAs that Node.js trusts. */
   tls?: ClientTlsOptions;
-  /** Directory for the RDB file of a full copy. Default: `dir` of the store, or else that of the system. */
+  /** Where to put the RDB file during a full sync. Default: the store's `dir`, or the system temp directory. */
   tmpDir?: string;
-  /** Called when the state changes, and once a second while connected. An exception in it is an uncaught exception. */
+  /**
+   * Called when the state changes, and once a second while connected. If it throws, the error surfaces as an uncaught
+   * exception.
+   */
   onProgress?: (status: UpstreamStatus) => void;
-  /** Closes the connection at any time. A store that has become read-only remains so. */
+  /** Aborting disconnects from the server, at any stage. A store that has become read-only stays read-only. */
   signal?: AbortSignal;
 }
 
-/** Options of {@link Upstream.takeOver}. */
-export interface TakeOverOptions {
-  /** Does not ask the server, and accepts that data may be missing. Works on any peer. Default: false. */
+/** Options for {@link Upstream.cutOver}. */
+export interface CutOverOptions {
+  /** Cut over without contacting the server, accepting that data may be missing. Works on any peer. Default: false. */
   force?: boolean;
-  /** How long to wait for the last writes of the server. Default: 30,000. */
+  /** Milliseconds to wait for the server's final writes. Default: 30,000. */
   timeoutMs?: number;
 }
 
@@ -64,7 +67,7 @@ interface Following {
   emitted?: UpstreamStatus['state'];
 }
 
-/** Moves the data of a running Redis or Valkey server to a store. See `Store.upstream`. */
+/** Migrates data from a live Redis or Valkey server into a store. See `Store.upstream`. */
 export class Upstream {
   readonly #peer: string;
   readonly #dir: string | undefined;
@@ -90,16 +93,17 @@ export class Upstream {
   }
 
   /**
-   * Follows the server at `redis[s]://[user:password@]host[:port]` as its replica. Resolves when the store has a
-   * copy, and applies further writes. Until {@link takeOver}, all peers refuse other writes with `READONLY`.
+   * Follows the server at `redis[s]://[user:password@]host[:port]` as its replica. Resolves after the initial sync, and
+   * keeps applying the server's writes. Until {@link cutOver}, all peers refuse other writes with `READONLY`.
    *
-   * Once the server has accepted it, this process reconnects by itself. The event `follow` reports each new state,
-   * and `followFailed` an error that stops it. A further call, also on another peer or after a restart, continues at
-   * the committed offset.
+   * After the server first accepts the connection, this process reconnects automatically. The `follow` event reports
+   * each new state, and `followFailed` an error that stops it. Calling this again, even on another peer or after a
+   * restart, resumes from the committed offset.
    *
-   * @throws TypeError at once, for an invalid address or option.
-   * @throws HoldfastError `NOT_EMPTY` if the store has other data; `IO`; `CORRUPT`; `OOM`; errors of the server such
-   * as `WRONGPASS`; `ABORTED` after another call; `NOT_PEER`; `CLOSED`. An aborted `signal` rejects with its reason.
+   * @throws TypeError synchronously for an invalid address or option.
+   * @throws HoldfastError `NOT_EMPTY` if the store has other data; `IO`; `CORRUPT`; `OOM`; server errors such as
+   * `WRONGPASS`; `ABORTED` if superseded by another call; `NOT_PEER`; `CLOSED`. An aborted `signal` rejects with its
+   * reason.
    * @example
    * await store.upstream.follow('redis://old-redis:6379', { onProgress: ({ state }) => console.log(state) });
    */
@@ -110,14 +114,15 @@ export class Upstream {
     const address = parseRedisAddress(url);
     if (address.db)
       throw new TypeError('a store follows all databases; remove the database from the address');
-    if (options.tls && !address.tls) throw new TypeError('the option tls needs a rediss:// address');
+    if (options.tls && !address.tls) throw new TypeError('the tls option needs a rediss:// address');
     return new Promise((resolve, reject) => this.#start(url, options, resolve, reject));
   }
 
   /**
-   * Returns the progress, or `undefined` if the store follows no server. Needs neither the server nor a majority.
+   * Returns replication progress, or `undefined` if the store is not following a server. Needs neither the server nor a
+   * majority.
    *
-   * @throws HoldfastError `NOT_PEER`, `CLOSED`, or the error of a faulted store.
+   * @throws HoldfastError `NOT_PEER`, `CLOSED`, or the fault error if the store has faulted.
    * @example
    * console.log(`${store.upstream.status()?.lagBytes} bytes are not copied yet`);
    */
@@ -139,21 +144,22 @@ export class Upstream {
   }
 
   /**
-   * Waits until the store has committed all writes of the server. Then disconnects, and makes the store writable.
-   * **Stop the writes to the server first**: later ones are not copied. Returns false if the store follows no server.
+   * Waits until the store has committed all of the server's writes, then disconnects and makes the store writable.
+   * **Stop writing to the server first**: later writes are not copied. Returns false if the store is not following a
+   * server.
    *
-   * @throws TypeError or RangeError at once, for an invalid option.
-   * @throws HoldfastError `TIMEOUT` or `IO`, and following continues; `DETACHED` if this process does not follow;
-   * `NOT_PEER`; the errors of a write.
+   * @throws TypeError or RangeError synchronously for an invalid option.
+   * @throws HoldfastError `TIMEOUT` or `IO`, in which case following continues; `DETACHED` if this process is not
+   * following the server; `NOT_PEER`; any write error.
    * @example
-   * await store.upstream.takeOver(); // after the application has stopped writing to Redis
+   * await store.upstream.cutOver(); // after the application has stopped writing to Redis
    * await store.set('moved', 'yes');
    */
-  takeOver(options: TakeOverOptions = {}): Promise<boolean> {
-    checkTypes('takeOver', options, { force: 'boolean', timeoutMs: 'number' });
-    const { force = false, timeoutMs = TAKE_OVER_MS } = options;
+  cutOver(options: CutOverOptions = {}): Promise<boolean> {
+    checkTypes('cutOver', options, { force: 'boolean', timeoutMs: 'number' });
+    const { force = false, timeoutMs = CUTOVER_MS } = options;
     whole(timeoutMs, 'timeoutMs', 1, limits.timerMsMax);
-    return this.#takeOver(force, timeoutMs);
+    return this.#cutOver(force, timeoutMs);
   }
 
   /** @internal Returns the functions for `REPLICAOF`. */
@@ -164,7 +170,7 @@ export class Upstream {
           const onProgress = ({ state }: UpstreamStatus) => state === 'connecting' || resolve();
           this.follow(url, { replace, onProgress }).catch(reject);
         }),
-      takeOver: (force) => this.takeOver({ force }),
+      cutOver: (force) => this.cutOver({ force }),
       upstreamStatus: async () => this.status(),
     };
   }
@@ -225,7 +231,7 @@ export class Upstream {
     queueMicrotask(() => this.#events.emit('follow', event));
   }
 
-  async #takeOver(force: boolean, timeoutMs: number): Promise<boolean> {
+  async #cutOver(force: boolean, timeoutMs: number): Promise<boolean> {
     const access = this.#access();
     const following = this.#following;
     if (!force) {
@@ -234,10 +240,10 @@ export class Upstream {
       if (following === undefined || status.state === 'detached') throw detached(status, this.#peer);
       await caughtUp(following, timeoutMs);
     }
-    await this.#stop(new HoldfastError('ABORTED', 'the store has taken over'));
+    await this.#stop(new HoldfastError('ABORTED', 'the store has cut over'));
     if (this.#following === following) this.#following = undefined;
     const wasReadOnly = await this.#order.release(access, force);
-    if (wasReadOnly) queueMicrotask(() => this.#events.emit('follow', { state: 'takenOver', force }));
+    if (wasReadOnly) queueMicrotask(() => this.#events.emit('follow', { state: 'cutOver', force }));
     return wasReadOnly;
   }
 
@@ -260,7 +266,7 @@ async function caughtUp({ started, ending }: Following, timeoutMs: number): Prom
   } catch (cause) {
     ending.signal.throwIfAborted();
     if (!timeout.aborted) {
-      const text = `cannot read the replication offset of ${messageOf(cause)}; if the server is lost, take over with force`;
+      const text = `cannot read the replication offset of ${messageOf(cause)}; if the server is lost, cut over with force`;
       throw new HoldfastError(cause instanceof HoldfastError ? cause.code : 'IO', text, { cause });
     }
     throw new HoldfastError(
@@ -275,7 +281,7 @@ function detached({ peer, error }: UpstreamStatus, self: string): HoldfastError 
   const advice =
     peer === self
       ? 'Call follow() first'
-      : `Take over on peer ${peer}, which had the connection last. If that peer no longer follows, follow here first`;
+      : `Cut over on peer ${peer}, which had the connection last. If that peer no longer follows, follow here first`;
   return new HoldfastError(
     'DETACHED',
     `this process does not follow the server${reason}. ${advice}, or use force to accept missing writes`,

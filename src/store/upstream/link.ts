@@ -24,11 +24,11 @@ const CATCH_UP_POLL_MS = 2;
 
 const HINTS: Readonly<Record<string, string>> = {
   NOT_EMPTY:
-    'if you are sure that the server has the right data, set the option replace, which discards the data of the store',
+    'if you are sure that the server has the right data, set the replace option, which discards the data of the store',
   OOM: 'raise maxMemory, and follow again',
-  DIVERGED: 'follow again with the option replace, which copies all data again',
-  NOT_SUPPORTED: 'stop using it on the server, and follow again with the option replace',
-  CROSSSLOT: 'use hash tags or one shard, and follow again with the option replace',
+  DIVERGED: 'follow again with the replace option, which copies all data again',
+  NOT_SUPPORTED: 'stop using it on the server, and follow again with the replace option',
+  CROSSSLOT: 'use hash tags or one shard, and follow again with the replace option',
 };
 
 /** The part of the status that only the process with the link knows. */
@@ -116,7 +116,7 @@ export class UpstreamLink {
     let heartbeat: NodeJS.Timeout | undefined;
     try {
       source = await this.#connect(signal);
-      // A missing permission for `INFO` must not appear only at the take-over.
+      // A missing permission for `INFO` must not appear only at the cutover.
       this.#serverOffset = (await positionOf(source)).offset;
       void this.#measureLag(signal);
       heartbeat = setInterval(this.#heartbeat.bind(this, source), HEARTBEAT_MS);
@@ -177,7 +177,7 @@ export class UpstreamLink {
     );
     if (kind === 'CONTINUE' && own !== undefined) {
       if (!isSameHistory && positions.some((each) => each?.offset !== own.offset))
-        throw new HoldfastError('DIVERGED', 'a shard has commands that the new primary may lack');
+        throw new HoldfastError('DIVERGED', 'a shard has commands that the new primary may not have');
       this.#acceptedId = replicationId;
       await this.#writer.commit([], { ...own, replicationId }, true);
       return { ...own, replicationId };

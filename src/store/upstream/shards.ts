@@ -55,13 +55,13 @@ export async function release(access: ShardAccess, force: boolean, onAll = atOnc
     await onAll([...keyspaces.keys()], releaseShard);
   } catch (cause) {
     // `follow` would refuse the keys of a released shard, and suggest to replace them.
-    const text = `${messageOf(cause)}; following has ended, and some shards may be writable: take over with force`;
+    const text = `${messageOf(cause)}; following has stopped, and some shards may be writable: cut over with force`;
     throw new HoldfastError(codeOf(cause) ?? 'INTERNAL', text, { cause });
   }
   return true;
 }
 
-/** Writes to all shards in step. A call must end before the next one begins. With the option `copies`, `SpreadWriter` extends it. */
+/** Writes to all shards in step. A call must end before the next one begins. With the option `copies`, `PartialModeWriter` extends it. */
 export class ShardWriter {
   protected readonly access: ShardAccess;
   readonly #origin: Pick<ShardPosition, 'host' | 'port' | 'peer'>;

@@ -1,7 +1,7 @@
 /** Durations such as `'7d'` or `'1h30m'`. */
 import { parseDuration } from '../../base/option-checks.js';
 
-const EXPECTED = "milliseconds or a text such as '90s', '1h30m' or '7d' (ms, s, m, h, d, w)";
+const EXPECTED = "milliseconds or a string such as '90s', '1h30m' or '7d' (ms, s, m, h, d, w)";
 
 /** Returns whole milliseconds. Throws a `TypeError` or `RangeError` for anything but a duration of at least 0. */
 export function durationMs(duration: number | string): number {

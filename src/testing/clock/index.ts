@@ -24,11 +24,11 @@ const TURNS_MAX = 1_000;
 const DATE_MS_MAX = 8.64e15;
 
 /**
- * The time of a test. Pass it as the option `clock` to `open()` or `new Keyspace()`. Expiry, `TIME`, stream ids, idle
- * times of keys and the timeouts of blocking commands then use it.
+ * A controllable clock for tests. Pass it as the `clock` option to `open()` or `new Keyspace()` to drive expiry,
+ * `TIME`, stream ids, key idle times and blocking-command timeouts.
  *
- * It always shows the time of the test's `Date`, so the fake timers of Jest, Vitest and `node:test` move it. Its own
- * methods move `Date`, too, because libraries such as BullMQ compare both. Call {@link restore} after the test.
+ * The clock follows the test's `Date`, so Jest, Vitest and `node:test` fake timers move it. Its own methods also move
+ * `Date`, because libraries such as BullMQ compare the two. Call {@link restore} after the test.
  *
  * @example
  * const clock = new TestClock();
@@ -48,7 +48,7 @@ export class TestClock implements Clock {
   /** The number of calls of {@link restore}. */
   #restores = 0;
 
-  /** @param global - The global object that has the `Date` of the test. Default: that of the running test file. */
+  /** @param global - The global object that holds the test's `Date`. Default: the current test file's global. */
   constructor(global: { Date: DateConstructor } = testGlobal()) {
     if (typeof global?.Date !== 'function')
       throw new TypeError(
@@ -59,7 +59,7 @@ export class TestClock implements Clock {
   }
 
   /**
-   * Returns the time in Unix milliseconds, which is that of the test's `Date`.
+   * Returns the current time in Unix milliseconds, according to the test's `Date`.
    *
    * @example
    * const inOneMinute = new TestClock().now() + 60_000;
@@ -69,11 +69,11 @@ export class TestClock implements Clock {
   }
 
   /**
-   * Stops the time, so that only {@link advance} moves it. A blocking command then has no timeout in real time. Under
-   * fake timers it only sets their time, and the test runner can still move it.
+   * Freezes the clock, so only {@link advance} moves it and blocking commands no longer time out in real time. Under
+   * fake timers this only sets the fake time, which the test runner can still advance.
    *
-   * @param at - A `Date`, Unix milliseconds, or a text for `Date.parse`. It can be in the past. Default: now.
-   * @throws TypeError or RangeError if `at` is no time from 1970 on.
+   * @param at - A `Date`, Unix milliseconds, or a string for `Date.parse`. It can be in the past. Default: now.
+   * @throws TypeError or RangeError if `at` is invalid or before 1970.
    * @example
    * new TestClock().freeze('2030-01-01T00:00:00Z');
    */
@@ -86,7 +86,7 @@ export class TestClock implements Clock {
   }
 
   /**
-   * Lets the time run again, from where it stands. Fake timers are not affected.
+   * Resumes the clock from its current time. Does not affect fake timers.
    *
    * @example
    * const clock = new TestClock();
@@ -99,15 +99,15 @@ export class TestClock implements Clock {
   }
 
   /**
-   * Moves the time forwards in one step, for the stores and for the test's `Date`. It fires no `setTimeout` of the
-   * application, neither a real nor a fake one.
+   * Jumps the stores and the test's `Date` forward in one step. Does not fire the application's `setTimeout` callbacks,
+   * real or fake.
    *
-   * Commands that clients in this thread have already sent run first, at the old time. The promise resolves when expired
-   * keys are removed, and these clients have received their notifications and the timeouts of their blocking commands.
+   * Commands already sent by clients on this thread run first, at the old time. Resolves once expired keys have been
+   * removed and those clients have received their notifications and blocking-command timeouts.
    *
-   * @param duration - Milliseconds, or a text such as `'90s'`, `'1h30m'` or `'7d'`. The units are `ms`, `s`, `m`, `h`,
-   * `d` and `w`.
-   * @throws TypeError or RangeError at once, for an invalid or negative duration.
+   * @param duration - Milliseconds, or a string such as `'90s'`, `'1h30m'` or `'7d'`. The units are `ms`, `s`, `m`,
+   * `h`, `d` and `w`.
+   * @throws TypeError or RangeError synchronously for an invalid or negative duration.
    * @example
    * await new TestClock().advance('7d');
    */
@@ -118,8 +118,7 @@ export class TestClock implements Clock {
   }
 
   /**
-   * Undoes what this clock has done to `Date`, so the time returns and runs again. Keys that have expired stay deleted.
-   * The clock can still be used.
+   * Undoes this clock's changes to `Date`, both offset and freeze. Expired keys stay deleted. The clock remains usable.
    *
    * @example
    * const clock = new TestClock();
@@ -191,7 +190,9 @@ export class TestClock implements Clock {
 
 function unixMs(at: Date | number | string): number {
   if (!isDate(at) && typeof at !== 'number' && typeof at !== 'string')
-    throw new TypeError('the time must be a Date, Unix milliseconds or a text such as 2030-01-01T00:00:00Z');
+    throw new TypeError(
+      'the time must be a Date, Unix milliseconds or a string such as 2030-01-01T00:00:00Z',
+    );
   const ms = new Date(at).getTime();
   if (ms >= 0) return ms;
   throw new RangeError(`the time must be a valid date from 1970 on, not ${String(at)}`);

@@ -8,26 +8,26 @@ import { HANDSHAKE_ENDS } from './call-order.js';
 import { ioredis } from './installed.js';
 import { type MockData, MockServer } from './server.js';
 
-/** The options of ioredis, and those that ioredis-mock adds. */
+/** ioredis options, plus the ioredis-mock extensions. */
 export interface MockOptions extends RedisOptions {
   /**
-   * Keys that the constructor writes, with `keyPrefix` and to the database `db`. They replace keys with the same names.
-   * An object is a hash, an array a list, a `Set` a set and a `Map` a sorted set. Default: none.
+   * Initial data, written to database `db` with `keyPrefix` applied. Overwrites existing keys. An object is a hash, an
+   * array a list, a `Set` a set and a `Map` a sorted set. Default: none.
    */
   data?: MockData | undefined;
-  /** Sets `notify-keyspace-events` of the store, such as `'KEA'`. Default: no change. */
+  /** Sets the store's `notify-keyspace-events`, such as `'KEA'`. Default: no change. */
   notifyKeyspaceEvents?: string | undefined;
 }
 
-/** The arguments of the constructor: a port and a host or a `redis://` address, and the options. Each can be missing. */
+/** Constructor arguments, all optional: a port and host or a `redis://` URL, and options. */
 type MockArguments = (number | string | MockOptions | null | undefined)[];
 
-/** The class of the clients. As in ioredis, the exports of the module are also its properties. */
+/** The client class. As in ioredis, the module's exports are also available as static properties. */
 export interface RedisMock extends Pick<typeof import('ioredis'), OtherExports> {
   new (...args: MockArguments): Redis;
   readonly default: RedisMock;
   readonly Redis: RedisMock;
-  /** A single client with the method `nodes`. Commands can combine keys of any slots. */
+  /** A single client with a `nodes` method. Cross-slot commands are allowed. */
   readonly Cluster: new (
     nodes?: readonly ClusterNode[],
     options?: ClusterOptions & { redisOptions?: MockOptions },
@@ -54,7 +54,7 @@ function connectorFor(serverOf: ServerOf) {
     async connect() {
       const stream = serverOf(this.#options).connect();
       if (stream === undefined)
-        throw new HoldfastError('CLOSED', 'the test file has ended, and its stores are closed');
+        throw new HoldfastError('CLOSED', 'the test file has finished, and its stores are closed');
       this.stream = stream as typeof this.stream;
       return this.stream;
     }

@@ -5,8 +5,8 @@ export type { MockOptions, RedisMock } from './client.js';
 export type { MockData } from './server.js';
 
 /**
- * Replaces the class of ioredis or of ioredis-mock. Its instances are real clients of the installed ioredis. Each
- * combination of host and port leads to its own store in memory, in which keys expire by the `Date` of the test.
+ * A replacement for the ioredis or ioredis-mock class. Instances are real clients from your installed ioredis. Each
+ * host and port pair gets its own in-memory store, whose keys expire according to the test's `Date`.
  *
  * @example
  * const { Redis } = await import('holdfast/testing/ioredis-mock');
@@ -16,5 +16,5 @@ export type { MockData } from './server.js';
 export const Redis: RedisMock = createMock();
 export default Redis;
 
-/** The other exports of ioredis, so that this module can be its alias. */
+/** Re-exported so that this module can be used as an alias for ioredis. */
 export const { Cluster, Command, Pipeline, ReplyError, ScanStream, print } = Redis;

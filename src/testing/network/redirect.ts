@@ -71,7 +71,7 @@ export function network(): Network {
 }
 
 /** Returns an IP address that no open store has. */
-export function newHost(): string {
+export function newDriver(): string {
   for (const state = network(); ; ) {
     const host = ownHostOf(++state.hostCount);
     if (state.routes.every((route) => route.host !== host)) return host;
@@ -185,7 +185,7 @@ function redirectingConnect(next: (socket: net.Socket) => net.Socket['connect'])
     if (!isRedirected(address, args)) return Reflect.apply(next(this), this, given);
     if (!(this instanceof tls.TLSSocket)) return connect(this, address, args, ['connect', 'ready']);
     // The client has bypassed `redirectTls`, and its socket would start a handshake that no store can answer.
-    const reason = 'the client uses the original tls.connect; load the set-up file of holdfast/testing first';
+    const reason = 'the client uses the original tls.connect; load the setup file of holdfast/testing first';
     setImmediate(() => this.destroy(refused(address, reason)));
     return silenceSocket(this);
   };

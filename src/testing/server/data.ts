@@ -16,7 +16,7 @@ export type TestValue =
   | ReadonlyMap<Argument, number>
   | { readonly [field: string]: Argument };
 
-/** Keys of database 0 with their values. */
+/** Keys and values for database 0. */
 export type TestData = Readonly<Record<string, TestValue>>;
 
 /** A request: the name of a command and its arguments. */

@@ -6,9 +6,9 @@ import { descriptionOf, keysOf } from '../../resp-server/reference/requests.js';
 
 /** Selects the commands that a fault applies to. */
 export interface FaultOptions {
-  /** The number of commands, or `Infinity`. Default: 1. */
+  /** How many commands to affect, or `Infinity`. Default: 1. */
   times?: number | undefined;
-  /** Selects only commands that have this key, including the prefix that a client adds. Default: all keys. */
+  /** Only affect commands that use this key. Include any client-side key prefix. Default: all keys. */
   key?: string | undefined;
 }
 

@@ -10,45 +10,45 @@ import type { KeyspaceOptions } from '../../store/keyspace.js';
 import { patternOf, type TestAddress } from '../network/addresses.js';
 import { type TestData, writesOf } from './data.js';
 
-/** Options of {@link testRedis}. Those of a `Keyspace`, such as `maxMemory`, apply too. Unknown options throw. */
+/** Options for {@link testRedis}. `Keyspace` options, such as `maxMemory`, apply too. Unknown options throw. */
 export interface TestRedisOptions
   extends Omit<KeyspaceOptions, 'clock'>,
-    Pick<OpenOptions, 'copies' | 'hold'> {
-  /** The keys at the start, and after each `reset()`. Default: none. */
+    Pick<OpenOptions, 'copies' | 'localKeys'> {
+  /** Initial data, reloaded by each `reset()`. Default: none. */
   data?: TestData | undefined;
   /**
-   * Addresses that lead to this store in addition to its `url`, such as `[6380, 'cache.internal:6379']`. A port applies
-   * to this machine, to `redis`, `valkey`, `cache` and `host.docker.internal`, and to the hosts in `REDIS_URL` and
-   * `REDIS_HOST`. Connections to that port of other hosts are refused.
+   * Extra addresses to redirect to this store, besides its `url`, such as `[6380, 'cache.internal:6379']`. A bare port
+   * applies to this machine, to `redis`, `valkey`, `cache` and `host.docker.internal`, and to the hosts in `REDIS_URL`
+   * and `REDIS_HOST`. Connections to that port on other hosts are refused.
    *
-   * If several open stores have an address, the newest one receives its new connections. Default: none.
+   * If several open stores share an address, the newest store gets the new connections. Default: none.
    */
   addresses?: readonly TestAddress[] | undefined;
   /** The password that clients must send, like `requirepass` in Redis. `url` contains it. Default: none. */
   password?: string | undefined;
   /**
-   * Users from name to rules of `ACL SETUSER`, such as `'on >password ~cart:* +@read'`. The user `default` is then off,
-   * unless it has rules or `password` is set. Default: only `default`, with all permissions.
+   * Maps user names to `ACL SETUSER` rules, such as `'on >password ~cart:* +@read'`. The `default` user is then
+   * disabled, unless it has rules or `password` is set. Default: only `default`, with all permissions.
    */
   users?: Readonly<Record<string, string>> | undefined;
   /**
-   * Whether a store without `password` and `users` refuses credentials, as Redis does. Default: false, so any user and
-   * password pass.
+   * Reject credentials when neither `password` nor `users` is set, as Redis does. Default: false, which accepts any
+   * user name and password.
    */
   checkCredentials?: boolean | undefined;
   /**
-   * Makes the store a Redis Cluster with one node, which has all slots. `Cluster` of ioredis finds a host name in
-   * `addresses` only if a set-up file has run before ioredis was loaded. Default: false.
+   * Act as a single-node Redis Cluster that owns all slots. An ioredis `Cluster` can only resolve host names from
+   * `addresses` if a setup file ran before ioredis was loaded. Default: false.
    */
   cluster?: boolean | undefined;
   /**
-   * The name of a master, such as `'mymaster'`. The addresses of the store are then sentinels, which name a master and a
-   * replica. `failover()` swaps them. Default: none.
+   * A Sentinel master name, such as `'mymaster'`. The store's addresses then act as sentinels that report one master
+   * and one replica. `failover()` swaps the two. Default: none.
    */
   sentinel?: string | undefined;
   /**
-   * An integer from 0 to 2^32 - 1. With the same seed and the same commands, `SPOP`, `RANDOMKEY` and the order of `KEYS`
-   * are the same in each run. Default: they differ, as in Redis.
+   * A random seed from 0 to 2^32 - 1. Makes `SPOP`, `RANDOMKEY` and the order of `KEYS` reproducible for the same
+   * command sequence. Default: results vary between runs, as in Redis.
    */
   seed?: number | undefined;
 }
@@ -66,7 +66,7 @@ const OWN_NAMES = [
   'sentinel',
   'seed',
   'copies',
-  'hold',
+  'localKeys',
 ];
 const NAMES = [...OWN_NAMES, ...namesFor(OPTIONS, 'keyspace').filter((name) => name !== 'clock')];
 

@@ -74,7 +74,7 @@ export class SentinelGroup {
         address: '',
         isMember: port === masterPort,
         hasVote: port === masterPort,
-        up: true,
+        isConnected: true,
         resp: { address: formatAddress({ host: this.#host, port }), isTls: false },
       })),
     };

@@ -36,7 +36,7 @@ export interface Configuration {
   readonly settings: Settings | undefined;
 }
 
-/** Serves the redirected connections of one test store. Clients see what they would see on a port. */
+/** Serves the redirected connections of one test store. To clients, it looks like the RESP server. */
 export class TestServer {
   readonly commands = new CommandLog();
   readonly faults = new Faults();

@@ -14,7 +14,7 @@ import { durationMs } from '../clock/duration.js';
 import { keepImmediatesRunning } from '../clock/immediates.js';
 import { TestClock } from '../clock/index.js';
 import { type AddressPattern, OWN_PORT } from '../network/addresses.js';
-import { closeRealConnections, network, newHost, type Route, removeRoute } from '../network/redirect.js';
+import { closeRealConnections, network, newDriver, type Route, removeRoute } from '../network/redirect.js';
 import { adopt } from '../realm/results.js';
 import { contentOf, replaceContent, type Write } from './data.js';
 import { commandNameOf, type FaultOptions } from './faults.js';
@@ -25,15 +25,15 @@ import { type Configuration, TestServer } from './server.js';
 const CLOSED =
   'this test store is closed; close the client first, or call reset() instead of close() between tests';
 
-/** Options of {@link TestRedis.loseReply}. */
+/** Options for {@link TestRedis.loseReply}. */
 export interface LoseReplyOptions extends FaultOptions {
-  /** Whether the connection closes after the command. With false, it stays silent until `reset()`. Default: true. */
+  /** Whether the connection closes after the command. If false, it hangs until `reset()`. Default: true. */
   disconnect?: boolean | undefined;
 }
 
-/** The keys of all databases and the function libraries at one moment. See {@link TestRedis.snapshot}. */
+/** A point-in-time copy of all databases and function libraries. See {@link TestRedis.snapshot}. */
 export interface TestSnapshot {
-  /** The requests that create the content. Their form can change with each release. */
+  /** The requests that recreate the data. The format may change in any release. */
   readonly writes: readonly Write[];
 }
 
@@ -45,7 +45,7 @@ export interface StoreState extends TestSnapshot {
 /** @internal The route of a store, with what the set-up files need to know about it. */
 export interface StoreRoute extends Route {
   readonly redis: TestRedis;
-  /** Whether a set-up file has created the store for port 6379 and `REDIS_URL`. */
+  /** Whether a setup file has created the store for port 6379 and `REDIS_URL`. */
   readonly isDefault: boolean;
   /** The options as the caller has passed them. */
   readonly options: TestRedisOptions;
@@ -59,21 +59,24 @@ export interface StoreRoute extends Route {
 export const storeRoutes = (): StoreRoute[] => [...network().routes] as StoreRoute[];
 
 /**
- * A store in memory for tests, from {@link testRedis} or {@link currentRedis}. It opens no port: connections of this
- * thread to its addresses are redirected to it.
+ * An in-memory test store, from {@link testRedis} or {@link currentRedis}. It opens no port: this thread's connections
+ * to its addresses are redirected to it.
  */
 export class TestRedis implements AsyncDisposable {
-  /** The address for a Redis client in this thread, such as `redis://127.77.0.1:16379`. It contains the `password`. */
+  /**
+   * The connection URL for Redis clients on this thread, such as `redis://127.77.0.1:16379`. Includes the `password`,
+   * if any.
+   */
   readonly url: string;
   /** The host of {@link url}. Each store has its own. */
   readonly host: string;
   /** The port of {@link url}. */
   readonly port: number = OWN_PORT;
-  /** A client with the methods of a store, which return promises. Faults and {@link commands} do not apply to it. */
+  /** A promise-based `Store` client. It bypasses injected faults and is not recorded in {@link commands}. */
   readonly client: Store;
-  /** The keys of database 0, with a synchronous method for each command. Faults and {@link commands} do not apply. */
+  /** Synchronous access to database 0. It bypasses injected faults and is not recorded in {@link commands}. */
   readonly keys: Keyspace;
-  /** The clock of the store. It follows the `Date` of the test. */
+  /** The store's clock, which follows the test's `Date`. */
   readonly clock: TestClock;
   readonly #options: CheckedTestOptions;
   readonly #server: TestServer;
@@ -91,7 +94,7 @@ export class TestRedis implements AsyncDisposable {
       checked.seed,
     );
     const credentials = checked.password === undefined ? '' : `:${encodeURIComponent(checked.password)}@`;
-    this.host = newHost();
+    this.host = newDriver();
     this.url = `redis://${credentials}${formatAddress(this)}`;
     // `console.log` and `JSON.stringify` must not print the password.
     Object.defineProperty(this, 'url', { enumerable: credentials === '' });
@@ -117,10 +120,11 @@ export class TestRedis implements AsyncDisposable {
   }
 
   /**
-   * Returns the commands that Redis clients have sent since the start or the last {@link reset}, oldest first. Each is an
-   * array of its name in upper case and its arguments as UTF-8. The store keeps the last 100,000 commands, up to 64 MiB.
+   * Returns the commands that Redis clients have sent since the start or the last {@link reset}, oldest first. Each is
+   * an array of its name in upper case and its arguments as UTF-8. The store keeps the last 100,000 commands, up to 64
+   * MiB.
    *
-   * @param names - Selects commands by name. Default: all, including those with which clients open a connection.
+   * @param names - Filters by name. Default: all, including connection handshake commands.
    * @throws TypeError for an unknown name.
    * @example
    * console.log(redis.commands('SET', 'DEL')); // [ [ 'SET', 'cart:42', '3', 'EX', '60' ] ]
@@ -130,11 +134,11 @@ export class TestRedis implements AsyncDisposable {
   }
 
   /**
-   * Returns to the state at the start: the initial `data`, the seed, the time, the settings and the users. It removes all
-   * faults, recorded commands, statistics and function libraries.
+   * Restores the initial `data`, seed, time, settings and users, and clears all faults, recorded commands, statistics
+   * and function libraries.
    *
-   * Clients stay connected, and keep their subscriptions. While there is a client, cached scripts stay too, because
-   * clients remember which scripts they have sent.
+   * Clients stay connected and keep their subscriptions. The script cache is kept while any client is connected,
+   * because clients remember which scripts they have sent.
    *
    * @throws HoldfastError `CLOSED`.
    * @example
@@ -161,8 +165,8 @@ export class TestRedis implements AsyncDisposable {
   }
 
   /**
-   * Returns a copy of the keys of all databases and of the function libraries, for {@link restore}. As in an RDB file,
-   * each key keeps the point in time at which it expires. O(N) for N bytes of data.
+   * Returns a copy of all databases and function libraries, for {@link restore}. As in an RDB file, expiry times are
+   * absolute. O(N) for N bytes of data.
    *
    * @throws HoldfastError `CLOSED`.
    * @example
@@ -174,10 +178,10 @@ export class TestRedis implements AsyncDisposable {
   }
 
   /**
-   * Replaces all keys and function libraries by those of a snapshot, which may come from another store. It does not move
-   * the clock, so keys that have expired meanwhile are missing.
+   * Replaces all keys and function libraries with those from a snapshot, which may come from another store. It does not
+   * move the clock, so keys that have since expired are not restored.
    *
-   * @throws TypeError if the argument is no snapshot. HoldfastError `CLOSED`.
+   * @throws TypeError if the argument is not a snapshot. HoldfastError `CLOSED`.
    * @example
    * const seeded = redis.snapshot();
    * redis.keys.del('cart:42');
@@ -193,10 +197,10 @@ export class TestRedis implements AsyncDisposable {
   }
 
   /**
-   * Moves the time of the store and the `Date` of the test. Resolves when keys have expired, and clients have received
-   * the notifications and the timeouts. See {@link TestClock.advance}.
+   * Advances the store's clock and the test's `Date`. Resolves once keys have expired and clients have received their
+   * notifications and timeouts. See {@link TestClock.advance}.
    *
-   * @param duration - Milliseconds, or a text such as `'90s'` or `'7d'`.
+   * @param duration - Milliseconds, or a string such as `'90s'` or `'7d'`.
    * @example
    * await redis.advance('7d');
    */
@@ -206,27 +210,27 @@ export class TestRedis implements AsyncDisposable {
   }
 
   /**
-   * Replies to the next command with this name with an error, and does not run it. Inside `MULTI`, the transaction then
-   * fails. Returns a function that removes the fault.
+   * Fails the next matching command with an error instead of running it. Inside `MULTI`, this fails the transaction.
+   * Returns a function that removes the fault.
    *
    * @param command - The name that the client sends, or `'*'` for any except those that open or close a connection.
    * Commands inside a script are not affected.
-   * @param error - The text of the error. Its first word is the code.
+   * @param error - The error message. Its first word is the code.
    * @throws TypeError for an unknown command or option.
    * @example
    * redis.fail('SET', 'OOM command not allowed when used memory > maxmemory', { times: 2 });
    */
   fail(command: string, error = 'ERR injected by the test', options: FaultOptions = {}): () => void {
     if (typeof error !== 'string' || error === '')
-      throw new TypeError("the error must be a text, as in fail('GET', 'ERR text', { times: 2 })");
+      throw new TypeError("the error must be a string, as in fail('GET', 'ERR text', { times: 2 })");
     return this.#server.faults.add('fail', command, { kind: 'error', reply: encode.error(error) }, options);
   }
 
   /**
-   * Runs the next command with this name only after `duration` of real time. The later commands of its connection wait,
-   * too. Returns a function that removes the fault for the commands that have not arrived yet.
+   * Delays the next matching command by `duration` of real time. Later commands on the same connection queue behind it.
+   * Returns a function that removes the fault for commands that have not arrived yet.
    *
-   * @param duration - Milliseconds, or a text such as `'2s'`.
+   * @param duration - Milliseconds, or a string such as `'2s'`.
    * @throws TypeError or RangeError for an unknown command or option, or an invalid duration.
    * @example
    * redis.delay('GET', 500, { key: 'price' });
@@ -236,8 +240,8 @@ export class TestRedis implements AsyncDisposable {
   }
 
   /**
-   * Runs the next command with this name, but closes the connection instead of replying. The client cannot know that the
-   * command has run, and many clients send it again. Returns a function that removes the fault.
+   * Runs the next matching command, but closes the connection instead of replying. The client cannot tell whether the
+   * command ran, and many clients will resend it. Returns a function that removes the fault.
    *
    * @throws TypeError for an unknown command or option.
    * @example
@@ -249,7 +253,8 @@ export class TestRedis implements AsyncDisposable {
   }
 
   /**
-   * Closes the connections of all Redis clients, and refuses new ones with `ECONNREFUSED` until {@link up}. The keys stay.
+   * Simulates an outage: disconnects all Redis clients and refuses new connections with `ECONNREFUSED` until
+   * {@link up}. Data is kept.
    *
    * @example
    * redis.down();
@@ -259,7 +264,7 @@ export class TestRedis implements AsyncDisposable {
   }
 
   /**
-   * Accepts connections again after {@link down}. Clients reconnect by their own timers.
+   * Accepts connections again after {@link down}. Clients reconnect on their own retry schedule.
    *
    * @example
    * redis.up();
@@ -269,10 +274,11 @@ export class TestRedis implements AsyncDisposable {
   }
 
   /**
-   * Makes the replica the master. The sentinels publish `+switch-master`, the connections to both nodes close, and the
-   * old master refuses writes with `READONLY`. No data is lost. Clients find the new master by their own timers.
+   * Promotes the replica to master. The sentinels publish `+switch-master`, the connections to both nodes close, and
+   * the old master refuses writes with `READONLY`. No data is lost. Clients find the new master on their own retry
+   * schedule.
    *
-   * @throws TypeError at once, if the store lacks the option `sentinel`. HoldfastError `CLOSED`.
+   * @throws TypeError synchronously if the store was created without the `sentinel` option. HoldfastError `CLOSED`.
    * @example
    * await using watched = await testRedis({ sentinel: 'mymaster', addresses: [26379] });
    * await watched.failover();
@@ -288,19 +294,19 @@ export class TestRedis implements AsyncDisposable {
   }
 
   /**
-   * Finishes the commands that clients have already been given, frees the store, and restores the `Date` of the test.
-   * Never rejects. Can be called several times.
+   * Drains pending client commands, frees the store and restores the test's `Date`. Idempotent, and never rejects.
    *
-   * Clients are not disconnected, because they would reconnect forever and keep the process alive. They receive an error
-   * for each further command except `QUIT`. New connections to its addresses are refused, unless another store has them.
+   * Clients are not disconnected, because they would reconnect forever and keep the process alive. They receive an
+   * error for each further command except `QUIT`. New connections to its addresses are refused, unless another store
+   * has them.
    *
-   * @throws TypeError at once for the store of a set-up file, because the next test needs it.
+   * @throws TypeError synchronously for a store created by a setup file, because the next test needs it.
    * @example
    * await redis.close(); // or declare it with `await using`
    */
   close(): Promise<void> {
     if (this.#route.isDefault)
-      throw new TypeError('the set-up file closes the store of currentRedis(); to empty it, call reset()');
+      throw new TypeError('the setup file closes the store of currentRedis(); to empty it, call reset()');
     if (this.#closing !== undefined) return this.#closing;
     // Even if the caller does not await the result, the next test must see the real `Date`.
     this.clock.restore();
@@ -335,11 +341,11 @@ export class TestRedis implements AsyncDisposable {
 }
 
 /**
- * Creates a store in memory for a test. Redis clients in this thread reach it by its `url`, and by its `addresses`.
+ * Creates an in-memory test store. Redis clients on this thread can connect to its `url` or any of its `addresses`.
  *
- * The addresses work as soon as the function returns. So a set-up file in CommonJS can call it without `await`.
+ * The addresses work as soon as the function returns, so a CommonJS setup file can call it without `await`.
  *
- * @throws TypeError or RangeError at once, for an unknown option or an invalid value.
+ * @throws TypeError or RangeError synchronously for an unknown option or an invalid value.
  * @example
  * await using redis = await testRedis({ data: { 'cart:42': { 'sku-7': 3 } } });
  * console.log(redis.url); // for the client of the code under test

@@ -17,12 +17,12 @@ import { type StoreRoute, type StoreState, storeRoutes, TestRedis } from '../ser
 
 /** The line that installs the redirect, for each test runner. */
 export const SET_UP_LINES = {
-  jest: "setupFiles: ['holdfast/testing/jest'] in the configuration of Jest",
-  vitest: "setupFiles: ['holdfast/testing/vitest'] in the configuration of Vitest",
+  jest: "setupFiles: ['holdfast/testing/jest'] in the Jest configuration",
+  vitest: "setupFiles: ['holdfast/testing/vitest'] in the Vitest configuration",
   register: '--import=holdfast/testing/register for node:test and Mocha',
 };
 
-/** Returns the error for a set-up file that another test runner has loaded. */
+/** Returns the error for a setup file that another test runner has loaded. */
 export function wrongRunner(file: keyof typeof SET_UP_LINES): TypeError {
   const others = Object.entries(SET_UP_LINES).flatMap(([name, line]) => (name === file ? [] : line));
   return new TypeError(`holdfast/testing/${file} is for another test runner; use ${others.join(', or ')}`);
@@ -68,7 +68,7 @@ export function beginTestFile(states?: States): void {
   const { process } = global;
   // The tests would write to the store in memory, and their child processes to the one of `holdfast exec`.
   if (process.env.HOLDFAST_EXEC !== undefined) {
-    const advice = 'remove the set-up file of holdfast/testing, or run the tests without holdfast exec';
+    const advice = 'remove the setup file of holdfast/testing, or run the tests without holdfast exec';
     throw new TypeError(`holdfast exec has already started a store; ${advice}`);
   }
   process.env.REDIS_URL ||= `redis://127.0.0.1:${REDIS_PORT}`;
@@ -106,11 +106,11 @@ export function endTestFile(global: object): void {
 }
 
 /**
- * Returns the store that receives new connections to an address. By default, this is the store that the set-up file has
- * created for the present test file.
+ * Returns the store that receives new connections to an address. By default, this is the store that the setup file
+ * created for the current test file.
  *
  * @param address - A port, `host:port` or a URL. Default: 6379.
- * @throws TypeError if no store has the address. The message contains the line that is missing.
+ * @throws TypeError if no store has the address. The message shows the setup line to add.
  * @example
  * const redis = currentRedis();
  * console.log(redis.keys.ttl('session:ann'));

@@ -108,7 +108,7 @@ export function describeConditionalWrites(open: Open): void {
         expect(misuse(() => tx.dbsize()).message).toMatch(/can read any key/);
         return tx;
       });
-      expect(misuse(() => ended.del('k')).message).toMatch(/has ended/);
+      expect(misuse(() => ended.del('k')).message).toMatch(/has finished/);
       expect(misuse(() => on.db.transaction(wrong([]))).message).toMatch(/takes a function/);
       expect(misuse(() => on.db.transaction(() => {}, { attempts: 0 })).message).toMatch(/at least 1/);
     });

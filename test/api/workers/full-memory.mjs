@@ -1,7 +1,7 @@
 /** Fills the memory that the process may have. Prints what became of each call, as JSON. The argument selects what is filled. */
 import { setImmediate } from 'node:timers/promises';
 import { RequestWriter } from '../../../src/cluster/entry-payload.js';
-import { encodeControl, encodePayload, encodeRun } from '../../support/payloads.js';
+import { encodeBatch, encodeControl, encodePayload } from '../../support/payloads.js';
 import { limitMemory, outcome } from './limited-memory.mjs';
 
 const SLACK_KB = 900_000;
@@ -66,17 +66,17 @@ function replies() {
 
 /** Other peers execute the entries, so this one must not refuse any. */
 function log() {
-  const replica = native.replicaCreate();
+  const replica = native.machineCreate();
   const entryOf = (n) => {
     const writer = new RequestWriter();
     for (let i = 0; i < 100; i++) writer.write(['HSET', 'c', `${n}:${i}`, value]);
-    const run = encodeRun({ session: 7, firstSeq: 1 + 100 * n, lowestUnacked: 1 + 100 * n, count: 100 }, [
+    const batch = encodeBatch({ session: 7, firstSeq: 1 + 100 * n, lowestUnacked: 1 + 100 * n, count: 100 }, [
       writer.take(),
     ]);
-    return encodePayload(1, TIME, [0, 0], [encodeControl('HOLDFAST.SESSION', 'OPEN', 7, 0), run]);
+    return encodePayload(1, TIME, [0, 0], [encodeControl('HOLDFAST.SESSION', 'OPEN', 7, 0), batch]);
   };
   const apply = (n) => {
-    if (native.replicaApply(replica, n + 1, entryOf(n), 0, WAIT_MS) === false) throw new Error('too slow');
+    if (native.machineApply(replica, n + 1, entryOf(n), 0, WAIT_MS) === false) throw new Error('too slow');
   };
   const { code } = fill(apply);
   return { code, read: keyspace.get('k') };

@@ -1,6 +1,6 @@
 /** Runs commands that need more memory than the process may have. Prints what became of each, as JSON. */
 import { RequestWriter } from '../../../src/cluster/entry-payload.js';
-import { encodeControl, encodePayload, encodeRun } from '../../support/payloads.js';
+import { encodeBatch, encodeControl, encodePayload } from '../../support/payloads.js';
 import { limitMemory, outcome } from './limited-memory.mjs';
 
 const SLACK_KB = 560_000;
@@ -18,20 +18,20 @@ const { native } = await import('../../../dist/native/addon.js');
 const entryOf = (...words) => {
   const writer = new RequestWriter();
   writer.write(words);
-  const run = encodeRun({ session: 7, firstSeq: 1, lowestUnacked: 1, count: 1 }, [writer.take()]);
-  return encodePayload(1, TIME, [0, 0], [encodeControl('HOLDFAST.SESSION', 'OPEN', 7, 0), run]);
+  const batch = encodeBatch({ session: 7, firstSeq: 1, lowestUnacked: 1, count: 1 }, [writer.take()]);
+  return encodePayload(1, TIME, [0, 0], [encodeControl('HOLDFAST.SESSION', 'OPEN', 7, 0), batch]);
 };
 
 const keyspace = new Keyspace();
 keyspace.set('k', 'v');
-const replica = native.replicaCreate();
+const replica = native.machineCreate();
 const entry = entryOf('SETRANGE', 'k', STRING_BYTES, 'x');
 
 const outcomes = {
   arguments: outcome(() => keyspace.exists(Array(40).fill(long))),
   result: outcome(() => keyspace.setrange('new', STRING_BYTES, 'x')),
-  entry: outcome(() => native.replicaApply(replica, 1, entry, 0, WAIT_MS)),
-  next: outcome(() => native.replicaApply(replica, 2, null, 0, WAIT_MS)),
+  entry: outcome(() => native.machineApply(replica, 1, entry, 0, WAIT_MS)),
+  next: outcome(() => native.machineApply(replica, 2, null, 0, WAIT_MS)),
   others: outcome(() => [keyspace.get('k'), keyspace.exists('new')]),
 };
 process.stdout.write(JSON.stringify(outcomes));

@@ -39,8 +39,8 @@ export class SeriesArchive implements AsyncDisposable {
   /** Without `s3`, the archive is a directory. With it, this process needs the credentials in its environment. */
   constructor(s3: S3Server | undefined) {
     this.#s3 = s3;
-    this.#location = s3?.archive(randomUUID()) ?? { to: join(this.#dir.path, 'archive') };
-    if (s3 === undefined) mkdirSync(this.#location.to);
+    this.#location = s3?.archive(randomUUID()) ?? { archive: join(this.#dir.path, 'archive') };
+    if (s3 === undefined) mkdirSync(this.#location.archive);
   }
 
   /** The objects, without any outage. */
@@ -72,7 +72,7 @@ export class SeriesArchive implements AsyncDisposable {
 
   /** Accepts a loss as an operator does, and returns the output of the command. */
   async rewind(): Promise<string> {
-    const { to, endpoint } = this.#location;
+    const { archive: to, endpoint } = this.#location;
     const flags = endpoint === undefined ? [] : ['--endpoint', endpoint];
     const words = [COMMAND_LINE, 'backups', 'rewind', to, '--latest', ...flags];
     return (await promisify(execFile)(process.execPath, words)).stdout;
@@ -89,10 +89,10 @@ export class SeriesArchive implements AsyncDisposable {
     const cut = () => rmSync(to, { force: true });
     const heal = () => {
       cut();
-      symlinkSync(this.#location.to, to);
+      symlinkSync(this.#location.archive, to);
     };
     heal();
-    return { location: { to }, cut, heal, delay: () => {}, close: async () => {} };
+    return { location: { archive: to }, cut, heal, delay: () => {}, close: async () => {} };
   }
 
   async #proxy(s3: S3Server): Promise<Access> {

@@ -222,7 +222,7 @@ export class DoomedCluster {
       const status = await process.ask<StoreStatus>('status');
       this.status = status;
       for (const shard of status.shards)
-        this.ledgers[shard.shard]?.noteStatus(askedMs, status.backup?.ageMs, shard);
+        this.ledgers[shard.shard]?.noteStatus(askedMs, status.backup?.lagMs, shard);
     });
   }
 

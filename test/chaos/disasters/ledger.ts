@@ -35,19 +35,19 @@ export class Ledger {
   /**
    * Records a status that was requested at `askedMs`.
    *
-   * @param ageMs - `status.backup.ageMs`.
+   * @param lagMs - `status.backup.lagMs`.
    */
   noteStatus(
     askedMs: number,
-    ageMs: number | undefined,
-    shard: { readonly leased: boolean; readonly commit: number; readonly archivedIndex?: number },
+    lagMs: number | undefined,
+    shard: { readonly hasLeaderLease: boolean; readonly commit: number; readonly archivedIndex?: number },
   ): void {
-    if (shard.leased) this.#commits.push({ askedMs, index: shard.commit });
+    if (shard.hasLeaderLease) this.#commits.push({ askedMs, index: shard.commit });
     this.#archivedIndex = Math.max(this.#archivedIndex, shard.archivedIndex ?? 0);
-    if (ageMs !== undefined) this.#completeAtMs = Math.max(this.#completeAtMs, askedMs - ageMs);
+    if (lagMs !== undefined) this.#completeAtMs = Math.max(this.#completeAtMs, askedMs - lagMs);
   }
 
-  /** By `ageMs` or `archivedIndex` of some status, the archive has all writes that were acknowledged before this time. */
+  /** By `lagMs` or `archivedIndex` of some status, the archive has all writes that were acknowledged before this time. */
   get reportedMs(): number {
     const archived = this.#commits.filter(({ index }) => index <= this.#archivedIndex);
     return Math.max(this.#completeAtMs, ...archived.map(({ askedMs }) => askedMs));

@@ -187,7 +187,7 @@ class Series {
     const [atMs, { behindSinceMs }] = [nowMs(), cluster];
     this.#site.platform.note(`disaster: ${ending}, at ${JSON.stringify(cluster.status?.backup)}`);
     if (behindSinceMs !== undefined) this.#count('disasters in an outage or the catching up');
-    if (cluster.status?.spread?.moves.length) this.#count('disasters during a move');
+    if (cluster.status?.placement?.moves.length) this.#count('disasters during a move');
     if (ending === 'return') cluster.access.cut(this.#random.once(2));
     else {
       await cluster.kill();

@@ -234,7 +234,7 @@ export class DiscoveredCluster {
     if (unwritable !== undefined) return unwritable;
     const { peers } = await process.ask<StoreStatus>('status');
     const voters = peers.filter(({ hasVote }) => hasVote);
-    if (voters.length !== VOTERS || !voters.every(({ up }) => up))
+    if (voters.length !== VOTERS || !voters.every(({ isConnected }) => isConnected))
       return `${tag} sees the voters ${JSON.stringify(voters)}`;
     // The status has the voters of shard 0, and the other shards follow later.
     return (await process.ask('safeToStop')) ? undefined : `${tag} is not safe to stop`;

@@ -46,7 +46,7 @@ describe('a cluster in a browser', IN_BROWSER, () => {
     await shows(peerRow(other), /UpNo/);
     await region(page, 'Connections').getByLabel('not connected').nth(1).waitFor();
     // A slow machine can have had an election before the kill. That also counts as a failover.
-    await shows(region(page, 'Recent events'), 'has taken over shard 0', `${leader} is disconnected`);
+    await shows(region(page, 'Recent events'), 'became the leader of shard 0', `${leader} is disconnected`);
 
     await peers.kill(other);
     await isInState(page, 'No quorum');

@@ -302,7 +302,7 @@ describe('the console in a browser', IN_BROWSER, () => {
     await client.call('CONFIG', 'SET', 'slowlog-log-slower-than', '-1');
     await shows(region(page, 'Slow log'), 'SET slow "two words"');
     await shows(region(page, 'Keys'), /Stored 1$/);
-    await shows(region(page, 'Memory of the process'), /Resident [\d.]+ MB/);
+    await shows(region(page, 'Process memory'), /Resident [\d.]+ MB/);
     await page.clock.setFixedTime(Date.now() + 2 * 86_400_000);
     await shows(region(page, 'Slow log'), /\w{3} \d+, [\d:]{8}set slow/);
 

@@ -1,4 +1,4 @@
-/** The recipes for disasters in docs/operations/deployment.md. */
+/** The recipes for disasters in docs/reference/deployment.md. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -31,7 +31,7 @@ export const restore: Case = {
 
 /** Returns the commands of the guide, without `kubectl logs`, which needs the real kubelet. */
 function recoveryCommands(): string {
-  const guide = readFileSync(join(ROOT, 'docs/operations/deployment.md'), 'utf8');
+  const guide = readFileSync(join(ROOT, 'docs/reference/deployment.md'), 'utf8');
   const block = blocksOf(guide).find(({ text }) => text.includes('recover.yaml'));
   assert(block, 'the guide has no commands for recover.yaml');
   return block.text.replace(/^kubectl logs .*\n/m, '');

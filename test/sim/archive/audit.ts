@@ -2,26 +2,26 @@
 import { Archive } from '../../../src/cluster/archive/archive.js';
 import { isBase, ShardHistory, type Step } from '../../../src/cluster/archive/history.js';
 import {
-  compareMarks,
+  compareEntryIds,
   folders,
   type LogObject,
+  type Manifest,
   NO_ENTRY,
   names,
-  newestMark,
+  newestEntryId,
   numbered,
-  type OwnerStatus,
   objectsIn,
   partsOf,
   type Timeline,
 } from '../../../src/cluster/archive/layout.js';
-import type { Objects, StoredStatus } from '../../../src/cluster/archive/objects.js';
+import type { Objects, StoredManifest } from '../../../src/cluster/archive/objects.js';
 import { newestState } from '../../../src/cluster/archive/restore-plan.js';
-import { OWNER_STATUS } from '../../../src/cluster/archive/shapes.js';
+import { MANIFEST } from '../../../src/cluster/archive/shapes.js';
 import { entriesOf } from '../../../src/cluster/backup/replay.js';
 import type { RestoredStart, RestorePoint } from '../../../src/disk/archive-origin.js';
-import type { FoundingRecord } from '../../../src/disk/identity.js';
+import type { BootstrapRecord } from '../../../src/disk/identity.js';
 import type { CheckedBackupOptions } from '../../../src/options/backup.js';
-import type { SnapshotMark, Term } from '../../../src/raft/types.js';
+import type { EntryId, Term } from '../../../src/raft/types.js';
 import { check } from '../checkers/violation.js';
 import type { World } from '../world.js';
 import type { Bucket, Sender } from './bucket.js';
@@ -39,16 +39,16 @@ const endKey = (shard: number, { timeline, end }: Pick<RestorePoint, 'timeline' 
 export interface Finding {
   readonly atMs: number;
   readonly timeline: Timeline;
-  readonly status: StoredStatus | undefined;
+  readonly manifest: StoredManifest | undefined;
   /** The store that has begun the timeline, or has resumed it last. Undefined after a rewind. */
   readonly writer: Store | undefined;
   /** By shard: the newest state. Undefined while a timeline lacks its first snapshot. */
   readonly tips: readonly (RestorePoint | undefined)[];
   /** B6: the timeline that a restore has to load. Undefined with `isShort`. */
   readonly source: number | undefined;
-  /** B6: whether a founding has to be refused, because committed writes have not arrived or are lost. */
+  /** B6: whether a bootstrap has to be refused, because committed writes have not arrived or are lost. */
   readonly isShort: boolean;
-  /** By shard: whether a lost object keeps a restore from reaching the newest state, or what the status calls archived. */
+  /** By shard: whether a lost object keeps a restore from reaching the newest state, or what the manifest calls archived. */
   readonly isDamaged: readonly boolean[];
 }
 
@@ -120,7 +120,7 @@ export class Audit {
       const text = () =>
         `shard ${shard} goes back from ${textOf(before.end)} in timeline ${before.timeline} to ${textOf(end)} in timeline ${timeline}`;
       check(
-        (timeline - before.timeline || compareMarks(end, before.end)) >= 0,
+        (timeline - before.timeline || compareEntryIds(end, before.end)) >= 0,
         'newest restorable state',
         text,
       );
@@ -128,13 +128,13 @@ export class Audit {
     this.#restorable = points;
   }
 
-  /** A cluster is founded. Its shards have to begin with the states that its record names. */
-  founded(founding: FoundingRecord): void {
-    const histories = Array.from({ length: founding.shards }, (_, shard) => {
-      const point = founding.origin?.restored?.points[shard];
-      return new Histories(founding, shard, point && this.#digestAt(shard, point));
+  /** A cluster is bootstrapped. Its shards have to begin with the states that its record names. */
+  bootstrapped(bootstrap: BootstrapRecord): void {
+    const histories = Array.from({ length: bootstrap.shards }, (_, shard) => {
+      const point = bootstrap.origin?.restored?.points[shard];
+      return new Histories(bootstrap, shard, point && this.#digestAt(shard, point));
     });
-    this.#histories.set(founding.clusterId, histories);
+    this.#histories.set(bootstrap.clusterId, histories);
   }
 
   /** `store` continues with the data that `original` has, whose shards are in these terms. */
@@ -146,7 +146,7 @@ export class Audit {
   }
 
   /** H13: a recovery with `copies` continues the logs of its ancestor in a new generation, so they can share their histories. */
-  continued({ clusterId, ancestors = [], recovery }: FoundingRecord): void {
+  continued({ clusterId, ancestors = [], recovery }: BootstrapRecord): void {
     if (recovery === undefined || this.#histories.has(clusterId)) return;
     const known = ancestors.map((id) => this.#histories.get(id)).find(Boolean);
     this.#histories.set(clusterId, known ?? []);
@@ -165,12 +165,12 @@ export class Audit {
   async stored(name: string, sender: Sender | undefined): Promise<void> {
     const [, number, kind] = /^history\/(\d+)\/(?:shard-\d+\/)?(\w+)\//.exec(name) ?? [];
     const timeline = Number(number);
-    // The status 0 comes before its timeline.
-    if (name === names.status(timeline, 0) || (kind === undefined && !name.startsWith(folders.timelines)))
+    // The manifest 0 comes before its timeline.
+    if (name === names.manifest(timeline, 0) || (kind === undefined && !name.startsWith(folders.timelines)))
       return;
     if (sender !== undefined) {
       if (kind === undefined) await this.#begun(Number(name.slice(folders.timelines.length)), sender);
-      else if (kind === 'status') await this.#renewed(name, timeline, sender);
+      else if (kind === 'manifest') await this.#renewed(name, timeline, sender);
       else await this.#uploaded(name, timeline, sender);
     }
     if (kind !== 'parts') await this.#inspect();
@@ -181,16 +181,16 @@ export class Audit {
     this.#writers.set(number, [storeOf(peer, owner?.clusterId) as Store]);
   }
 
-  /** B4: a store becomes the writer of its cluster's timeline by storing the newest status. */
-  async #renewed(name: string, timeline: number, { peer, founding }: Sender): Promise<void> {
+  /** B4: a store becomes the writer of its cluster's timeline by storing the newest manifest. */
+  async #renewed(name: string, timeline: number, { peer, bootstrap }: Sender): Promise<void> {
     const objects = await this.open();
     const owner = this.ownerOf(timeline);
-    if (founding?.clusterId !== owner) {
-      // A new cluster stores the last status of the previous one. A survivor may complete a status from before its recovery.
-      const { runId } = (await objects.findJson(name, OWNER_STATUS)) ?? {};
-      const isSurvivor = founding?.ancestors?.includes(owner ?? '') === true && runId === peer.runId;
+    if (bootstrap?.clusterId !== owner) {
+      // A new cluster stores the last manifest of the previous one. A survivor may complete a manifest from before its recovery.
+      const { runId } = (await objects.findJson(name, MANIFEST)) ?? {};
+      const isSurvivor = bootstrap?.ancestors?.includes(owner ?? '') === true && runId === peer.runId;
       return check(
-        runId === founding?.clusterId || isSurvivor,
+        runId === bootstrap?.clusterId || isSurvivor,
         'one owner',
         () => `${peer.id} stores ${name} for another cluster`,
       );
@@ -198,18 +198,18 @@ export class Audit {
     const [writers = [], store] = [this.#writers.get(timeline), storeOf(peer, owner) as Store];
     if (
       writers.at(-1) !== store &&
-      numbered(await objects.storage.list(folders.status(timeline))).at(-1)?.name === name
+      numbered(await objects.storage.list(folders.manifest(timeline))).at(-1)?.name === name
     )
       writers.push(store);
   }
 
   /** B4: only a writer uploads. The requests of a previous one can still arrive. */
-  async #uploaded(name: string, timeline: number, { peer, founding }: Sender): Promise<void> {
-    const store = storeOf(peer, founding?.clusterId) as Store;
+  async #uploaded(name: string, timeline: number, { peer, bootstrap }: Sender): Promise<void> {
+    const store = storeOf(peer, bootstrap?.clusterId) as Store;
     // A snapshot from before a recovery stores parts until the next tick cancels it.
-    const stores = name.includes('/parts/') ? [store, ...(founding?.ancestors ?? [])] : [store];
+    const stores = name.includes('/parts/') ? [store, ...(bootstrap?.ancestors ?? [])] : [store];
     const isWriter = stores.some((one) => this.#writers.get(timeline)?.includes(one));
-    if (founding !== undefined) this.continued(founding);
+    if (bootstrap !== undefined) this.continued(bootstrap);
     check(isWriter, 'one owner', () => `${peer.id} stores ${name} for another store`);
     for (const object of objectsIn([{ name, bytes: 0, storedAtMs: 0 }])) {
       this.#authors.set(name, store).set(endKey(object.shard, object), store);
@@ -252,7 +252,7 @@ export class Audit {
       await this.#checkChain(histories[shard] as ShardHistory, point);
   }
 
-  /** B3: a log object is a piece of one history. So any objects that are linked by their marks are one, too. */
+  /** B3: a log object is a piece of one history. So any objects that are linked by their entry ids are one, too. */
   async #checkEntries({ name, shard, from, end }: LogObject): Promise<void> {
     const histories = this.historiesOf(this.#authors.get(name), shard);
     let last = from;
@@ -261,7 +261,7 @@ export class Audit {
       check(histories.follows(last, entry), 'real history', text);
       last = entry;
     }
-    check(compareMarks(last, end) === 0, 'real history', () => `${name} ends with ${textOf(last)}`);
+    check(compareEntryIds(last, end) === 0, 'real history', () => `${name} ends with ${textOf(last)}`);
   }
 
   async #inspect(): Promise<void> {
@@ -269,19 +269,19 @@ export class Audit {
     const { timeline } = (await objects.newestTimeline()) ?? {};
     if (timeline === undefined) return;
     this.#timelines.set(timeline.number, timeline);
-    const status = await objects.newestStatus(timeline.number);
+    const manifest = await objects.newestManifest(timeline.number);
     const tips: (RestorePoint | undefined)[] = [];
     const isDamaged: boolean[] = [];
     for (const history of ShardHistory.ofShards(objects, timeline.shards)) {
-      const tip = await this.#checkTip(history, timeline, status);
+      const tip = await this.#checkTip(history, timeline, manifest);
       const isComplete = tip === undefined || (await this.#checkChain(history, tip));
-      const archived = newestMark(status?.shards[history.shard]?.archived);
+      const archived = newestEntryId(manifest?.shards[history.shard]?.archived);
       tips.push(tip);
-      isDamaged.push(!isComplete || compareMarks(newestMark(tip?.end), archived) < 0);
+      isDamaged.push(!isComplete || compareEntryIds(newestEntryId(tip?.end), archived) < 0);
     }
     const source = await this.#expectedSource(objects, timeline);
     const isShort = source === undefined;
-    const restored = await newestState(objects, timeline, status).catch(String);
+    const restored = await newestState(objects, timeline, manifest).catch(String);
     const refusal = typeof restored === 'string' ? restored : undefined;
     check((refusal !== undefined) === isShort, 'right refusal', () => refusal ?? 'due writes are given up');
     if (typeof restored !== 'string') this.#checkSource(restored, timeline, source);
@@ -289,7 +289,7 @@ export class Audit {
     this.findings.push({
       atMs: this.#world.scheduler.now,
       timeline,
-      status,
+      manifest,
       writer,
       tips,
       source,
@@ -302,17 +302,17 @@ export class Audit {
   /** B6: returns the timeline that a restore has to load without an operator, or undefined if it has to be refused. */
   async #expectedSource(objects: Objects, timeline: Timeline): Promise<number | undefined> {
     const { number, shards, hashSecret } = timeline;
-    // The retention deletes the statuses of an expired timeline just before the timeline.
-    const status = await objects.newestStatus(number).catch(() => null);
-    if (status === null) return undefined;
+    // The retention deletes the manifests of an expired timeline just before the timeline.
+    const manifest = await objects.newestManifest(number).catch(() => null);
+    if (manifest === null) return undefined;
     let [isComplete, isUnstarted] = [true, false];
     for (const history of ShardHistory.ofShards(objects, shards)) {
       const tip = await history.tip(number);
-      const { archived = NO_ENTRY, due } = status?.shards[history.shard] ?? {};
+      const { archived = NO_ENTRY, due } = manifest?.shards[history.shard] ?? {};
       isUnstarted ||= tip === undefined && archived.index === 0;
       isComplete &&=
         tip !== undefined &&
-        compareMarks(tip.end, newestMark(archived, due)) >= 0 &&
+        compareEntryIds(tip.end, newestEntryId(archived, due)) >= 0 &&
         (await history.stepsTo(tip)) !== undefined;
     }
     if (!isUnstarted) return isComplete ? number : undefined;
@@ -334,21 +334,24 @@ export class Audit {
     );
   }
 
-  /** Unless its object is lost, the newest state never goes back, and has all that the status calls archived. */
-  async #checkTip(history: ShardHistory, { number }: Timeline, status: OwnerStatus | undefined) {
+  /** Unless its object is lost, the newest state never goes back, and has all that the manifest calls archived. */
+  async #checkTip(history: ShardHistory, { number }: Timeline, manifest: Manifest | undefined) {
     const { shard } = history;
     const tip = await history.tip(number);
     const before = this.newest?.timeline.number === number ? this.newest.tips[shard] : undefined;
-    const [end, promised] = [tip?.end ?? NO_ENTRY, newestMark(before?.end, status?.shards[shard]?.archived)];
+    const [end, promised] = [
+      tip?.end ?? NO_ENTRY,
+      newestEntryId(before?.end, manifest?.shards[shard]?.archived),
+    ];
     const text = () =>
       `shard ${shard} of timeline ${number} ends with ${textOf(end)}, not ${textOf(promised)}`;
     check(
-      compareMarks(newestMark(end, this.losses.newestIn(number, shard)), promised) >= 0,
+      compareEntryIds(newestEntryId(end, this.losses.newestIn(number, shard)), promised) >= 0,
       'archived writes',
       text,
     );
     if (tip === undefined) return undefined;
-    if (before === undefined || compareMarks(end, before.end) > 0)
+    if (before === undefined || compareEntryIds(end, before.end) > 0)
       this.#retained.push({ atMs: this.#world.scheduler.now, shard, point: tip });
     return tip;
   }
@@ -365,7 +368,7 @@ export class Audit {
     const isComplete = steps.length > 0 && parts.every((name) => this.#bucket.has(name));
     if (steps.length === 0 && (await this.losses.explain(history, point))) return false;
     check(isComplete, 'complete archive', () => `an object is missing before ${where}`);
-    const digestAt = (step: Step, end: SnapshotMark) =>
+    const digestAt = (step: Step, end: EntryId) =>
       'name' in step
         ? this.historiesOf(this.#authors.get(step.name), shard).digestAt(end)
         : this.#digestAt(shard, { timeline: step.timeline, end, index: end.index });

@@ -6,7 +6,7 @@ import { startAt } from '../../../src/cluster/archive/restore-plan.js';
 import { Expiry } from '../../../src/cluster/archive/retention.js';
 import { Admission } from '../../../src/cluster/backup/admission.js';
 import { Backups } from '../../../src/cluster/backup/backups.js';
-import { FoundingCheck } from '../../../src/cluster/backup/founding-check.js';
+import { BootstrapCheck } from '../../../src/cluster/backup/bootstrap-check.js';
 import { Ownership } from '../../../src/cluster/backup/ownership.js';
 import { Restore } from '../../../src/cluster/backup/restore.js';
 import { SnapshotUpload } from '../../../src/cluster/backup/snapshot-upload.js';
@@ -58,12 +58,12 @@ function prunesAll(isAffected: (timeline: number, owned: number) => boolean) {
 
 /** Plans a restore of whatever is left of the only shard. */
 async function planOfRest(archive: Archive): Promise<Plan | undefined> {
-  const { archiveId, newest: timeline, status } = await archive.look();
+  const { archiveId, newest: timeline, manifest } = await archive.look();
   const point =
     timeline && (await new ShardHistory(await archive.open(), 0).newestRestorable(timeline.number));
   if (timeline === undefined || point === undefined) return undefined;
-  const claim = { timeline: timeline.number + 1, afterStatus: status?.number ?? 0 };
-  return { origin: { archiveId, restored: startAt([point], status), claim }, timeline };
+  const claim = { timeline: timeline.number + 1, afterManifest: manifest?.number ?? 0 };
+  return { origin: { archiveId, restored: startAt([point], manifest), claim }, timeline };
 }
 
 export const ARCHIVE_DEFECTS = {
@@ -104,20 +104,20 @@ export const ARCHIVE_DEFECTS = {
     install: () =>
       replace(Ownership.prototype, 'judge', (original) => {
         return function (this: Ownership, look, claimant) {
-          const isGranted = look.newest?.owner?.clusterId !== claimant.founding?.clusterId;
+          const isGranted = look.newest?.owner?.clusterId !== claimant.bootstrap?.clusterId;
           return original.call(this, { ...look, isGranted }, claimant);
         };
       }),
     swarm: RIVALS,
   },
   'claim-after-new-status': {
-    text: 'B4: a restored cluster begins its timeline although the owner has stored a status since the founding',
+    text: 'B4: a restored cluster begins its timeline although the owner has stored a manifest since the bootstrap',
     symptom: /living owner/,
     install: () =>
       replace(Ownership.prototype, 'judge', (original) => {
         return function (this: Ownership, look, claimant) {
-          const isNext = claimant.founding?.origin?.claim?.timeline === (look.newest?.number ?? 0) + 1;
-          const start = claimant.founding?.origin?.restored ?? 'empty';
+          const isNext = claimant.bootstrap?.origin?.claim?.timeline === (look.newest?.number ?? 0) + 1;
+          const start = claimant.bootstrap?.origin?.restored ?? 'empty';
           return isNext ? { kind: 'begin', start, isForced: true } : original.call(this, look, claimant);
         };
       }),
@@ -131,7 +131,7 @@ export const ARCHIVE_DEFECTS = {
       replace(Ownership.prototype, 'judge', (original) => {
         return function (this: Ownership, look, claimant) {
           const verdict = original.call(this, look, claimant);
-          const isOwn = look.newest?.owner?.clusterId === claimant.founding?.clusterId;
+          const isOwn = look.newest?.owner?.clusterId === claimant.bootstrap?.clusterId;
           return isOwn && verdict.kind === 'wait' && claimant.descendsFrom([], false)
             ? { kind: 'resume' }
             : verdict;
@@ -177,13 +177,13 @@ export const ARCHIVE_DEFECTS = {
     swarm: LOSSES,
   },
   'no-wait-for-silence': {
-    text: 'B4: a founding takes each owner for closed',
+    text: 'B4: a bootstrap takes each owner for closed',
     symptom: /living owner/,
     install: () =>
-      replace(Objects.prototype, 'newestStatus', (original) => {
+      replace(Objects.prototype, 'newestManifest', (original) => {
         return async function (this: Objects, timeline) {
-          const status = await original.call(this, timeline);
-          return status && { ...status, isClosed: true };
+          const manifest = await original.call(this, timeline);
+          return manifest && { ...manifest, isClosed: true };
         };
       }),
     swarm: narrowed({ sites: 2, disasterEveryMs: 4_000, weights: { loseSite: 1 } }, SINGLE),
@@ -191,7 +191,7 @@ export const ARCHIVE_DEFECTS = {
   'roll-call-ignores-archive': {
     text: 'B6: a roll call continues with any log',
     symptom: /never back/,
-    install: () => replace(FoundingCheck.prototype, 'mayContinue', () => () => true),
+    install: () => replace(BootstrapCheck.prototype, 'mayContinue', () => () => true),
     swarm: narrowed({ disasterEveryMs: 6_000, weights: { strand: 1 } }, VOLATILE),
   },
   'recovery-ignores-archive': {
@@ -246,7 +246,7 @@ export const ARCHIVE_DEFECTS = {
     swarm: LOSSES,
   },
   'empty-start': {
-    text: 'B7: the founders open their shards without loading the archive',
+    text: 'B7: the initial members open their shards without loading the archive',
     symptom: /restored state/,
     install: () =>
       replace(Restore.prototype, 'prepare', () => async (empty) => ({

@@ -2,7 +2,7 @@
 
 import { HoldfastError } from '../../../src/base/errors.js';
 import type { ObjectStorage, StoredObject } from '../../../src/cluster/archive/storage/storage.js';
-import type { FoundingRecord } from '../../../src/disk/identity.js';
+import type { BootstrapRecord } from '../../../src/disk/identity.js';
 import type { Peer } from '../peer.js';
 import type { Process } from '../process.js';
 import type { World } from '../world.js';
@@ -20,11 +20,11 @@ export const OUTAGES = {
   away: ['refused'],
   flaky: ['served', 'served', 'served', 'served', 'served', 'refused', 'lostReply', 'late'],
   slow: ['served', 'served', 'served', 'slow'],
-  /** Only the objects of the shards are affected, so the statuses still arrive. */
+  /** Only the objects of the shards are affected, so the manifests still arrive. */
   full: ['refused', 'late'],
   /** A proxy limits the size of a request. Some parts arrive although their upload fails. */
   bodyLimit: ['refused', 'lostReply'],
-  /** Nothing can be stored, not even a status, but reading and deleting work. */
+  /** Nothing can be stored, not even a manifest, but reading and deleting work. */
   quota: ['refused'],
 } as const satisfies Record<string, readonly Fate[]>;
 
@@ -45,7 +45,7 @@ export interface Outage {
 /** The process that has sent an object, with its cluster at that time. */
 export interface Sender {
   readonly peer: Peer;
-  readonly founding: FoundingRecord | undefined;
+  readonly bootstrap: BootstrapRecord | undefined;
 }
 
 /** What a {@link Bucket} reports to the checkers. */
@@ -113,7 +113,7 @@ export class Bucket {
         : this.#request(peer, process, action, effect);
     return {
       put: (name, bytes) => {
-        const sender = { peer, founding: process.network.founding };
+        const sender = { peer, bootstrap: process.network.bootstrap };
         return request(`put ${name}`, () => this.#put(name, bytes, sender));
       },
       get: (name) => request(`get ${name}`, () => this.#objects.get(name)?.content),

@@ -1,5 +1,5 @@
 /** What happens to whole sites and to the archive, and what their operator does about it. */
-import { newestMark } from '../../../src/cluster/archive/layout.js';
+import { newestEntryId } from '../../../src/cluster/archive/layout.js';
 import { grantIdOf } from '../../../src/cluster/archive/one-writer.js';
 import { Timelines } from '../../../src/cluster/archive/timelines.js';
 import { upkeepMsOf } from '../../../src/cluster/backup/uploads.js';
@@ -220,12 +220,12 @@ export class Disasters {
     const { process } = peer;
     const site = this.siteOf(peer);
     this.#world.trace(() => `${peer.id} is faulted: ${code}: ${message}`);
-    const isOutdated = /has newer writes than any surviving process|has just begun to use/.test(message);
+    const isOutdated = /has newer writes than any surviving process|has just started using/.test(message);
     // Without its snapshot, a chain can lead into a timeline that the retention has deleted.
     const isLost = /has expired or is lost/.test(message) && this.#watch.audit.losses.lastAtMs > 0;
-    const isRefused = (/backups rewind/.test(message) || isLost) && process?.network.founding === undefined;
+    const isRefused = (/backups rewind/.test(message) || isLost) && process?.network.bootstrap === undefined;
     const isOvertaken =
-      (/cannot be restored|has just begun to use/.test(message) && this.#isOvertaken(peer)) ||
+      (/cannot be restored|has just started using/.test(message) && this.#isOvertaken(peer)) ||
       (/cannot be restored/.test(message) && this.#hasLostRestorePoint(peer)) ||
       (/does not start/.test(message) && this.#hasSuccessor(peer));
     const isExpected = code === 'LOST_STATE' || isOutdated || isRefused || isOvertaken;
@@ -234,7 +234,7 @@ export class Disasters {
       if (isRefused) this.#rewind().catch((error) => this.#world.failed(error));
       if (process?.hasEnded) return;
       this.#troubles.crash([peer], 'kill');
-      if (!peer.hasDirectory || process?.network.founding === undefined) return;
+      if (!peer.hasDirectory || process?.network.bootstrap === undefined) return;
       // The repair of C10 is not simulated, but an empty directory has the same effect. A second one could cost the majority.
       peer.isGone = true;
       if (/recovered without this peer/.test(message)) return;
@@ -250,21 +250,21 @@ export class Disasters {
     const { newest, losses } = this.#watch.audit;
     if (newest === undefined || newest.writer !== storeOf(peer)) return true;
     return newest.tips.some((tip, shard) => {
-      const { index, term } = newestMark(tip?.end, losses.newestIn(newest.timeline.number, shard));
+      const { index, term } = newestEntryId(tip?.end, losses.newestIn(newest.timeline.number, shard));
       return !peer.holds(shard, index, term);
     });
   }
 
-  /** Whether the archive has lost an object since the plan of a restore, which is at most 5 s older than the founding. */
+  /** Whether the archive has lost an object since the plan of a restore, which is at most 5 s older than the bootstrap. */
   #hasLostRestorePoint(peer: Peer): boolean {
-    return this.#watch.audit.losses.lastAtMs >= this.#watch.foundedAtMs(clusterOf(peer)) - KNOWN_MS;
+    return this.#watch.audit.losses.lastAtMs >= this.#watch.bootstrappedAtMs(clusterOf(peer)) - KNOWN_MS;
   }
 
-  /** Whether an owner has continued since the founding. It need not keep the restore point for longer than the retention. */
+  /** Whether an owner has continued since the bootstrap. It need not keep the restore point for longer than the retention. */
   #isOvertaken({ process }: Peer): boolean {
-    const { timeline = 0, afterStatus = 0 } = process?.network.founding?.origin?.claim ?? {};
+    const { timeline = 0, afterManifest = 0 } = process?.network.bootstrap?.origin?.claim ?? {};
     const { newest } = this.#watch.audit;
-    return (newest?.timeline.number ?? 0) >= timeline || (newest?.status?.number ?? 0) > afterStatus;
+    return (newest?.timeline.number ?? 0) >= timeline || (newest?.manifest?.number ?? 0) > afterManifest;
   }
 
   /**

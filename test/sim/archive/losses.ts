@@ -1,14 +1,14 @@
 /** The objects that the archive has lost, and which failures of a restore they explain (rule B6). */
 import type { ShardHistory, Step } from '../../../src/cluster/archive/history.js';
 import {
-  compareMarks,
+  compareEntryIds,
   NO_ENTRY,
-  newestMark,
+  newestEntryId,
   partsOf,
   type Timeline,
 } from '../../../src/cluster/archive/layout.js';
-import { type RestorePoint, restoredMark } from '../../../src/disk/archive-origin.js';
-import type { SnapshotMark } from '../../../src/raft/types.js';
+import { type RestorePoint, restoredEntryId } from '../../../src/disk/archive-origin.js';
+import type { EntryId } from '../../../src/raft/types.js';
 
 /** A log object, a snapshot or a part. */
 export interface Loss {
@@ -16,7 +16,7 @@ export interface Loss {
   readonly timeline: number;
   readonly shard: number;
   /** The entry with which the log object or the snapshot ends. */
-  readonly end: SnapshotMark;
+  readonly end: EntryId;
 }
 
 /** Returns the objects that these steps of a restore read. */
@@ -46,17 +46,18 @@ export class Losses {
   }
 
   /** Returns the last entry that a lost object of this shard and timeline has had. */
-  newestIn(timeline: number, shard: number): SnapshotMark {
-    return newestMark(NO_ENTRY, ...this.#in(timeline, shard).map(({ end }) => end));
+  newestIn(timeline: number, shard: number): EntryId {
+    return newestEntryId(NO_ENTRY, ...this.#in(timeline, shard).map(({ end }) => end));
   }
 
   /** Whether the walk from `point` to its snapshot reaches an entry with which a lost object has ended. */
   async explain(history: ShardHistory, point: RestorePoint): Promise<boolean> {
     const { shard } = history;
-    const isLost = (timeline: number, mark: SnapshotMark): boolean => {
-      if (this.#in(timeline, shard).some(({ end }) => compareMarks(end, mark) === 0)) return true;
+    const isLost = (timeline: number, entryId: EntryId): boolean => {
+      if (this.#in(timeline, shard).some(({ end }) => compareEntryIds(end, entryId) === 0)) return true;
       const { start = 'empty' } = this.#timelines.get(timeline) ?? {};
-      if (typeof start === 'string' || compareMarks(restoredMark(start, shard), mark) !== 0) return false;
+      if (typeof start === 'string' || compareEntryIds(restoredEntryId(start, shard), entryId) !== 0)
+        return false;
       const parent = start.points[shard];
       return parent !== undefined && isLost(parent.timeline, parent.end);
     };

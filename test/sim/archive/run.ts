@@ -1,7 +1,7 @@
 /** Runs sites with one archive through their disasters. At the end all of them are lost, and have to come back. */
 
 import { decodeText } from '../../../src/cluster/app/client.js';
-import { compareMarks, newestMark } from '../../../src/cluster/archive/layout.js';
+import { compareEntryIds, newestEntryId } from '../../../src/cluster/archive/layout.js';
 import type { Argument } from '../../../src/native/addon.js';
 import { check } from '../checkers/violation.js';
 import type { Deployment } from '../lists/deployment.js';
@@ -47,11 +47,11 @@ export async function runArchived(world: World, deployment: Deployment, watch: A
   const tips = watch.audit.newest?.tips ?? [];
   for (const site of new Set(world.peers.map((peer) => disasters.siteOf(peer)))) disasters.lose(site);
   await script.require(unsettled);
-  const { points = [] } = ownersOf(deployment, watch)[0]?.process?.network.founding?.origin?.restored ?? {};
+  const { points = [] } = ownersOf(deployment, watch)[0]?.process?.network.bootstrap?.origin?.restored ?? {};
   for (const [shard, tip] of tips.entries()) {
-    const [end, wanted] = [newestMark(points[shard]?.end), newestMark(tip?.end)];
+    const [end, wanted] = [newestEntryId(points[shard]?.end), newestEntryId(tip?.end)];
     const text = () => `shard ${shard} comes back with ${textOf(end)}, not ${textOf(wanted)}`;
-    check(compareMarks(end, wanted) >= 0, 'archived writes', text);
+    check(compareEntryIds(end, wanted) >= 0, 'archived writes', text);
   }
 }
 
@@ -87,22 +87,22 @@ function unarchived(world: World, deployment: Deployment, watch: ArchiveWatch, d
     if (process?.isClosing || process?.isPaused) return `${id} is closing or paused`;
     if (clusterId === undefined && owner && disasters.siteOf(owner) !== disasters.siteOf(peer)) continue;
     if (clusterId === undefined || !process?.listed?.isOpen) return `${id} does not open`;
-    const { error, ageMs = Number.POSITIVE_INFINITY } = process.worker.backups.uploads?.status() ?? {};
+    const { error, lagMs = Number.POSITIVE_INFINITY } = process.worker.backups.uploads?.status() ?? {};
     // A power failure or a roll call has removed writes that were due. The operator accepts that loss.
     if (owners.includes(peer) && /has newer writes than this store, from peer/.test(error?.message ?? ''))
       disasters.grant(clusterId).catch((error) => world.failed(error));
     if (owners.includes(peer)) {
       // A follower adds the time since the last report of the leader.
-      if (error !== undefined || ageMs > 2 * watch.swarm.intervalMs + 500)
-        return `${id} reports an age of ${ageMs} ms: ${error?.message}`;
+      if (error !== undefined || lagMs > 2 * watch.swarm.intervalMs + 500)
+        return `${id} reports an age of ${lagMs} ms: ${error?.message}`;
     } else if (error?.code !== 'ARCHIVE') return `${id} does not report that it uploads nothing`;
     else if (owner === undefined) disasters.grant(clusterId).catch((error) => world.failed(error));
   }
   const { tips = [], isShort = true } = watch.audit.newest ?? {};
   if (owner === undefined || isShort) return 'the archive has no owner, or lacks writes that are due';
   const shard = tips.findIndex((tip, at) => {
-    const leader = owners.find((peer) => peer.host(at)?.ready && peer.host(at)?.leads);
-    return leader === undefined || leader.host(at)?.applied !== tip?.index;
+    const leader = owners.find((peer) => peer.driver(at)?.ready && peer.driver(at)?.leads);
+    return leader === undefined || leader.driver(at)?.applied !== tip?.index;
   });
   return shard < 0 ? undefined : `shard ${shard} has no leader, or the archive does not catch up with it`;
 }

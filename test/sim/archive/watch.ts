@@ -6,9 +6,9 @@
 import { codeOf, messageOf } from '../../../src/base/kinds.js';
 import { Archive, type Plan } from '../../../src/cluster/archive/archive.js';
 import {
-  compareMarks,
-  newestMark,
-  type OwnerStatus,
+  compareEntryIds,
+  type Manifest,
+  newestEntryId,
   objectsIn,
   partsIn,
   type Timeline,
@@ -16,10 +16,10 @@ import {
 import { SILENT_INTERVALS, writerOf } from '../../../src/cluster/archive/one-writer.js';
 import type { OpenArchive } from '../../../src/cluster/archive/thread.js';
 import { upkeepMsOf } from '../../../src/cluster/backup/uploads.js';
-import type { HostEvent } from '../../../src/cluster/protocol.js';
-import type { FoundingRecord } from '../../../src/disk/identity.js';
+import type { WorkerEvent } from '../../../src/cluster/protocol.js';
+import type { BootstrapRecord } from '../../../src/disk/identity.js';
 import type { WorkerSettings } from '../../../src/options/open.js';
-import type { Entry, SnapshotMark, Term } from '../../../src/raft/types.js';
+import type { Entry, EntryId, Term } from '../../../src/raft/types.js';
 import { check } from '../checkers/violation.js';
 import type { Peer } from '../peer.js';
 import type { Process } from '../process.js';
@@ -45,8 +45,8 @@ const BACKOFF_INTERVALS = 12;
 /** Returns the newest timeline that a plan has seen. */
 const presentOf = ({ origin, timeline }: Plan) => origin.restored?.skippedTimeline ?? timeline?.number;
 
-const hasAllShards = (status: OwnerStatus, { shards }: Timeline) =>
-  status.shards.filter(({ archived }) => archived.index > 0).length === shards;
+const hasAllShards = (manifest: Manifest, { shards }: Timeline) =>
+  manifest.shards.filter(({ archived }) => archived.index > 0).length === shards;
 
 /** The archive of one schedule, with its checkers. */
 export class ArchiveWatch {
@@ -54,7 +54,7 @@ export class ArchiveWatch {
   readonly options: NonNullable<WorkerSettings['backup']>;
   readonly bucket: Bucket;
   readonly audit: Audit;
-  /** The number of clusters that were founded with data. */
+  /** The number of clusters that were bootstrapped with data. */
   restores = 0;
   /** The number of recoveries that have succeeded. */
   recoveries = 0;
@@ -67,7 +67,7 @@ export class ArchiveWatch {
   /** The processes that the operator has asked to recover with `ignoreArchive`. */
   readonly ignoresArchive = new WeakSet<Process>();
   readonly #world: World;
-  readonly #foundedAtMs = new Map<string | undefined, number>();
+  readonly #bootstrappedAtMs = new Map<string | undefined, number>();
   /** When each process has begun its last search for expired objects. */
   readonly #prunedAtMs = new WeakMap<Process, number>();
   /** By store: until when one of its processes was paused, or could not reach the archive. */
@@ -85,7 +85,7 @@ export class ArchiveWatch {
     const failed = (error: unknown) => world.failed(error);
     this.#world = world;
     this.swarm = swarm;
-    const location = { to: 's3://simulated', endpoint: undefined, region: undefined };
+    const location = { archive: 's3://simulated', endpoint: undefined, region: undefined };
     this.options = { ...location, intervalMs, retentionMs, mustExist: false, readOnly: false };
     this.bucket = new Bucket(world, swarm.latencyMs, {
       stored: (name, sender) => void this.#stored(name, sender).catch(failed),
@@ -125,12 +125,12 @@ export class ArchiveWatch {
     const text = `${sender?.peer.id} resumes timeline ${timeline.number}`;
     this.#world.trace(() => text);
     check(living === undefined, 'living owner', () => `${text}, while ${living?.id} has the archive`);
-    for (const [shard, { applied, due }] of before.status?.shards.entries() ?? []) {
-      const mark = before.status?.isClosed ? applied : due;
-      // A status repeats the marks of its predecessor, so even the previous writer may never have had this state.
-      const digest = audit.historiesOf(before.writer, shard).find(mark);
-      const descends = digest === undefined || digest === audit.historiesOf(writer, shard).find(mark);
-      check(descends, 'descent', () => `${text} without ${textOf(mark)} of shard ${shard}`);
+    for (const [shard, { applied, due }] of before.manifest?.shards.entries() ?? []) {
+      const entryId = before.manifest?.isClosed ? applied : due;
+      // A manifest repeats the progress of its predecessor, so even the previous writer may never have had this state.
+      const digest = audit.historiesOf(before.writer, shard).find(entryId);
+      const descends = digest === undefined || digest === audit.historiesOf(writer, shard).find(entryId);
+      check(descends, 'descent', () => `${text} without ${textOf(entryId)} of shard ${shard}`);
     }
   }
 
@@ -150,12 +150,12 @@ export class ArchiveWatch {
   }
 
   #termsOf(peer: Peer): Term[] {
-    return this.#world.truths.map((_, shard) => peer.host(shard)?.raft.term ?? 0);
+    return this.#world.truths.map((_, shard) => peer.driver(shard)?.raft.term ?? 0);
   }
 
   #historiesOf(peer: Peer, shard: number): Histories {
-    const { founding } = peer.process?.network ?? {};
-    if (founding !== undefined) this.audit.continued(founding);
+    const { bootstrap } = peer.process?.network ?? {};
+    if (bootstrap !== undefined) this.audit.continued(bootstrap);
     return this.audit.historiesOf(storeOf(peer), shard);
   }
 
@@ -183,7 +183,7 @@ export class ArchiveWatch {
     };
   }
 
-  /** B5 and B6: a founding waits for an owner that lives, and is refused only for writes that have not arrived. */
+  /** B5 and B6: a bootstrap waits for an owner that lives, and is refused only for writes that have not arrived. */
   async #checkPlan(peer: Peer, plan: () => Promise<Plan | undefined>): Promise<Plan | undefined> {
     const { findings } = this.audit;
     const [seen, owner] = [Math.max(0, findings.length - 1), this.#livingOwner];
@@ -199,22 +199,25 @@ export class ArchiveWatch {
     return result;
   }
 
-  /** B6: a restore reaches all that the status had promised before the restore was planned. */
+  /** B6: a restore reaches all that the manifest had promised before the restore was planned. */
   #checkPromise(peer: Peer, plan: Plan, before: Finding | undefined): void {
-    if (before?.status === undefined || before.timeline.number !== presentOf(plan)) return;
+    if (before?.manifest === undefined || before.timeline.number !== presentOf(plan)) return;
     const { origin } = plan;
     if (origin.restored?.skippedTimeline !== undefined) {
       this.#world.trace(() => `${peer.id} skips timeline ${before.timeline.number}`);
       const isUnpromised =
-        before.timeline.start === 'snapshots' && !hasAllShards(before.status, before.timeline);
+        before.timeline.start === 'snapshots' && !hasAllShards(before.manifest, before.timeline);
       const text = () => `${peer.id} skips timeline ${before.timeline.number}, which has been complete`;
       this.#check(isUnpromised, 'no silent rollback', text);
       return;
     }
-    for (const [shard, { archived, due }] of before.status.shards.entries()) {
-      const [end, promised] = [newestMark(origin.restored?.points[shard]?.end), newestMark(archived, due)];
+    for (const [shard, { archived, due }] of before.manifest.shards.entries()) {
+      const [end, promised] = [
+        newestEntryId(origin.restored?.points[shard]?.end),
+        newestEntryId(archived, due),
+      ];
       const text = () => `${peer.id} restores shard ${shard} up to ${textOf(end)}, not ${textOf(promised)}`;
-      this.#check(compareMarks(end, promised) >= 0, 'no silent rollback', text);
+      this.#check(compareEntryIds(end, promised) >= 0, 'no silent rollback', text);
     }
   }
 
@@ -254,28 +257,28 @@ export class ArchiveWatch {
   }
 
   /**
-   * B4: a cluster takes the archive only from an owner that has stayed silent since the founding, from an ancestor that
+   * B4: a cluster takes the archive only from an owner that has stayed silent since the bootstrap, from an ancestor that
    * has stopped, or with a grant. */
   async #checkClaim(peer: Peer, { number }: Timeline, begin: () => Promise<boolean>): Promise<boolean> {
-    const { clusterId = '', origin, ancestors = [] } = peer.process?.network.founding ?? {};
+    const { clusterId = '', origin, ancestors = [] } = peer.process?.network.bootstrap ?? {};
     const [living, { runId }] = [this.#livingOwner, peer];
     const hasBegun = await begin();
     const previous = this.audit.findings.findLast(
-      (one) => one.timeline.number < number && one.status?.runId !== clusterId,
+      (one) => one.timeline.number < number && one.manifest?.runId !== clusterId,
     );
     const { claim } = origin ?? {};
     const isSilent =
       claim?.timeline === number &&
-      ((previous?.status?.number ?? 0) <= claim.afterStatus || previous?.status?.isClosed);
+      ((previous?.manifest?.number ?? 0) <= claim.afterManifest || previous?.manifest?.isClosed);
     const isGranted = this.grants.has(clusterId);
-    const { timeline, status } = previous ?? {};
+    const { timeline, manifest } = previous ?? {};
     const hasStopped =
       living === undefined ||
-      (status?.leaderlessMs ?? 0) >= SILENT_INTERVALS * this.swarm.intervalMs ||
-      writerOf({ newest: timeline, status })?.runId === runId;
+      (manifest?.leaderlessMs ?? 0) >= SILENT_INTERVALS * this.swarm.intervalMs ||
+      writerOf({ newest: timeline, manifest })?.runId === runId;
     const isRecovered = ancestors.includes(timeline?.owner?.clusterId ?? '') && hasStopped;
     const text = () =>
-      `${peer.id} takes the archive from ${previous?.status?.name}, and begins timeline ${number}`;
+      `${peer.id} takes the archive from ${previous?.manifest?.name}, and begins timeline ${number}`;
     this.#check(
       !hasBegun || timeline?.owner === undefined || isSilent || isRecovered || isGranted,
       'living owner',
@@ -284,7 +287,7 @@ export class ArchiveWatch {
     return hasBegun;
   }
 
-  /** Returns a voter of the owner, if that cluster has been able to store statuses during the whole time of silence. */
+  /** Returns a voter of the owner, if that cluster has been able to store manifests during the whole time of silence. */
   get #livingOwner(): Peer | undefined {
     const store = this.audit.newest?.writer;
     const sinceMs = this.#world.scheduler.now - SILENT_INTERVALS * this.swarm.intervalMs;
@@ -310,7 +313,7 @@ export class ArchiveWatch {
       if (process === undefined) continue;
       if (process.isPaused) this.#disturbed(peer, scheduler.now + LOOK_MS);
       for (const shard of this.#world.truths.keys())
-        if (peer.host(shard)?.leads) this.#checkDamage(peer, shard);
+        if (peer.driver(shard)?.leads) this.#checkDamage(peer, shard);
       const isWriting = process.worker.backups.uploads?.status().timeline !== undefined;
       if (!process.listed?.isOpen || process.isClosing || !peer.votes(0) || !isWriting)
         this.#votesSinceMs.delete(process);
@@ -319,21 +322,23 @@ export class ArchiveWatch {
     scheduler.after(LOOK_MS, () => this.#look());
   }
 
-  foundedAtMs(clusterId: string | undefined): number {
-    return this.#foundedAtMs.get(clusterId) ?? Number.POSITIVE_INFINITY;
+  bootstrappedAtMs(clusterId: string | undefined): number {
+    return this.#bootstrappedAtMs.get(clusterId) ?? Number.POSITIVE_INFINITY;
   }
 
-  /** A process creates a founding record. */
-  founds(founder: Peer, founding: FoundingRecord): void {
-    const { clusterId, origin } = founding;
-    this.#world.trace(() => `${founder.id} founds ${clusterId.slice(0, 6)} from ${JSON.stringify(origin)}`);
-    this.audit.founded(founding);
-    this.#foundedAtMs.set(clusterId, this.#world.scheduler.now);
+  /** A process creates a bootstrap record. */
+  bootstraps(bootstrapper: Peer, bootstrap: BootstrapRecord): void {
+    const { clusterId, origin } = bootstrap;
+    this.#world.trace(
+      () => `${bootstrapper.id} bootstraps ${clusterId.slice(0, 6)} from ${JSON.stringify(origin)}`,
+    );
+    this.audit.bootstrapped(bootstrap);
+    this.#bootstrappedAtMs.set(clusterId, this.#world.scheduler.now);
     if (origin?.restored !== undefined) this.restores++;
   }
 
-  applied(peer: Peer, shard: number, entry: Entry, replica: VirtualStateMachine): void {
-    const { origin, ancestors } = peer.process?.network.founding ?? {};
+  applied(peer: Peer, shard: number, entry: Entry, machine: VirtualStateMachine): void {
+    const { origin, ancestors } = peer.process?.network.bootstrap ?? {};
     // A recovered cluster keeps the claim of its ancestor, which had to own that timeline before it could have a survivor.
     const claim = ancestors === undefined ? origin?.claim : undefined;
     const text = () => `${peer.id} applies ${textOf(entry)} before it owns timeline ${claim?.timeline}`;
@@ -342,18 +347,18 @@ export class ArchiveWatch {
       'own it first',
       text,
     );
-    this.#historiesOf(peer, shard).applied(replica, entry, this.#world.scheduler.now);
+    this.#historiesOf(peer, shard).applied(machine, entry, this.#world.scheduler.now);
   }
 
-  restored(peer: Peer, shard: number, mark: SnapshotMark, replica: VirtualStateMachine): void {
-    this.#historiesOf(peer, shard).restored(replica, mark);
+  restored(peer: Peer, shard: number, entryId: EntryId, machine: VirtualStateMachine): void {
+    this.#historiesOf(peer, shard).restored(machine, entryId);
   }
 
-  dropped(peer: Peer, shard: number, replica: VirtualStateMachine): void {
-    this.#historiesOf(peer, shard).dropped(replica);
+  dropped(peer: Peer, shard: number, machine: VirtualStateMachine): void {
+    this.#historiesOf(peer, shard).dropped(machine);
   }
 
-  event(peer: Peer, event: HostEvent): void {
+  event(peer: Peer, event: WorkerEvent): void {
     this.#world.trace(() => `${peer.id} reports ${JSON.stringify(event)}`);
     if (event.event === 'backupFailed') this.#checkAlarm(peer, event.message);
     if (event.event !== 'role') return;
@@ -375,7 +380,7 @@ export class ArchiveWatch {
   /** B5: a single store does not serve if the archive has shown a restore or a rewind of its data since before its start. */
   #checkStart(peer: Peer): void {
     const { startedAt = 0, network } = peer.process ?? {};
-    const { clusterId = '', hashSecret, origin } = network?.founding ?? {};
+    const { clusterId = '', hashSecret, origin } = network?.bootstrap ?? {};
     const { findings } = this.audit;
     if (
       this.#world.swarm.lists?.processes !== 1 ||
@@ -406,11 +411,11 @@ export class ArchiveWatch {
 
   /** B6: the log with which a shard continues does not end before what is due, unless the archive was away. */
   #checkFloor(winner: Peer, shard: number, decidedAtMs: number): void {
-    const raft = winner.host(shard)?.raft;
+    const raft = winner.driver(shard)?.raft;
     const index = raft?.status().lastIndex ?? 0;
     const last = { index, term: raft?.termAt(index) ?? 0 };
     const knownAtMs = decidedAtMs - KNOWN_MS;
-    const { timeline, status, tips } = this.audit.findings.findLast(({ atMs }) => atMs <= knownAtMs) ?? {};
+    const { timeline, manifest, tips } = this.audit.findings.findLast(({ atMs }) => atMs <= knownAtMs) ?? {};
     const clusterId = clusterOf(winner);
     const isOwner = [timeline, this.audit.newest?.timeline].every(
       (one) => one?.owner?.clusterId === clusterId,
@@ -418,21 +423,21 @@ export class ArchiveWatch {
     if (!isOwner || this.#wasDisturbed(storeOf(winner), knownAtMs)) return;
     // An empty log must not continue if the shard has any entry in the archive, unless that object is lost by now.
     const tip = index === 0 && this.audit.newest?.tips[shard]?.index ? tips?.[shard]?.end : undefined;
-    const floor = newestMark(status?.shards[shard]?.due, tip);
+    const floor = newestEntryId(manifest?.shards[shard]?.due, tip);
     const text = () => `${winner.id} continues shard ${shard} after ${textOf(last)}, not ${textOf(floor)}`;
-    this.#check(compareMarks(last, floor) >= 0, 'never back', text);
+    this.#check(compareEntryIds(last, floor) >= 0, 'never back', text);
   }
 
   /** Checks the status of a process after each of its steps, because the application can ask for it at any time. */
   stepped(peer: Peer, process: Process): void {
     const { timeline, tips = [] } = this.audit.newest ?? {};
     for (const [shard, tip] of tips.entries()) {
-      const { target, archived, ageMs } = process.worker.backups.uploads?.statusOf(shard) ?? {};
+      const { target, archived, lagMs } = process.worker.backups.uploads?.statusOf(shard) ?? {};
       if (target === undefined || target.timeline !== timeline?.number) continue;
       const who = `${peer.id}/${shard}`;
       const { clusterId = '' } = timeline.owner ?? {};
       // After a recovery, the shards keep their target until the next tick. The application already sees that there is none.
-      const isRecovered = process.network.founding?.ancestors?.includes(clusterId);
+      const isRecovered = process.network.bootstrap?.ancestors?.includes(clusterId);
       if (isRecovered && process.worker.backups.uploads?.status().timeline === undefined) continue;
       const isOwner = clusterId === clusterOf(peer);
       this.#check(
@@ -440,15 +445,19 @@ export class ArchiveWatch {
         'one owner',
         () => `${who} reports timeline ${timeline.number} of another cluster`,
       );
-      const uploaded = newestMark(tip?.end, this.audit.losses.newestIn(timeline.number, shard));
-      const has = (mark?: SnapshotMark) => compareMarks(uploaded, newestMark(mark)) >= 0;
-      this.#check(has(archived), 'archived writes', () => `${who} reports ${textOf(newestMark(archived))}`);
+      const uploaded = newestEntryId(tip?.end, this.audit.losses.newestIn(timeline.number, shard));
+      const has = (entryId?: EntryId) => compareEntryIds(uploaded, newestEntryId(entryId)) >= 0;
+      this.#check(
+        has(archived),
+        'archived writes',
+        () => `${who} reports ${textOf(newestEntryId(archived))}`,
+      );
       // Any other process repeats the age in a report, and needs a correct wall clock to know how long that has travelled.
-      const completeAtMs = this.#world.scheduler.now - (ageMs ?? Number.POSITIVE_INFINITY) - 1;
-      if (!peer.host(shard)?.leads || completeAtMs < (this.#roleSinceMs.get(who) ?? 0)) continue;
+      const completeAtMs = this.#world.scheduler.now - (lagMs ?? Number.POSITIVE_INFINITY) - 1;
+      if (!peer.driver(shard)?.leads || completeAtMs < (this.#roleSinceMs.get(who) ?? 0)) continue;
       const promised = this.#historiesOf(peer, shard).newestAt(completeAtMs);
-      const text = () => `${who} reports ${ageMs} ms, but the archive lacks ${textOf(promised)}`;
-      this.#check(has(promised), 'age of the archive', text);
+      const text = () => `${who} reports ${lagMs} ms, but the archive lacks ${textOf(promised)}`;
+      this.#check(has(promised), 'backup lag', text);
     }
   }
 

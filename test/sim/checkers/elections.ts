@@ -11,7 +11,7 @@ export class Elections {
     return this.#leaders.size;
   }
 
-  /** A new cluster was founded, whose terms begin again. */
+  /** A new cluster was bootstrapped, whose terms begin again. */
   clear(): void {
     this.#leaders.clear();
   }

@@ -1,5 +1,5 @@
-import { generationOf } from '../../../src/raft/spread/generation.js';
-import type { LogIndex, MemberId, SnapshotMark, Term } from '../../../src/raft/types.js';
+import { generationOf } from '../../../src/raft/partial/generation.js';
+import type { EntryId, LogIndex, MemberId, Term } from '../../../src/raft/types.js';
 import { check } from './violation.js';
 
 /** An entry that was applied, and what it led to. */
@@ -32,7 +32,7 @@ export class Logs {
   }
 
   /** Returns the last entry before the newest `bytes` of the committed log. */
-  before(bytes: number): SnapshotMark {
+  before(bytes: number): EntryId {
     let left = bytes;
     for (const entry of [...this.#committed.values()].reverse()) {
       left -= entry.bytes ?? 0;

@@ -45,12 +45,12 @@ export class NewestState {
   }
 
   /** F1: a read lease ends within the lease of its leader, whatever the rates of the two clocks. */
-  granted(holder: string, term: number, endsAt: number): void {
+  granted(leaseholder: string, term: number, endsAt: number): void {
     const excessMs = endsAt - (this.#leaseEnds.get(term) ?? 0);
     check(
       excessMs <= 0,
       'length of a read lease',
-      () => `${holder} reads ${excessMs} ms longer than its leader`,
+      () => `${leaseholder} reads ${excessMs} ms longer than its leader`,
     );
   }
 
@@ -59,15 +59,15 @@ export class NewestState {
     for (const [name, probe] of Object.entries(PROBES)) this.#results.set(name, probe(handle));
   }
 
-  /** Runs all reads on the holder of a read lease. Returns how many of them the handle has allowed. */
-  compare(holder: string, handle: NativeHandle<string>): number {
+  /** Runs all reads on the leaseholder. Returns how many of them the handle has allowed. */
+  compare(leaseholder: string, handle: NativeHandle<string>): number {
     let allowed = 0;
     for (const [name, probe] of Object.entries(PROBES)) {
       const [result, newest] = [probe(handle), this.#results.get(name)];
       if (result === undefined) continue;
       allowed++;
       const text = () =>
-        `${holder}: ${name} returns ${JSON.stringify(result)}, not ${JSON.stringify(newest)}`;
+        `${leaseholder}: ${name} returns ${JSON.stringify(result)}, not ${JSON.stringify(newest)}`;
       check(result === newest, 'fresh read under a read lease', text);
     }
     return allowed;

@@ -1,12 +1,12 @@
 /** Deliberate defects in rule H9. Native code cannot be replaced, so they change the indexes in the frames that it reads. */
 
-import { decodeStreamFrame } from '../../../src/cluster/spread/events/event-stream.js';
+import { decodeStreamFrame } from '../../../src/cluster/partial/events/event-stream.js';
 import { ShardWorker } from '../../../src/cluster/worker/shard-worker.js';
 import { FrameKind } from '../../../src/net/codec/frame.js';
-import { holdingOf } from '../../../src/raft/spread/partial-holding.js';
+import { hostingOf } from '../../../src/raft/partial/partial-hosting.js';
 import { type Defect, replace } from '../defect.js';
 
-/** The tags of `native/src/keyspace/changes/spread/item.rs`. */
+/** The tags of `native/src/keyspace/changes/partial/item.rs`. */
 const Tag = { subscribe: 4, end: 10, resume: 13 } as const;
 
 /** Sets the index in each item with this tag to 0. For a subscription, that means the present index of the outlet. */
@@ -39,7 +39,7 @@ export const EVENT_DEFECTS = {
     flavour: 'events',
   },
   'new-outlet-skips': {
-    text: 'H9: a new leader does not continue after the last index that the guest has received',
+    text: 'H9: a new leader does not continue after the last index that the non-host has received',
     symptom: /no lost message/,
     install: withoutIndex(Tag.resume),
     flavour: 'unrulyEvents',
@@ -48,8 +48,8 @@ export const EVENT_DEFECTS = {
     text: 'H9: a process that gains a shard delivers again what it has received while it copied the shard',
     symptom: /messages once and in order/,
     install: withoutIndex(Tag.end, (worker, shard) => {
-      const host = worker.host(shard);
-      return host !== undefined && holdingOf(host.raft).needsLog;
+      const driver = worker.driver(shard);
+      return driver !== undefined && hostingOf(driver.raft).needsLog;
     }),
     flavour: 'borrowedEvents',
   },

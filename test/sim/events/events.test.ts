@@ -1,4 +1,4 @@
-/** Subscribers in simulated clusters with spread data (rule H9). */
+/** Subscribers in simulated clusters with partial replication (rule H9). */
 import { expect, it } from 'vitest';
 import { variants } from '../../support/effort.js';
 import type { Peer } from '../peer.js';
@@ -28,7 +28,7 @@ class Scene {
   readonly world = new World(1, {
     flavour: 'borrowedEvents',
     swarm: {
-      spread: { copies: 2, zones: 0, membersMax: 0, hasEvents: true },
+      partialMode: { copies: 2, zones: 0, membersMax: 0, hasEvents: true },
       peers: 3,
       shards: 2,
       snapshotLogBytes: 5_000,
@@ -37,7 +37,9 @@ class Scene {
   });
 
   /** Runs `play`, and then requires that all subscribers receive their messages. Returns the first violation. */
-  async run(play: (leader: Peer, follower: Peer, guest: Peer) => Promise<void>): Promise<Error | undefined> {
+  async run(
+    play: (leader: Peer, follower: Peer, nonHost: Peer) => Promise<void>,
+  ): Promise<Error | undefined> {
     const { world } = this;
     const { failure } = await reportOf(1, world, async () => {
       world.network.calm(1e9);
@@ -58,7 +60,7 @@ class Scene {
   }
 
   async transfer(from: Peer, to: Peer): Promise<void> {
-    from.run(1, (host) => host.transfer(to.id));
+    from.run(1, (driver) => driver.transfer(to.id));
     await this.pass(150);
     expect(this.world.leader(1)?.id).toBe(to.id);
   }
@@ -67,16 +69,16 @@ class Scene {
 it('loses no message of a new subscription while a leader lags and is replaced', UNTIMED, async () => {
   const scene = new Scene();
   const { network } = scene.world;
-  const failure = await scene.run(async (leader, follower, guest) => {
-    follower.run(1, (host) => void host.holdApply());
+  const failure = await scene.run(async (leader, follower, nonHost) => {
+    follower.run(1, (driver) => void driver.holdApply());
     // The first leader never receives the new subscriptions, but its events for the older ones still arrive.
-    network.cut(guest.id, leader.id);
-    for (let count = 0; count < 20; count++) guest.process?.events?.subscribe(1e9);
+    network.cut(nonHost.id, leader.id);
+    for (let count = 0; count < 20; count++) nonHost.process?.events?.subscribe(1e9);
     await scene.pass(200);
     await scene.transfer(leader, follower);
     network.heal();
     await scene.transfer(follower, leader);
-    follower.run(1, (host) => host.releaseApply());
+    follower.run(1, (driver) => driver.releaseApply());
   });
   expect(failure).toBeUndefined();
 });
@@ -90,13 +92,13 @@ it('delivers no old message while a restarted leader applies its log again', UNT
     for (const peer of world.peers) world.network.started(peer.id);
     const [first, second] = world.peers.filter((peer) => world.holds(peer, 1)) as [Peer, Peer];
     await world.run(world.scheduler.now + 1_000, () =>
-      [first, second].every((peer) => peer.host(1) !== undefined),
+      [first, second].every((peer) => peer.driver(1) !== undefined),
     );
     // The snapshot has the index that the leader reports until it has applied the rest of its log.
-    for (const peer of [first, second]) peer.run(1, (host) => void host.holdApply());
+    for (const peer of [first, second]) peer.run(1, (driver) => void driver.holdApply());
     await scene.pass(1_500);
-    expect(world.leader(1)?.host(1)?.applied).toBeGreaterThan(0);
-    for (const peer of [first, second]) peer.run(1, (host) => host.releaseApply());
+    expect(world.leader(1)?.driver(1)?.applied).toBeGreaterThan(0);
+    for (const peer of [first, second]) peer.run(1, (driver) => driver.releaseApply());
   });
   expect(failure).toBeUndefined();
 });

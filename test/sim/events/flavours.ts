@@ -12,7 +12,7 @@ export function eventFlavours(
     return {
       ...swarm,
       network: { ...swarm.network, queueBytesMax: random.pick([1e7, 1e7, 300]) },
-      spread: { copies: random.pick([1, 2, 2, 3]), zones: 0, membersMax: 5, hasEvents: true },
+      partialMode: { copies: random.pick([1, 2, 2, 3]), zones: 0, membersMax: 5, hasEvents: true },
       peers: 4,
       shards: random.pick([2, 2, 3]),
       thinkMs: 500,
@@ -24,23 +24,23 @@ export function eventFlavours(
   return {
     /** Leaders change, and shards move and are dropped, while processes crash and are cut off. */
     events,
-    /** Guests gain a shard without a move, and lose it again. */
+    /** Non-hosts gain a shard without a move, and lose it again. */
     borrowedEvents: (random: Random): Partial<Swarm> => ({
       ...events(random),
-      spread: { copies: 1, zones: 0, membersMax: 0, hasEvents: true },
+      partialMode: { copies: 1, zones: 0, membersMax: 0, hasEvents: true },
       shards: 3,
       faultsMs: 1_500,
       buggify: 0,
       weights: only({ borrow: 1 }),
     }),
-    /** Streams break all the time, and new leaders have applied fewer entries than their guests have received. */
+    /** Streams break all the time, and new leaders have applied fewer entries than their non-hosts have received. */
     unrulyEvents: (random: Random): Partial<Swarm> => {
       const swarm = events(random);
       return {
         ...swarm,
         network: { ...swarm.network, delayMs: 4, reorder: true, noticeMs: 1_000 },
         apply: { slowChance: 0.15, slowMs: 50 },
-        spread: { copies: 2, zones: 0, membersMax: 0, hasEvents: true },
+        partialMode: { copies: 2, zones: 0, membersMax: 0, hasEvents: true },
         shards: 2,
         faultsMs: 2_000,
         faultEveryMs: 20,

@@ -1,6 +1,6 @@
 import { HoldfastError } from '../../../src/base/errors.js';
 import { decodeText } from '../../../src/cluster/app/client.js';
-import { FIRST_NEWS_MS } from '../../../src/cluster/spread/events/shard-events.js';
+import { FIRST_NEWS_MS } from '../../../src/cluster/partial/events/shard-events.js';
 import { native } from '../../../src/native/addon.js';
 import { type NativeSubscriber, Topic } from '../../../src/native/addon-subscriber.js';
 import type { LogIndex } from '../../../src/raft/types.js';
@@ -31,7 +31,7 @@ interface Source extends ShardMessages {
   /** The messages up to this index may be missing, because a journal that has served this process began after it. */
   skipped: LogIndex;
   /** Whether the process took the messages from its own journal after its last callback. */
-  isHolder: boolean;
+  isHost: boolean;
   /** Whether `open()` no longer waits for the shard. */
   isOpen: boolean;
   /** Whether the process is sure to know an index. Before that, a subscription begins when it reaches a leader. */
@@ -49,7 +49,7 @@ export class ProcessEvents {
   readonly #process: Process;
   readonly #sources: readonly Source[];
   readonly #subscriptions = new Set<Subscription>();
-  readonly #replicas: number[] = [];
+  readonly #machines: number[] = [];
   readonly #startedAtMs: number;
   #count = 0;
   #pending = 0;
@@ -64,7 +64,7 @@ export class ProcessEvents {
     this.#sources = messages.shards.map((known, shard) => {
       // A leader from before the start may be deposed without knowing it, and then reports an old index.
       const old = world.leader(shard) === undefined ? known.log.messages.length : 0;
-      return { ...known, old, skipped: 0, isHolder: false, isOpen: false, hasNews: false };
+      return { ...known, old, skipped: 0, isHost: false, isOpen: false, hasNews: false };
     });
   }
 
@@ -93,11 +93,11 @@ export class ProcessEvents {
   }
 
   /** Creates the native replica of the next shard. All of them share the subscribers, as in a real process. */
-  createReplica(): number {
-    const id = native.replicaCreate(undefined, this.#replicas[0]);
+  createMachine(): number {
+    const id = native.machineCreate(undefined, this.#machines[0]);
     // The cron thread runs in real time, and an outlet reports each of its sweeps with a frame.
     native.setActiveExpire(id, false);
-    this.#replicas.push(id);
+    this.#machines.push(id);
     return id;
   }
 
@@ -117,17 +117,17 @@ export class ProcessEvents {
   restored(shard: number, index: LogIndex): void {
     const source = this.#sources[shard] as Source;
     source.snapshots.set(this.#peer.id, Math.max(index, source.snapshots.get(this.#peer.id) ?? 0));
-    // A holder skips the entries of its snapshot, even if it turns to the leader in the same callback.
-    if (source.isHolder) source.skipped = Math.max(source.skipped, index);
+    // A host skips the entries of its snapshot, even if it turns to the leader in the same callback.
+    if (source.isHost) source.skipped = Math.max(source.skipped, index);
   }
 
   /** Called after each callback of the process. */
   stepped(): void {
     for (const [shard, source] of this.#sources.entries()) {
-      const host = this.#peer.host(shard);
-      if (host === undefined) continue;
-      source.isHolder = host.ready;
-      const journal = host.ready ? this.#peer.id : host.raft.status().leader;
+      const driver = this.#peer.driver(shard);
+      if (driver === undefined) continue;
+      source.isHost = driver.ready;
+      const journal = driver.ready ? this.#peer.id : driver.raft.status().leader;
       source.skipped = Math.max(source.skipped, source.snapshots.get(journal) ?? 0);
     }
     this.wakeUps.poll();
@@ -149,9 +149,9 @@ export class ProcessEvents {
       name,
       deliveries: this.#sources.map(
         ({ log, hasNews }, shard) =>
-          new Deliveries(name, log, matches, hasNews, this.#peer.host(shard)?.applied ?? 0),
+          new Deliveries(name, log, matches, hasNews, this.#peer.driver(shard)?.applied ?? 0),
       ),
-      subscriber: this.wakeUps.register((socket) => native.subscriberOpen(this.#replicas, socket), {
+      subscriber: this.wakeUps.register((socket) => native.subscriberOpen(this.#machines, socket), {
         ready: () => this.#read(subscription) || renew(),
         failed: () => {},
       }),
@@ -188,7 +188,7 @@ export class ProcessEvents {
         const isNew = (source.log.positionOf(text) ?? 0) >= source.old;
         check(isNew, 'no message from before a restart', () => `${name} receives ${text}`);
         source.hasNews = true;
-        if (!this.#peer.host(shard)?.ready) this.#messages.forwarded++;
+        if (!this.#peer.driver(shard)?.ready) this.#messages.forwarded++;
       }
     }
     return true;

@@ -9,7 +9,7 @@ import { RollCall } from '../../../src/cluster/roll-call/roll-call.js';
 import { Round } from '../../../src/cluster/roll-call/round.js';
 import { RollCallRules } from '../../../src/cluster/roll-call/rules.js';
 import { Barriers } from '../../../src/cluster/shard/barriers.js';
-import { ShardHost } from '../../../src/cluster/shard/shard-host.js';
+import { ShardDriver } from '../../../src/cluster/shard/shard-driver.js';
 import { Sockets } from '../../../src/cluster/worker/sockets.js';
 import type { Hello } from '../../../src/net/handshake.js';
 import { type Member, revisionOf } from '../../../src/raft/configuration.js';
@@ -91,8 +91,8 @@ export const LIST_DEFECTS = {
     install: decides('hasWon', () => true),
     swarm: LIST_SCENARIOS.lateAnswers,
   },
-  'founding-without-votes': {
-    text: 'L3: the candidate founds a cluster without the votes of the others',
+  'bootstrap-without-votes': {
+    text: 'L3: the candidate bootstraps a cluster without the votes of the others',
     symptom: /one cluster/,
     install: decides('hasWon', () => true),
     swarm: LIST_SCENARIOS.recordAfterAnswer,
@@ -116,7 +116,7 @@ export const LIST_DEFECTS = {
     swarm: LIST_SCENARIOS.unawareHeirs,
   },
   'newcomers-not-admitted': {
-    text: 'L3: an empty process gets no founding record while the cluster has no leader, and so cannot vote',
+    text: 'L3: an empty process gets no bootstrap record while the cluster has no leader, and so cannot vote',
     symptom: /has no leader/,
     install: () => replace(Membership.prototype, 'admitListed', NOTHING),
     swarm: LIST_SCENARIOS.twoRestarts,
@@ -153,8 +153,8 @@ export const LIST_DEFECTS = {
     text: 'L5: shard 0 continues with the revision in the log of the winner',
     symptom: /does not open|shard 1 has the voters/,
     install: () =>
-      replace(ShardHost.prototype, 'recover', (original) => {
-        return function (this: ShardHost, configuration) {
+      replace(ShardDriver.prototype, 'recover', (original) => {
+        return function (this: ShardDriver, configuration) {
           return original.call(this, {
             ...configuration,
             revision: revisionOf(this.raft.members.configuration),
@@ -214,7 +214,7 @@ export const LIST_DEFECTS = {
     swarm: LIST_SCENARIOS.closeThenCrash,
   },
   'any-cluster-is-joined': {
-    text: 'I5: an empty process accepts the first founding record that it is offered',
+    text: 'I5: an empty process accepts the first bootstrap record that it is offered',
     symptom: /own application/,
     install: () => replaceGetter(Evidence.prototype, 'relation', () => 'own' as const),
     flavour: 'neighbours',

@@ -3,7 +3,7 @@ import { cpSync } from 'node:fs';
 import { limits } from '../../../src/base/limits.js';
 import type { Failure, WorkerSetup } from '../../../src/cluster/protocol.js';
 import { splitAddress } from '../../../src/net/address.js';
-import type { PeerRole } from '../../../src/net/handshake.js';
+import type { PeerKind } from '../../../src/net/handshake.js';
 import type { LinkPeer } from '../../../src/net/link.js';
 import { checkConnectedMajority } from '../checkers/stops.js';
 import { check } from '../checkers/violation.js';
@@ -17,7 +17,7 @@ import type { ListSwarm } from './swarm.js';
 /** The options in which the processes of a deployment can differ. */
 export interface Spec {
   /** Default: `member`. No list has a replica. */
-  readonly role?: PeerRole;
+  readonly peerKind?: PeerKind;
   /** With a fixed list, the number in the name and the address of the process. Those above `processes` are unlisted. */
   readonly slot?: number;
   /** The slots in its fixed list. Default: all up to `processes`, and its own. */
@@ -37,7 +37,7 @@ export class Deployment {
   readonly swarm: ListSwarm;
   readonly names: NameServer;
   readonly lineage: Lineage;
-  /** Called after a vote, a win or a founding, when a fault is most likely to matter. */
+  /** Called after a vote, a win or a bootstrap, when a fault is most likely to matter. */
   onRare: (peer: Peer) => void = () => {};
   /** If it is set, it checks and handles each fault of a store. */
   onFault: ((peer: Peer, failure: Failure) => void) | undefined;
@@ -72,8 +72,8 @@ export class Deployment {
   }
 
   isListed(peer: Peer): boolean {
-    const { role, slot = 0 } = this.specOf(peer);
-    return role !== 'replica' && slot <= this.swarm.processes;
+    const { peerKind, slot = 0 } = this.specOf(peer);
+    return peerKind !== 'replica' && slot <= this.swarm.processes;
   }
 
   specOf(peer: Peer): Spec {
@@ -95,10 +95,10 @@ export class Deployment {
   /** Returns what the options of a process say about its peers. */
   settingsOf(peer: Peer): Partial<WorkerSetup['settings']> {
     const { isFixed, processes, voters, lagMs } = this.swarm;
-    const { role = 'member', slot, slots } = this.specOf(peer);
+    const { peerKind = 'member', slot, slots } = this.specOf(peer);
     const listen = this.#addresses.get(peer);
     const self = { name: peer.name, address: slot === undefined ? '' : this.#peerInSlot(slot).address };
-    const shared = { role, self, listen, zone: this.placeOf(peer).zone };
+    const shared = { peerKind, self, listen, zone: this.placeOf(peer).zone };
     if (!isFixed) return { ...shared, isDiscovered: true, peers: [self], voters, listLagMs: lagMs };
     const all = Array.from({ length: processes }, (_, at) => at + 1);
     return {
@@ -170,9 +170,9 @@ export class Deployment {
 
   #start(peer: Peer): void {
     const world = this.#world;
-    const { role } = this.specOf(peer);
-    if (role !== 'replica') this.#addresses.set(peer, this.#newAddress(this.specOf(peer)));
-    world.trace(() => `${peer.id} starts as ${role ?? 'member'} at ${this.#addresses.get(peer)}`);
+    const { peerKind } = this.specOf(peer);
+    if (peerKind !== 'replica') this.#addresses.set(peer, this.#newAddress(this.specOf(peer)));
+    world.trace(() => `${peer.id} starts as ${peerKind ?? 'member'} at ${this.#addresses.get(peer)}`);
     for (const { id } of [...world.peers, ...world.neighbours]) world.network.close(peer.id, id);
     if (!this.#isolated.includes(peer)) for (const other of this.#isolated) this.cut(peer, other);
     const process = peer.newProcess();

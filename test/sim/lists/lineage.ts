@@ -37,7 +37,7 @@ interface Ended {
 }
 
 /**
- * At each time, one cluster and one history of each shard count. A founding or a roll call replaces them, which is only
+ * At each time, one cluster and one history of each shard count. A bootstrap or a roll call replaces them, which is only
  * allowed if no listed process has seen what is given up. From then on, the earlier history must not grow.
  */
 export class Lineage {
@@ -58,7 +58,7 @@ export class Lineage {
 
   /** Whether a process has data that the cluster has given up. Its callers see another history than all others. */
   isOutdated(process: Process | undefined): boolean {
-    const clusterId = process?.listed?.membership.founding?.clusterId ?? this.#clusterId;
+    const clusterId = process?.listed?.membership.bootstrap?.clusterId ?? this.#clusterId;
     return clusterId !== this.#clusterId || this.#outdated.has(process);
   }
 
@@ -74,16 +74,17 @@ export class Lineage {
     });
   }
 
-  /** A process creates a founding record. */
-  founds(founder: Peer, clusterId: string): void {
-    this.#world.trace(() => `${founder.id} founds cluster ${clusterId.slice(0, 6)}`);
+  /** A process creates a bootstrap record. */
+  bootstraps(bootstrapper: Peer, clusterId: string): void {
+    this.#world.trace(() => `${bootstrapper.id} bootstraps cluster ${clusterId.slice(0, 6)}`);
     const rival = this.#current.find((peer) => this.#isCovered(peer));
     check(
-      rival === undefined && (this.#clusterId === undefined || !founder.hasDirectory),
+      rival === undefined && (this.#clusterId === undefined || !bootstrapper.hasDirectory),
       'one cluster',
-      () => `${founder.id} founds a second cluster, while ${rival?.id ?? 'a directory'} has the first`,
+      () =>
+        `${bootstrapper.id} bootstraps a second cluster, while ${rival?.id ?? 'a directory'} has the first`,
     );
-    for (const shard of this.#histories.keys()) this.#giveUp(shard, 0, founder);
+    for (const shard of this.#histories.keys()) this.#giveUp(shard, 0, bootstrapper);
     for (const { elections } of this.#world.truths) elections.clear();
     this.#clusterId = clusterId;
     this.#ended = [];
@@ -102,7 +103,7 @@ export class Lineage {
     this.#world.trace(() => `${voter.id}/${shard} votes in the roll call of term ${term}`);
     const ledMs = scheduler.now - (this.#histories[shard]?.electedAtMs ?? 0);
     const leader = this.#current.find(({ process }) => {
-      return process !== undefined && process.now < (process.replicas[shard]?.leaseUntil ?? 0);
+      return process !== undefined && process.now < (process.machines[shard]?.leaseUntil ?? 0);
     });
     const works = leader !== undefined && ledMs > ELECTION_TIMEOUTS * swarm.timers.electionTimeoutMs;
     check(
@@ -125,7 +126,7 @@ export class Lineage {
       () => `${winner.id}/${shard} continues with ${kept} of ${history.steps.length} entries`,
     );
     this.#giveUp(shard, kept, winner);
-    history.sinceTerm = winner.host(shard)?.raft.term ?? 0;
+    history.sinceTerm = winner.driver(shard)?.raft.term ?? 0;
     this.rollCalls++;
   }
 
@@ -133,7 +134,7 @@ export class Lineage {
   #giveUp(shard: number, kept: LogIndex, winner: Peer): void {
     const { steps } = this.#histories[shard] as History;
     for (const peer of this.#current) {
-      const applied = peer.host(shard)?.applied ?? 0;
+      const applied = peer.driver(shard)?.applied ?? 0;
       if (applied <= kept) continue;
       check(
         !this.#isCovered(peer),
@@ -168,7 +169,7 @@ export class Lineage {
   ends(peer: Peer, isCrash: boolean): void {
     if (peer.hasDirectory || !this.#current.includes(peer)) return;
     const wasAlone = this.#world.truths.map((_, shard) => {
-      const raft = peer.host(shard)?.raft;
+      const raft = peer.driver(shard)?.raft;
       const known = raft ? [raft.members.configuration, raft.configurationAt(raft.status().commit)] : [];
       const sets = known.flatMap((configuration) => [votersOf(configuration), configuration.outgoing]);
       return sets.some((ids) => ids.length === 1 && ids[0] === peer.id);

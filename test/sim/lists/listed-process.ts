@@ -7,18 +7,18 @@ import { limits } from '../../../src/base/limits.js';
 import { DiscoveredList } from '../../../src/cluster/discovery/discovered-list.js';
 import { FixedList } from '../../../src/cluster/discovery/peer-list.js';
 import { failureOf } from '../../../src/cluster/failure.js';
-import { foundingOf } from '../../../src/cluster/members/founding.js';
+import { bootstrapOf } from '../../../src/cluster/members/bootstrap.js';
 import { joined, type LifeCycleDeps, leave } from '../../../src/cluster/members/life-cycle.js';
 import { Membership, type MembershipDeps } from '../../../src/cluster/members/membership.js';
+import { withPlacement } from '../../../src/cluster/partial/bootstrap.js';
+import { OWN_ROWS } from '../../../src/cluster/partial/vote-rules.js';
+import { recoverableMembership } from '../../../src/cluster/partial/worker/recovery.js';
 import type { PeerInfo, WorkerSetup } from '../../../src/cluster/protocol.js';
 import type { RollCallShard } from '../../../src/cluster/roll-call/roll-call.js';
-import { withPlacement } from '../../../src/cluster/spread/founding.js';
-import { OWN_ROWS } from '../../../src/cluster/spread/vote-rules.js';
-import { recoverableMembership } from '../../../src/cluster/spread/worker/recovery.js';
 import { Sockets, type SocketsOwner } from '../../../src/cluster/worker/sockets.js';
 import type { SocketsPlatform } from '../../../src/cluster/worker/sockets-platform.js';
 import { recoverSurvivor, type Survivor } from '../../../src/cluster/worker/survivor.js';
-import { type FoundingRecord, Identity, readName } from '../../../src/disk/identity.js';
+import { type BootstrapRecord, Identity, readName } from '../../../src/disk/identity.js';
 import type { Served } from '../../../src/net/handshake.js';
 import { type Member, memberOf } from '../../../src/raft/configuration.js';
 import type { MemberId } from '../../../src/raft/types.js';
@@ -28,7 +28,7 @@ import type { World } from '../world.js';
 import type { Deployment } from './deployment.js';
 import { type Routes, VirtualLink } from './link.js';
 
-const FOUND_AFTER_MS = 200;
+const BOOTSTRAP_AFTER_MS = 200;
 const READY_POLL_MS = 20;
 /** C15: a replica that is opening starts again after this time without the voters of its cluster. */
 const ORPHANED_MS = 3_000;
@@ -60,7 +60,7 @@ export class ListedProcess {
     // The simulated ids are not those in the files, so `Identity` would not let a single store change its name.
     const options = { name: readName(peer.disk.dir) ?? peer.name, bootId: peer.clocks.bootId };
     this.#identity = peer.hasDirectory ? Identity.open(peer.disk.dir, options) : undefined;
-    this.#isRestarted = this.#identity?.founding !== undefined;
+    this.#isRestarted = this.#identity?.bootstrap !== undefined;
     this.#servedSinceMs = Math.floor(process.clock.wall() - peer.servedMs);
     const self = memberOf({ ...settings.self, id: peer.memberId, zone: settings.zone });
     const { membership, recover } = this.#newMembership(setup, self);
@@ -78,9 +78,9 @@ export class ListedProcess {
   async open(): Promise<boolean> {
     await this.sockets.start();
     this.#process.worker.backups.start();
-    const { founding } = this.membership;
-    if (founding === undefined) this.sockets.listed.foundAfter(FOUND_AFTER_MS);
-    else this.#begin(founding);
+    const { bootstrap } = this.membership;
+    if (bootstrap === undefined) this.sockets.listed.bootstrapAfter(BOOTSTRAP_AFTER_MS);
+    else this.#begin(bootstrap);
     const hasJoined = this.#ready().then((isReady) => {
       if (isReady) this.#identity?.caughtUp();
       return isReady && joined(this.#lifeCycle).then(() => true);
@@ -95,7 +95,7 @@ export class ListedProcess {
     this.#process.close();
     this.sockets.leave();
     await Promise.race([this.#process.worker.drain(), this.#sleep(limits.closeDrainMs)]);
-    if (!this.membership.hasRecord || this.#settings.role === 'replica') return undefined;
+    if (!this.membership.hasRecord || this.#settings.peerKind === 'replica') return undefined;
     const isolatedMs = this.#world.swarm.timers.electionTimeoutMs;
     const { closeTimeoutMs: timeoutMs = TIMEOUT_MS } = this.#deployment.swarm;
     const onAwaitingSuccessor = () => this.#world.trace(() => `${id} waits for a successor`);
@@ -117,12 +117,13 @@ export class ListedProcess {
   /** Resolves to false if the process is orphaned before it has the data of all shards. */
   async #ready(): Promise<boolean> {
     for (let orphanedMs = 0; orphanedMs < ORPHANED_MS; await this.#sleep(READY_POLL_MS)) {
-      const ready = this.#process.replicas.map((_, shard) => this.#process.readyShards.has(shard));
+      const ready = this.#process.machines.map((_, shard) => this.#process.readyShards.has(shard));
       if (!ready.includes(false)) return true;
       const voters = this.#peers.filter(({ id, hasVote }) => hasVote && id !== this.#peer.memberId);
-      const isAlone = this.membership.hasRecord && voters.length > 0 && voters.every(({ up }) => !up);
+      const isAlone =
+        this.membership.hasRecord && voters.length > 0 && voters.every(({ isConnected }) => !isConnected);
       const isOrphaned =
-        isAlone && this.#settings.role === 'replica' && !this.#peer.hasDirectory && !ready.includes(true);
+        isAlone && this.#settings.peerKind === 'replica' && !this.#peer.hasDirectory && !ready.includes(true);
       orphanedMs = isOrphaned ? orphanedMs + READY_POLL_MS : 0;
     }
     return false;
@@ -141,13 +142,13 @@ export class ListedProcess {
     };
   }
 
-  #begin(founding: FoundingRecord): void {
+  #begin(bootstrap: BootstrapRecord): void {
     const { isSameBoot = false, incomplete = false } = this.#identity ?? {};
     const self = this.#peer.memberId;
-    this.#world.trace(() => `${self} belongs to cluster ${founding.clusterId.slice(0, 6)}`);
+    this.#world.trace(() => `${self} belongs to cluster ${bootstrap.clusterId.slice(0, 6)}`);
     this.sockets.membersChanged();
     const restarted = this.#isRestarted;
-    this.#process.start({ type: 'founded', founding, self, restarted, isSameBoot, incomplete });
+    this.#process.start({ type: 'bootstrapped', bootstrap, self, restarted, isSameBoot, incomplete });
   }
 
   /** Returns the membership, and what handles the requests of a recovery. */
@@ -174,10 +175,10 @@ export class ListedProcess {
   }
 
   #membershipDeps({ settings, runId }: WorkerSetup): MembershipDeps {
-    const { self, role, voters, shards, copies, zone, peers } = settings;
+    const { self, peerKind, voters, shards, copies, zone, peers } = settings;
     return {
       copies,
-      role,
+      peerKind,
       voters,
       shards,
       zone,
@@ -189,7 +190,7 @@ export class ListedProcess {
       versions: { oldest: 1, newest: 1 },
       limits: {},
       lostData: false,
-      founding: this.#identity?.founding,
+      bootstrap: this.#identity?.bootstrap,
       self: () => ({ ...self, address: this.sockets.listing.address }),
       running: () => this.sockets.running,
       served: () => this.#served(),
@@ -197,17 +198,17 @@ export class ListedProcess {
       isLongListed: (id) => this.sockets.listed.isLongListed(id),
       members: () => this.sockets.known.members ?? [],
       fail: (error) => this.#process.after(0, 'io', () => this.#process.worker.fault(failureOf(error))),
-      found: (members, version) => this.#found(members, version),
-      store: (founding) => {
-        this.#world.checked(() => this.#deployment.joins(this.#peer, founding.clusterId));
-        this.#identity?.found(founding);
-        this.sockets.known.founded(founding.members);
+      newBootstrap: (members, version) => this.#bootstrapCluster(members, version),
+      store: (bootstrap) => {
+        this.#world.checked(() => this.#deployment.joins(this.#peer, bootstrap.clusterId));
+        this.#identity?.bootstrapCluster(bootstrap);
+        this.sockets.known.bootstrapped(bootstrap.members);
       },
-      update: (founding) => this.#identity?.refound(founding, this.#identity.members),
+      update: (bootstrap) => this.#identity?.rebootstrap(bootstrap, this.#identity.members),
       disconnect: (id, error) => this.sockets.disconnect(id, error),
-      send: (to, founding) => this.sockets.sendFounding(to, founding),
+      send: (to, bootstrap) => this.sockets.sendBootstrap(to, bootstrap),
       isServing: () => this.sockets.service.isServing(),
-      founded: (founding) => this.#begin(founding),
+      bootstrapped: (bootstrap) => this.#begin(bootstrap),
     };
   }
 
@@ -216,32 +217,32 @@ export class ListedProcess {
     return { forMs: Math.floor(this.#peer.servedMs), sinceMs: this.#servedSinceMs };
   }
 
-  /** Returns a founding record that follows from the seed. */
-  #found(members: readonly Member[], version: number): FoundingRecord {
+  /** Returns a bootstrap record that follows from the seed. */
+  #bootstrapCluster(members: readonly Member[], version: number): BootstrapRecord {
     const { random, swarm, archive } = this.#world;
     const { shards, timers } = swarm;
     const clusterId = random.hex32();
     if (archive === undefined && !this.#peer.isNeighbour)
-      this.#world.checked(() => this.#deployment.lineage.founds(this.#peer, clusterId));
+      this.#world.checked(() => this.#deployment.lineage.bootstraps(this.#peer, clusterId));
     this.#deployment.onRare(this.#peer);
     const { copies } = this.#settings;
     const record = {
-      ...foundingOf(members, { shards, timers, limits: {}, version, isDurable: this.#peer.hasDirectory }),
+      ...bootstrapOf(members, { shards, timers, limits: {}, version, isDurable: this.#peer.hasDirectory }),
       clusterId,
       logId: clusterId,
       hashSecret: random.hex32(),
-      foundedAtMs: Math.floor(this.#process.clock.wall()),
+      bootstrappedAtMs: Math.floor(this.#process.clock.wall()),
     };
     const placed = copies === undefined ? record : withPlacement(record, copies);
-    const founding = this.#process.worker.backups.completeFounding(placed);
-    this.#world.checked(() => archive?.founds(this.#peer, founding));
-    return founding;
+    const bootstrap = this.#process.worker.backups.completeBootstrap(placed);
+    this.#world.checked(() => archive?.bootstraps(this.#peer, bootstrap));
+    return bootstrap;
   }
 
   #owner(recover: SocketsOwner['recover']): SocketsOwner {
     const process = this.#process;
     return {
-      offer: (from, bytes, start, end) => process.worker.driver.receive(from, bytes, start, end),
+      offer: (from, bytes, start, end) => process.worker.logDriver.receive(from, bytes, start, end),
       message: (shard, message) => process.worker.message(shard, message),
       frame: (from, kind, shard, body) => process.worker.frame(from, kind, shard, body),
       up: ({ id }) => process.worker.up(id),

@@ -28,7 +28,7 @@ export class Neighbour extends Deployment {
   async start(): Promise<void> {
     if (this.swarm.isCloned) await this.#startClones();
     else for (let i = 0; i < this.swarm.processes; i++) this.add();
-    for (let i = 0; i < this.swarm.replicas; i++) this.add({ role: 'replica' });
+    for (let i = 0; i < this.swarm.replicas; i++) this.add({ peerKind: 'replica' });
     this.#disturb();
   }
 

@@ -13,10 +13,10 @@ export async function runDeployment(world: World, deployment: Deployment): Promi
   const troubles = new Troubles(world, deployment);
   if (start !== undefined) await start(script);
   else for (let slot = 1; slot <= processes; slot++) deployment.add(isFixed ? { slot } : {});
-  for (let i = 0; i < replicas; i++) deployment.add({ role: 'replica' });
+  for (let i = 0; i < replicas; i++) deployment.add({ peerKind: 'replica' });
   if (play === undefined) {
     await world.neighbour?.start();
-    // Most faults should meet a cluster with data, and only some its founding.
+    // Most faults should meet a cluster with data, and only some its bootstrap.
     if (world.random.chance(0.75)) await script.opened(deployment.running);
     troubles.start();
     await script.wait(world.swarm.faultsMs);

@@ -51,7 +51,7 @@ const avoids = (peer: Peer) => (message: Message) => message.from !== peer.id &&
 
 /** Waits for a leader of shard 0 among these processes, and lets it commit some writes. */
 export async function writeAmong(script: Script, peers: readonly Peer[]): Promise<void> {
-  const leader = () => peers.find((peer) => peer.host(0)?.leads);
+  const leader = () => peers.find((peer) => peer.driver(0)?.leads);
   await script.wait(600, () => leader() !== undefined);
   await script.write(leader() ?? (peers[0] as Peer), 5);
   await script.wait(200);
@@ -82,18 +82,18 @@ const lagsAlone = (script: Script) => (old: readonly Peer[]) => {
   script.deployment.names.lagOf = (peer) => Number(old.includes(peer));
 };
 
-/** Starts the first processes. The first founder dies at once, and its founding record arrives after `delayMs`. */
-async function foundAndDie(script: Script, delayMs: (to: Peer) => number): Promise<Peer[]> {
+/** Starts the first processes. The first initial member dies at once, and its bootstrap record arrives after `delayMs`. */
+async function bootstrapAndDie(script: Script, delayMs: (to: Peer) => number): Promise<Peer[]> {
   const { deployment } = script;
-  const [founder, ...others] = Array.from({ length: deployment.swarm.processes }, () =>
+  const [bootstrapper, ...others] = Array.from({ length: deployment.swarm.processes }, () =>
     deployment.add(),
   ) as Five;
   deployment.onRare = () => {
-    for (const other of others) script.stall(founder, [other], delayMs(other));
+    for (const other of others) script.stall(bootstrapper, [other], delayMs(other));
   };
-  await script.wait(ROLL_CALL_MS, () => founder.process?.listed?.membership.hasRecord === true);
+  await script.wait(ROLL_CALL_MS, () => bootstrapper.process?.listed?.membership.hasRecord === true);
   deployment.onRare = () => {};
-  script.crash(founder);
+  script.crash(bootstrapper);
   return others;
 }
 
@@ -189,27 +189,27 @@ export const LIST_SCENARIOS = {
       await writeAmong(script, others);
     },
   }),
-  /** The record of a dead founder arrives after the votes for the next founder, and before the record of that one. */
+  /** The record of a dead initial member arrives after the votes for the next initial member, and before the record of that one. */
   recordAfterVotes: scenario(
     {
       processes: 6,
       voters: 5,
       start: async (script) => {
-        const others = await foundAndDie(script, () => 3_000);
-        script.deployment.onRare = (founder) => script.stall(founder, others, 3_000);
+        const others = await bootstrapAndDie(script, () => 3_000);
+        script.deployment.onRare = (bootstrapper) => script.stall(bootstrapper, others, 3_000);
         await script.wait(ROLL_CALL_MS);
         script.deployment.onRare = () => {};
       },
     },
     SILENT_DEATHS,
   ),
-  /** One process receives the record of a dead founder while its last answer to the next founder is under way. */
+  /** One process receives the record of a dead initial member while its last answer to the next initial member is under way. */
   recordAfterAnswer: scenario(
     {
       processes: 4,
       start: async (script) => {
         const { names } = script.deployment;
-        const [candidate, told] = (await foundAndDie(script, ({ id }) =>
+        const [candidate, told] = (await bootstrapAndDie(script, ({ id }) =>
           id === 3 ? 3_000 : 5_000,
         )) as Three;
         names.onQuestion = (peer) => {
@@ -260,7 +260,7 @@ export const LIST_SCENARIOS = {
   lostDecisions: scenario(
     {
       play: async (script) => {
-        const survivor = script.byRole.findLast((peer) => !peer.host(1)?.leads) as Peer;
+        const survivor = script.byRole.findLast((peer) => !peer.driver(1)?.leads) as Peer;
         script.allow(({ type, to }, shard) => type !== 'append' || to !== survivor.id || shard === 1);
         await script.close(await script.open(4));
         script.crash(...script.deployment.listed.filter((peer) => peer !== survivor));
@@ -313,7 +313,7 @@ export const LIST_SCENARIOS = {
       for (const peer of dead) script.deployment.replace(peer);
     },
   }),
-  /** After one roll call, all voters die. Their successors have the founding record, but have not heard a leader. */
+  /** After one roll call, all voters die. Their successors have the bootstrap record, but have not heard a leader. */
   unawareHeirs: scenario({
     play: async (script) => {
       const { deployment } = script;
@@ -358,7 +358,7 @@ export const LIST_SCENARIOS = {
       for (const peer of [leader, second]) script.deployment.replace(peer);
     },
   }),
-  /** The founders share one host, and further processes start on others. */
+  /** The initial members share one host, and further processes start on others. */
   furtherHosts: scenario({
     play: async (script) => {
       script.deployment.names.hosts = 100;

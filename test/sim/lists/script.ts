@@ -108,7 +108,7 @@ export class Script {
 
   /** Returns the listed processes, the leader of shard 0 first. */
   get byRole(): Peer[] {
-    const rank = (peer: Peer) => (peer.host(0)?.leads ? 0 : peer.votes(0) ? 1 : 2);
+    const rank = (peer: Peer) => (peer.driver(0)?.leads ? 0 : peer.votes(0) ? 1 : 2);
     return this.deployment.listed.toSorted((one, other) => rank(one) - rank(other));
   }
 }

@@ -88,7 +88,7 @@ export const STALE_DNS_SCENARIOS = {
           for (const _ of old) deployment.add();
         });
         await script.close(old);
-        const terms = world.truths.map((_, shard) => deployment.listed[0]?.host(shard)?.raft.term ?? 0);
+        const terms = world.truths.map((_, shard) => deployment.listed[0]?.driver(shard)?.raft.term ?? 0);
         check(
           Math.max(...terms) < 10,
           'few elections',

@@ -1,4 +1,4 @@
-/** The flavours in which processes start without a founding record, and find each other by a list of peers. */
+/** The flavours in which processes start without a bootstrap record, and find each other by a list of peers. */
 import { TIMERS } from '../../../src/raft/limits.js';
 import type { Random } from '../random.js';
 import type { Flavour, Swarm } from '../swarm.js';

@@ -116,7 +116,7 @@ export class Troubles {
     return empty.length + 1 < Math.max(2, this.#deployment.swarm.voters);
   }
 
-  /** Disturbs a roll call or a founding, within the few round trips that it takes. */
+  /** Disturbs a roll call or a bootstrap, within the few round trips that it takes. */
   #buggify(peer: Peer): void {
     const { random, swarm } = this.#world;
     if (!random.chance(swarm.buggify)) return;

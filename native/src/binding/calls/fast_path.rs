@@ -39,13 +39,13 @@ pub(in crate::binding) fn read<const N: usize, R>(
 ) -> Result<Option<R>, Failure> {
     call.handle.key_filter.check_key(key)?;
     let shard = call.handle.shard(key)?;
-    let ticket = shard.replica.spread.begin_read();
+    let ticket = shard.machine.partial.begin_read();
     if !call.handle.mode.may_read(&shard, || Some([key])) {
         return Ok(None);
     }
     let mut db = shard.keyspace.db_for(key);
     // The lock keeps the key in place after this check.
-    if !shard.replica.spread.confirm_read(ticket) {
+    if !shard.machine.partial.confirm_read(ticket) {
         return Ok(None);
     }
     check_not_faulted(&shard.keyspace)?;

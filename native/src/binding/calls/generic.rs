@@ -1,7 +1,7 @@
 //! `call`, `transaction` and `release`: functions for any command.
 
 use crate::binding::calls::handle::{Call, Handle, add_function, keyspaces};
-use crate::binding::calls::spread;
+use crate::binding::calls::partial;
 use crate::binding::runtime::argument::{Requests, each_element};
 use crate::binding::runtime::env::make;
 use crate::binding::runtime::failure::{FAULTED, Failure, Outcome};
@@ -59,7 +59,7 @@ fn reply_to(handle: &Handle, request: Args<'_>) -> Result<Option<Reply>, Failure
         Route::Any => &[],
         Route::Every => &shards,
     };
-    spread::confirmed_read(used, || {
+    partial::confirmed_read(used, || {
         let keys = || spec.all_keys(argv).filter(|_| matches!(route, Route::One(_)));
         if !check_shards(handle, used, keys)? {
             return Ok(None);
@@ -96,7 +96,7 @@ pub fn transaction_reply_of(
     }
     let shards = handle.shards()?;
     let shard = route_transaction(&requests, shards.len())?;
-    spread::confirmed_read(&shards[shard..=shard], || {
+    partial::confirmed_read(&shards[shard..=shard], || {
         if !check_shards(handle, &shards[shard..=shard], || all_keys(&requests))? {
             return Ok(None);
         }

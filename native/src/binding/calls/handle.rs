@@ -1,6 +1,6 @@
 //! Handles: functions bound to the keyspaces of a store.
 
-use super::spread::KeyFilter;
+use super::partial::KeyFilter;
 use crate::binding::runtime::env::{check, make, throw};
 use crate::binding::runtime::failure::{CLOSED, FAULTED, Failure, Outcome};
 use crate::binding::runtime::guard::{Unwound, caught, release};
@@ -27,7 +27,7 @@ pub fn registered(env: napi_env, id: napi_value) -> Result<Arc<Registered>, Fail
 pub enum Mode {
     /// Reads and writes, for a keyspace without a log.
     Plain,
-    /// Reads on a replica that has caught up.
+    /// Reads on a state machine that has caught up.
     Local,
     /// Reads on a leader with a valid lease.
     Leased,
@@ -47,21 +47,21 @@ impl Mode {
         keys: impl FnOnce() -> Option<K>,
     ) -> bool {
         let Registered {
-            replica, keyspace, ..
+            machine, keyspace, ..
         } = shard;
         let proof = match self {
             Mode::Plain => return true,
-            _ if !replica.is_ready() => return false,
+            _ if !machine.is_ready() => return false,
             Mode::Local => return true,
             Mode::AfterBarrier => ReadProof::Barrier,
             Mode::Leased | Mode::Linearizable => match clock::boottime_ns() {
-                now_ns if replica.lease_valid(now_ns) => ReadProof::LeaderLease,
+                now_ns if machine.lease_valid(now_ns) => ReadProof::LeaderLease,
                 _ if self == Mode::Leased => return false,
-                now_ns if replica.read_lease_allows(keyspace, now_ns, keys) => ReadProof::ReadLease,
+                now_ns if machine.read_lease_allows(keyspace, now_ns, keys) => ReadProof::ReadLease,
                 _ => return false,
             },
         };
-        replica.count_read(proof);
+        machine.count_read(proof);
         true
     }
 }
@@ -77,7 +77,7 @@ pub struct Handle {
     pub mode: Mode,
     /// Whether strings in replies are Buffers.
     pub as_buffer: bool,
-    /// The keys that the functions may read: all, unless `spread.rs` restricts them.
+    /// The keys that the functions may read: all, unless `partial.rs` restricts them.
     pub key_filter: KeyFilter,
 }
 
@@ -124,12 +124,14 @@ impl Handle {
         self.mode == Mode::Plain
     }
 
-    /// Returns an error for writes on a replica. Only its log changes it.
+    /// Returns an error for writes on a state machine. Only its log changes it.
     #[inline]
     pub fn check_write(&self) -> Result<(), Failure> {
         match self.mode {
             Mode::Plain => Ok(()),
-            _ => Err(Failure::Type("the handle of a replica only reads".into())),
+            _ => Err(Failure::Type(
+                "the handle of a replicated keyspace is read-only".into(),
+            )),
         }
     }
 

@@ -5,6 +5,6 @@ pub(super) mod fast_collections;
 pub(super) mod fast_path;
 pub(super) mod generic;
 pub(super) mod handle;
+pub(super) mod partial;
 pub(super) mod pipeline;
 pub(super) mod resp_reply;
-pub(super) mod spread;

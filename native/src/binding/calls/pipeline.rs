@@ -91,7 +91,7 @@ struct Request<'a> {
 
 impl Request<'_> {
     /// Whether the reply depends on no data, as that to `PING`. Health checks must not wait for a leader, and must not
-    /// make this peer the holder of a read lease.
+    /// make this peer a leaseholder.
     fn is_for_connection(&self) -> bool {
         self.spec.categories.contains(&Category::Connection)
     }
@@ -227,7 +227,7 @@ fn run_pipeline(call: &Call<'_, 3>) -> Outcome {
         && let Some(request) = reader.peek()
     {
         let shard = &shards[request.shard];
-        let ticket = shard.replica.spread.begin_read();
+        let ticket = shard.machine.partial.begin_read();
         if (request.spec.write && !handle.may_write())
             || shard.keyspace.is_faulted()
             || !(request.is_for_connection() || mode.may_read(shard, || request.spec.all_keys(&request.argv)))
@@ -236,7 +236,7 @@ fn run_pipeline(call: &Call<'_, 3>) -> Outcome {
         }
         let start = out.len();
         execute(shard, reader.database, &request, protocol, &mut out);
-        if !shard.replica.spread.confirm_read(ticket) {
+        if !shard.machine.partial.confirm_read(ticket) {
             out.truncate(start);
             break;
         }
@@ -356,7 +356,7 @@ fn asks_for_read_lease(call: &Call<'_, 0>) -> Outcome {
     let (shards, now_ns) = (call.handle.shards()?, boottime_ns());
     let leased = shards
         .iter()
-        .filter(|shard| shard.replica.ask_for_read_lease(now_ns));
+        .filter(|shard| shard.machine.ask_for_read_lease(now_ns));
     js::boolean(call.env, leased.count() > 0)
 }
 

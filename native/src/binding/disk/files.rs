@@ -1,9 +1,9 @@
 //! Blocking access to a log, for the start of a store and for the tools that work on a stopped one.
 
-use super::super::log::{closed, mark};
+use super::super::log::{closed, entry_id};
 use super::super::runtime::guard::{Refused, finalize, guarded};
 use super::values::{
-    LogContent, LogHardState, LogLocation, LogMark, LogPosition, LogWriteOptions, NewEntry, NewRecord,
+    LogContent, LogEntryId, LogHardState, LogLocation, LogPosition, LogWriteOptions, NewEntry, NewRecord,
     TestDevice, on_device, or_throw, parse_id, parse_records, string_of,
 };
 use crate::disk::{self, Content, Device, Error, SystemDevice};
@@ -92,14 +92,14 @@ impl LogFile {
     }
 
     #[napi(catch_unwind)]
-    pub fn set_mark(
+    pub fn set_base(
         &mut self,
         env: &Env,
-        at: LogMark,
+        at: LogEntryId,
         device: Option<TestDevice<'_>>,
     ) -> Result<(), Refused> {
         self.run(env, device, |file, device| {
-            file.set_mark(device, mark(at.index, at.term))
+            file.set_base(device, entry_id(at.index, at.term))
         })
     }
 
@@ -197,10 +197,10 @@ pub struct LogSalvage<'env> {
 pub fn log_read_salvage<'env>(
     env: &'env Env,
     location: LogLocation,
-    snapshot: LogMark,
+    snapshot: LogEntryId,
     closed_at: Option<LogPosition>,
 ) -> Result<Option<LogSalvage<'env>>, Refused> {
-    let (location, snapshot) = (location.parse()?, mark(snapshot.index, snapshot.term));
+    let (location, snapshot) = (location.parse()?, entry_id(snapshot.index, snapshot.term));
     guarded(|| {
         let Some(salvaged) = or_throw(
             env,
@@ -225,13 +225,13 @@ pub fn log_write_salvage(
     env: &Env,
     location: LogLocation,
     hard_state: LogHardState,
-    snapshot: LogMark,
+    snapshot: LogEntryId,
     entries: Vec<NewEntry>,
 ) -> Result<(), Refused> {
     guarded(|| {
         let content = Content {
             hard_state: hard_state.into(),
-            mark: mark(snapshot.index, snapshot.term),
+            base: entry_id(snapshot.index, snapshot.term),
             entries: entries
                 .into_iter()
                 .map(NewEntry::parse)

@@ -1,8 +1,8 @@
-//! The host's requests for one log on the disk thread.
+//! The driver's requests for one log on the disk thread.
 
-use super::super::log::{LogEntry, mark};
+use super::super::log::{LogEntry, entry_id};
 use super::super::runtime::guard::{Refused, finalize, guarded};
-use super::values::{LogHardState, LogMark, NewRecord, parse_records};
+use super::values::{LogEntryId, LogHardState, NewRecord, parse_records};
 use crate::log::{DiskQueue, DiskRequest, Record};
 use napi::Env;
 use napi_derive::napi;
@@ -54,8 +54,8 @@ impl LogQueue {
     }
 
     #[napi(catch_unwind)]
-    pub fn set_mark(&self, at: LogMark) {
-        self.request(DiskRequest::SetMark(mark(at.index, at.term)));
+    pub fn set_base(&self, at: LogEntryId) {
+        self.request(DiskRequest::SetBase(entry_id(at.index, at.term)));
     }
 
     /// The conversion turns Infinity into `Index::MAX`.
@@ -103,7 +103,7 @@ impl LogQueue {
                 DiskRequest::Append(Record::HardState(state)) => (Some(state.into()), None),
                 DiskRequest::Append(Record::Entry(entry)) => (
                     None,
-                    Some(LogEntry::new(env, entry.mark, entry.kind, &entry.data)?),
+                    Some(LogEntry::new(env, entry.entry_id, entry.kind, &entry.data)?),
                 ),
                 _ => continue,
             };

@@ -1,8 +1,8 @@
 //! The disk thread of a store, as its shard worker sees it.
 
 use super::super::log::{closed, listen, mailbox_of};
-use super::super::replica::IO;
 use super::super::runtime::guard::{Refused, finalize, guarded};
+use super::super::state_machine::IO;
 use super::LogQueue;
 use super::values::{DiskFailure, LogContent, LogLocation, LogWriteOptions, TestDevice};
 use crate::disk::{DiskThread, Event, Shared, Shortage, Writer};
@@ -72,8 +72,8 @@ impl<'env> DiskEvent<'env> {
 }
 
 #[napi(catch_unwind)]
-pub fn disk_open(replica: Option<u32>, tick_ms: Option<f64>) -> Result<Disk, Refused> {
-    let shared = Arc::new(Shared::new(mailbox_of(replica)?));
+pub fn disk_open(machine: Option<u32>, tick_ms: Option<f64>) -> Result<Disk, Refused> {
+    let shared = Arc::new(Shared::new(mailbox_of(machine)?));
     let runner = match tick_ms.map(|ms| DiskThread::start(shared.clone(), Duration::from_secs_f64(ms / 1e3)))
     {
         Some(Ok(thread)) => Runner::Thread(thread),

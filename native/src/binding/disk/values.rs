@@ -1,6 +1,6 @@
 //! Converts between the values of [`crate::disk`] and plain objects.
 
-use super::super::log::{copied, kind_of, mark};
+use super::super::log::{copied, entry_id, kind_of};
 use super::super::runtime::guard::Refused;
 use crate::disk::{self, Content, Error, Id, Location, OpenFile, Position, SystemDevice, WriteOptions};
 use crate::log::{HardState, Record, StoredEntry};
@@ -77,7 +77,7 @@ impl From<LogPosition> for Position {
 }
 
 #[napi(object)]
-pub struct LogMark {
+pub struct LogEntryId {
     pub index: f64,
     pub term: f64,
 }
@@ -113,12 +113,12 @@ pub struct NewEntry {
 impl NewEntry {
     pub fn parse(self) -> Result<StoredEntry, Refused> {
         heap::check();
-        let (mark, kind, data) = (
-            mark(self.index, self.term),
+        let (entry_id, kind, data) = (
+            entry_id(self.index, self.term),
             kind_of(self.kind)?,
             self.data[..].into(),
         );
-        Ok(StoredEntry { mark, kind, data })
+        Ok(StoredEntry { entry_id, kind, data })
     }
 }
 
@@ -140,7 +140,7 @@ pub fn parse_records(records: Vec<NewRecord>) -> Result<Vec<Record>, Refused> {
 #[napi(object, object_from_js = false)]
 pub struct LogContent<'env> {
     pub hard_state: LogHardState,
-    pub mark: LogMark,
+    pub base: LogEntryId,
     pub packs: Vec<BufferSlice<'env>>,
     pub dropped_bytes: f64,
 }
@@ -149,9 +149,9 @@ impl<'env> LogContent<'env> {
     /// Packs the entries, because a call of Node-API for each one would take seconds for a long log.
     pub fn new(env: &Env, content: Content) -> Result<LogContent<'env>, Refused> {
         let (mut packs, mut pack, mut entries) = (Vec::new(), Vec::new(), content.entries.into_iter());
-        while let Some(StoredEntry { mark, kind, data }) = entries.next() {
+        while let Some(StoredEntry { entry_id, kind, data }) = entries.next() {
             heap::reserve(&mut pack, size_of::<StoredEntry>() + data.len());
-            pack.extend(mark.term.to_le_bytes());
+            pack.extend(entry_id.term.to_le_bytes());
             pack.push(kind as u8);
             pack.extend((data.len() as u32).to_le_bytes());
             pack.extend_from_slice(&data);
@@ -160,10 +160,10 @@ impl<'env> LogContent<'env> {
                 pack.clear();
             }
         }
-        let (index, term) = (content.mark.index as f64, content.mark.term as f64);
+        let (index, term) = (content.base.index as f64, content.base.term as f64);
         Ok(LogContent {
             hard_state: content.hard_state.into(),
-            mark: LogMark { index, term },
+            base: LogEntryId { index, term },
             packs,
             dropped_bytes: content.dropped_bytes as f64,
         })

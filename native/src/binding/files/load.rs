@@ -3,8 +3,8 @@
 use crate::binding::files::job::{self, Failure, Job, Outcome, Progress, RdbLoaded};
 use crate::binding::files::pipe::{Pipe, RdbPipe};
 use crate::binding::files::rdb::intact_keyspace;
-use crate::binding::replica::VERSION;
 use crate::binding::runtime::guard::Refused;
+use crate::binding::state_machine::VERSION;
 use crate::keyspace::Keyspace;
 use crate::platform;
 use crate::rdb::{Loader, Options, RdbError, Reader};

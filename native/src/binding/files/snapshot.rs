@@ -9,7 +9,9 @@ use crate::keyspace::registry::Registered;
 use crate::number::reset_float_mode;
 use crate::platform;
 use crate::rdb::WriteOptions;
-use crate::rdb::write::{Role, Snapshot, SnapshotError, Step, VERSIONS, save, save_in_place, write_pieces};
+use crate::rdb::write::{
+    Snapshot, SnapshotError, Step, ThreadKind, VERSIONS, save, save_in_place, write_pieces,
+};
 use napi::bindgen_prelude::{Either, Either4, Uint8Array};
 use napi_derive::napi;
 use parking_lot::Mutex;
@@ -252,7 +254,7 @@ fn encode(id: u32) -> bool {
     let Some(snapshot) = find(id) else {
         return false;
     };
-    match catch_unwind(AssertUnwindSafe(|| snapshot.encode(Role::Helper))) {
+    match catch_unwind(AssertUnwindSafe(|| snapshot.encode(ThreadKind::Helper))) {
         Ok(Step::Worked) => return true,
         Ok(Step::Wait) => snapshot.wait(HELPER_WAIT),
         Ok(Step::Over) => return false,

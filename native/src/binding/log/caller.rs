@@ -1,7 +1,7 @@
 //! The end of the mailbox in a thread that sends requests.
 
-use super::super::replica::{encoded, shard};
 use super::super::runtime::guard::{Refused, finalize, guarded};
+use super::super::state_machine::{encoded, shard};
 use super::listen;
 use crate::heap;
 use crate::log::{Call, Mailbox, ReadWait, Submission};
@@ -25,11 +25,11 @@ pub struct LogCaller {
     blocks: VecDeque<Vec<u8>>,
 }
 
-/// Connects the calling thread to the store that has `replica` as its first shard.
+/// Connects the calling thread to the store that has `machine` as its first shard.
 #[napi(catch_unwind)]
-pub fn log_caller_open(replica: u32, caller: u32) -> Result<LogCaller, Refused> {
+pub fn log_caller_open(machine: u32, caller: u32) -> Result<LogCaller, Refused> {
     Ok(LogCaller {
-        mailbox: shard(replica)?.mailbox.clone(),
+        mailbox: shard(machine)?.mailbox.clone(),
         caller: caller as usize,
         parts: Vec::new(),
         blocks: VecDeque::new(),
@@ -73,7 +73,7 @@ impl LogCaller {
 
     /// See [`ReadWait`].
     #[napi(catch_unwind)]
-    pub fn wait_as_holder(&self, shard: u32, id: f64, at: f64) {
+    pub fn wait_as_leaseholder(&self, shard: u32, id: f64, at: f64) {
         let (shard, caller, id) = (shard as u16, self.caller, id as u64);
         self.mailbox.requests.add([Call::Read(ReadWait {
             shard,

@@ -2,13 +2,13 @@
 
 use super::super::disk::LogQueue;
 use super::super::runtime::guard::{Refused, finalize};
-use super::machine::ReplicaMachine;
+use super::machine::MachineRef;
 use super::raft::ShardLog;
 use super::state::{Shared, State, View};
 use super::{copied, listen, mailbox_of};
 use crate::clock::boottime_ns;
 use crate::lazy_free::drop_lazily;
-use crate::log::{self, Limits, Mailbox, Mark, Options, OutcomeSource, Time};
+use crate::log::{self, EntryId, Limits, Mailbox, Options, OutcomeSource, Time};
 use crate::number::reset_float_mode;
 use napi::Env;
 use napi::bindgen_prelude::{BufferSlice, Either, Float64Array};
@@ -29,7 +29,7 @@ finalize!(Logs);
 )]
 pub struct LogOptions {
     pub shard: u32,
-    pub replica: Option<u32>,
+    pub machine: Option<u32>,
     pub id: f64,
     pub base_index: f64,
     pub base_term: f64,
@@ -40,7 +40,7 @@ pub struct LogOptions {
     pub heartbeat_ms: f64,
     pub timeout_ms: f64,
     pub is_unsynced: bool,
-    pub is_guest: bool,
+    pub is_non_host: bool,
     pub oldest_version: u32,
     pub newest_version: u32,
     pub seed: f64,
@@ -51,7 +51,7 @@ impl From<LogOptions> for Options {
         Options {
             shard: options.shard as u16,
             id: options.id as u64,
-            base: Mark {
+            base: EntryId {
                 index: options.base_index as u64,
                 term: options.base_term as u64,
             },
@@ -65,7 +65,7 @@ impl From<LogOptions> for Options {
             timeout_ms: options.timeout_ms,
             queue: None,
             is_unsynced: options.is_unsynced,
-            outcome_source: OutcomeSource::new(options.is_guest),
+            outcome_source: OutcomeSource::new(options.is_non_host),
             versions: options.oldest_version as u16..=options.newest_version as u16,
             seed: options.seed as u64,
         }
@@ -87,12 +87,12 @@ impl Drop for Logs {
     }
 }
 
-/// Creates the logs of the store that has `replica` as its first shard.
+/// Creates the logs of the store that has `machine` as its first shard.
 #[napi(catch_unwind)]
-pub fn logs_open(replica: Option<u32>, is_stepped: bool) -> Result<Logs, Refused> {
+pub fn logs_open(machine: Option<u32>, is_stepped: bool) -> Result<Logs, Refused> {
     // The caller is the shard worker, which applies the entries of these logs.
     reset_float_mode();
-    let mailbox = mailbox_of(replica)?;
+    let mailbox = mailbox_of(machine)?;
     let (logs, views) = (log::Logs::new(mailbox.clone()), Default::default());
     let shared = Shared(Rc::new(Some(State { logs, views }).into()));
     Ok(Logs {
@@ -128,8 +128,8 @@ impl Logs {
         fields: Float64Array,
         queue: Option<&LogQueue>,
     ) -> Result<ShardLog, Refused> {
-        let machine = ReplicaMachine {
-            replica: options.replica,
+        let machine = MachineRef {
+            machine: options.machine,
             is_stepped: self.is_stepped,
             next_room: None,
         };
@@ -231,7 +231,7 @@ impl Logs {
         Ok(Either::A(frames.len() as u32))
     }
 
-    /// Returns the next shard at which the host has to look, or -1.
+    /// Returns the next shard that needs the driver's attention, or -1.
     #[napi(catch_unwind)]
     pub fn next_report(&self) -> Result<i32, Refused> {
         self.shared

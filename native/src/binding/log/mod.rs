@@ -4,16 +4,16 @@
 mod caller;
 mod logs;
 mod machine;
+mod partial;
 mod raft;
 mod requests;
-mod spread;
 mod state;
 
-pub(super) use raft::{LogEntry, kind_of, mark};
+pub(super) use raft::{LogEntry, entry_id, kind_of};
 pub(super) use state::closed;
 
-use super::replica::{FAULTED, IO, shard};
 use super::runtime::guard::Refused;
+use super::state_machine::{FAULTED, IO, shard};
 use crate::log::{Fault, Mailbox};
 use crate::platform::{Waker, into_descriptor};
 use crate::queue::Wake;
@@ -43,9 +43,9 @@ pub fn logs_break(rule: Option<u32>) {
     crate::log::breaks::BROKEN.set(rule);
 }
 
-/// Returns the mailbox of the store that has `replica` as its first shard, or an unconnected one.
-pub(super) fn mailbox_of(replica: Option<u32>) -> Result<Arc<Mailbox>, Refused> {
-    let first = replica.map(shard).transpose()?;
+/// Returns the mailbox of the store that has `machine` as its first shard, or an unconnected one.
+pub(super) fn mailbox_of(machine: Option<u32>) -> Result<Arc<Mailbox>, Refused> {
+    let first = machine.map(shard).transpose()?;
     Ok(first.map(|shard| shard.mailbox.clone()).unwrap_or_default())
 }
 

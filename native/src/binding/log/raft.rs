@@ -1,15 +1,15 @@
 //! The commands that the Raft core gives to the log of one shard. `requests.rs` has those of the shard's host.
 
-use super::super::replica::{FAULTED, encoded};
 use super::super::runtime::guard::{Refused, finalize};
+use super::super::state_machine::{FAULTED, encoded};
 use super::copied;
 use super::state::{Shard, Shared, closed};
 use crate::lazy_free::drop_lazily;
 use crate::log::{
-    Conditions, Entries, Entry, EntryKind, Excerpt, Fault, HardState, Leader, Mark, MemberId, Progress,
+    Conditions, Entries, Entry, EntryId, EntryKind, Excerpt, Fault, HardState, Leader, MemberId, Progress,
     Supply, Voters,
 };
-use crate::replica::MalformedPayload;
+use crate::state_machine::MalformedPayload;
 use napi::Env;
 use napi::bindgen_prelude::{BufferSlice, Float64Array};
 use napi_derive::napi;
@@ -60,13 +60,13 @@ pub struct ConfigurationChange<'env> {
 impl<'env> LogEntry<'env> {
     pub(in crate::binding) fn new(
         env: &Env,
-        mark: Mark,
+        entry_id: EntryId,
         kind: EntryKind,
         data: &[u8],
     ) -> Result<LogEntry<'env>, Refused> {
         Ok(LogEntry {
-            index: mark.index as f64,
-            term: mark.term as f64,
+            index: entry_id.index as f64,
+            term: entry_id.term as f64,
             kind: kind as u32,
             data: copied(env, data)?,
         })
@@ -80,9 +80,9 @@ pub(super) fn malformed(MalformedPayload { offset, expected }: MalformedPayload)
     )
 }
 
-pub fn mark(index: f64, term: f64) -> Mark {
+pub fn entry_id(index: f64, term: f64) -> EntryId {
     let (index, term) = (index as u64, term as u64);
-    Mark { index, term }
+    EntryId { index, term }
 }
 
 pub fn kind_of(code: u32) -> Result<EntryKind, Refused> {
@@ -192,7 +192,7 @@ impl ShardLog {
     #[napi(catch_unwind)]
     pub fn entry<'env>(&self, env: &'env Env, index: f64) -> Result<Option<LogEntry<'env>>, Refused> {
         let copy =
-            |entry: &Entry| LogEntry::new(env, mark(index, entry.term as f64), entry.kind, &entry.data);
+            |entry: &Entry| LogEntry::new(env, entry_id(index, entry.term as f64), entry.kind, &entry.data);
         self.read(|log| log.entries.get(index as u64).map(copy).transpose())?
     }
 
@@ -258,7 +258,7 @@ impl ShardLog {
 
     #[napi(catch_unwind)]
     pub fn check_committed(&self, index: f64, term: f64) -> Result<(), Refused> {
-        Ok(self.read(|log| log.entries.check_committed(mark(index, term)))??)
+        Ok(self.read(|log| log.entries.check_committed(entry_id(index, term)))??)
     }
 
     #[napi(catch_unwind)]
@@ -268,16 +268,16 @@ impl ShardLog {
 
     #[napi(catch_unwind)]
     pub fn restore(&self, index: f64, term: f64) -> Result<(), Refused> {
-        self.shorten(|entries| entries.restore(mark(index, term)))
+        self.shorten(|entries| entries.restore(entry_id(index, term)))
     }
 
     #[napi(catch_unwind)]
     pub fn inspect<'env>(&self, env: &'env Env, body: &[u8]) -> Result<Vec<LogEntry<'env>>, Refused> {
         self.read(|log| {
             let (_, message) = log.parse(body).map_err(malformed)?;
-            let entries = log.entries_for_host(&message);
+            let entries = log.entries_for_driver(&message);
             entries
-                .map(|entry| LogEntry::new(env, entry.mark, entry.kind, entry.data))
+                .map(|entry| LogEntry::new(env, entry.entry_id, entry.kind, entry.data))
                 .collect()
         })?
     }
@@ -325,8 +325,8 @@ impl ShardLog {
     }
 
     #[napi(catch_unwind)]
-    pub fn set_holders(&self, holders: Vec<f64>) -> Result<(), Refused> {
-        self.as_leader(|leader, _| leader.holders = integers(holders))
+    pub fn set_leaseholders(&self, leaseholders: Vec<f64>) -> Result<(), Refused> {
+        self.as_leader(|leader, _| leader.leaseholders = integers(leaseholders))
     }
 
     #[napi(catch_unwind)]

@@ -1,12 +1,12 @@
-//! The commands that the host of a shard gives to its log: about requests, the group clock and the state machine.
+//! The commands that the driver of a shard gives to its log: about requests, the group clock and the state machine.
 
-use super::super::replica::GroupTime;
 use super::super::runtime::guard::Refused;
+use super::super::state_machine::GroupTime;
 use super::copied;
 use super::raft::{ShardLog, integers, malformed};
 use crate::log::frames::parse_proposal;
 use crate::log::{AbandonCode, Abandoned, GroupClock, Room, Time};
-use crate::replica::{Control, PayloadHeader, PayloadWriter};
+use crate::state_machine::{Control, PayloadHeader, PayloadWriter};
 use napi::Env;
 use napi::bindgen_prelude::BufferSlice;
 use napi_derive::napi;
@@ -175,7 +175,7 @@ impl ShardLog {
             keys: vec![key.as_bytes()],
             only_expiring: false,
         };
-        let (bytes, eviction) = (1 << 40, Some(request.to_run()));
+        let (bytes, eviction) = (1 << 40, Some(request.to_batch()));
         self.run(|log| {
             log.machine.next_room = Some(Room {
                 bytes,

@@ -1,19 +1,19 @@
 //! The logs of a worker, and the numbers that its JavaScript reads.
 //!
-//! The host reads indexes and times far more often than it commands anything. So each call ends by copying them to
+//! The driver reads indexes and times far more often than it commands anything. So each call ends by copying them to
 //! typed arrays, and a read needs no call. Only this thread uses the arrays, and they are current whenever it runs.
 
-use super::super::replica::CLOSED;
 use super::super::runtime::guard::{Refused, guarded};
-use super::machine::ReplicaMachine;
+use super::super::state_machine::CLOSED;
+use super::machine::MachineRef;
 use crate::log::{Leader, Logs, Progress, ShardLog};
 use napi::bindgen_prelude::Float64Array;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-/// The log of a shard with its replica.
-pub type Shard = ShardLog<ReplicaMachine>;
+/// The log of a shard with its state machine.
+pub type Shard = ShardLog<MachineRef>;
 
 /// The arrays of one shard.
 pub struct View {
@@ -24,7 +24,7 @@ pub struct View {
 
 /// What the objects of one worker share.
 pub struct State {
-    pub logs: Logs<ReplicaMachine>,
+    pub logs: Logs<MachineRef>,
     pub views: BTreeMap<u16, View>,
 }
 

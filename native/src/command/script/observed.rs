@@ -8,7 +8,7 @@
 //! A request has limited room, so some facts are missing. A script that may write gets the same error for
 //! them without a log, because tests usually run without one.
 
-mod spread;
+mod partial;
 
 use super::caller::WRAPPER_LENGTH;
 use super::info;
@@ -116,10 +116,10 @@ impl Facts {
 /// This runs on the thread of the application, also for a script that only stores the word "info". So it omits the
 /// facts for which it would have to wait until a long script has ended.
 ///
-/// `keyspace` is the shard of the script. Only `observed/spread.rs` needs `first`, which is shard 0.
+/// `keyspace` is the shard of the script. Only `observed/partial.rs` needs `first`, which is shard 0.
 pub fn observe(keyspace: &Keyspace, first: &Keyspace, database: Database, argv: Args<'_>) -> Vec<u8> {
     let facts =
-        spread::observe(keyspace, first, argv).unwrap_or_else(|| observe_shard(keyspace, database, argv));
+        partial::observe(keyspace, first, argv).unwrap_or_else(|| observe_shard(keyspace, database, argv));
     facts.encode()
 }
 
@@ -310,7 +310,7 @@ impl<'a> Observed<'a> {
     /// # Errors
     /// As the command, and if the request has no access times.
     pub fn usage(&self, db: &Db<'_>, argv: Args<'_>) -> CommandResult {
-        spread::check_usage(db)?;
+        partial::check_usage(db)?;
         let is_frequency = self.number(IS_FREQUENCY, b"").ok_or(UNDECLARED_USAGE)? != 0;
         let usage = match (self.number(USAGE, argv[2]), is_frequency) {
             (None, true) => Usage::NEW_FREQUENCY,

@@ -8,7 +8,7 @@ use crate::value::stream::StreamId;
 /// The state of a stream. Attempts without a result do not change it. Otherwise two waiters could wake each
 /// other forever.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Mark {
+pub struct StreamState {
     pub(super) last_id: StreamId,
     pub(super) groups: usize,
 }
@@ -23,7 +23,7 @@ pub enum Found {
     /// A sorted set with this number of members.
     ZSet(usize),
     /// A stream.
-    Stream(Mark),
+    Stream(StreamState),
     /// A value for which no command waits.
     Other,
 }
@@ -33,7 +33,7 @@ impl Found {
         match view {
             EntryView::Value(Value::List(list)) => Found::List(list.len()),
             EntryView::Value(Value::ZSet(zset)) => Found::ZSet(zset.len()),
-            EntryView::Value(Value::Stream(stream)) => Found::Stream(Mark {
+            EntryView::Value(Value::Stream(stream)) => Found::Stream(StreamState {
                 last_id: stream.log().last_id(),
                 groups: stream.groups().len(),
             }),

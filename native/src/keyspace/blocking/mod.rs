@@ -19,8 +19,8 @@
 //! counter of the segment. It only searches the table if this counter is not 0.
 
 mod found;
+mod partial;
 mod ready_queue;
-mod spread;
 #[cfg(test)]
 mod tests;
 mod wakeup_socket;
@@ -77,7 +77,7 @@ impl Kind {
 pub enum Reason {
     /// The waiter was woken.
     Woken,
-    /// The waiter is new. It makes an attempt even if the key is empty here, because this replica may not
+    /// The waiter is new. It makes an attempt even if the key is empty here, because this process may not
     /// have applied the last log entries.
     First,
     /// The client has sent a write to the key before. The log executes both together.
@@ -150,7 +150,7 @@ impl Waiter {
 #[derive(Debug, Default)]
 struct Queue {
     waiters_by_kind: [BTreeSet<WaiterId>; KINDS.len()],
-    spread: spread::QueueExtension,
+    partial: partial::QueueExtension,
 }
 
 #[derive(Debug, Default)]
@@ -160,7 +160,7 @@ struct Waiters {
     waiters: HashMap<WaiterId, Waiter>,
     /// By hash, then by key.
     queues: HashMap<u64, BTreeMap<DatabaseKey, Queue>>,
-    spread: spread::Extension,
+    partial: partial::Extension,
 }
 
 /// The waiters of one keyspace.
@@ -275,7 +275,7 @@ impl Waiters {
             if let Some(queue) = queues.get_mut(key) {
                 queue.waiters_by_kind[waiter.kind as usize].remove(&id);
                 if queue.waiters_by_kind.iter().all(BTreeSet::is_empty) {
-                    self.spread.queue_removed(key, queue, listeners);
+                    self.partial.queue_removed(key, queue, listeners);
                     queues.remove(key);
                 }
             }
@@ -460,7 +460,7 @@ impl Keyspace {
         };
         let again = matches!(waiter.state, State::Trying { again: true, .. });
         waiter.state = if again { State::Woken } else { State::Idle };
-        spread::attempt_ended(&mut table, id, &self.listeners);
+        partial::attempt_ended(&mut table, id, &self.listeners);
         again
     }
 
@@ -530,7 +530,7 @@ impl Keyspace {
     }
 
     fn find(&self, whole @ (database, key): &DatabaseKey) -> Found {
-        if let Some(found) = spread::find(self, whole) {
+        if let Some(found) = partial::find(self, whole) {
             return found;
         }
         let mut db = self.db_for(key);

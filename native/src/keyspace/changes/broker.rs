@@ -1,7 +1,7 @@
 //! The subscribers of a store in this process: to channels, and to the keys in client-side caches.
 
 mod inbox;
-mod spread;
+mod partial;
 
 pub use inbox::Inbox;
 
@@ -109,7 +109,7 @@ struct Table {
     reporter: Option<Arc<Inbox>>,
     unreported: HashSet<(Topic, Name)>,
     tracked_items: usize,
-    spread: spread::Extension,
+    partial: partial::Extension,
 }
 
 impl Table {
@@ -128,7 +128,7 @@ impl Table {
         }
         let is_wanted = !subscribers.local.is_empty();
         if is_wanted != (before > 0) {
-            self.spread.name_changed(topic, &name, is_wanted);
+            self.partial.name_changed(topic, &name, is_wanted);
         }
         if subscribers.count() == 0 {
             names.remove(&name);

@@ -7,7 +7,7 @@ pub use reader::{Change, Page, ReadError, read};
 pub use terms::{TermStart, Terms};
 
 use crate::keyspace::changes::broker::Inbox;
-use crate::keyspace::changes::spread;
+use crate::keyspace::changes::partial;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};
@@ -123,7 +123,7 @@ impl Records {
 
 /// The recent changes of one keyspace, which each feed reads from its own position.
 ///
-/// A replica records them for the entries in its log, and so again when it replays the log after a restart. Other
+/// A state machine records them for the entries in its log, and so again when it replays the log after a restart. Other
 /// keyspaces start to record with their first reader.
 ///
 /// All peers record the same writes, so a [`Stamp`] identifies a write everywhere. But each peer removes expired
@@ -137,7 +137,7 @@ pub struct History {
     applied: AtomicU64,
     is_recording: AtomicBool,
     has_readers: AtomicBool,
-    pub(in crate::keyspace) spread: spread::Extension,
+    pub(in crate::keyspace) partial: partial::Extension,
 }
 
 impl Default for History {
@@ -148,7 +148,7 @@ impl Default for History {
             applied: AtomicU64::new(0),
             is_recording: AtomicBool::new(false),
             has_readers: AtomicBool::new(false),
-            spread: spread::Extension::default(),
+            partial: partial::Extension::default(),
         }
     }
 }
@@ -198,7 +198,7 @@ impl History {
 
     /// Further changes belong to this log entry. Must be called before the entry advances the clock.
     pub fn begin_entry(&self, index: u64, time_ms: i64) {
-        self.spread.begin_entry(index);
+        self.partial.begin_entry(index);
         self.records.lock().entry = Stamp {
             index,
             ordinal: 0,
@@ -209,7 +209,7 @@ impl History {
     /// The log entry is applied.
     pub fn end_entry(&self, index: u64) {
         self.applied.store(index, Ordering::Release);
-        self.spread.end_entry(index, self);
+        self.partial.end_entry(index, self);
     }
 
     /// The index of the last sweep.
@@ -254,7 +254,7 @@ impl History {
             ..Records::default()
         };
         drop(records);
-        self.spread.restart(index);
+        self.partial.restart(index);
         self.end_entry(index);
         self.is_recording.store(true, Ordering::Relaxed);
     }

@@ -5,7 +5,7 @@ pub mod broker;
 pub(super) mod effects;
 pub mod history;
 pub(super) mod notify;
-pub mod spread;
+pub mod partial;
 pub(super) mod watch;
 
 #[cfg(test)]

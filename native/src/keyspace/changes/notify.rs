@@ -125,7 +125,7 @@ impl Listeners {
     fn publish(&self, topic: Topic, channel: &[u8], message: &[u8]) -> usize {
         let diverted = self
             .history
-            .spread
+            .partial
             .divert_message(&self.broker, topic, channel, message);
         diverted.unwrap_or_else(|| self.broker.publish(topic, channel, message))
     }
@@ -136,7 +136,7 @@ impl Listeners {
             || self.broker.is_tracking()
             || self.history.has_readers()
             || self.backlog.is_active()
-            || self.history.spread.awaits_expiry()
+            || self.history.partial.awaits_expiry()
     }
 }
 
@@ -159,7 +159,7 @@ impl Notifier<'_> {
         if self.is_recorded() {
             self.listeners.history.record(cause, key);
         }
-        let delivers = self.listeners.history.spread.route_change(key);
+        let delivers = self.listeners.history.partial.route_change(key);
         if delivers && self.listeners.broker.is_tracking() {
             self.listeners.broker.invalidate(key, by_command);
         }
@@ -167,8 +167,9 @@ impl Notifier<'_> {
 
     #[inline]
     fn announce(self, class: Class, event: &str, key: &[u8]) {
-        let is_wanted =
-            || self.listeners.broker.has_subscribers() || self.listeners.history.spread.wants_notifications();
+        let is_wanted = || {
+            self.listeners.broker.has_subscribers() || self.listeners.history.partial.wants_notifications()
+        };
         if self.listeners.classes().has(class) && is_wanted() {
             self.publish(event.as_bytes(), key);
         }
@@ -184,7 +185,7 @@ impl Notifier<'_> {
             if self.listeners.classes().has(class) {
                 let channel = [format!("__{prefix}@{}__:", self.database).as_bytes(), suffix].concat();
                 let Listeners { history, broker, .. } = self.listeners;
-                if !history.spread.divert_notification(broker, &channel, message) {
+                if !history.partial.divert_notification(broker, &channel, message) {
                     self.listeners.publish(Topic::Channel, &channel, message);
                 }
             }
@@ -225,7 +226,7 @@ impl Notifier<'_> {
         if self.is_recorded() {
             self.listeners.history.record(Cause::Flush, b"");
         }
-        if self.listeners.history.spread.route_flush() {
+        if self.listeners.history.partial.route_flush() {
             self.listeners.broker.invalidate_all();
         }
     }
@@ -282,7 +283,7 @@ impl<'k> Db<'k> {
     /// Only publishes a keyspace notification, such as the second event of a command.
     #[inline]
     pub fn announce(&self, class: Class, event: &str, key: &[u8]) {
-        self.keyspace.listeners.history.spread.announced(class, key);
+        self.keyspace.listeners.history.partial.announced(class, key);
         self.notifier().announce(class, event, key);
     }
 

@@ -4,7 +4,7 @@
 //! [`Budget::step`], so that threads do not compete for the counter. The total can be wrong by one step for
 //! each segment, which is at most 1/256 of the limit.
 
-mod spread;
+mod partial;
 
 use crate::keyspace::SEGMENTS;
 use crate::keyspace::memory::access::Tracking;
@@ -119,7 +119,7 @@ pub struct Budget {
     /// The limit that applies to [`Budget::used`]. Commands read it and the next field without a lock.
     bytes: AtomicUsize,
     tracks_frequency: AtomicBool,
-    spread: spread::Extension,
+    partial: partial::Extension,
     /// Memory use of all keyspaces that share the limit.
     total: Arc<Count>,
     own: Count,
@@ -140,7 +140,7 @@ impl Budget {
             limit: Mutex::new(limit),
             bytes: AtomicUsize::new(0),
             tracks_frequency: AtomicBool::new(false),
-            spread: spread::Extension::default(),
+            partial: partial::Extension::default(),
             total: Arc::default(),
             own: Count::default(),
             overdue: AtomicUsize::new(0),
@@ -165,7 +165,7 @@ impl Budget {
     pub(in crate::keyspace) fn set_limit(&self, limit: MemoryLimit) {
         let mut locked = self.limit.lock();
         *locked = limit;
-        self.bytes.store(self.spread.part_of(&locked), Ordering::Relaxed);
+        self.bytes.store(self.partial.part_of(&locked), Ordering::Relaxed);
         let is_lfu = matches!(limit.policy, Policy::AllKeysLfu | Policy::VolatileLfu);
         self.tracks_frequency.store(is_lfu, Ordering::Relaxed);
     }
@@ -193,7 +193,7 @@ impl Budget {
 
     /// Returns the memory use of all keyspaces that share the limit.
     pub fn used(&self) -> usize {
-        let count = self.spread.count(self).unwrap_or(&self.total);
+        let count = self.partial.count(self).unwrap_or(&self.total);
         count.0.load(Ordering::Relaxed).max(0) as usize
     }
 
@@ -208,7 +208,7 @@ impl Budget {
     /// that is called for many keys would need the limit once for each shard.
     pub(in crate::keyspace) fn room(&self, shards: usize) -> Option<usize> {
         let limit = self.bytes()?;
-        let shards = self.spread.sharing(shards);
+        let shards = self.partial.sharing(shards);
         let margin = (limit / MARGIN_DIVISOR).max(MARGIN_BYTES_MIN);
         let left = limit.saturating_add(margin).saturating_sub(self.used());
         Some((left / shards).max(left.clamp(ROOM_BYTES_MIN, MARGIN_BYTES_MIN)))

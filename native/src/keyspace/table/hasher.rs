@@ -37,7 +37,7 @@ fn secrets([seed, others]: [u64; 2]) -> RapidSecrets {
 /// create many keys with the same hash. Each access to one of them would compare all of them under a segment
 /// lock. So the function uses secrets. A secret seed is not enough, because some keys collide for all seeds.
 ///
-/// The peers of a cluster derive the secrets from a shared one in the founding record. So a SCAN cursor stays
+/// The peers of a cluster derive the secrets from a shared one in the bootstrap record. So a SCAN cursor stays
 /// valid after a failover, and peers can compare digests of segments. The other keyspaces of a process share
 /// secrets that are chosen at its start.
 ///
@@ -72,7 +72,7 @@ impl KeyHasher {
     }
 }
 
-/// The hash function of a keyspace. A replica changes it when it knows the founding record.
+/// The hash function of a keyspace. A state machine changes it when it knows the bootstrap record.
 #[derive(Debug)]
 pub(in crate::keyspace) struct CurrentHasher(AtomicPtr<RapidSecrets>);
 

@@ -3,7 +3,7 @@ use crate::command::execute;
 use crate::keyspace::{Entry, EntryView, Keyspace, SEGMENTS};
 use crate::random::Rng;
 use crate::rdb::load::Loader;
-use crate::rdb::write::{Role, Step};
+use crate::rdb::write::{Step, ThreadKind};
 use crate::rdb::{Options, Reader, Snapshot, WriteOptions};
 use crate::reply::Reply;
 use std::thread;
@@ -119,7 +119,7 @@ fn read_all(snapshot: &Snapshot<&Keyspace>, mut between: impl FnMut()) -> Vec<u8
     let mut file = Vec::new();
     loop {
         between();
-        if snapshot.encode(Role::Copier) == Step::Wait {
+        if snapshot.encode(ThreadKind::Copier) == Step::Wait {
             thread::yield_now();
         }
         match snapshot.read() {
@@ -139,7 +139,7 @@ fn a_snapshot_contains_the_old_content_of_long_strings() {
         let options = options(&mut rng);
         let snapshot = Snapshot::take(vec![&keyspace], options).expect("one at a time");
         if rng.below(8) == 0 {
-            snapshot.encode(Role::Copier);
+            snapshot.encode(ThreadKind::Copier);
             (0..3).for_each(|_| change(&keyspace, &mut rng));
             continue;
         }

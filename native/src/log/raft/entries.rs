@@ -11,9 +11,9 @@ use std::sync::Arc;
 /// Approximate memory of an entry besides its data.
 const ENTRY_BYTES: u64 = 64;
 
-/// The index and term of an entry. Two logs that contain the same mark are identical up to it (Log Matching).
+/// The index and term of an entry. Two logs that contain the same entry id are identical up to it (Log Matching).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Mark {
+pub struct EntryId {
     /// The position in the log.
     pub index: Index,
     /// The term of the leader that has created the entry.
@@ -23,11 +23,11 @@ pub struct Mark {
 /// What the data of an entry contains. The numbers are those in messages and log files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EntryKind {
-    /// The first entry of a leader, with only its clocks.
+    /// A new leader's first entry, which contains only timestamps.
     Noop = 1,
     /// Requests for the state machine.
     Normal = 2,
-    /// The membership, which only the host decodes.
+    /// The membership, which only the driver decodes.
     Configuration = 3,
 }
 
@@ -51,7 +51,7 @@ pub struct Entry {
     pub term: Term,
     /// What `data` contains.
     pub kind: EntryKind,
-    /// Shared with the thread that executes a long entry.
+    /// The entry's content. Reference-counted so that another thread can execute a slow entry without copying it.
     pub data: Arc<[u8]>,
     /// The size of this entry and all before it, so that the size of any range is a subtraction.
     end: u64,
@@ -64,7 +64,7 @@ impl Entry {
     }
 }
 
-/// A change of the configurations in the log, which the host has to follow (rule C1).
+/// A change of the configurations in the log, which the driver has to follow (rule C1).
 #[derive(Debug)]
 pub struct ConfigurationChange {
     /// The index of the new entry, or of the first removed one.
@@ -81,8 +81,8 @@ pub struct ConfigurationChange {
 /// ```
 #[derive(Debug)]
 pub struct Entries {
-    base: Mark,
-    /// The value of [`Entry::end`] at the base.
+    base: EntryId,
+    /// The value of [`Entry::end`] for `base`, the entry just before the log's first.
     base_end: u64,
     list: VecDeque<Entry>,
     /// Receives each new entry. Without a queue, an entry counts as durable immediately.
@@ -91,13 +91,13 @@ pub struct Entries {
     writes: VecDeque<u64>,
     commit: Index,
     applied: Index,
-    /// The changes that the host has not taken yet, in order.
+    /// Appended and truncated membership entries, in order, until the shard driver collects them.
     pub configuration_changes: Vec<ConfigurationChange>,
 }
 
 impl Entries {
     /// Creates an empty log that follows the already applied snapshot `base`.
-    pub fn new(base: Mark, queue: Option<Arc<DiskQueue>>) -> Entries {
+    pub fn new(base: EntryId, queue: Option<Arc<DiskQueue>>) -> Entries {
         Entries {
             base,
             base_end: 0,
@@ -111,11 +111,11 @@ impl Entries {
     }
 
     /// The log starts after this entry. A snapshot covers all entries up to it.
-    pub fn base(&self) -> Mark {
+    pub fn base(&self) -> EntryId {
         self.base
     }
 
-    /// The index of the last entry, or that of the base.
+    /// The index of the last entry. In an empty log, that of the last compacted entry.
     pub fn last_index(&self) -> Index {
         self.base.index + self.list.len() as u64
     }
@@ -141,7 +141,7 @@ impl Entries {
         self.list.get(index.checked_sub(self.base.index + 1)? as usize)
     }
 
-    /// Returns `None` if `index` is before the base or after the end.
+    /// Returns `None` if `index` is outside the log. The last compacted entry (`base`) still has a known term.
     pub fn term(&self, index: Index) -> Option<Term> {
         if index == self.base.index {
             return Some(self.base.term);
@@ -149,7 +149,7 @@ impl Entries {
         self.get(index).map(|entry| entry.term)
     }
 
-    /// Returns the entries after `index` up to `last`. Both must be in the log or its base.
+    /// Returns the entries in `(index, last]`. Each bound must be in the log, or be the last compacted entry.
     pub fn between(&self, index: Index, last: Index) -> Iter<'_, Entry> {
         let position = |index| (index - self.base.index) as usize;
         self.list.range(position(index)..position(last))
@@ -160,8 +160,8 @@ impl Entries {
         let data = self.push(term, kind, data);
         let index = self.last_index();
         if let Some(queue) = &self.queue {
-            let mark = Mark { index, term };
-            let record = Record::Entry(StoredEntry { mark, kind, data });
+            let entry_id = EntryId { index, term };
+            let record = Record::Entry(StoredEntry { entry_id, kind, data });
             self.writes.push_back(queue.add_record(record));
         }
         index
@@ -174,7 +174,7 @@ impl Entries {
     }
 
     fn push(&mut self, term: Term, kind: EntryKind, data: &[u8]) -> Arc<[u8]> {
-        // On allocation failure, the standard library would abort the whole process. Unwinding only faults the store.
+        // On allocation failure, the standard library would abort the whole process. Unwinding fails only this store.
         heap::check();
         if self.list.try_reserve(1).is_err() {
             heap::unwind_out_of_memory();
@@ -210,38 +210,41 @@ impl Entries {
 
     /// Adds an entry from the leader that follows a matching entry (rule R1), and returns whether it is new. An
     /// identical entry is kept, so a delayed or duplicated message removes nothing. Only a conflict truncates the log.
-    pub fn merge(&mut self, ReceivedEntry { mark, kind, data }: ReceivedEntry<'_>) -> Result<bool, Fault> {
-        self.check_committed(mark)?;
-        let is_broken = Break::TruncateWithoutCompare.is_on() && mark.index > self.commit;
-        if mark.index <= self.base.index || (self.contains(mark) && !is_broken) {
+    pub fn merge(
+        &mut self,
+        ReceivedEntry { entry_id, kind, data }: ReceivedEntry<'_>,
+    ) -> Result<bool, Fault> {
+        self.check_committed(entry_id)?;
+        let is_broken = Break::TruncateWithoutCompare.is_on() && entry_id.index > self.commit;
+        if entry_id.index <= self.base.index || (self.contains(entry_id) && !is_broken) {
             return Ok(false);
         }
-        if mark.index <= self.last_index() {
+        if entry_id.index <= self.last_index() {
             invariant(
-                mark.index > self.commit,
+                entry_id.index > self.commit,
                 "R1: a committed entry is never replaced",
             )?;
-            self.truncate(mark.index);
+            self.truncate(entry_id.index);
         }
         invariant(
-            mark.index == self.last_index() + 1,
+            entry_id.index == self.last_index() + 1,
             "R1: entries are appended in order",
         )?;
-        self.append(mark.term, kind, data);
+        self.append(entry_id.term, kind, data);
         Ok(true)
     }
 
-    /// Whether the log or its base has this entry.
-    pub fn contains(&self, mark: Mark) -> bool {
-        self.term(mark.index) == Some(mark.term)
+    /// Whether this entry is in the log, or is the last compacted entry.
+    pub fn contains(&self, entry_id: EntryId) -> bool {
+        self.term(entry_id.index) == Some(entry_id.term)
     }
 
-    /// Fails if an entry of the leader contradicts the committed part of this log (rule P4). This happens if a
-    /// majority has lost entries in a power failure, and this peer has already applied them. The terms of compacted
-    /// entries are unknown, but none of them can be higher than the term of the base.
-    pub fn check_committed(&self, mark: Mark) -> Result<(), Fault> {
-        let may_be_compacted = mark.index < self.base.index && mark.term <= self.base.term;
-        if mark.index > self.commit || may_be_compacted || self.contains(mark) {
+    /// Fails if an entry of the leader contradicts the committed part of this log (rule P4). This happens if a majority
+    /// has lost entries in a power failure, and this peer has already applied them. The terms of compacted entries are
+    /// unknown, but none of them can be higher than that of `base`, the last compacted entry.
+    pub fn check_committed(&self, entry_id: EntryId) -> Result<(), Fault> {
+        let may_be_compacted = entry_id.index < self.base.index && entry_id.term <= self.base.term;
+        if entry_id.index > self.commit || may_be_compacted || self.contains(entry_id) {
             return Ok(());
         }
         Err(Fault::lost_commit("R1: a committed entry is never replaced"))
@@ -258,12 +261,13 @@ impl Entries {
             .push(ConfigurationChange { index, data: None });
     }
 
-    /// Returns the last entry at or before `other` whose term is not higher, or else the base (rule R2). Terms never
-    /// decrease within a log, so the skipped entries cannot match a log that contains `other`, and need no probes.
-    pub fn last_that_may_match(&self, other: Mark) -> Mark {
+    /// Returns the last entry at or before `other` whose term is not higher, or else the last compacted entry
+    /// (rule R2). Terms never decrease within a log, so the skipped entries cannot match a log that contains `other`,
+    /// and need no probes.
+    pub fn last_that_may_match(&self, other: EntryId) -> EntryId {
         let not_higher = self.list.partition_point(|entry| entry.term <= other.term) as u64;
         let index = other.index.min(self.base.index + not_higher);
-        self.term(index).map_or(self.base, |term| Mark { index, term })
+        self.term(index).map_or(self.base, |term| EntryId { index, term })
     }
 
     /// The disk queue, or `None` if this log is only in memory.
@@ -298,7 +302,7 @@ impl Entries {
         self.end_of(self.last_index()) - self.end_of(index)
     }
 
-    /// Returns the size of the data in the entries after `index` up to `last`. Both must be in the log or its base.
+    /// Returns the data size of the entries in `(index, last]`. The bounds are as in [`Entries::between`].
     pub fn data_bytes(&self, index: Index, last: Index) -> u64 {
         self.end_of(last) - self.end_of(index) - (last - index) * ENTRY_BYTES
     }
@@ -308,7 +312,7 @@ impl Entries {
         self.data_bytes(self.commit, self.last_index())
     }
 
-    /// Returns the lowest index after which the entries up to `index` hold at most `bytes`.
+    /// Returns how far to compact the log so that the remaining entries up to `index` total at most `bytes`.
     pub fn lowest_index_within(&self, index: Index, bytes: u64) -> Index {
         let start = self.end_of(index).saturating_sub(bytes);
         if start <= self.base_end {
@@ -325,7 +329,7 @@ impl Entries {
             return Ok(VecDeque::new());
         };
         let kept = self.list.split_off((index - self.base.index) as usize);
-        (self.base, self.base_end) = (Mark { index, term }, end);
+        (self.base, self.base_end) = (EntryId { index, term }, end);
         // The snapshot makes the removed entries durable, even if the writes of some are still in flight.
         self.writes.drain(..self.writes.len().saturating_sub(kept.len()));
         Ok(std::mem::replace(&mut self.list, kept))
@@ -333,18 +337,21 @@ impl Entries {
 
     /// Starts the log after an installed snapshot (rule S3). Later entries stay if the log contains the last entry of
     /// the snapshot. Returns the removed entries.
-    pub fn restore(&mut self, mark: Mark) -> Result<VecDeque<Entry>, Fault> {
-        invariant(mark.index >= self.applied, "S3: the applied index never falls")?;
-        self.applied = mark.index;
-        if self.contains(mark) {
-            self.commit_to(mark.index)?;
-            return self.compact(mark.index);
+    pub fn restore(&mut self, entry_id: EntryId) -> Result<VecDeque<Entry>, Fault> {
+        invariant(
+            entry_id.index >= self.applied,
+            "S3: the applied index never falls",
+        )?;
+        self.applied = entry_id.index;
+        if self.contains(entry_id) {
+            self.commit_to(entry_id.index)?;
+            return self.compact(entry_id.index);
         }
         invariant(
-            mark.index >= self.commit,
+            entry_id.index >= self.commit,
             "S3: a committed entry is never dropped",
         )?;
-        (self.base, self.commit) = (mark, mark.index);
+        (self.base, self.commit) = (entry_id, entry_id.index);
         self.writes.clear();
         Ok(std::mem::take(&mut self.list))
     }

@@ -1,6 +1,6 @@
 //! What a follower does with the `append` messages of one term (rules R1, R2 and R7).
 
-use super::{Entries, Mark};
+use super::{Entries, EntryId};
 use crate::log::frames::{Append, AppendReply, ReceivedEntry};
 use crate::log::{Fault, Index, MemberId};
 use std::collections::VecDeque;
@@ -15,7 +15,7 @@ const WAITING_MAX: usize = 1024;
 pub struct Follower {
     /// The highest index that is known to match the leader's log.
     pub matched: Index,
-    /// Where replies are sent. Stays set even after the host has given up on an unresponsive leader.
+    /// Where replies are sent. Stays set even after the driver has given up on an unresponsive leader.
     pub leader: MemberId,
     acknowledgements: VecDeque<AppendReply>,
     refusals: VecDeque<AppendReply>,
@@ -43,9 +43,10 @@ impl Follower {
         for entry in received {
             known += usize::from(!entries.merge(*entry)?);
         }
-        // A snapshot contains only committed entries, so the log normally matches the leader's up to its base. But with
-        // `everysec` or without data directories, a majority can lose committed entries. The snapshot may then contain
-        // entries that the leader does not have, so only what this message proves counts as matching (rule P4).
+        // A snapshot contains only committed entries, so the log normally matches the leader's up to `base`, the
+        // snapshot's last entry. But with `everysec` or without data directories, a majority can lose committed
+        // entries. The snapshot may then contain entries that the leader does not have, so only what this message
+        // proves counts as matching (rule P4).
         let covered = if is_unsynced { 0 } else { entries.base().index };
         let (index, hint) = (covered.max(previous.index + received.len() as u64), None);
         self.matched = self.matched.max(index);
@@ -79,7 +80,7 @@ impl Follower {
 }
 
 /// Entries that a snapshot covers are committed, so they match (rule R1).
-fn matches(entries: &Entries, previous: Mark) -> bool {
+fn matches(entries: &Entries, previous: EntryId) -> bool {
     previous.index < entries.base().index || entries.contains(previous)
 }
 

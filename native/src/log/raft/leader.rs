@@ -1,9 +1,9 @@
 //! One term as the leader: sends entries to the followers, and commits them (rules R3 to R6, R10, E7 and F2).
 
-mod spread;
+mod partial;
 
 use super::progress::State;
-use super::{Entries, Mark, Progress, Supply, Voters};
+use super::{Entries, EntryId, Progress, Supply, Voters};
 use crate::log::breaks::Break;
 use crate::log::frames::{Append, ENTRIES_MAX, Envelope};
 use crate::log::outbox::Outbox;
@@ -30,9 +30,10 @@ pub struct Leader {
     barrier_until: Ms,
     voters: Voters,
     followers: Vec<Progress>,
-    /// The processes that may hold a read lease. They need not be followers any more (rule F2).
-    pub holders: Vec<MemberId>,
-    /// The followers that need a snapshot, until the host takes them.
+    /// The processes that may hold a read lease. Commits wait for each of them, even after it has left `followers`,
+    /// because it may still be serving local reads (rule F2).
+    pub leaseholders: Vec<MemberId>,
+    /// The followers that need a snapshot, until the driver takes them.
     pub snapshots: Vec<MemberId>,
     /// When the commit index last advanced. The leader steps down if commits stall for too long (rule E10).
     pub committed_at: Ms,
@@ -41,7 +42,7 @@ pub struct Leader {
 }
 
 impl Leader {
-    /// Begins a term. Nothing commits until the host has called [`Leader::set_members`].
+    /// Begins a term. Nothing commits until the driver has called [`Leader::set_members`].
     pub fn new(id: MemberId, term: Term, barrier_until: Ms, entries: &Entries) -> Leader {
         Leader {
             id,
@@ -49,7 +50,7 @@ impl Leader {
             barrier_until,
             voters: Voters::default(),
             followers: Vec::new(),
-            holders: Vec::new(),
+            leaseholders: Vec::new(),
             snapshots: Vec::new(),
             committed_at: LONG_AGO,
             announcement: Announcement {
@@ -97,8 +98,8 @@ impl Leader {
         })
     }
 
-    /// Advances the commit index to the highest index that a quorum (rule R5) and all read lease holders (rule F2)
-    /// have.
+    /// Advances the commit index to the highest index that a quorum (rule R5) and every follower with a read lease
+    /// (rule F2) have.
     ///
     /// An entry of an earlier term is not safe just because a quorum has it: a peer with a later last term could still
     /// be elected and overwrite it (thesis, 3.6.2). So it only commits together with an entry of the current term.
@@ -107,9 +108,9 @@ impl Leader {
             return Ok(());
         }
         let matched = |id: &MemberId| self.follower(*id).map_or(0, |progress| progress.matched);
-        let held = self.holders.iter().map(matched);
+        let held = self.leaseholders.iter().map(matched);
         let index = held.fold(self.quorum_index(entries), Index::min);
-        // A `Break` is always off, except in the simulator.
+        // A `Break` is an injected bug, which only the simulator enables.
         let is_own = entries.term(index) == Some(self.term) || Break::CommitOldTerm.is_on();
         if index <= entries.commit() || !is_own {
             return Ok(());
@@ -169,7 +170,7 @@ impl Leader {
         {
             match (progress.supply, progress.state) {
                 (Supply::Nothing, _) | (_, State::Snapshot) => {}
-                // Only under partial replication: see `leader/spread.rs`.
+                // Only under partial replication: see `leader/partial.rs`.
                 (Supply::Snapshot, _) => sender.supply_snapshot(progress),
                 (Supply::Entries, State::Probe) => {
                     // An empty follower gets a snapshot if the log is larger than the data (rule S6). Each rejection
@@ -198,7 +199,7 @@ enum Content {
     Commit,
 }
 
-/// What the leader needs to send to any follower.
+/// The context for one pass of sending `append` messages, shared by all followers.
 struct Sender<'a> {
     now: Ms,
     term: Term,
@@ -209,9 +210,9 @@ struct Sender<'a> {
 }
 
 impl Sender<'_> {
-    /// Asks the host to send a snapshot. The host can learn that the follower has loaded one before the `snapshotReply`
-    /// arrives. Until then, the follower still appears to need a snapshot, so the leader waits for that reply instead
-    /// of sending another.
+    /// Asks the driver to send a snapshot. The driver can learn that the follower has loaded one before the
+    /// `snapshotReply` arrives. Until then, the follower still appears to need a snapshot, so the leader waits for that
+    /// reply instead of sending another.
     fn request_snapshot(&mut self, progress: &mut Progress) {
         if self.now >= progress.replying_until && progress.state != State::Snapshot {
             progress.enter(State::Snapshot);
@@ -277,7 +278,7 @@ impl Sender<'_> {
             index
         };
         let append = Append {
-            previous: Mark { index, term },
+            previous: EntryId { index, term },
             commit: self.entries.applied(),
             sent_at: self.now,
             is_quiet: content == Content::Commit,

@@ -6,7 +6,7 @@ mod leader;
 mod progress;
 mod voters;
 
-pub use entries::{ConfigurationChange, Entries, Entry, EntryKind, Mark};
+pub use entries::{ConfigurationChange, Entries, Entry, EntryId, EntryKind};
 pub use follower::Follower;
 pub use leader::Leader;
 pub use progress::{Progress, Supply};

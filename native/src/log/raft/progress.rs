@@ -1,6 +1,6 @@
 //! What a leader knows about the log of one follower (rules R2, R3 and I4).
 
-use super::{Entries, Mark};
+use super::{Entries, EntryId};
 use crate::log::frames::AppendReply;
 use crate::log::{Index, LONG_AGO, Limits, MemberId, Ms};
 use std::collections::VecDeque;
@@ -12,19 +12,19 @@ pub enum State {
     Probe,
     /// The leader pipelines entries without waiting for acknowledgements, up to the flow control limits.
     Replicate,
-    /// The host sends a snapshot, because the next entry is compacted, or because the follower is empty and the log is
-    /// larger than the data (rule S6).
+    /// The driver sends a snapshot, because the next entry is compacted, or because the follower is empty and the log
+    /// is larger than the data (rule S6).
     Snapshot,
 }
 
-/// What a follower may receive. The host decides that from its connections and heartbeats.
+/// What a follower may receive. The driver decides that from its connections and heartbeats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Supply {
     /// The follower is not connected, is silent (rule E12), or does not want the log.
     Nothing,
     /// Entries, or a snapshot if they are compacted.
     Entries,
-    /// Only a snapshot, because the follower has dropped its data under partial replication: see `log/spread.rs`.
+    /// Only a snapshot, because the follower has dropped its data under partial replication: see `log/partial.rs`.
     Snapshot,
 }
 
@@ -46,10 +46,10 @@ pub struct Progress {
     pub state: State,
     /// What the follower may receive.
     pub supply: Supply,
-    /// The latest send time of an `append` that the follower has answered. The host extends the lease from it
+    /// The latest send time of an `append` that the follower has answered. The driver extends the lease from it
     /// (rule E8).
     pub acked_at: Ms,
-    /// Counts the replies to `append` messages, so that the host can tell that the follower is responsive (rule E12).
+    /// Counts the replies to `append` messages, so that the driver can tell that the follower is responsive (rule E12).
     pub replies: u64,
     /// Whether the follower has lost entries that it had acknowledged (rule I4). For the rest of this term it receives
     /// no entries, and its replies count for no quorum.
@@ -152,7 +152,8 @@ impl Progress {
 
     /// Handles a reply of the current term.
     pub fn on_reply(&mut self, now: Ms, entries: &Entries, reply: AppendReply) {
-        // A `sent_at` in the future is bogus, and would extend the lease past the voters' promises (rule E8).
+        // A `sent_at` in the future is bogus, and would extend the lease past the time for which the voters hold off a
+        // new leader's commits (rule E8).
         if reply.sent_at > now {
             return;
         }
@@ -187,7 +188,7 @@ impl Progress {
         }
     }
 
-    fn refused(&mut self, now: Ms, entries: &Entries, reply: AppendReply, hint: Mark) {
+    fn refused(&mut self, now: Ms, entries: &Entries, reply: AppendReply, hint: EntryId) {
         if reply.index <= self.matched {
             // The follower rejects an index that it has acknowledged. Usually the rejection is simply older than the
             // acknowledgement, and is ignored. But if the rejected message was sent after the acknowledgement arrived,

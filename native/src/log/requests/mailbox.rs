@@ -8,13 +8,13 @@
 
 use super::ReadWait;
 use crate::queue::Queue;
-use crate::replica::Outcome;
+use crate::state_machine::Outcome;
 
 /// The number of threads that send requests: the application's thread, and the worker that serves Redis clients.
 pub const CALLERS: usize = 2;
 
 const BLOCK_HEADER_BYTES: usize = 6;
-/// A block is delivered once it exceeds this size, so that its length fits the length field and a Node.js Buffer.
+/// A reply buffer is delivered once it exceeds this size, so that it fits its length field and a Node.js Buffer.
 const BLOCK_BYTES_MAX: usize = 1024 * 1024;
 
 /// A batch of requests from one caller.
@@ -41,18 +41,18 @@ pub enum Call {
     Read(ReadWait),
 }
 
-/// The queues of one store.
+/// The queues between a store's shard worker and the threads that send it requests or write its logs to disk.
 #[derive(Default)]
 pub struct Mailbox {
     /// Calls for the shard worker.
     pub requests: Queue<Call>,
     /// Notifies the shard worker that the disk thread has completed writes. Each `LogQueue` says which ones.
     pub finished_writes: Queue<()>,
-    /// Blocks of replies for each caller.
+    /// One queue of encoded reply batches for each requesting thread.
     pub replies: [Queue<Vec<u8>>; CALLERS],
 }
 
-/// Collects the replies of one shard in a block for each caller.
+/// Collects one shard's replies in a separate buffer for each requesting thread.
 pub struct Replies<'a> {
     mailbox: &'a Mailbox,
     shard: u16,
@@ -81,7 +81,7 @@ impl<'a> Replies<'a> {
         }
     }
 
-    /// Puts the blocks into the mailbox. The callers are woken later, once for all shards.
+    /// Queues the buffered replies for the threads that sent the requests. They are woken later, once for all shards.
     pub fn deliver(mut self) {
         (0..CALLERS).for_each(|caller| self.deliver_to(caller));
     }

@@ -1,8 +1,8 @@
 //! This process's writes to one shard: when they are sent and retried (rule X3), and where their replies go.
 
-mod spread;
+mod partial;
 
-pub use spread::OutcomeSource;
+pub use partial::OutcomeSource;
 
 use super::mailbox::Replies;
 use super::session::ClientSession;
@@ -10,10 +10,10 @@ use super::{Mailbox, Proposals, Submission, WaitingReads};
 use crate::log::frames::{write_frame, write_sized};
 use crate::log::outbox::Outbox;
 use crate::log::{Entries, Fault, Index, LONG_AGO, Machine, MemberId, Ms};
-use crate::replica::{Outcome, SessionId};
+use crate::state_machine::{Outcome, SessionId};
 use std::sync::Arc;
 
-/// After this long without an outcome, a process asks the leader whether requests were lost. The interval doubles with
+/// After this long without a reply, a process asks the leader whether requests were lost. The interval doubles with
 /// each inquiry, because each one costs a log entry.
 const INQUIRY_MS: Ms = 1_000.0;
 /// The initial backoff after the leader rejects requests. It doubles with each retry, until a request completes.
@@ -37,17 +37,17 @@ impl Route<'_> {
     }
 }
 
-/// The session of this process, with its timers.
+/// This process's pending requests to one shard: its client session, waiting reads and retry timers.
 pub struct OwnRequests {
     pub session: ClientSession,
     pub reads: WaitingReads,
     /// Whether the leader has to be told that a read is waiting for the commit index.
     awaits_commit: bool,
-    /// Where outcomes come from: the local state machine, or the leader if this process does not host the shard.
+    /// Where request results come from: the local state machine, or the leader if this process does not host the shard.
     source: OutcomeSource,
     shard: u16,
     mailbox: Arc<Mailbox>,
-    /// When the wait for the next outcome began, and how long after that the next inquiry is due.
+    /// When the wait for the next reply began, and how long after that to ask the leader whether requests were lost.
     waiting_since: Ms,
     inquiry_ms: Ms,
     /// The current backoff after a rejection, or 0, and when it ends.
@@ -72,7 +72,7 @@ impl OwnRequests {
     }
 
     /// Returns the session whose outcomes the local state machine must return, or `None` if this process does not host
-    /// the shard (see `own/spread.rs`).
+    /// the shard (see `own/partial.rs`).
     pub fn local_session(&self) -> Option<SessionId> {
         self.source.local_session(&self.session)
     }
@@ -104,9 +104,9 @@ impl OwnRequests {
         self.restart_inquiries(now);
     }
 
-    /// Resends all requests after a backoff, because the leader has rejected a run.
+    /// Resends all requests after a backoff, because the leader has rejected a batch.
     ///
-    /// A leader with a full queue rejects every run in flight. Without the backoff, each of those rejections would
+    /// A leader with a full queue rejects every batch in flight. Without the backoff, each of those rejections would
     /// resend all requests. The duplicates would keep the queue full, and delay this peer's acknowledgements on the
     /// same connection. Further rejections extend the backoff, so that it only ends after all earlier attempts have
     /// arrived.
@@ -123,11 +123,12 @@ impl OwnRequests {
         self.session.resend();
     }
 
-    /// Sends the requests that the current leader has not been sent, and any inquiry or session keep-alive that is due.
+    /// Sends the requests that the current leader has not been sent. When their timers expire, also sends a check for
+    /// lost requests (`inquiry`) and a session keep-alive.
     pub fn send(&mut self, now: Ms, mut route: Route<'_>) {
         self.session.renew(now);
         self.source.before_sending(&mut self.session);
-        // A leader needs no inquiry, because its own requests cannot be lost.
+        // A leader need not check for lost requests, because its own never cross the network.
         let may_be_lost = matches!(route, Route::Remote(..)) && self.session.is_awaited();
         if may_be_lost && now - self.waiting_since > self.inquiry_ms {
             self.inquiry_ms = 2.0 * (now - self.waiting_since);
@@ -135,8 +136,8 @@ impl OwnRequests {
             self.pass(&mut route, [inquiry]);
         }
         while now >= self.paused_until && self.session.has_unsent() && route.has_room() {
-            let (opening, run) = (self.session.opening(), self.session.take_run(now));
-            self.pass(&mut route, opening.into_iter().chain([run]));
+            let (opening, batch) = (self.session.opening(), self.session.take_batch(now));
+            self.pass(&mut route, opening.into_iter().chain([batch]));
         }
         if std::mem::take(&mut self.awaits_commit) {
             self.pass(&mut route, []);
@@ -146,19 +147,19 @@ impl OwnRequests {
         }
     }
 
-    fn pass(&self, route: &mut Route<'_>, runs: impl IntoIterator<Item = Vec<u8>>) {
-        let runs = runs.into_iter();
+    fn pass(&self, route: &mut Route<'_>, batches: impl IntoIterator<Item = Vec<u8>>) {
+        let batches = batches.into_iter();
         match route {
-            Route::Local(id, proposals) => runs.for_each(|run| proposals.add(*id, run)),
+            Route::Local(id, proposals) => batches.for_each(|batch| proposals.add(*id, batch)),
             Route::Remote(leader, outbox) => {
                 write_frame(outbox.to(*leader), self.source.frame_kind(), self.shard, |out| {
-                    runs.for_each(|run| write_sized(&run, out));
+                    batches.for_each(|batch| write_sized(&batch, out));
                 });
             }
         }
     }
 
-    /// Handles the outcomes that the state machine has returned for `session` with the entry at `index`.
+    /// Delivers the results of `session`'s requests in the entry at `index`.
     pub fn applied(
         &mut self,
         now: Ms,
@@ -166,8 +167,8 @@ impl OwnRequests {
         session: SessionId,
         outcomes: &[u8],
     ) -> Result<(), Fault> {
-        // The session may have ended while a long entry ran. Its requests are then already rejected, and the numbers in
-        // the outcomes would be taken for those of the new session.
+        // The session may have ended while a long entry ran. Its requests are then already rejected, and the sequence
+        // numbers in the results would be mistaken for those of the new session.
         if self.local_session() != Some(session) {
             return Ok(());
         }
@@ -193,7 +194,8 @@ impl OwnRequests {
         let (id, pending) = (self.session.id(), self.session.pending());
         let mut replies = Replies::new(&self.mailbox, self.shard);
         for outcome in outcomes {
-            // An outcome can start a new session. The remaining sequence numbers belong to the previous one.
+            // A result such as `Expired` can start a new session. The remaining sequence numbers belong to the
+            // previous one.
             if self.session.id() != id {
                 break;
             }

@@ -1,6 +1,6 @@
 //! Tracks this process's requests to one shard until their outcomes are known. Requests are numbered and sent in order.
 //! Those that may have been lost with a connection are resent, in the same order and with the same numbers (rules X1 to
-//! X4). `replica::Sessions` is the receiving side.
+//! X4). `state_machine::Sessions` is the receiving side.
 //!
 //! A process never closes its session. The session expires, just as it would have to if the process crashed.
 
@@ -9,21 +9,22 @@ use super::mailbox::Replies;
 use crate::log::frames::write_sized;
 use crate::log::{Fault, Index, Ms, NEVER};
 use crate::random::Rng;
-use crate::replica::{Control, Cursor, Outcome, OutcomeKind, RunHeader, SessionId};
+use crate::state_machine::{BatchHeader, Control, Cursor, Outcome, OutcomeKind, SessionId};
 use std::collections::{BTreeSet, VecDeque};
 
-/// The request that replaces a cancelled one, so that the numbers have no gap.
+/// The no-op that replaces a cancelled request, so that the session's sequence numbers have no gap.
 const PLACEHOLDER: &[u8] = b"*1\r\n$4\r\nPING\r\n";
-/// The maximum size of a session run, unless a single chunk is larger.
-const RUN_BYTES_MAX: usize = 256 * 1024;
+/// The maximum size of one batch of requests sent to the leader, unless a single [`Chunk`] is larger.
+const BATCH_BYTES_MAX: usize = 256 * 1024;
 /// The maximum size of the requests in flight to the leader, unless a single chunk is larger.
 const WINDOW_BYTES_MAX: usize = 8 * 1024 * 1024;
-/// Above this many abandoned chunks, a new session is started in order to drop them.
+/// Chunks whose callers have stopped waiting stay queued, to keep the sequence numbers contiguous. Above this many, a
+/// new session is started in order to drop them.
 const ABANDONED_MAX: usize = 1024;
 /// How often an idle session sends a keep-alive, so that it does not expire.
 const TOUCH_AFTER_MS: Ms = 120_000.0;
 /// A session that has been idle this long may expire soon, so it is replaced before the next request.
-const RENEW_AFTER_MS: Ms = crate::replica::IDLE_MS as Ms / 2.0;
+const RENEW_AFTER_MS: Ms = crate::state_machine::IDLE_MS as Ms / 2.0;
 
 /// Why a request gets no reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,7 +48,7 @@ pub struct Abandoned {
     pub first_id: u64,
     /// The number of requests.
     pub count: u64,
-    /// The reason.
+    /// Why the requests get no reply.
     pub code: AbandonCode,
     /// Whether the requests were sent, and so may have been executed or may still be.
     pub may_take_effect: bool,
@@ -61,8 +62,8 @@ struct Chunk {
     deadline: Ms,
     /// How often the chunk was sent: an upper bound on how many log entries contain it in the current session.
     times_sent: u32,
-    /// The ids of the requests that the caller has withdrawn. The replies to their placeholders must not reach the
-    /// caller, because they could overtake the notification of the withdrawal.
+    /// The ids of the requests that the caller has withdrawn. The replies to the no-ops that replace them must not
+    /// reach the caller, because they could overtake the notification of the withdrawal.
     withdrawn: BTreeSet<u64>,
 }
 
@@ -98,29 +99,31 @@ impl Chunk {
     }
 }
 
-/// The sending side of a session.
+/// The client side of a Raft session: numbers this process's requests, so that retries can be deduplicated.
 #[derive(Debug)]
 pub struct ClientSession {
-    /// The outcomes of all log entries up to this index have been passed to [`Self::settle`]. If the session is still
-    /// not known to be open, those entries executed none of its requests. The request that opens the session carries
-    /// this index, so that the peers can reject a delayed duplicate of that request (rule X4).
+    /// This session has handled its results from all log entries up to this index. If it is still not known to be open,
+    /// those entries executed none of its requests. The request that opens the session carries this index, so that the
+    /// peers can reject a delayed duplicate of that request (rule X4).
     pub seen_index: Index,
-    /// The requests that get no reply, until the host takes them.
+    /// Requests that will get no reply, as after a timeout. The shard driver collects them and fails their calls.
     pub abandoned: Vec<Abandoned>,
     random: Rng,
     id: SessionId,
-    /// Whether the session is known to be open. Until then, every run is preceded by a request to open it.
+    /// Whether the session is known to be open. Until then, every batch is preceded by a request to open it.
     is_open: bool,
-    /// The lowest sequence number without an outcome.
+    /// The sequence number of the oldest request whose result is not known yet.
     pending_seq: u64,
-    /// Ascending and without gaps. Requests of the first chunk may already have outcomes.
+    /// The pending requests, grouped as submitted, in sequence order without gaps. Some requests in the first group may
+    /// already have completed.
     chunks: VecDeque<Chunk>,
     /// How many chunks at the front have been sent to the current leader, and their total size.
     sent_chunks: usize,
     sent_bytes: usize,
-    /// How many chunks at the front are abandoned. They stay queued, so that the sequence numbers have no gap.
+    /// How many chunks at the front have already failed for their callers, as after a timeout. They stay queued, so
+    /// that the sequence numbers have no gap.
     abandoned_chunks: usize,
-    /// The sequence number of the last gap that triggered a resend.
+    /// The sequence number in the last `Gap` result (a request never reached the log) that triggered a resend.
     gap_seq: u64,
     used_at: Ms,
 }
@@ -153,12 +156,12 @@ impl ClientSession {
         self.id
     }
 
-    /// The lowest sequence number without an outcome.
+    /// The sequence number of the oldest request whose result is not known yet.
     pub fn pending_seq(&self) -> u64 {
         self.pending_seq
     }
 
-    /// The number of requests without an outcome.
+    /// The number of requests whose result is not known yet.
     pub fn pending(&self) -> u64 {
         self.end_seq() - self.pending_seq
     }
@@ -211,17 +214,18 @@ impl ClientSession {
         (self.sent_chunks, self.sent_bytes, self.gap_seq) = (0, 0, 0);
     }
 
-    /// Returns the run that opens the session. It must precede every other run until the session is known to be open.
+    /// Returns the batch that opens the session. It must precede every other batch until the session is known to be
+    /// open.
     pub fn opening(&self) -> Option<Vec<u8>> {
         let (id, unused_index) = (self.id, self.seen_index);
-        (!self.is_open).then(|| Control::Open { id, unused_index }.to_run())
+        (!self.is_open).then(|| Control::Open { id, unused_index }.to_batch())
     }
 
-    /// Returns the next requests for the leader as a session run, and counts them as sent.
-    pub fn take_run(&mut self, now: Ms) -> Vec<u8> {
+    /// Returns the next requests for the leader as one encoded batch, and counts them as sent.
+    pub fn take_batch(&mut self, now: Ms) -> Vec<u8> {
         let (first, mut header, mut bytes) = (self.sent_chunks, self.next_header(), 0);
         for chunk in self.chunks.range_mut(first..) {
-            if bytes > 0 && bytes + chunk.bytes() > RUN_BYTES_MAX {
+            if bytes > 0 && bytes + chunk.bytes() > BATCH_BYTES_MAX {
                 break;
             }
             bytes += chunk.bytes();
@@ -231,17 +235,17 @@ impl ClientSession {
         }
         self.sent_bytes += bytes;
         self.used_at = now;
-        let mut run = header.begin(bytes);
+        let mut batch = header.begin(bytes);
         for chunk in self.chunks.range(first..self.sent_chunks) {
-            run.extend_from_slice(&chunk.submission.requests);
+            batch.extend_from_slice(&chunk.submission.requests);
         }
-        run
+        batch
     }
 
-    /// Returns the header of an empty run after all requests that the leader was sent.
-    fn next_header(&self) -> RunHeader {
+    /// Returns the header for the next batch, numbered to follow the requests already sent to the leader.
+    fn next_header(&self) -> BatchHeader {
         let next = self.chunks.get(self.sent_chunks);
-        RunHeader {
+        BatchHeader {
             session: self.id,
             first_seq: next.map_or(self.end_seq(), |chunk| chunk.first_seq),
             lowest_unacked: self.pending_seq,
@@ -249,7 +253,7 @@ impl ClientSession {
         }
     }
 
-    /// Returns an empty run that checks for lost requests. The leader appends it after all requests sent so far, and
+    /// Returns an empty batch that checks for lost requests. The leader appends it after all requests sent so far, and
     /// its outcome is `Gap` if any of them is missing. This avoids resending requests to a leader that is merely slow
     /// (rule X3).
     pub fn inquiry(&mut self) -> Vec<u8> {
@@ -258,13 +262,13 @@ impl ClientSession {
         self.next_header().begin(0)
     }
 
-    /// Returns a keep-alive run for an idle session, if one is due.
+    /// Returns a keep-alive batch for an idle session, if one is due.
     pub fn touch(&mut self, now: Ms) -> Option<Vec<u8>> {
         if !self.is_open || !(TOUCH_AFTER_MS..RENEW_AFTER_MS).contains(&(now - self.used_at)) {
             return None;
         }
         self.used_at = now;
-        Some(Control::Touch(self.id).to_run())
+        Some(Control::Touch(self.id).to_batch())
     }
 
     /// Starts a new session if this one has been idle for long, unless a sent request still awaits its reply. Called
@@ -276,8 +280,9 @@ impl ClientSession {
         }
     }
 
-    /// Called when this process may have missed outcomes, for example because a snapshot replaced their entries. Any
-    /// sent request may then have been executed unnoticed, so it is counted as sent more than once (see `on_expired`).
+    /// Called when this process may have missed request results, for example because a snapshot replaced their entries.
+    /// Any sent request may then have been executed unnoticed, so it is counted as sent more than once (see
+    /// `on_expired`).
     pub fn outcomes_missed(&mut self) {
         for chunk in self.chunks.iter_mut().filter(|chunk| chunk.times_sent > 0) {
             chunk.times_sent = chunk.times_sent.saturating_add(1);
@@ -310,7 +315,8 @@ impl ClientSession {
         self.forget_before(outcome.seq + 1);
     }
 
-    /// Resends the pending requests, but only once per gap: every request after the missing one reports a gap too.
+    /// Resends the pending requests, because one never reached the log. Every later request reports the same gap in the
+    /// sequence numbers, so only the first report triggers a resend.
     fn on_gap(&mut self, seq: u64) -> Result<(), Fault> {
         if seq < self.pending_seq {
             return Err(Fault::lost_commit("P4: a snapshot contains all applied requests"));
@@ -345,17 +351,18 @@ impl ClientSession {
         }
     }
 
-    /// Abandons the requests with a deadline up to `until`.
+    /// Fails the requests whose deadline is at or before `until`.
     pub fn expire(&mut self, until: Ms, code: AbandonCode) {
         self.abandon_while(code, |chunk| chunk.deadline <= until);
-        // Without a quorum, abandoned chunks must not accumulate. They can be dropped if no other chunk was sent.
+        // Timed-out requests stay queued to keep the sequence numbers contiguous, so they pile up without a quorum. A
+        // new session drops them, but only if no live request has been sent, because that request would fail too.
         if self.abandoned_chunks > ABANDONED_MAX && !self.has_left(self.abandoned_chunks) {
             self.restart();
         }
     }
 
-    /// Abandons chunks from the front while `is_due` holds. Requests that were never sent are replaced with no-ops.
-    /// Those that were sent may still take effect.
+    /// Fails the oldest chunks with `code`, for as long as `is_due` returns true. Requests that were never sent are
+    /// replaced with no-ops. Those that were sent may still take effect.
     fn abandon_while(&mut self, code: AbandonCode, is_due: impl Fn(&Chunk) -> bool) {
         while let Some(chunk) = self
             .chunks
@@ -403,8 +410,8 @@ impl ClientSession {
         self.restart_with(|chunk| chunk.times_sent == 0);
     }
 
-    /// Starts a new session. Abandons the leading chunks, up to the first for which `had_no_effect` holds, and
-    /// renumbers the rest.
+    /// Starts a new session. Fails the oldest requests with `SessionExpired`, because they may have been executed. From
+    /// the first chunk for which `had_no_effect` holds, requests are kept and renumbered.
     fn restart_with(&mut self, had_no_effect: impl Fn(&Chunk) -> bool) {
         self.abandon_while(AbandonCode::SessionExpired, |chunk| !had_no_effect(chunk));
         self.chunks.drain(..std::mem::take(&mut self.abandoned_chunks));

@@ -1,44 +1,44 @@
 //! Reads under a read lease that hit a key with a pending write (rule F8).
 //!
-//! A lease holder's log contains every committed entry, so it need not ask the leader for the commit index. The read
+//! A follower with a read lease has every committed entry, so it need not ask the leader for the commit index. The read
 //! just waits until the entries now in the log are applied. If the wait is rejected or times out, the caller falls back
-//! to a read barrier.
+//! to a read barrier (ReadIndex).
 
 use super::Mailbox;
 use super::mailbox::Replies;
 use crate::log::{Entries, Index, Ms, NEVER};
-use crate::replica::{Outcome, OutcomeKind};
+use crate::state_machine::{Outcome, OutcomeKind};
 use std::collections::VecDeque;
 
-/// How long a read waits before falling back to a read barrier. The last entries may commit late or never, for example
-/// while another lease holder is paused, and a read barrier does not wait for them.
+/// How long a read waits before falling back to a read barrier (ReadIndex). The last entries may commit late or never,
+/// for example while another follower with a read lease is stalled, and a read barrier does not wait for them.
 const WAIT_MS_MAX: Ms = 10.0;
 
-/// The reads of one caller that wait together.
+/// A group of follower reads from one thread, waiting for the entries now in the log to be applied.
 #[derive(Clone, Copy, Debug)]
 pub struct ReadWait {
     /// The number of the shard.
     pub shard: u16,
     /// The number of the calling thread.
     pub caller: usize,
-    /// The `seq` of the resulting outcome, which is `Reply` if the reads may run and `Gone` if they need a read
-    /// barrier.
+    /// Identifies this group of reads in the response, which either lets them run locally (`Reply`) or makes them fall
+    /// back to ReadIndex (`Gone`).
     pub id: u64,
-    /// The lease clock, read by the caller after the last of the reads began. The worker's own time would not do: the
-    /// worker can pause after reading the clock, and then pick up a read that began after the lease expired.
+    /// The monotonic time, read by the caller after the last of the reads began. The worker's own time would not do:
+    /// the worker can pause after reading the clock, and then pick up a read that began after the lease expired.
     pub at: Ms,
 }
 
-/// The waiting reads of one shard.
+/// One shard's follower reads that hit a key with a pending write, and wait for that write to be applied.
 #[derive(Debug, Default)]
 pub struct WaitingReads {
     /// When the read lease expires, or 0, and the index that must be applied before any read (rule F4). Set by the
-    /// host.
+    /// driver.
     pub lease_until: Ms,
     pub bound: Index,
     /// Each wait, with the index that must be applied and its deadline.
     waiting: VecDeque<(ReadWait, Index, Ms)>,
-    /// The highest index for which the leader knows that a caller waits.
+    /// The highest index whose commit this follower has asked the leader to announce without delay.
     reported: Index,
 }
 

@@ -1,7 +1,7 @@
 //! Writes a snapshot to a file. One thread writes and also encodes, another one syncs.
 
 use super::new_file::NewFile;
-use super::snapshot::{Role, Snapshot, Source, Step};
+use super::snapshot::{Snapshot, Source, Step, ThreadKind};
 use crate::platform;
 use std::fs::File;
 use std::io::{self, Write};
@@ -108,7 +108,7 @@ pub fn write_pieces<S: Source>(
             return Ok(Some(snapshot.bytes()));
         };
         if chunk.is_empty() {
-            if snapshot.encode(Role::Copier) == Step::Wait {
+            if snapshot.encode(ThreadKind::Copier) == Step::Wait {
                 snapshot.wait(WAIT);
             }
             continue;

@@ -14,7 +14,7 @@ pub(super) use encode::{EncodeOptions, Encoder};
 pub(super) use file::write_file;
 pub use file::{save, save_in_place, write_pieces};
 pub use new_file::NewFile;
-pub use snapshot::{Role, Snapshot, SnapshotError, Source, Step};
+pub use snapshot::{Snapshot, SnapshotError, Source, Step, ThreadKind};
 
 use super::format;
 use super::reader::quoted;

@@ -11,7 +11,7 @@
 //!
 //! Between two pages a thread may sleep: see [`super::throttle`]. Helper threads have a low priority, and the
 //! scheduler could suspend one for long while it holds a segment lock. Therefore they take no segment locks
-//! while other threads need the processors, but encode the drafts of another thread ([`Role`]).
+//! while other threads need the processors, but encode the drafts of another thread ([`ThreadKind`]).
 //!
 //! Memory is limited to [`CHUNKS_MAX`] chunks and the one being read, [`DRAFTS_MAX`] queued drafts, and the
 //! pre-image queues. In addition, each thread has a chunk and a draft. A thread that runs out of work leaves
@@ -78,9 +78,9 @@ pub enum Step {
     Over,
 }
 
-/// The role of a thread.
+/// Which part of the work a thread does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
+pub enum ThreadKind {
     /// The only thread, which does all of the work.
     Only,
     /// Copies pages under segment locks. While the processors are contended, it leaves the drafts to helpers.
@@ -237,7 +237,7 @@ impl<S: Source> Snapshot<S> {
     }
 
     /// Encodes a chunk, or fills the queue of drafts.
-    pub fn encode(&self, role: Role) -> Step {
+    pub fn encode(&self, thread_kind: ThreadKind) -> Step {
         let mut worker = match self.begin_chunk() {
             Ok(worker) => worker,
             Err(step) => return step,
@@ -246,7 +246,7 @@ impl<S: Source> Snapshot<S> {
         let mut on_yield = || timer.sleep_if_due(self.queue_fill());
         while worker.encoder.out.len() < self.chunk_bytes
             && !self.is_given_up()
-            && self.advance(&mut worker, &mut work, role, &mut on_yield)
+            && self.advance(&mut worker, &mut work, thread_kind, &mut on_yield)
         {
             worked = true;
             on_yield();
@@ -315,12 +315,12 @@ impl<S: Source> Snapshot<S> {
         &self,
         worker: &mut Worker,
         work: &mut Option<Work>,
-        role: Role,
+        thread_kind: ThreadKind,
         on_yield: YieldCallback<'_>,
     ) -> bool {
         let is_contended = self.throttle.is_contended();
-        let may_copy = role != Role::Helper || !is_contended;
-        let queues_drafts = role == Role::Copier && is_contended;
+        let may_copy = thread_kind != ThreadKind::Helper || !is_contended;
+        let queues_drafts = thread_kind == ThreadKind::Copier && is_contended;
         let selection = if may_copy {
             Selection::Any
         } else {
@@ -499,7 +499,7 @@ impl<S: Source> Snapshot<S> {
             if !chunk.is_empty() {
                 return Some(chunk);
             }
-            self.encode(Role::Only);
+            self.encode(ThreadKind::Only);
         }
     }
 }

@@ -40,7 +40,7 @@ fn hash_at(rank: u32) -> u32 {
     rank.reverse_bits().rotate_left(PLACE_BITS)
 }
 
-fn spread(hash: u32) -> u64 {
+fn partial(hash: u32) -> u64 {
     u64::from(hash) << 32 | u64::from(hash)
 }
 
@@ -113,7 +113,7 @@ impl Positions {
     pub(super) fn find(&self, hash: u32, mut is_it: impl FnMut(usize) -> bool) -> Option<usize> {
         let table = &self.tables[self.table(hash)];
         table
-            .find(spread(hash), |&at| is_it(at as usize))
+            .find(partial(hash), |&at| is_it(at as usize))
             .map(|&at| at as usize)
     }
 
@@ -135,9 +135,9 @@ impl Positions {
             self.insert_hash(hash, at, hashes);
             return None;
         }
-        let hash_of = |&at: &u32| spread(hashes[at as usize]);
+        let hash_of = |&at: &u32| partial(hashes[at as usize]);
         let chosen = self.table(hash);
-        match self.tables[chosen].entry(spread(hash), |&at| is_it(at as usize), hash_of) {
+        match self.tables[chosen].entry(partial(hash), |&at| is_it(at as usize), hash_of) {
             Entry::Occupied(found) => return Some(*found.get() as usize),
             Entry::Vacant(slot) => slot.insert(at),
         };
@@ -159,11 +159,11 @@ impl Positions {
     }
 
     fn put(&mut self, hash: u32, at: u32, hashes: &Chunks<u32>) {
-        let hash_of = |&at: &u32| spread(hashes[at as usize]);
+        let hash_of = |&at: &u32| partial(hashes[at as usize]);
         let chosen = self.table(hash);
         let table = &mut self.tables[chosen];
         let before = table.allocation_size();
-        table.insert_unique(spread(hash), at, hash_of);
+        table.insert_unique(partial(hash), at, hash_of);
         self.table_bytes = self.table_bytes - before + table.allocation_size();
     }
 
@@ -182,7 +182,7 @@ impl Positions {
     pub(super) fn remove(&mut self, at: u32, hashes: &Chunks<u32>) {
         let hash = hashes[at as usize];
         let chosen = self.table(hash);
-        let slot = self.tables[chosen].find_entry(spread(hash), |&candidate| candidate == at);
+        let slot = self.tables[chosen].find_entry(partial(hash), |&candidate| candidate == at);
         slot.expect("every position is in its table").remove();
         self.len -= 1;
         if self.tables.len() > 1 && self.len < self.tables.len() * JOINED_BELOW {
@@ -202,7 +202,7 @@ impl Positions {
     /// Replaces a position, which must exist with this hash.
     pub(super) fn change(&mut self, from: u32, to: u32, hash: u32) {
         let chosen = self.table(hash);
-        let slot = self.tables[chosen].find_mut(spread(hash), |&candidate| candidate == from);
+        let slot = self.tables[chosen].find_mut(partial(hash), |&candidate| candidate == from);
         *slot.expect("every position is in its table") = to;
     }
 

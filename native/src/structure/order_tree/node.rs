@@ -344,7 +344,7 @@ impl Node {
 }
 
 /// Distributes `count` items evenly over the minimum number of nodes. Returns the number of items in each.
-fn spread(count: usize, width: usize) -> impl Iterator<Item = usize> {
+fn partial(count: usize, width: usize) -> impl Iterator<Item = usize> {
     let nodes = count.div_ceil(width);
     (0..nodes).map(move |node| count / nodes + usize::from(node < count % nodes))
 }
@@ -354,7 +354,7 @@ pub(super) fn build_leaves(
     mut entries: impl ExactSizeIterator<Item = Entry>,
     members: &impl Members,
 ) -> (Vec<Child>, Nodes) {
-    let widths = spread(entries.len(), LEAF_ENTRIES);
+    let widths = partial(entries.len(), LEAF_ENTRIES);
     let leaf = |count: usize| {
         let mut leaf = Box::<Leaf>::default();
         for (i, entry) in entries.by_ref().take(count).enumerate() {
@@ -374,7 +374,7 @@ pub(super) fn build_leaves(
 
 /// Creates branches for at least two children.
 pub(super) fn build_branches(children: Vec<Child>, members: &impl Members, nodes: &mut Nodes) -> Vec<Child> {
-    let widths = spread(children.len(), BRANCH_CHILDREN);
+    let widths = partial(children.len(), BRANCH_CHILDREN);
     let mut children = children.into_iter();
     let branch = |width: usize| {
         let below: Vec<Child> = children.by_ref().take(width).collect();

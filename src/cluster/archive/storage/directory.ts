@@ -37,7 +37,7 @@ const PATH = 'Correct the path of the archive';
 const REMEDIES: Readonly<Record<string, string>> = {
   EACCES: PERMISSION,
   EPERM: PERMISSION,
-  EROFS: 'Mount the volume for writing',
+  EROFS: 'Mount the volume read-write',
   ENOTDIR: PATH,
   ELOOP: PATH,
   ENAMETOOLONG: PATH,

@@ -9,8 +9,8 @@ import type { ObjectStorage } from './storage.js';
 const TIMEOUT_MS = 20_000;
 
 /**
- * Returns the storage at `options.to`, which is a result of `parseLocation`. It makes no request, so only the first
- * call shows whether the storage can be used.
+ * Returns the storage at `options.archive`, which is a result of `parseLocation`. It makes no request, so only the
+ * first call shows whether the storage can be used.
  *
  * @throws HoldfastError `NEEDS_PACKAGE` if a bucket needs the SDK and it is not installed.
  */
@@ -19,7 +19,7 @@ export async function openStorage(
   timeoutMs = TIMEOUT_MS,
   listedMax = LISTED_MAX,
 ): Promise<ObjectStorage> {
-  const location = bucketOf(options.to);
-  if (location === undefined) return new DirectoryStorage(options.to, timeoutMs, listedMax);
+  const location = bucketOf(options.archive);
+  if (location === undefined) return new DirectoryStorage(options.archive, timeoutMs, listedMax);
   return openBucket(location, options, timeoutMs, listedMax);
 }

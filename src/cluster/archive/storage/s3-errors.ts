@@ -13,10 +13,10 @@ interface ServerError extends Error {
 const REASON_LENGTH_MAX = 400;
 
 const CREDENTIALS =
-  'Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give this process a role or a profile of AWS';
+  'Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give this process an AWS role or profile';
 const ACCESS =
   'Check that the bucket exists, and allow the credentials s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject';
-const REGION = 'Set the option region to the region of the bucket';
+const REGION = 'Set the region option to the region of the bucket';
 /** The remedy if the reply does not look like an S3 response. */
 export const CHECK_ENDPOINT =
   'Check the bucket, the region, and that endpoint is the address of an S3 server';
@@ -96,7 +96,7 @@ export function remedyOf(error: unknown, hadCredentials: boolean): string | unde
 function remedyWithoutReply(error: Error): string | undefined {
   const code = codeOf(error) ?? '';
   if (/CERT|UNABLE_TO_VERIFY/.test(code))
-    return 'Correct the certificate of the server, or name the file of its authority in NODE_EXTRA_CA_CERTS';
+    return "Correct the server's certificate, or name its CA file in NODE_EXTRA_CA_CERTS";
   if (code === 'ERR_INVALID_CHAR')
     return 'Remove the line break or other control character from the credentials';
   if (/wrong version number|packet length too long/.test(error.message))

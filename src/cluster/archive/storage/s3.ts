@@ -38,9 +38,9 @@ export async function openBucket(
   timeoutMs: number,
   listedMax: number,
 ): Promise<ObjectStorage> {
-  checkSdk(options.to);
+  checkSdk(options.archive);
   const sdk = await import('@aws-sdk/client-s3').catch((cause: unknown) => {
-    const text = `the archive ${options.to} cannot load the package @aws-sdk/client-s3 (${messageOf(cause)})`;
+    const text = `the archive ${options.archive} cannot load the package @aws-sdk/client-s3 (${messageOf(cause)})`;
     if (shortageOf(cause) !== undefined) throw new HoldfastError('IO', text, { cause });
     throw new HoldfastError('ARCHIVE', `${text}: npm install @aws-sdk/client-s3`, { cause });
   });
@@ -64,12 +64,12 @@ class S3Storage implements ObjectStorage {
     timeoutMs: number,
     listedMax: number,
   ) {
-    const { to, endpoint, region } = options;
+    const { archive, endpoint, region } = options;
     this.#sdk = sdk;
     this.#location = location;
     this.#listedMax = listedMax;
     this.#region = region;
-    this.#calls = new Calls(endpoint === undefined ? to : `${to} at ${endpoint}`, timeoutMs);
+    this.#calls = new Calls(endpoint === undefined ? archive : `${archive} at ${endpoint}`, timeoutMs);
     let configured: Promise<string> | undefined;
     this.#client = createClient(sdk, {
       ...(endpoint !== undefined && { endpoint, forcePathStyle: true }),

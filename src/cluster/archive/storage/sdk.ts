@@ -4,15 +4,15 @@ import { HoldfastError } from '../../../base/errors.js';
 import { bucketOf } from '../../../options/archive-location.js';
 
 /**
- * Throws `NEEDS_PACKAGE` if the location `to` needs the SDK and it is not installed. Does not load the SDK, which is
+ * Throws `NEEDS_PACKAGE` if the location `archive` needs the SDK and it is not installed. Does not load the SDK, which is
  * slow. A process with data starts without its archive, so without this check the error would only surface later.
  */
-export function checkSdk(to: string): void {
-  if (bucketOf(to) === undefined) return;
+export function checkSdk(archive: string): void {
+  if (bucketOf(archive) === undefined) return;
   try {
     createRequire(import.meta.url).resolve('@aws-sdk/client-s3');
   } catch (cause) {
-    const text = `the archive ${to} needs the package @aws-sdk/client-s3, which is not installed`;
+    const text = `the archive ${archive} needs the package @aws-sdk/client-s3, which is not installed`;
     throw new HoldfastError('NEEDS_PACKAGE', `${text}: npm install @aws-sdk/client-s3`, { cause });
   }
 }

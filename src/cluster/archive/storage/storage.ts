@@ -3,7 +3,7 @@
 /** The name of the first object of every archive. In a directory, the user who owns this file owns the archive. */
 export const ARCHIVE_ID = 'archive-id';
 
-/** The size limit of an object without user data. The largest one, the status of 64 shards, has about 12 KiB. */
+/** The size limit of an object without user data. The largest one, the manifest for 64 shards, has about 12 KiB. */
 export const METADATA_BYTES_MAX = 256 * 1024;
 
 /** Our longest name has about 150 characters. The limit also bounds the depth of folders. */

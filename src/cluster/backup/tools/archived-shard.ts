@@ -3,7 +3,7 @@
 import { codeOf, messageOf } from '../../../base/kinds.js';
 import type { RestorePoint } from '../../../disk/archive-origin.js';
 import type { ShardHistory, Span, Step } from '../../archive/history.js';
-import { compareMarks, newestMark, OBJECT_BYTES, type SnapshotObject } from '../../archive/layout.js';
+import { compareEntryIds, newestEntryId, OBJECT_BYTES, type SnapshotObject } from '../../archive/layout.js';
 import { completeTip } from '../../archive/restore-plan.js';
 import type { StoredTimeline, Timelines } from '../../archive/timelines.js';
 import { timeOf } from '../../entry-payload.js';
@@ -14,7 +14,10 @@ import { type Crossing, crossingsOf, type LogStep, type TimedEntry } from './cro
 /** The most objects that a tool downloads at the same time. */
 const DOWNLOADS_MAX = 8;
 
-/** A span with the times of its oldest state and of its last entry. Both are undefined if it has no entry. */
+/**
+ * A gapless range of history, with the times of its oldest state and of its last entry. Both are undefined if it has
+ * no entry.
+ */
 export interface TimedSpan extends Span {
   readonly fromMs: number | undefined;
   readonly untilMs: number | undefined;
@@ -32,7 +35,7 @@ export interface EntrySearch {
   readonly command?: string | undefined;
   /** Also returns the first entries after this time. Default: the end of the history. */
   readonly aroundMs?: number | undefined;
-  /** The number of entries on each side of that time. */
+  /** The maximum number of entries to return on each side of `aroundMs`. */
   readonly count: number;
 }
 
@@ -61,23 +64,23 @@ export class ArchivedShard {
 
   /** The name of this shard in errors. */
   get where(): string {
-    return `shard ${this.shard} in timeline ${this.end.timeline.number} of ${this.timelines.objects.to}`;
+    return `shard ${this.shard} in timeline ${this.end.timeline.number} of ${this.timelines.objects.location}`;
   }
 
   /** Whether a new cluster would accept the newest state (rule B6). */
   async isComplete(): Promise<boolean> {
-    return (await completeTip(this.history, this.end.timeline.number, this.end.status)) !== undefined;
+    return (await completeTip(this.history, this.end.timeline.number, this.end.manifest)) !== undefined;
   }
 
   /**
    * Returns the latest time at which the state at the end of the newest span is known to have been current. Having no
    * later entry can mean an idle shard or stalled uploads, so the time extends past the last entry only if the owner's
-   * status confirms that nothing more was applied.
+   * manifest confirms that nothing more was applied.
    */
   knownUntilMs({ tip, untilMs = 0 }: TimedSpan): number {
-    const { status } = this.end;
-    const hasAll = compareMarks(tip.end, newestMark(status?.shards[this.shard]?.applied)) >= 0;
-    return Math.max(untilMs, hasAll ? (status?.atMs ?? 0) : 0);
+    const { manifest } = this.end;
+    const hasAll = compareEntryIds(tip.end, newestEntryId(manifest?.shards[this.shard]?.applied)) >= 0;
+    return Math.max(untilMs, hasAll ? (manifest?.atMs ?? 0) : 0);
   }
 
   /** Returns what can be restored, the newest span first. */
@@ -91,7 +94,8 @@ export class ArchivedShard {
     try {
       for await (const span of this.history.spans(this.end.timeline.number)) {
         const untilMs = await this.timeAfter(span.steps);
-        // Skip a span without entries: the first timeline's empty start remains after retention has deleted the rest.
+        // Skip a restorable range without entries. The first cluster's empty initial state shows up as one after
+        // retention has deleted the log that followed it.
         if (untilMs === undefined && spans.length > 0) continue;
         spans.push({ ...span, fromMs: await this.#timeOfBase(span.steps), untilMs });
       }
@@ -116,7 +120,7 @@ export class ArchivedShard {
     return (await this.clocksAfter(steps))?.wallMs;
   }
 
-  /** Like {@link timeAfter}, but returns both clocks. */
+  /** Returns the wall-clock and monotonic timestamps of the last entry that these steps apply, if any. */
   async clocksAfter(steps: readonly (Step | SnapshotObject)[]): Promise<Clocks | undefined> {
     for (const step of steps.toReversed()) {
       if (!('wallMs' in step)) continue;
@@ -141,7 +145,7 @@ export class ArchivedShard {
     return (await this.spans()).toReversed().flatMap(({ steps }) => logsIn(steps));
   }
 
-  /** Returns those entries of an object that belong to the history. */
+  /** Downloads a log object, and returns its entries up to `log.untilIndex` with their timestamps. */
   async entriesOf(log: LogStep): Promise<TimedEntry[]> {
     const entries = [...entriesOf(await this.timelines.objects.get(log.name), log.from)];
     return entries
@@ -187,7 +191,7 @@ export class ArchivedShard {
   async firstAfter({ timeline, end, index }: RestorePoint): Promise<ListedEntry | undefined> {
     const all = await this.logs();
     const own = all.filter(
-      (log) => log.timeline === timeline && log.untilIndex > index && compareMarks(log.end, end) >= 0,
+      (log) => log.timeline === timeline && log.untilIndex > index && compareEntryIds(log.end, end) >= 0,
     );
     // A later timeline may have branched off before the point, so its indexes are not comparable with `index`.
     const logs = own.length > 0 ? own : all.filter((log) => log.timeline > timeline);

@@ -1,7 +1,7 @@
 /** Builds the texts that tell an operator how far an archive reaches, and which writes a restore would lose. */
 
 import { native } from '../../../native/addon.js';
-import { newestMark } from '../../archive/layout.js';
+import { newestEntryId } from '../../archive/layout.js';
 import type { ArchivedShard, Clocks, TimedSpan } from './archived-shard.js';
 import { STEP_MS } from './crossings.js';
 import { type Position, timeText } from './moments.js';
@@ -29,14 +29,14 @@ export async function coverageText(shards: readonly ArchivedShard[]): Promise<st
   const { present, source } = timelines;
   const text = await timelineCoverageText(shards);
   if (end !== source || source === present) return text;
-  const skipped = `Timeline ${present.timeline.number}, begun at ${agedText(present.storedAtMs)}, does not have a first snapshot of every shard yet`;
+  const skipped = `Timeline ${present.timeline.number}, started at ${agedText(present.storedAtMs)}, does not have a first snapshot of every shard yet`;
   return `${text} ${skipped}. A restore skips all its writes, and loads timeline ${source.timeline.number}.`;
 }
 
 async function timelineCoverageText(shards: readonly ArchivedShard[]): Promise<string> {
-  const { timeline, status, storedAtMs } = (shards[0] as ArchivedShard).end;
+  const { timeline, manifest, storedAtMs } = (shards[0] as ArchivedShard).end;
   if (timeline.owner === undefined)
-    return `Timeline ${timeline.number} was begun by a rewind at ${agedText(storedAtMs)}, and has no writes of its own.`;
+    return `Timeline ${timeline.number} was started by a rewind at ${agedText(storedAtMs)}, and has no writes of its own.`;
   let [untilMs, isComplete] = [Number.POSITIVE_INFINITY, true];
   for (const shard of shards) {
     const [newest] = await shard.spans();
@@ -45,8 +45,8 @@ async function timelineCoverageText(shards: readonly ArchivedShard[]): Promise<s
   }
   const text = `The archive covers the time until ${agedText(untilMs)}`;
   if (!isComplete) return `${text}. Later writes are missing from it.`;
-  if (status?.isClosed) return `${text}, when the cluster closed.`;
-  const intervalMs = (status ?? timeline.owner).intervalMs;
+  if (manifest?.isClosed) return `${text}, when the cluster closed.`;
+  const intervalMs = (manifest ?? timeline.owner).intervalMs;
   return `${text}. Later writes may not have been uploaded: a running cluster uploads every ${durationText(intervalMs)}.`;
 }
 
@@ -56,9 +56,9 @@ async function timelineCoverageText(shards: readonly ArchivedShard[]): Promise<s
  */
 function coveredUntilMs(shard: ArchivedShard, newest: TimedSpan): number {
   const knownMs = shard.knownUntilMs(newest);
-  const { storedAtMs, status } = shard.end;
+  const { storedAtMs, manifest } = shard.end;
   const object = newest.steps.findLast((step) => 'storedAtMs' in step);
-  const uploadedMs = Math.max(storedAtMs, status?.storedAtMs ?? 0, object?.storedAtMs ?? 0);
+  const uploadedMs = Math.max(storedAtMs, manifest?.storedAtMs ?? 0, object?.storedAtMs ?? 0);
   return knownMs > uploadedMs + STEP_MS ? uploadedMs : knownMs;
 }
 
@@ -76,11 +76,11 @@ export async function lossText(
     if (loss !== undefined) losses.push(loss);
   }
   if (losses.length === 0)
-    return `${state} It leaves out no entry of timeline ${newest[0]?.end.timeline.number}.`;
+    return `${state} It excludes no entry of timeline ${newest[0]?.end.timeline.number}.`;
   const { durationMs, when } = extentOf(losses);
   const entries = losses.reduce((sum, loss) => sum + loss.entries, 0);
   const count = entries > 0 ? `, in ${entries} log ${entries === 1 ? 'entry' : 'entries'}` : '';
-  return `${state} It leaves out up to ${durationText(durationMs)} of writes${count}${when}.`;
+  return `${state} It excludes up to ${durationText(durationMs)} of writes${count}${when}.`;
 }
 
 /** The writes that one shard loses. `entries` is 0 across timelines, because their indexes are not comparable. */
@@ -88,13 +88,16 @@ interface Loss {
   readonly fromMs: number;
   readonly untilMs: number;
   readonly entries: number;
-  /** The duration by the group clock, which never jumps (rule D3). Undefined unless both entries are readable. */
+  /**
+   * The duration by the log's monotonic clock, which ignores wall-clock jumps (rule D3). Undefined unless both entries
+   * are readable.
+   */
   readonly elapsedMs?: number;
 }
 
 /**
- * Returns the duration and time range of the lost writes. Uses the group clock if the wall clock has jumped, which
- * could make a loss of seconds look like a day, or a loss of hours look like nothing.
+ * Returns the duration and time range of the lost writes. Uses the log's monotonic clock if the wall clock has jumped,
+ * which could make a loss of seconds look like a day, or a loss of hours look like nothing.
  */
 function extentOf(losses: readonly Loss[]): { readonly durationMs: number; readonly when: string } {
   const durationOf = ({ fromMs, untilMs, elapsedMs = untilMs - fromMs }: Loss) => elapsedMs;
@@ -111,12 +114,12 @@ function extentOf(losses: readonly Loss[]): { readonly durationMs: number; reado
 }
 
 async function lossOf(position: Position | undefined, shard: ArchivedShard): Promise<Loss | undefined> {
-  const { timeline, status, storedAtMs } = shard.end;
-  const tip = newestMark((await shard.history.tip(timeline.number))?.end);
-  const known = newestMark(tip, status?.shards[shard.shard]?.applied);
-  // If the last applied entries were never uploaded, the status has the only timestamp for them.
+  const { timeline, manifest, storedAtMs } = shard.end;
+  const tip = newestEntryId((await shard.history.tip(timeline.number))?.end);
+  const known = newestEntryId(tip, manifest?.shards[shard.shard]?.applied);
+  // If the last applied entries were never uploaded, the manifest has the only timestamp for them.
   const last: Clocks | undefined =
-    known.index > tip.index ? status && { wallMs: status.atMs } : await lastClocksOf(shard);
+    known.index > tip.index ? manifest && { wallMs: manifest.atMs } : await lastClocksOf(shard);
   const fromMs = position?.wallMs ?? storedAtMs;
   const loss = { fromMs, untilMs: last?.wallMs ?? fromMs, entries: 0 };
   if (position?.point.timeline !== timeline.number) return loss.untilMs > fromMs ? loss : undefined;

@@ -2,10 +2,10 @@
 import type { Step } from '../../archive/history.js';
 import type { ArchivedEntry } from '../replay.js';
 
-/** A log object as a part of a history. */
+/** A restore step that replays one archived log object. */
 export type LogStep = Step & { readonly kind: 'log' };
 
-/** An entry with the wall clock and the group clock of its leader. Both are 0 for a configuration. */
+/** An entry with its leader's wall clock and the log's monotonic clock. Both are 0 for a configuration. */
 export interface TimedEntry extends ArchivedEntry {
   readonly wallMs: number;
   readonly groupMs: number;
@@ -26,9 +26,10 @@ type Read = (log: LogStep) => Promise<TimedEntry[]>;
 /**
  * Returns the positions in `logs` that `atMs` can refer to, oldest first. Undefined means the end of the log.
  *
- * Suppose that the leader's clock is a day ahead for a second at 09:00, and the operator asks for 10:00. The clock passes 10:00
- * when it jumps ahead, and again an hour later. The group clock does not jump (rule D3), so comparing the two clocks
- * identifies the jump, which is dropped. Several results remain only if the clock really ran through `atMs` several times.
+ * Suppose that the leader's clock is a day ahead for a second at 09:00, and the operator asks for 10:00. The clock
+ * passes 10:00 when it jumps ahead, and again an hour later. The log's monotonic clock (`groupMs`) does not jump
+ * (rule D3), so comparing the two clocks identifies the jump, which is dropped. Several results remain only if the
+ * clock really ran through `atMs` several times.
  */
 export async function crossingsOf(
   logs: readonly LogStep[],
@@ -37,7 +38,7 @@ export async function crossingsOf(
   readUnlessDamaged: Read,
 ): Promise<(Crossing | undefined)[]> {
   const crossings: (Crossing | undefined)[] = [];
-  /** The highest time since the last crossing. Undefined while the clock is before `atMs`. */
+  /** The highest entry timestamp since the timestamps last passed `atMs`. Undefined while they are before `atMs`. */
   let peakMs: number | undefined;
   const hasReturned = (wallMs: number) => wallMs <= atMs && wallMs < (peakMs ?? 0) - STEP_MS;
   for (const [at, log] of logs.entries()) {
@@ -46,7 +47,8 @@ export async function crossingsOf(
       continue;
     }
     if (peakMs !== undefined && !mayStepBack(logs, at)) continue;
-    // Damage after the first crossing must not prevent the restore of the state before it.
+    // Once an entry later than `atMs` has been found, skip damaged log objects: they come after that entry, and must
+    // not prevent restoring the state before it.
     for (const entry of await (crossings.length === 0 ? read : readUnlessDamaged)(log)) {
       if (hasReturned(entry.wallMs)) peakMs = undefined;
       if (entry.wallMs <= atMs) continue;
@@ -69,7 +71,10 @@ function mayStepBack(logs: readonly LogStep[], at: number): boolean {
   return before > own || own > after;
 }
 
-/** Returns the crossings at which the wall clock advanced much further than the group clock. */
+/**
+ * Of the log positions where the wall clock passes the requested time, returns those caused by a clock jump: the wall
+ * clock advanced much further there than the log's monotonic clock.
+ */
 async function jumpsAmong(
   crossings: readonly (Crossing | undefined)[],
   logs: readonly LogStep[],

@@ -21,7 +21,10 @@ export type Moment =
   | { readonly atMs: number }
   /** The state before these entries, by shard. The other shards end before the time of the earliest of them. */
   | { readonly before: ReadonlyMap<number, LogIndex> }
-  /** The state that a new cluster would restore. Refused if the archive is missing promised writes (rule B6). */
+  /**
+   * The state that a new cluster would restore. Refused if the archive is missing writes that its manifest records
+   * (rule B6).
+   */
   | 'newest'
   /** The newest state that has all of its objects. */
   | 'latest';
@@ -30,9 +33,9 @@ export type Moment =
 export interface Position {
   readonly shard: ArchivedShard;
   readonly point: RestorePoint;
-  /** The steps that lead to it, from the newest snapshot on. */
+  /** The snapshot and log objects to replay to reach the restore point, oldest first. */
   readonly steps: readonly Step[];
-  /** The time of its last entry. Undefined if it has none. */
+  /** The wall-clock time of the last entry that the restore applies. Undefined if there is none. */
   readonly wallMs: number | undefined;
 }
 
@@ -50,7 +53,8 @@ export async function positionsAt(shards: readonly ArchivedShard[], moment: Mome
   for (const shard of shards) {
     const point = await pointOf(shard);
     const steps = await shard.history.stepsTo(point);
-    if (steps === undefined) throw archiveError(`${shard.where} lacks a file before entry ${point.index}`);
+    if (steps === undefined)
+      throw archiveError(`${shard.where} is missing a file before entry ${point.index}`);
     positions.push({ shard, point, steps, wallMs: await shard.timeAfter(steps) });
   }
   return positions;
@@ -112,7 +116,7 @@ async function newestPoint(shard: ArchivedShard): Promise<RestorePoint> {
   throw archiveError(`${incompleteText(shard, newest)}. Choose an earlier time with --at`);
 }
 
-/** Describes a shard that is not complete. `newest` is its newest span. */
+/** Returns the error text for a shard whose backup is missing writes. `newest` is its newest restorable range. */
 function incompleteText({ where }: ArchivedShard, newest: TimedSpan | undefined): string {
   const until =
     newest?.untilMs === undefined ? 'is not usable' : `is complete only until ${timeText(newest.untilMs)}`;
@@ -129,7 +133,8 @@ async function locatorBefore(
     const shard = shards[number];
     if (shard === undefined)
       throw new HoldfastError('NOT_FOUND', `the archived cluster has no shard ${number}: check --before`);
-    // After a shard has lost writes, two spans can contain this index. The operator most likely means the newer span.
+    // After a shard has lost writes, two restorable ranges (spans) can contain this index. The operator most likely
+    // means the newer span.
     const log = (await shard.logs()).findLast(
       ({ from, untilIndex }) => from.index < index && index <= untilIndex,
     );
@@ -207,8 +212,8 @@ async function pointAt(shard: ArchivedShard, atMs: number, isExact: boolean): Pr
  * more, so any time is accepted.
  */
 function refuseUnknown(shard: ArchivedShard, span: TimedSpan, atMs: number): void {
-  const { timeline, status } = shard.end;
-  if (timeline.owner === undefined || status?.isClosed) return;
+  const { timeline, manifest } = shard.end;
+  if (timeline.owner === undefined || manifest?.isClosed) return;
   const knownMs = shard.knownUntilMs(span);
   if (atMs <= knownMs) return;
   const remedy =

@@ -20,8 +20,8 @@ export class OfflineMachine {
 
   /** The state machine gets the settings of the timeline, because the effects of the entries depend on them. */
   constructor({ end: { timeline }, shard }: ArchivedShard, deps: OfflineDeps) {
-    this.id = native.replicaCreate(undefined, undefined, checkLimits(timeline.limits));
-    native.replicaSetShard(this.id, shard, timeline.shards);
+    this.id = native.machineCreate(undefined, undefined, checkLimits(timeline.limits));
+    native.machineSetShard(this.id, shard, timeline.shards);
     const machine = new StateMachine(this.id);
     machine.hashBy(timeline.hashSecret);
     this.#deps = { ...deps, machine, clock: processClock };
@@ -33,6 +33,6 @@ export class OfflineMachine {
   }
 
   close(): void {
-    native.replicaClose(this.id);
+    native.machineClose(this.id);
   }
 }

@@ -57,7 +57,8 @@ export class Verification {
    * timelines. Rejects if the archive is unreachable.
    */
   async run(shards: readonly ArchivedShard[]): Promise<Verified> {
-    // The spans are listed first, so that the trial restore covers their ends even while the owner keeps uploading.
+    // List the restorable ranges before the trial restore, so that the restore reaches at least their ends even if a
+    // running cluster keeps uploading.
     for (const shard of shards) await shard.spans().catch((error) => this.#reasonOf(error));
     const refusal = await this.#restore(shards).then(
       () => undefined,
@@ -90,9 +91,9 @@ export class Verification {
   async #restore(shards: readonly ArchivedShard[]): Promise<void> {
     const { end } = shards[0] as ArchivedShard;
     if (end === this.#timelines.present && this.#timelines.damage !== undefined) throw this.#timelines.damage;
-    const points = await completeTips(this.#objects, end.timeline, end.status);
-    const { storage, to, id } = this.#objects;
-    const archive = new Archive(storage, { to, mustExist: true, readOnly: true });
+    const points = await completeTips(this.#objects, end.timeline, end.manifest);
+    const { storage, location, id } = this.#objects;
+    const archive = new Archive(storage, { archive: location, mustExist: true, readOnly: true });
     for (const shard of shards) {
       const steps = await archive.stepsTo(id, shard.shard, points[shard.shard] as RestorePoint);
       const machine = this.#newMachine(shard, () => {});
@@ -126,7 +127,7 @@ export class Verification {
           await Promise.all(batch.map((object) => this.#checkObject(object)));
         for (const { name, from } of await history.orphans(timeline.number))
           this.#problems.add(
-            `${this.#objects.to}/${name} cannot be used: the file before it, up to entry ${from.index}, is missing`,
+            `${this.#objects.location}/${name} cannot be used: the file before it, up to entry ${from.index}, is missing`,
           );
       }
     }
@@ -149,7 +150,7 @@ export class Verification {
   #compare(snapshot: string, loaded: string | undefined, replayed: string | undefined): void {
     if (loaded === undefined || replayed === undefined) return;
     if (loaded === replayed) this.#equalSnapshots++;
-    else this.#problems.add(`${this.#objects.to}/${snapshot} does not match the log entries before it`);
+    else this.#problems.add(`${this.#objects.location}/${snapshot} does not match the log entries before it`);
   }
 
   /**
@@ -174,7 +175,7 @@ export class Verification {
     } catch (error) {
       const reason = this.#reasonOf(error);
       const from =
-        base?.kind === 'snapshot' ? `${this.#objects.to}/${base.name}` : `the start of ${shard.where}`;
+        base?.kind === 'snapshot' ? `${this.#objects.location}/${base.name}` : `the start of ${shard.where}`;
       // An unreadable object is reported later by `#checkObjects`, unless retention has just deleted it.
       if (!isUnreadable) this.#problems.add(`the replay from ${from} fails: ${reason}`);
       return undefined;
@@ -184,8 +185,9 @@ export class Verification {
   }
 
   /**
-   * Checks an object and its parts. A listed object that has vanished is fine, because a running owner deletes expired
-   * ones. Retention deletes a snapshot before its parts, so a part counts as missing only if the snapshot still exists.
+   * Checks an object and its parts. An object that has vanished since the listing is fine, because a running owner
+   * deletes expired ones. Retention deletes a snapshot before its parts, so a part counts as missing only if the
+   * snapshot still exists.
    */
   async #checkObject(object: SnapshotObject | LogObject): Promise<void> {
     let missing: string | undefined;
@@ -196,7 +198,7 @@ export class Verification {
       break;
     }
     if ((await this.#exists(object.name)) && missing !== undefined)
-      this.#problems.add(`${this.#objects.to}/${missing} is missing`);
+      this.#problems.add(`${this.#objects.location}/${missing} is missing`);
   }
 
   /** Returns whether an object exists. Verifies its checksum unless already done, and records damage as a problem. */

@@ -34,7 +34,7 @@ export function SlowLog() {
         {({ entries }) =>
           entries.length === 0 ? (
             <State icon="clock" title="No slow commands">
-              Commands of Redis clients appear here if they take longer than the setting{' '}
+              Commands from Redis clients appear here if they take longer than the setting{' '}
               <code>slowlog-log-slower-than</code>.
             </State>
           ) : (
@@ -183,7 +183,7 @@ export function PubSub() {
       <FeedStatus feed={feed} />
       <input
         class="input mono pattern"
-        aria-label="Pattern of channels"
+        aria-label="Channel pattern"
         autocapitalize="off"
         required
         readOnly={feed.isRunning}

@@ -12,7 +12,7 @@ const SPAN_MS_MIN = 60_000;
 
 interface Chart {
   readonly title: string;
-  /** The title with spread data, where this process has only a part of the keys. */
+  /** The title with partial replication, where this process has only a part of the keys. */
   readonly spreadTitle?: string;
   format(value: number): string;
   readonly isCount?: true;
@@ -48,7 +48,7 @@ const LEVELS: readonly Chart[] = [
     lines: [['Stored', 'keys', 'accent']],
   },
   {
-    title: 'Memory of the data',
+    title: 'Data memory',
     spreadTitle: 'Data in this process',
     format: size,
     lines: [
@@ -56,7 +56,7 @@ const LEVELS: readonly Chart[] = [
       ['Limit', 'maxMemory', 'bad'],
     ],
   },
-  { title: 'Memory of the process', format: size, lines: [['Resident', 'residentBytes', 'accent']] },
+  { title: 'Process memory', format: size, lines: [['Resident', 'residentBytes', 'accent']] },
   { title: 'Redis clients', format: whole, isCount: true, lines: [['Connected', 'clients', 'accent']] },
 ];
 
@@ -66,7 +66,7 @@ function Charts({ charts, look }: { charts: readonly Chart[]; look: string }) {
   const coveredMs = (times.at(-1) ?? 0) - (times[0] ?? 0);
   const spanMs = Math.min(SAMPLES_MAX * STATE_EVERY_MS, Math.max(SPAN_MS_MIN, coveredMs));
   const newest = samples.at(-1);
-  const isSpread = useWatched(live)?.cluster.spread !== undefined;
+  const isPartialMode = useWatched(live)?.cluster.placement !== undefined;
   return (
     <div class={look}>
       {charts.map(({ lines, title, spreadTitle = title, ...chart }) => {
@@ -76,7 +76,7 @@ function Charts({ charts, look }: { charts: readonly Chart[]; look: string }) {
         return (
           <Plot
             key={title}
-            title={isSpread ? spreadTitle : title}
+            title={isPartialMode ? spreadTitle : title}
             {...chart}
             times={times}
             lines={shown}

@@ -20,10 +20,10 @@ function summaryOf({ kind, peers, shards }: ClusterView): string {
   if (peers.length === 1 && processes)
     return `One store that ${processes.length} processes share. It is available as long as one of them runs.`;
   if (peers.length <= 1) return 'One store without replicas. It is available as long as this process runs.';
-  const up = peers.filter((peer) => peer.up).length;
+  const up = peers.filter((peer) => peer.isConnected).length;
   const isElecting = shards.some(({ leader }) => leader === undefined);
   const leaders = isElecting
-    ? 'an election is under way'
+    ? 'an election is in progress'
     : `${shards.length === 1 ? 'the' : 'each'} shard has a leader`;
   return `${up === peers.length ? 'All' : `${up} of`} ${counted(peers.length, 'peer')} are up, and ${leaders}.`;
 }
@@ -86,8 +86,8 @@ function versionNote({
   return `version ${available} ${rollbackUntilMs === undefined ? 'is available' : `follows at ${date(rollbackUntilMs)}`}`;
 }
 
-function Figures({ peers, voters, shards, version, uptimeMs, spread, backup }: ClusterView) {
-  const up = peers.filter((peer) => peer.up).length;
+function Figures({ peers, voters, shards, version, uptimeMs, placement, backup }: ClusterView) {
+  const up = peers.filter((peer) => peer.isConnected).length;
   const led = shards.filter(({ leader }) => leader !== undefined).length;
   return (
     <dl class="stats">
@@ -96,7 +96,7 @@ function Figures({ peers, voters, shards, version, uptimeMs, spread, backup }: C
           label="Peers up"
           tone={up < peers.length ? 'warn' : undefined}
           note={
-            voters > 1 && spread === undefined
+            voters > 1 && placement === undefined
               ? `a write needs ${Math.floor(voters / 2) + 1} of ${voters} votes`
               : ''
           }
@@ -109,20 +109,24 @@ function Figures({ peers, voters, shards, version, uptimeMs, spread, backup }: C
           {led} of {shards.length}
         </Stat>
       )}
-      {spread && (
+      {placement && (
         <Stat
           label="Copies of each shard"
-          note={spread.moves.length === 0 ? 'no shard moves' : `${counted(spread.moves.length, 'move')} left`}
+          note={
+            placement.moves.length === 0
+              ? 'no shard moves'
+              : `${counted(placement.moves.length, 'move')} left`
+          }
         >
-          {spread.copies}
+          {placement.copies}
         </Stat>
       )}
       {backup && (
         <Stat
-          label="Age of the archive"
+          label="Backup lag"
           note={backup.timeline === undefined ? 'no timeline' : `timeline ${backup.timeline}`}
         >
-          {backup.ageMs === undefined ? 'unknown' : period(backup.ageMs)}
+          {backup.lagMs === undefined ? 'unknown' : period(backup.lagMs)}
         </Stat>
       )}
       {version && (
@@ -141,10 +145,10 @@ export function ClusterScreen() {
   const state = useWatched(live);
   if (state === undefined) return null;
   const { cluster, events } = state;
-  const moves = cluster.spread?.moves ?? [];
+  const moves = cluster.placement?.moves ?? [];
   const hasPeers = cluster.peers.length > 1;
   return (
-    <Scroll label="State of the cluster" look="grow">
+    <Scroll label="Cluster state" look="grow">
       <div class="screen">
         <Verdict cluster={cluster} />
         <Figures {...cluster} />

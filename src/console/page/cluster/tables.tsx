@@ -1,6 +1,6 @@
 /** The tables of the screen "Cluster". */
-import { type ClusterShard, isConnected } from '../../../status/cluster.js';
-import { type MoveStatus, progressText } from '../../../status/spread.js';
+import { type ClusterShard, isConnectedTo } from '../../../status/cluster.js';
+import { type MoveStatus, progressText } from '../../../status/partial.js';
 import type { ClusterEvent, ClusterView, PeerView } from '../../protocol.js';
 import { Badge, Card, Dot, List, Meter, State, Table } from '../parts/controls.js';
 import { clock, whole } from '../parts/format.js';
@@ -20,10 +20,11 @@ function SafeToStop({ peer: { safeToStop } }: { peer: PeerView }) {
   );
 }
 
-/** `peer.status` is the whole `StoreStatus` that the peer has reported. `shards` is set with spread data. */
+/** `peer.status` is the whole `StoreStatus` that the peer has reported. `shards` is set with partial replication. */
 function PeerRow({ peer, shards }: { peer: PeerView; shards: readonly ClusterShard[] | undefined }) {
-  const { name, address, isSelf, up, error, isMember, hasVote, resp, zone, isLeaving, status } = peer;
-  const reason = (!up && error) || (peer.waitsFor && `waits for ${peer.waitsFor}`);
+  const { name, address, isSelf, isConnected, error, isMember, hasVote, resp, zone, isLeaving, status } =
+    peer;
+  const reason = (!isConnected && error) || (peer.waitsFor && `waits for ${peer.waitsFor}`);
   return (
     <tr>
       <th scope="row" class="fit">
@@ -34,7 +35,7 @@ function PeerRow({ peer, shards }: { peer: PeerView; shards: readonly ClusterSha
       </th>
       <td>
         <span class="row">
-          <Badge tone={up ? 'good' : 'bad'}>{up ? 'Up' : 'Down'}</Badge>
+          <Badge tone={isConnected ? 'good' : 'bad'}>{isConnected ? 'Up' : 'Down'}</Badge>
           {reason && (
             <span class="muted reason wide-only">
               <Text value={reason} />
@@ -58,14 +59,14 @@ function PeerRow({ peer, shards }: { peer: PeerView; shards: readonly ClusterSha
   );
 }
 
-export function Peers({ peers, shards, spread }: ClusterView) {
-  const placement = spread ? ['Zone', 'Shards'] : [];
+export function Peers({ peers, shards, placement }: ClusterView) {
+  const placementHeads = placement ? ['Zone', 'Shards'] : [];
   const titles = [
     'Peer',
     'Status',
     'Safe to stop',
     'Kind',
-    ...placement,
+    ...placementHeads,
     'Address',
     'Redis clients',
     'Version',
@@ -74,7 +75,7 @@ export function Peers({ peers, shards, spread }: ClusterView) {
     <Card title="Peers">
       <Table label="Table of peers" titles={titles} numbers={['Version']}>
         {peers.map((peer) => (
-          <PeerRow key={idOf(peer)} peer={peer} shards={spread && shards} />
+          <PeerRow key={idOf(peer)} peer={peer} shards={placement && shards} />
         ))}
       </Table>
     </Card>
@@ -137,9 +138,9 @@ function ShardOnPeer({
   );
 }
 
-export function Shards({ shards, peers, spread }: ClusterView) {
+export function Shards({ shards, peers, placement }: ClusterView) {
   const moveOf = ({ shard }: ClusterShard) =>
-    spread?.moves.find((move) => move.shard === shard && move.isRunning);
+    placement?.moves.find((move) => move.shard === shard && move.isRunning);
   const names = [...new Set(peers.map(({ name }) => name))];
   const titles = ['Shard', ...names.map((name) => <Text key={name} value={name} />), 'Term', 'Commit'];
   return (
@@ -182,7 +183,7 @@ function MoveState(move: MoveStatus) {
   return (
     <span class="row move">
       <Badge tone="accent">Running</Badge>
-      {share !== undefined && <Meter share={share} label="Sent part of the snapshot" />}
+      {share !== undefined && <Meter share={share} label="Snapshot transfer progress" />}
       {progress && <span class="muted">{progress}</span>}
     </span>
   );
@@ -210,7 +211,7 @@ export function Moves({ moves }: { moves: readonly MoveStatus[] }) {
 }
 
 function Link({ from, to }: { from: PeerView; to: PeerView }) {
-  const up = isConnected(from, to);
+  const up = isConnectedTo(from, to);
   const tone = up === undefined ? 'plain' : up ? 'good' : 'bad';
   const label = { plain: 'unknown', good: 'connected', bad: 'not connected' }[tone];
   return (

@@ -156,7 +156,7 @@ interface ElementsProps extends ValueProps {
 async function readPage(type: ElementsProps['type'], request: ValueRequest, signal: AbortSignal) {
   for (let searched = 0, at = request, requests = 1; ; requests++) {
     const page = await call('value', at, signal);
-    if (page.type !== type) throw invalid('The key has another type now. Refresh the value.');
+    if (page.type !== type) throw invalid('The key has a different type now. Refresh the value.');
     searched += page.searched;
     if (page.rows.length > 0 || page.next === undefined || requests === REQUESTS_MAX)
       return { ...page, searched, request };
@@ -249,7 +249,7 @@ function NoElements(props: { request: ValueRequest; next: string | undefined; is
     );
   return (
     <State icon="search" title={request.cursor === undefined ? 'No match' : 'No further match'}>
-      The search distinguishes upper and lower case, and reads the first 64 KiB of each text
+      The search is case-sensitive, and reads the first 64 KiB of each string
       {isStream && ' in the first 32 fields of each entry'}.
     </State>
   );
@@ -268,7 +268,7 @@ export function Elements(props: ElementsProps) {
       {type === 'stream' && <Groups target={target} revision={revision} />}
       <Toolbar {...props} {...page} />
       <FailureNotice failure={failure} />
-      {expiries.failure && <Unavailable what="expiries of the fields" failure={expiries.failure} />}
+      {expiries.failure && <Unavailable what="field expiries" failure={expiries.failure} />}
       <Loaded load={page.load} what="the value">
         {({ request, rows, next }) =>
           rows.length === 0 ? (

@@ -63,7 +63,7 @@ export function expiryForm(ttlMs: number | undefined, loadedAtMs: number): Form 
         label: 'Seconds from now',
         kind: 'number',
         initial,
-        hint: 'Leave it empty, and the key never expires.',
+        hint: 'Leave empty for no expiry.',
       },
     ],
     edit(seconds) {

@@ -72,7 +72,7 @@ function NoRows({ model, onAdd }: { model: TreeModel; onAdd: (() => void) | unde
     };
     return (
       <State icon="search" title="No key matches" action={<Button onClick={clear}>Clear the search</Button>}>
-        The search distinguishes upper and lower case.
+        The search is case-sensitive.
       </State>
     );
   }

@@ -136,7 +136,7 @@ export function Chunks({ read, revision, onEdit }: ChunksProps) {
 export function StringValue({ target, revision, onEdit }: ValueProps) {
   const read: ChunkReader = async (offset, signal) => {
     const page = await call('value', { ...target, cursor: String(offset) }, signal);
-    if (page.type !== 'string') throw invalid('The key has another type now. Refresh the value.');
+    if (page.type !== 'string') throw invalid('The key has a different type now. Refresh the value.');
     return page.chunk;
   };
   return <Chunks read={read} revision={revision} onEdit={onEdit} />;

@@ -6,7 +6,7 @@ import { Dialog } from './dialog.js';
 const SHORTCUTS = [
   ['1 2 3 …', 'Go to a screen'],
   ['/', 'Search the keys, or type a command'],
-  ['↑ ↓ ← →', 'Move in the tree of keys'],
+  ['↑ ↓ ← →', 'Navigate the key tree'],
   ['Enter', 'Open a key or a folder'],
   ['↑ ↓', 'Earlier commands'],
   ['Tab', 'Complete a command'],

@@ -41,16 +41,15 @@ export function Gate({ failure, wasConnected }: { failure: Failure; wasConnected
   if (token.value === '') {
     return (
       <State icon="lock" tone="accent" title="This console is locked" action={<TokenForm />}>
-        Open the whole link that holdfast has printed at its start, or paste it here. If the console is part
-        of an application, sign in there and reload this page.
+        Open the whole link that holdfast printed at startup, or paste it here. If the console is part of an
+        application, sign in there and reload this page.
       </State>
     );
   }
   const title = wasConnected ? 'The console has restarted with a new token' : 'The token is not valid';
   return (
     <State icon="lock" tone="warn" title={title} action={<TokenForm />}>
-      Each start creates a new token. Open the link that holdfast has printed at its last start, or paste it
-      here.
+      Each start creates a new token. Open the link that holdfast printed at its last start, or paste it here.
     </State>
   );
 }

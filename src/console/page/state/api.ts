@@ -20,7 +20,7 @@ export class FailureError extends Error implements Failure {
 }
 
 /** The failure of a request that has received no complete reply. */
-export const OFFLINE: Failure = { code: 'OFFLINE', message: 'The process of the console does not reply.' };
+export const OFFLINE: Failure = { code: 'OFFLINE', message: 'The console process is not responding.' };
 
 /** Returns the failure for anything that a request has thrown. */
 export function failureOf(error: unknown): Failure {
@@ -39,7 +39,7 @@ async function post(name: string, request: unknown, signal: AbortSignal | undefi
   const body: Partial<Failure> | null = await response.json().catch(() => null);
   throw new FailureError({
     code: String(body?.code ?? (response.status === 401 ? 'UNAUTHORIZED' : OFFLINE.code)),
-    message: String(body?.message ?? `The server has replied with the status ${response.status}.`),
+    message: String(body?.message ?? `The server replied with status ${response.status}.`),
   });
 }
 

@@ -20,8 +20,8 @@ export interface RestoreReport extends Consistency {
   /** Number of existing keys that were kept. */
   readonly skipped: number;
   /**
-   * Number of keys that existed when they were sent again, because the first reply was lost. They were
-   * restored by the first attempt, or existed before. Always 0 if keys are replaced.
+   * Number of keys that already existed when they were resent after a lost reply. Either the first attempt restored
+   * them or they existed beforehand. Always 0 when replacing keys.
    */
   readonly unsure: number;
   /** Number of keys that the target refused, or cannot store. */
@@ -30,9 +30,9 @@ export interface RestoreReport extends Consistency {
   readonly expired: number;
   /** Number of empty collections, which are skipped. */
   readonly empty: number;
-  /** Number of keys that were not selected. */
+  /** Number of keys excluded by the filter. */
   readonly unwanted: number;
-  /** The keys that `skipUnsupported` has left out. */
+  /** The keys skipped by `skipUnsupported`. */
   readonly unsupported: UnsupportedKeys;
   /** Number of keys without a reply, which may have been restored. Only if the restore ended early. */
   readonly unanswered: number;
@@ -46,7 +46,7 @@ export interface RestoreReport extends Consistency {
   readonly moduleData: number;
   /** The first 100 refused keys. */
   readonly refusals: readonly RefusedKey[];
-  /** Size of the file. */
+  /** Size of the file in bytes. */
   readonly bytes: number;
   /** Duration in milliseconds. */
   readonly durationMs: number;
@@ -56,19 +56,19 @@ export interface RestoreReport extends Consistency {
 export interface SaveReport extends Consistency {
   /** Number of keys in the file. */
   readonly keys: number;
-  /** Size of the file. */
+  /** Size of the file in bytes. */
   readonly bytes: number;
   /** Number of servers that the data comes from. More than 1 only for a Redis Cluster. */
   readonly sources: number;
   /** `disabled` or `none` if the server does not write a checksum. */
   readonly checksum: 'right' | 'disabled' | 'none';
-  /** With the option `stale`: the greatest possible age of the data in milliseconds, when the save began. */
+  /** With `stale`: an upper bound on how stale the data was when the save started, in milliseconds. */
   readonly stalenessMs?: number;
   /** Duration in milliseconds. */
   readonly durationMs: number;
 }
 
-/** A restore ended early. `report` contains what was done. */
+/** Thrown when a restore stops early. `report` shows how far it got. */
 export class RestoreError extends HoldfastError {
   readonly report: RestoreReport;
 

@@ -60,13 +60,13 @@ export const CLUSTER: Entries = {
   },
   READONLY: {
     since: '3.0.0',
-    summary: 'Lets this client read all shards that this peer holds without MOVED.',
+    summary: 'Lets this client read all shards that this peer hosts without MOVED.',
     flags: ['loading', 'stale', 'fast'],
     categories: ['connection'],
   },
   READWRITE: {
     since: '3.0.0',
-    summary: 'Ends the effect of READONLY.',
+    summary: 'Cancels READONLY.',
     flags: ['loading', 'stale', 'fast'],
     categories: ['connection'],
   },

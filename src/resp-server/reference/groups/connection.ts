@@ -83,13 +83,13 @@ export const CONNECTION: Entries = {
   },
   'CLIENT|TRACKING <ON|OFF> [REDIRECT client-id] [PREFIX prefix]... [BCAST] [OPTIN] [OPTOUT] [NOLOOP]': {
     since: '6.0.0',
-    summary: 'Requests invalidations for a cache in the client.',
+    summary: 'Requests invalidations for client-side caching.',
     dispatch: ['ordered'],
   },
   'CLIENT|TRACKINGINFO': { since: '6.2.0', summary: 'Returns the options of CLIENT TRACKING.' },
   'CLIENT|UNBLOCK client-id [TIMEOUT|ERROR]': {
     since: '5.0.0',
-    summary: 'Ends the wait of a blocked client.',
+    summary: 'Unblocks a blocked client.',
     flags: ['admin'],
   },
   'CLIENT|UNPAUSE': { since: '6.2.0', summary: 'Ends a pause early.', flags: ['admin'] },

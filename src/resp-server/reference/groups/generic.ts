@@ -15,12 +15,12 @@ export const GENERIC: Entries = {
   },
   'EXPIRE key seconds [NX|XX|GT|LT]': {
     since: '1.0.0',
-    summary: 'Lets a key expire after a number of seconds.',
+    summary: 'Sets a key to expire after a number of seconds.',
     history: [['7.0.0', 'New: conditions.']],
   },
   'EXPIREAT key unix-seconds [NX|XX|GT|LT]': {
     since: '1.2.0',
-    summary: 'Lets a key expire at a Unix second.',
+    summary: 'Sets a key to expire at a Unix time in seconds.',
     history: [['7.0.0', 'New: conditions.']],
   },
   'EXPIRETIME key': { since: '7.0.0', summary: 'Returns the Unix second at which a key expires.' },
@@ -34,12 +34,12 @@ export const GENERIC: Entries = {
   'PERSIST key': { since: '2.2.0', summary: 'Removes the expiry of a key.' },
   'PEXPIRE key milliseconds [NX|XX|GT|LT]': {
     since: '2.6.0',
-    summary: 'Lets a key expire after a number of milliseconds.',
+    summary: 'Sets a key to expire after a number of milliseconds.',
     history: [['7.0.0', 'New: conditions.']],
   },
   'PEXPIREAT key unix-milliseconds [NX|XX|GT|LT]': {
     since: '2.6.0',
-    summary: 'Lets a key expire at a Unix millisecond.',
+    summary: 'Sets a key to expire at a Unix time in milliseconds.',
     history: [['7.0.0', 'New: conditions.']],
   },
   'PEXPIRETIME key': { since: '7.0.0', summary: 'Returns the Unix millisecond at which a key expires.' },

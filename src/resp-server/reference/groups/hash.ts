@@ -10,11 +10,11 @@ export const HASH: Entries = {
   'HEXISTS key field': { since: '2.0.0', summary: 'Returns 1 if a field exists.' },
   'HEXPIRE key seconds [NX|XX|GT|LT] <FIELDS numfields field...>': {
     since: '7.4.0',
-    summary: 'Lets fields expire after a number of seconds.',
+    summary: 'Sets fields to expire after a number of seconds.',
   },
   'HEXPIREAT key unix-seconds [NX|XX|GT|LT] <FIELDS numfields field...>': {
     since: '7.4.0',
-    summary: 'Lets fields expire at a Unix second.',
+    summary: 'Sets fields to expire at a Unix time in seconds.',
   },
   'HEXPIRETIME key <FIELDS numfields field...>': {
     since: '7.4.0',
@@ -31,7 +31,7 @@ export const HASH: Entries = {
   'HINCRBY key field amount': { since: '2.0.0', summary: 'Adds an amount to the integer in a field.' },
   'HINCRBYFLOAT key field increment': {
     since: '2.6.0',
-    summary: 'Adds to a field with a number that can have a fraction.',
+    summary: 'Adds a floating-point amount to a field.',
   },
   'HKEYS key': { since: '2.0.0', summary: 'Lists the names of the fields.' },
   'HLEN key': { since: '2.0.0', summary: 'Counts the fields.' },
@@ -40,11 +40,11 @@ export const HASH: Entries = {
   'HPERSIST key <FIELDS numfields field...>': { since: '7.4.0', summary: 'Removes the expiry of fields.' },
   'HPEXPIRE key milliseconds [NX|XX|GT|LT] <FIELDS numfields field...>': {
     since: '7.4.0',
-    summary: 'Lets fields expire after a number of milliseconds.',
+    summary: 'Sets fields to expire after a number of milliseconds.',
   },
   'HPEXPIREAT key unix-milliseconds [NX|XX|GT|LT] <FIELDS numfields field...>': {
     since: '7.4.0',
-    summary: 'Lets fields expire at a Unix millisecond.',
+    summary: 'Sets fields to expire at a Unix time in milliseconds.',
   },
   'HPEXPIRETIME key <FIELDS numfields field...>': {
     since: '7.4.0',

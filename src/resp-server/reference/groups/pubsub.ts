@@ -20,7 +20,7 @@ export const PUBSUB: Entries = {
   },
   'PUNSUBSCRIBE [pattern...]': {
     since: '2.0.0',
-    summary: 'Ends some or all subscriptions of patterns.',
+    summary: 'Unsubscribes from some or all patterns.',
     flags: ['pubsub', 'noscript', 'loading', 'stale'],
     dispatch: ['ordered', 'endsSubscriptions'],
   },
@@ -40,14 +40,14 @@ export const PUBSUB: Entries = {
   },
   'SUNSUBSCRIBE [shard-channel...]': {
     since: '7.0.0',
-    summary: 'Ends some or all subscriptions of shard channels.',
+    summary: 'Unsubscribes from some or all shard channels.',
     flags: ['pubsub', 'noscript', 'loading', 'stale'],
     keyFlags: ['not_key'],
     dispatch: ['ordered', 'endsSubscriptions'],
   },
   'UNSUBSCRIBE [channel...]': {
     since: '2.0.0',
-    summary: 'Ends some or all subscriptions of channels.',
+    summary: 'Unsubscribes from some or all channels.',
     flags: ['pubsub', 'noscript', 'loading', 'stale'],
     dispatch: ['ordered', 'endsSubscriptions'],
   },

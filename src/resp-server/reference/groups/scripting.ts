@@ -2,7 +2,7 @@ import type { Entries } from './entry.js';
 
 /** The commands that run and manage Lua code. */
 export const SCRIPTING: Entries = {
-  'EVAL script numkeys [key...] [argument...]': { since: '2.6.0', summary: 'Runs Lua code in one step.' },
+  'EVAL script numkeys [key...] [argument...]': { since: '2.6.0', summary: 'Runs Lua code atomically.' },
   'EVAL_RO script numkeys [key...] [argument...]': { since: '7.0.0', summary: 'Like EVAL, without writes.' },
   'EVALSHA sha1 numkeys [key...] [argument...]': { since: '2.6.0', summary: 'Runs a stored script.' },
   'EVALSHA_RO sha1 numkeys [key...] [argument...]': {

@@ -18,7 +18,7 @@ export const SENTINEL: Entries = {
   'SENTINEL|MASTER master-name': { summary: 'Describes the master.' },
   'SENTINEL|MASTERS': { summary: 'Like SENTINEL MASTER, as a list.' },
   'SENTINEL|MYID': { summary: 'Returns the id of this sentinel.' },
-  'SENTINEL|REPLICAS master-name': { summary: 'Describes the other peers with a port as replicas.' },
-  'SENTINEL|SENTINELS master-name': { summary: 'Describes the other members with a port as sentinels.' },
+  'SENTINEL|REPLICAS master-name': { summary: 'Describes the other peers with a RESP port as replicas.' },
+  'SENTINEL|SENTINELS master-name': { summary: 'Describes the other members with a RESP port as sentinels.' },
   'SENTINEL|SLAVES master-name': { summary: 'The older name of SENTINEL REPLICAS.' },
 };

@@ -58,7 +58,7 @@ export const SERVER: Entries = {
   },
   'BGSAVE [SCHEDULE]': {
     since: '1.0.0',
-    summary: 'Starts to write dump.rdb.',
+    summary: 'Starts writing dump.rdb.',
     flags: ['admin', 'noscript', 'no_async_loading'],
     dispatch: ['ordered'],
     history: [['3.2.2', 'New: SCHEDULE.']],
@@ -205,9 +205,9 @@ export const SERVER: Entries = {
     summary: 'Draws a picture, and names the version.',
     flags: ['readonly', 'fast'],
   },
-  MEMORY: { since: '4.0.0', summary: 'Shows the use of memory.', dispatch: ['ordered'] },
+  MEMORY: { since: '4.0.0', summary: 'Shows memory usage.', dispatch: ['ordered'] },
   'MEMORY|DOCTOR': {
-    summary: 'Summarizes the use of memory in words.',
+    summary: 'Summarizes memory usage in words.',
     tips: ['nondeterministic_output', 'request_policy:all_shards', 'response_policy:special'],
   },
   'MEMORY|MALLOC-STATS': {
@@ -252,7 +252,7 @@ export const SERVER: Entries = {
   },
   'REPLICAOF <host|NO> <port|ONE> [REPLACE|FORCE]': {
     since: '5.0.0',
-    summary: 'Follows a Redis server, or takes over from it with NO ONE.',
+    summary: 'Follows a Redis server, or cuts over from it with NO ONE.',
     flags: ['admin', 'noscript', 'stale', 'no_async_loading'],
   },
   ROLE: {
@@ -282,7 +282,7 @@ export const SERVER: Entries = {
   SLOWLOG: {
     since: '2.2.12',
     helpSince: '6.2.0',
-    summary: 'Shows the commands that took long.',
+    summary: 'Shows slow commands.',
     flags: ['admin', 'loading', 'stale'],
     dispatch: ['ordered'],
   },

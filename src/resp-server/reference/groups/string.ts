@@ -27,7 +27,7 @@ export const STRING: Entries = {
   'GETSET key value': { since: '1.0.0', summary: 'Replaces a string, and returns the old one.' },
   'INCR key': { since: '1.0.0', summary: 'Adds 1 to an integer.' },
   'INCRBY key amount': { since: '1.0.0', summary: 'Adds an amount to an integer.' },
-  'INCRBYFLOAT key increment': { since: '2.6.0', summary: 'Adds to a number that can have a fraction.' },
+  'INCRBYFLOAT key increment': { since: '2.6.0', summary: 'Adds a floating-point amount to a number.' },
   [`INCREX key [BYFLOAT increment|BYINT amount] [SATURATE] [LBOUND lowest] [UBOUND highest]
     [EX seconds|PX milliseconds|EXAT unix-seconds|PXAT unix-milliseconds|PERSIST] [ENX]`]: {
     since: '8.8.0',
@@ -38,11 +38,11 @@ export const STRING: Entries = {
     summary: 'Computes the longest subsequence that two strings share.',
   },
   'MGET key...': { since: '1.0.0', summary: 'Reads several strings.' },
-  'MSET <key value>...': { since: '1.0.1', summary: 'Writes several strings in one step.' },
+  'MSET <key value>...': { since: '1.0.1', summary: 'Writes several strings atomically.' },
   [`MSETEX numkeys <key value>... [NX|XX]
     [EX seconds|PX milliseconds|EXAT unix-seconds|PXAT unix-milliseconds|KEEPTTL]`]: {
     since: '8.4.0',
-    summary: 'Writes several strings with the same expiry in one step.',
+    summary: 'Writes several strings with the same expiry atomically.',
   },
   'MSETNX <key value>...': { since: '1.0.1', summary: 'Writes several strings if none of the keys exists.' },
   'PSETEX key milliseconds value': {

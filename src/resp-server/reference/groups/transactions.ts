@@ -4,12 +4,12 @@ import type { Entries } from './entry.js';
 export const TRANSACTIONS: Entries = {
   DISCARD: {
     since: '2.0.0',
-    summary: 'Ends a transaction without running it.',
+    summary: 'Abandons a transaction without running it.',
     flags: ['noscript', 'loading', 'stale', 'fast', 'allow_busy'],
   },
   EXEC: {
     since: '1.2.0',
-    summary: 'Runs the queued commands in one step.',
+    summary: 'Runs the queued commands atomically.',
     flags: ['noscript', 'loading', 'stale'],
   },
   MULTI: {
@@ -19,12 +19,12 @@ export const TRANSACTIONS: Entries = {
   },
   UNWATCH: {
     since: '2.2.0',
-    summary: 'Ends the effect of WATCH.',
+    summary: 'Cancels WATCH.',
     flags: ['noscript', 'loading', 'stale', 'fast', 'allow_busy'],
   },
   'WATCH key...': {
     since: '2.2.0',
-    summary: 'Lets the next EXEC fail if one of the keys changes.',
+    summary: 'Makes the next EXEC fail if one of the keys changes.',
     flags: ['noscript', 'loading', 'stale', 'fast', 'allow_busy'],
     keyFlags: ['RO'],
   },

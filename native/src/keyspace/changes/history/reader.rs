@@ -1,6 +1,6 @@
 //! Reads the histories of all shards. The position is the whole state of a reader.
 
-mod spread;
+mod partial;
 
 use super::{Cause, Chunk, ENTRY, HEADER_BYTES, SWEEP, Stamp, Terms};
 use crate::glob;
@@ -43,7 +43,7 @@ pub struct Page {
     pub changes: Vec<Change>,
     /// The position of the next page.
     pub position: String,
-    /// The shards with changes that this process cannot return. Only `reader/spread.rs` adds any.
+    /// The shards with changes that this process cannot return. Only `reader/partial.rs` adds any.
     pub remote: Vec<usize>,
 }
 
@@ -90,7 +90,7 @@ impl Cursor {
     fn end_of(shard: &Keyspace) -> Cursor {
         let history = &shard.listeners.history;
         let records = history.records.lock();
-        if let Some(end) = spread::end_of(shard) {
+        if let Some(end) = partial::end_of(shard) {
             return end;
         }
         history.is_recording.store(true, Ordering::Relaxed);
@@ -253,7 +253,7 @@ impl Cursor {
         reader: Option<&Arc<Inbox>>,
         mut visit: impl FnMut(&Cursor, Option<&[u8]>),
     ) -> Result<(), ReadError> {
-        let sweep = spread::Sweep::before_read(shard, self);
+        let sweep = partial::Sweep::before_read(shard, self);
         let mut changes_left = PAGE_CHANGES_MAX.div_ceil(shards);
         let mut chunks_left = PAGE_CHUNKS_MAX.div_ceil(shards);
         let mut matcher = glob::Matcher::new(pattern);
@@ -353,13 +353,13 @@ pub fn read(
         reader,
     };
     for (at, (shard, mut cursor)) in shards.iter().zip(cursors).enumerate() {
-        if !spread::before_shard(&mut page, at, shard, &mut cursor)? {
+        if !partial::before_shard(&mut page, at, shard, &mut cursor)? {
             continue;
         }
         let result = cursor.read((shard, shards.len()), pattern, Some(reader), |cursor, key| {
             page.add(at, cursor, key);
         });
-        spread::after_shard(&mut page, at, shard, result)?;
+        partial::after_shard(&mut page, at, shard, result)?;
         page.parts[at] = cursor.format();
     }
     Ok(Page {

@@ -1,0 +1,154 @@
+//! The events of a shard between its leader and its non-hosts. `src/native/addon-partial.ts` documents the methods.
+
+use crate::binding::calls::blocked_clients::socket_by_id;
+use crate::binding::runtime::guard::{Refused, finalize};
+use crate::binding::state_machine::registered;
+use crate::keyspace::Keyspace;
+use crate::keyspace::changes::broker::Inbox;
+use crate::keyspace::changes::partial::Outlet;
+use crate::keyspace::registry::Registered;
+use napi::Env;
+use napi::bindgen_prelude::Buffer;
+use napi_derive::napi;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+finalize!(Forwarding);
+
+/// Both sides of one shard on its worker.
+#[napi(custom_finalize)]
+pub struct Forwarding {
+    /// `None` after `close`.
+    shard: Option<Arc<Registered>>,
+    worker: Arc<Inbox>,
+    outlets: HashMap<u32, Outlet>,
+    has_more: bool,
+}
+
+impl Forwarding {
+    fn keyspace(&self) -> Option<&Keyspace> {
+        self.shard.as_ref().map(|shard| &shard.keyspace)
+    }
+}
+
+#[napi]
+impl Forwarding {
+    /// The id that the wake-up socket reports.
+    #[napi(getter, catch_unwind)]
+    pub fn id(&self) -> f64 {
+        self.worker.id() as f64
+    }
+
+    /// See [`Keyspace::become_non_host`].
+    #[napi(catch_unwind)]
+    pub fn become_non_host(&self) {
+        self.keyspace().map(Keyspace::become_non_host);
+    }
+
+    /// See [`Keyspace::become_host`].
+    #[napi(catch_unwind)]
+    pub fn become_host(&self) -> bool {
+        self.keyspace().is_none_or(Keyspace::become_host)
+    }
+
+    /// See [`Keyspace::connect_outlet`].
+    #[napi(catch_unwind)]
+    pub fn connect(&self) {
+        self.keyspace().map(Keyspace::connect_outlet);
+    }
+
+    /// See [`Keyspace::disconnect_outlet`].
+    #[napi(catch_unwind)]
+    pub fn disconnect(&self) {
+        self.keyspace().map(Keyspace::disconnect_outlet);
+    }
+
+    /// See [`Keyspace::take_non_host_request`].
+    #[napi(catch_unwind)]
+    pub fn take_request(&self) -> Option<Buffer> {
+        self.keyspace()?.take_non_host_request().map(Buffer::from)
+    }
+
+    /// See [`Keyspace::receive_events`]. Returns false if they are malformed.
+    #[napi(catch_unwind)]
+    pub fn receive(&self, events: &[u8]) -> bool {
+        self.keyspace()
+            .is_none_or(|keyspace| keyspace.receive_events(events).is_ok())
+    }
+
+    /// See [`Keyspace::note_applied_by_leader`].
+    #[napi(catch_unwind)]
+    pub fn note_applied(&self, index: f64) {
+        if let Some(keyspace) = self.keyspace() {
+            keyspace.note_applied_by_leader(index as u64);
+        }
+    }
+
+    /// See [`Outlet::request`]. The first request creates the outlet. Returns false if it is malformed.
+    #[napi(catch_unwind)]
+    pub fn request(&mut self, outlet: u32, request: &[u8]) -> bool {
+        let Some(shard) = &self.shard else { return true };
+        let outlet = self.outlets.entry(outlet).or_default();
+        outlet.request(&shard.keyspace, request).is_ok()
+    }
+
+    /// See [`Outlet::take`].
+    #[napi(catch_unwind)]
+    pub fn take_events(&mut self, outlet: u32, reports_progress: bool) -> Option<Buffer> {
+        let keyspace = &self.shard.as_ref()?.keyspace;
+        let (events, has_more) = self.outlets.get_mut(&outlet)?.take(keyspace, reports_progress);
+        self.has_more |= has_more;
+        events.map(Buffer::from)
+    }
+
+    /// Returns whether `take_events` has had more events than it returned since the last call.
+    #[napi(catch_unwind)]
+    pub fn take_has_more(&mut self) -> bool {
+        std::mem::take(&mut self.has_more)
+    }
+
+    /// Removes an outlet if it exists.
+    #[napi(catch_unwind)]
+    pub fn remove_outlet(&mut self, outlet: u32) {
+        self.outlets.remove(&outlet);
+    }
+
+    /// Frees the old records of the journal that all outlets have read.
+    #[napi(catch_unwind)]
+    pub fn trim(&self) {
+        let offset = self.outlets.values().filter_map(Outlet::offset).min();
+        if let Some(keyspace) = self.keyspace() {
+            keyspace.listeners().journal().trim(offset);
+        }
+    }
+
+    /// Releases the keyspace.
+    #[napi(catch_unwind)]
+    pub fn close(&mut self) {
+        self.outlets.clear();
+        self.shard = None;
+    }
+}
+
+/// See [`Keyspace::partial`].
+#[napi(catch_unwind)]
+pub fn forwarding_open(
+    env: Env,
+    id: u32,
+    shard: u32,
+    shards: u32,
+    socket: i64,
+) -> Result<Forwarding, Refused> {
+    let closed = |_| Refused::new("IO", "the wake-up socket of this thread is closed".to_string());
+    let worker = Inbox::new(socket_by_id(env.raw(), socket).map_err(closed)?);
+    let registered = registered(id)?;
+    registered
+        .keyspace
+        .partial(shard as usize, shards as usize, &worker);
+    Ok(Forwarding {
+        shard: Some(registered),
+        worker,
+        outlets: HashMap::new(),
+        has_more: false,
+    })
+}

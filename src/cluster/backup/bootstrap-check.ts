@@ -1,0 +1,276 @@
+/**
+ * Checks the archive before a roll call (a unanimous election among all discovered processes) bootstraps a cluster, or
+ * resumes a shard that has lost its majority (rules B5 and B6).
+ */
+
+import type { HoldfastError } from '../../base/errors.js';
+import { differingLimit } from '../../disk/bootstrap-limits.js';
+import type { VersionRange } from '../../disk/entry-version.js';
+import type { BootstrapRecord } from '../../disk/identity.js';
+import type { ShardId } from '../../engine/router.js';
+import type { CheckedBackupOptions } from '../../options/backup.js';
+import type { WorkerSettings } from '../../options/open.js';
+import type { EntryId, MemberId, Milliseconds } from '../../raft/types.js';
+import type { ArchiveCalls, Plan } from '../archive/archive.js';
+import { compareEntryIds, newestEntryId, type Timeline } from '../archive/layout.js';
+import { archiveError } from '../archive/objects.js';
+import { hasClosed, type Look, writerOf } from '../archive/one-writer.js';
+import type { Clock } from '../clock.js';
+import type { ArchiveWait, Failure } from '../protocol.js';
+import type { RollCallArchive } from '../roll-call/roll-call.js';
+import type { Network } from '../transport.js';
+import type { Ownership } from './ownership.js';
+import { type BackupPeers, SAME_ARCHIVE } from './peers.js';
+import { Task } from './task.js';
+
+/** How long a reply from the archive is cached. A pending bootstrap or election asks several times a second. */
+const FRESH_MS = 5_000;
+const NEVER = Number.NEGATIVE_INFINITY;
+/**
+ * Tells `Archive.plan` to expect an empty archive. On a non-empty one, `plan` then still throws if the metadata is
+ * damaged, but never returns a restore plan.
+ */
+const NOTHING_JUDGED = { newest: undefined };
+
+/** The cached minimum entry that a shard's log must reach for the shard to resume from it after losing its majority. */
+interface Floor {
+  readonly task: Task;
+  /** The entry that the shard's log must reach. Undefined while the archive is being read, and after a failed read. */
+  entryId?: EntryId | undefined;
+  /** When the latest read started (`askedAtMs`), and when a read last finished or failed (`atMs`). */
+  askedAtMs: Milliseconds;
+  atMs: Milliseconds;
+}
+
+/** Dependencies of a {@link BootstrapCheck}. */
+export interface BootstrapCheckDeps {
+  readonly archive: ArchiveCalls;
+  readonly options: CheckedBackupOptions;
+  readonly settings: Pick<WorkerSettings, 'shards' | 'limits'>;
+  readonly versions: VersionRange;
+  readonly clock: Pick<Clock, 'now'>;
+  readonly network: Pick<Network, 'bootstrap'>;
+  readonly peers: BackupPeers;
+  readonly ownership: Pick<Ownership, 'archiveId' | 'failure' | 'look' | 'verdict' | 'watch' | 'invalidate'>;
+  readonly onChange: () => void;
+  /** Faults the store. With `isOutdated`, a process that is still opening discards its cluster and starts again. */
+  readonly fail: (failure: Failure, isOutdated?: boolean) => void;
+}
+
+/**
+ * Decides from the archive whether a cluster may bootstrap, or resume after losing its majority. Each check returns
+ * false until the archive has replied.
+ */
+export class BootstrapCheck implements RollCallArchive {
+  readonly #deps: BootstrapCheckDeps;
+  readonly #planning: Task;
+  #plan: (Plan & { readonly atMs: Milliseconds }) | undefined;
+  #askedAtMs: Milliseconds = NEVER;
+  /**
+   * Caches the entry that each shard's log must reach to be up to date with the archive. Keyed by shard and by whether
+   * the log is empty, because an empty log counts as behind if the archive has any write.
+   */
+  readonly #floors = new Map<string, Floor>();
+
+  constructor(deps: BootstrapCheckDeps) {
+    this.#deps = deps;
+    this.#planning = this.#newTask();
+  }
+
+  #newTask(): Task {
+    return new Task(this.#deps.clock, this.#deps.options.intervalMs, this.#deps.onChange);
+  }
+
+  /** Why the bootstrap is waiting. Undefined unless {@link mayBootstrap} was called recently. */
+  get wait(): ArchiveWait | undefined {
+    const { options, clock, network, ownership } = this.#deps;
+    if (network.bootstrap !== undefined || clock.now() - this.#askedAtMs > FRESH_MS) return undefined;
+    const failure = this.#planning.failure ?? ownership.failure;
+    if (failure !== undefined)
+      return {
+        reason: `a new cluster must read its archive first, but ${failure.message}`,
+        endsByItself: false,
+      };
+    const { look, verdict, watch } = ownership;
+    if (look === undefined || verdict?.kind !== 'wait' || options.readOnly)
+      return {
+        reason: `the new cluster starts when all its peers have read the archive ${options.archive}`,
+        // Every request has a timeout, so a running `plan` call that has not failed is making progress.
+        endsByItself: this.#planning.isRunning,
+      };
+    const text = `${options.archive} belongs to the cluster of peer ${writerOf(look)?.name}`;
+    if (watch.isWriterAlive)
+      return {
+        reason: `${text}, which is still running. Stop that cluster, use another archive, or set backup.readOnly`,
+        endsByItself: false,
+      };
+    const state = hasClosed(look.manifest) ? 'has just closed, and may start again' : 'may still be running';
+    return {
+      reason: `${text}, which ${state}. The restore begins in ${Math.ceil(verdict.leftMs / 1000)} s unless that cluster uploads again`,
+      endsByItself: true,
+    };
+  }
+
+  agrees(initialMembers: readonly MemberId[]): boolean {
+    const { peers, ownership, options, fail } = this.#deps;
+    if (ownership.failure?.code === 'ARCHIVE') fail(ownership.failure);
+    const agreement =
+      ownership.archiveId !== undefined && peers.agreement(initialMembers, ownership.archiveId);
+    if (typeof agreement === 'string')
+      fail(
+        archiveError(
+          `cannot create a cluster with ${options.archive}, because ${agreement}. ${SAME_ARCHIVE}`,
+        ),
+      );
+    return agreement === true;
+  }
+
+  mayBootstrap(initialMembers: readonly MemberId[]): boolean {
+    const { clock, ownership, options, fail } = this.#deps;
+    this.#askedAtMs = clock.now();
+    if (!this.agrees(initialMembers)) return false;
+    if (this.#planning.failure?.code === 'ARCHIVE') fail(this.#planning.failure);
+    const { look, verdict } = ownership;
+    const difference = look?.newest && this.#settingsError(look.newest);
+    if (difference !== undefined) fail(difference);
+    // If the manifest (the uploader's lease and progress record) is damaged, don't wait for the lease to expire. Go on
+    // to plan the restore, which fails with an error that describes the damage.
+    const mayRestore = options.readOnly || verdict?.kind === 'restore' || look?.damage !== undefined;
+    if (look === undefined || difference !== undefined || !mayRestore) return false;
+    const plan = this.#plan;
+    if (plan !== undefined && clock.now() - plan.atMs < FRESH_MS)
+      return plan.origin.archiveId === look.archiveId;
+    this.#planning.start(() => this.#readPlan(verdict?.kind === 'restore' ? look : NOTHING_JUDGED));
+    return false;
+  }
+
+  async #readPlan(judged: Pick<Look, 'newest' | 'manifest'>): Promise<void> {
+    const { archive, options, ownership, clock } = this.#deps;
+    const plan = await archive.plan(options.readOnly ? undefined : judged);
+    const difference = plan?.timeline && this.#settingsError(plan.timeline);
+    if (difference !== undefined) throw difference;
+    this.#plan = plan && { ...plan, atMs: clock.now() };
+    if (plan === undefined) ownership.invalidate();
+  }
+
+  /** Returns an error if the timeline was written with incompatible settings, which would change what replay does. */
+  #settingsError({ shards, limits, version }: Timeline): HoldfastError | undefined {
+    const { settings, versions, options } = this.#deps;
+    const limit = differingLimit(limits, { ...settings.limits });
+    const differences = [
+      shards !== settings.shards && `shards: ${shards}, not ${settings.shards}`,
+      limit && `limits.${limit.name}: ${limit.left}, not ${limit.right}`,
+      version > versions.newest && `cluster version ${version}, which this release does not support`,
+    ];
+    const difference = differences.find(Boolean);
+    if (!difference) return undefined;
+    const remedy =
+      'Use the same settings, or run `holdfast backups export` and load the file into a store with another archive';
+    return archiveError(`${options.archive} was written with ${difference}. ${remedy}`);
+  }
+
+  /**
+   * Adds the plan that {@link mayBootstrap} has read to the record of a new cluster. The cluster inherits the archived
+   * `hashSecret`, because replay depends on the same key order.
+   */
+  complete(bootstrap: BootstrapRecord): BootstrapRecord {
+    const plan = this.#plan;
+    if (plan === undefined)
+      throw archiveError(`another cluster has just started using ${this.#deps.options.archive}`);
+    return {
+      ...bootstrap,
+      origin: plan.origin,
+      hashSecret: plan.timeline?.hashSecret ?? bootstrap.hashSecret,
+    };
+  }
+
+  /**
+   * Whether a shard that has lost its majority may resume from a log that ends at `last`.
+   *
+   * Suppose that the only remaining member was partitioned for some minutes, or has not copied the data yet. The
+   * archive is then ahead of every process, and resuming would silently roll back writes. So every process abandons the
+   * cluster, and the next bootstrap restores from the archive. If the archive is unreachable, any non-empty log is
+   * accepted.
+   */
+  mayContinue(shard: ShardId, last: EntryId): boolean {
+    const { options, fail } = this.#deps;
+    const isBehind = this.isBehind(shard, last);
+    const text = `shard ${shard} has lost its majority, and ${options.archive} has newer writes than any surviving process`;
+    if (isBehind)
+      fail(archiveError(`${text}. Restart all processes, so that they restore from the archive`), true);
+    return isBehind === false;
+  }
+
+  /**
+   * Whether a log that ends at `last` is missing writes that the archive requires. Undefined until the archive has
+   * replied. If the archive cannot be read, a non-empty log counts as not behind.
+   */
+  isBehind(shard: ShardId, last: EntryId): boolean | undefined {
+    const { clock } = this.#deps;
+    const isEmpty = last.index === 0;
+    const floor = this.#floorOf(shard, last);
+    if (floor.entryId !== undefined && clock.now() - floor.atMs <= FRESH_MS)
+      return compareEntryIds(last, floor.entryId) < 0;
+    floor.task.start(() => this.#refresh(floor, shard, isEmpty));
+    return !isEmpty && this.whyUnread(shard, last) !== undefined ? false : undefined;
+  }
+
+  /**
+   * Returns why {@link isBehind} cannot read the archive: a recent failure, or no reply within {@link FRESH_MS}.
+   * Otherwise undefined.
+   */
+  whyUnread(shard: ShardId, last: EntryId): string | undefined {
+    const { clock, options } = this.#deps;
+    const { task, entryId, askedAtMs, atMs } = this.#floorOf(shard, last);
+    if (entryId !== undefined) return undefined;
+    // Only a recent failure counts. A failure during an earlier election says nothing about the archive now.
+    if (clock.now() - atMs <= FRESH_MS) return task.failure?.message;
+    return task.isRunning && clock.now() - askedAtMs > FRESH_MS
+      ? `${options.archive} does not reply`
+      : undefined;
+  }
+
+  #floorOf(shard: ShardId, last: EntryId): Floor {
+    const key = `${shard}/${last.index === 0}`;
+    const floor = this.#floors.get(key) ?? { task: this.#newTask(), askedAtMs: NEVER, atMs: NEVER };
+    this.#floors.set(key, floor);
+    return floor;
+  }
+
+  async #refresh(floor: Floor, shard: ShardId, isEmpty: boolean): Promise<void> {
+    const { clock } = this.#deps;
+    floor.askedAtMs = clock.now();
+    floor.entryId = undefined;
+    try {
+      floor.entryId = await this.#readFloor(shard, isEmpty);
+    } finally {
+      floor.atMs = clock.now();
+    }
+  }
+
+  /**
+   * Reads from the archive the oldest entry at which a shard's log may end if the shard is to restart from it after
+   * quorum loss. Followers always lag slightly, so a non-empty log need not reach the newest upload, only `due`:
+   * normally what was committed one manifest before the newest.
+   */
+  async #readFloor(shard: ShardId, isEmpty: boolean): Promise<EntryId> {
+    const { archive, network } = this.#deps;
+    const { clusterId, ancestors = [], origin } = network.bootstrap ?? {};
+    const start = origin?.restored && { index: 0, term: origin.restored.term };
+    const { archiveId, newest, manifest, damage } = await archive.look();
+    // A recovery gives the cluster a new id, but it only starts backing up under that id once all shards work. Until
+    // then, its backups are those of the cluster it was recovered from, so accept those ids too.
+    const isOwn = [clusterId, ...ancestors].includes(newest?.owner?.clusterId ?? '');
+    if (newest === undefined || !isOwn) return newestEntryId(start);
+    const timeline = newest.number;
+    if (damage !== undefined) throw archiveError(damage);
+    const { due, archived } = manifest?.shards[shard] ?? {};
+    if (!isEmpty) return newestEntryId(start, due);
+    // An empty log is behind if the archive shows any write. If objects were lost, only the manifest still shows one.
+    const { tip } = await archive.chain(archiveId, { timeline, shard });
+    // `start: 'snapshots'` means that the cluster already had data when it began backing up here. An empty log is then
+    // behind even if nothing was uploaded yet, so require at least entry 1.
+    const first = newest.start === 'snapshots' ? { index: 1, term: 0 } : undefined;
+    return newestEntryId(start, first, due, archived, tip);
+  }
+}

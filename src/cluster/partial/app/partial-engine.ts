@@ -1,0 +1,96 @@
+/** The application-thread engine of a peer with partial replication (the `copies` option). */
+import { clearInterval, setInterval } from '../../../base/timers.js';
+import type { LocalData } from '../../../engine/engine.js';
+import { shardOfSlot } from '../../../engine/router.js';
+import type { ReadPath } from '../../app/executor.js';
+import { Opening } from '../../app/opening.js';
+import { PeerEngine } from '../../app/peer-engine.js';
+import type { WorkerEvent } from '../../protocol.js';
+import { Borrower } from './borrow.js';
+import { LeaderPages, PartialModeReader } from './leader-pages.js';
+import { PartialModeSaves } from './partial-saves.js';
+import { LEADER_READS, leaderReadsOf } from './read-path.js';
+import { ShardQuorumWatch } from './shard-quorum-watch.js';
+
+/** How often `open()` refreshes the list of shards it is waiting for. */
+const AWAITED_EVERY_MS = 500;
+
+export class PartialModeEngine extends PeerEngine {
+  declare protected readonly quorum: ShardQuorumWatch;
+  readonly copies = this.options.copies;
+
+  newSaves(data: () => LocalData): PartialModeSaves {
+    return new PartialModeSaves(data, new Borrower(this.peer));
+  }
+
+  protected override get readPath(): ReadPath {
+    return LEADER_READS;
+  }
+
+  protected override newQuorumWatch(onChange: (isLost: boolean) => void): ShardQuorumWatch {
+    const { shards, timers } = this.options;
+    return new ShardQuorumWatch(
+      shards,
+      timers,
+      onChange,
+      (shard, lost) => void this.#reportShard(shard, lost),
+    );
+  }
+
+  protected override newOpening(...parts: ConstructorParameters<typeof Opening>): Opening {
+    return new PartialModeOpening(...parts);
+  }
+
+  protected override localData(): LocalData {
+    const { localSlots = [], shards } = this.options;
+    // Only shard 0 and the shards named by `localKeys` are guaranteed to stay in this process.
+    const data = super.localData([0, ...localSlots.map((slot) => shardOfSlot(slot, shards))]);
+    const { requestBytes } = leaderReadsOf(this.peer.worker.mailbox.clients);
+    return {
+      ...data,
+      changesReader: () => new PartialModeReader(data.keyspaces, new LeaderPages(requestBytes)),
+    };
+  }
+
+  protected override emit(event: WorkerEvent): void {
+    if (event.event === 'cutOff') this.quorum.cutOffChanged(event.isCutOff);
+    else super.emit(event);
+  }
+
+  /** Emits `shardQuorum`. Only the worker knows a shard's members. It replies in order, so events stay in order. */
+  async #reportShard(shard: number, isLost: boolean): Promise<void> {
+    const shards = await this.peer.voteStates().catch(() => undefined);
+    // The store is faulted or closed.
+    if (shards === undefined) return;
+    const members = shards.find((status) => status.shard === shard)?.copies ?? [];
+    const missing = this.opening.missing.filter(({ name }) => members.includes(name));
+    this.reporter.deliver('shardQuorum', { shard, isLost, members, missing });
+  }
+}
+
+/** Additionally tracks which shards `open()` is waiting for. */
+class PartialModeOpening extends Opening {
+  override start(): Promise<void> {
+    const surveyor = setInterval(() => void this.#noteAwaited(), AWAITED_EVERY_MS);
+    return super.start().finally(() => clearInterval(surveyor));
+  }
+
+  protected override get hasLeaders(): boolean {
+    return super.hasLeaders && this.awaited.every(({ hasLeader }) => hasLeader);
+  }
+
+  /** Caches which shards `open()` is waiting for, so that they can be reported even if the worker thread hangs. */
+  async #noteAwaited(): Promise<void> {
+    const shards = await this.peer.voteStates().catch(() => []);
+    this.awaited = shards
+      .filter(({ voteState, isReady, awaitsMove }) => voteState === 'joining' || !isReady || awaitsMove)
+      .map(({ shard, leader, isReady, copies, awaitsMove }) => ({
+        shard,
+        awaitsMove,
+        move: shards[0]?.moves?.find((move) => move.shard === shard),
+        hasLeader: leader !== 0,
+        hasData: isReady,
+        voters: copies,
+      }));
+  }
+}

@@ -1,0 +1,83 @@
+/** Reports between processes, and the membership requests that rely on them, when each shard has its own voters. */
+
+import type { MemberReply, MemberRequest } from '../../../engine/member-requests.js';
+import type { ShardId } from '../../../engine/router.js';
+import { type Configuration, membersOfRow, rowOf, votersOf } from '../../../raft/configuration.js';
+import { generationOf } from '../../../raft/partial/generation.js';
+import type { MemberId } from '../../../raft/types.js';
+import { waiting } from '../../members/member-changes.js';
+import type { ShardReport } from '../../protocol.js';
+import { MemberService } from '../../reports/member-service.js';
+import { type Report, Reports } from '../../reports/reports.js';
+
+export class PartialModeMemberService extends MemberService {
+  /** A recovery of shards is complete when each has a leader in the new range of terms (generation) assigned to it. */
+  override async request(request: MemberRequest): Promise<MemberReply> {
+    if (request.action !== 'recoverShards') return super.request(request);
+    const reply = await this.ask(request);
+    const late = (reply.done ? reply.recorded : [])?.find(
+      ({ shard, generation }) => generationOf(this.reports.get(shard)?.term ?? 0) < generation,
+    );
+    return late === undefined ? reply : waiting(`${late.name} does not lead shard ${late.shard} yet`);
+  }
+
+  protected override replyTo(request: MemberRequest): unknown {
+    return request.action === 'survey' ? this.deps.recover(request) : super.replyTo(request);
+  }
+
+  protected override dueVoters(decided: Configuration, shard: ShardId): readonly MemberId[] {
+    return votersOf({ ...decided, members: membersOfRow(decided, shard) });
+  }
+
+  /**
+   * Judges the cluster's availability by shard 0 alone. Otherwise any shard without a majority would keep all new
+   * processes from joining.
+   */
+  override isServing(): boolean {
+    return super.isServing((shard) => shard === 0);
+  }
+
+  /** Whether any of `names` has a copy of the shard, or is assigned one by the placement table. */
+  protected override concerns(shard: ShardId, names: readonly string[]): boolean {
+    const { members } = this.deps.network;
+    if (shard === 0 || members === undefined) return true;
+    const copies = [...rowOf(members, shard), ...(this.reports.get(shard)?.copies ?? [])];
+    return copies.some((name) => names.includes(name));
+  }
+}
+
+export class PartialModeReports extends Reports {
+  /** How many members each connected process says it can reach, counting itself if it is one. */
+  readonly #votersOf = new Map<MemberId, number>();
+  #isCutOff = false;
+
+  protected override ownFields(): Pick<Report, 'voters'> {
+    const { self, connected, known } = this.deps;
+    return { voters: known.committed?.members.filter(({ id }) => id === self || connected.has(id)).length };
+  }
+
+  /**
+   * Also delivers outgoing shard status reports locally. This process may lead shard 0, which needs to know every
+   * shard's voters to schedule shard moves (rule H5).
+   */
+  protected override sent(shards: readonly ShardReport[]): void {
+    super.sent(shards);
+    if (this.deps.known.committed !== undefined) this.deps.owner.reported(shards);
+  }
+
+  protected override heard(from: MemberId, { voters }: Report): void {
+    if (voters !== undefined) this.#votersOf.set(from, voters);
+  }
+
+  override down(id: MemberId): void {
+    this.#votersOf.delete(id);
+  }
+
+  /** Emits `cutOff` when another process starts or stops reaching more members than this process does. */
+  override tick(): void {
+    const { voters } = this.ownFields();
+    const isCutOff = [...this.#votersOf.values()].some((count) => count > (voters ?? count));
+    if (isCutOff !== this.#isCutOff) this.deps.owner.emit({ event: 'cutOff', isCutOff });
+    this.#isCutOff = isCutOff;
+  }
+}

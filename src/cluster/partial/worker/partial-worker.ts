@@ -1,0 +1,31 @@
+/** The shard worker's components under partial replication. See `Layout` in `cluster/worker/worker.ts`. */
+import type { BootstrapRecord } from '../../../disk/identity.js';
+import type { WorkerSettings } from '../../../options/open.js';
+import type { Configuration } from '../../../raft/configuration.js';
+import { tooFewMembersText } from '../../../status/partial.js';
+import type { WorkerEvent } from '../../protocol.js';
+import { withPlacement } from '../bootstrap.js';
+import { OWN_ROWS } from '../vote-rules.js';
+import { PartialModeCallers } from './partial-callers.js';
+import { partialModePlatform } from './partial-machine.js';
+import { recoverableMembership } from './recovery.js';
+
+export function partialModeLayout({ self }: WorkerSettings, copies: number) {
+  /** The number of members that are not being removed, in the last committed configuration. */
+  let stayingCount: number | undefined;
+  return {
+    Callers: PartialModeCallers,
+    platform: partialModePlatform,
+    voteRules: OWN_ROWS,
+    newMembership: recoverableMembership,
+    completeBootstrap: (bootstrap: BootstrapRecord) => withPlacement(bootstrap, copies),
+    warningOf(configuration: Configuration): WorkerEvent | undefined {
+      const members = configuration.members.filter(({ isLeaving }) => !isLeaving).map(({ name }) => name);
+      const isNews = members.length !== stayingCount;
+      stayingCount = members.length;
+      // Do not warn a store without peers: it sets `copies` only to get production behavior in tests.
+      const message = isNews && self.address !== '' ? tooFewMembersText(members.length, copies) : undefined;
+      return message === undefined ? undefined : { event: 'tooFewMembers', members, copies, message };
+    },
+  };
+}
