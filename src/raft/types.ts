@@ -193,7 +193,7 @@ export interface LeaseRecall extends Envelope {
 /** F6: the sender has ended its read lease, and ignores the grants for all earlier requests. */
 export interface LeaseReturn extends Envelope {
   readonly type: 'leaseReturn';
-  /** When the lease was returned, on the follower's clock. */
+  /** When the follower gave up its read lease, on its own clock. */
   readonly returnedAt: Milliseconds;
 }
 

@@ -9,19 +9,26 @@ import { type Objects, unlessDamaged } from './objects.js';
 export const ABANDONED_MS = 20 * 60_000;
 
 /**
- * Earlier timelines are searched for `forMs` after they end, so that the hourly retention run sees each of them. Only
- * the newest few are searched, so that a burst of restarts stays cheap. Missed parts are deleted with their timeline.
+ * Limits the search for abandoned snapshot parts in backup histories that a restore, rewind or takeover has superseded.
+ * Each is searched for `forMs`, so that the hourly retention pass sees it. Only the newest `timelines` are searched, so
+ * that a burst of restarts stays cheap. Missed parts are deleted when their whole history expires.
  */
 const EARLIER = { forMs: 2 * 3_600_000, timelines: 8 } as const;
 
-/** When a timeline and its successor started, by the storage's clock. The current timeline ends at infinity. */
+/**
+ * When a numbered backup history began, and when a restore, rewind or takeover began the next one, by the storage's
+ * clock. The current history ends at infinity.
+ */
 export interface Lifetime {
   readonly number: number;
   readonly beganAtMs: number;
   readonly endedAtMs: number;
 }
 
-/** Deletes abandoned parts in the current timeline (the last of `lifetimes`) and in recently ended timelines. */
+/**
+ * Deletes the parts of abandoned snapshot uploads in the current backup history (the last of `lifetimes`) and in
+ * recently superseded ones.
+ */
 export async function deleteAbandonedParts(
   objects: Objects,
   lifetimes: readonly Lifetime[],
@@ -33,7 +40,8 @@ export async function deleteAbandonedParts(
   );
   const present = lifetimes.slice(-1).filter(({ beganAtMs }) => beganAtMs < beforeMs);
   for (const { number: timeline } of [...present, ...earlier.slice(-EARLIER.timelines).reverse()]) {
-    // Skip a damaged timeline here. `prune` reports it when it looks for expired objects.
+    // If the `timelines/N` record is damaged, the shard count is unknown, so skip these backups. `prune` reports the
+    // damage when it searches for expired objects.
     const { shards = 0 } = (await objects.timeline(timeline).catch(unlessDamaged)) ?? {};
     const places = Array.from({ length: shards }, (_, shard) => ({ timeline, shard }));
     await Promise.all(places.map((place) => deleteIn(objects, place, beforeMs)));

@@ -35,7 +35,10 @@ const FORMAT = 1;
 const PUT_ID_BACK =
   'This object never changes, so put it back from any copy of the archive, or from an older version in the bucket. Otherwise give all peers an empty location as backup.archive: a store that still has its data uploads it there';
 
-/** Identifies a timeline in a specific archive. */
+/**
+ * Where a cluster uploads: an archive, and one backup history in it. Each restore, rewind or takeover starts a new
+ * numbered history, called a timeline.
+ */
 export interface Target {
   readonly archiveId: string;
   readonly timeline: number;
@@ -44,7 +47,7 @@ export interface Target {
 /** The result of {@link Archive.plan}: what a new cluster starts with. */
 export interface Plan {
   readonly origin: ArchiveOrigin;
-  /** The timeline that is restored. Undefined if the archive is empty. */
+  /** The metadata of the backup to restore, including the settings it was written with. Undefined if there is none. */
   readonly timeline: Timeline | undefined;
 }
 
@@ -77,7 +80,7 @@ export interface Chain {
   readonly snapshotBytes: number;
   readonly logBytes: number;
   readonly logCount: number;
-  /** How many times a restore or rewind started a new timeline within the log that a restore would now replay. */
+  /** How many earlier restores and rewinds lie within the log that a restore would now replay. */
   readonly startCount: number;
   /** The wall-clock time of the snapshot that a restore would load, or else of the first log object, if any. */
   readonly sinceMs: number | undefined;
@@ -86,8 +89,8 @@ export interface Chain {
 }
 
 /**
- * A manifest as submitted by the writer. {@link Archive.putManifest} derives `due`, the entry that a restore must
- * reach, from the previous manifest.
+ * A progress report as the uploading process submits it. {@link Archive.putManifest} adds each shard's `due`, the entry
+ * that a restore must reach, from the previous report.
  */
 export type NewManifest = Omit<Manifest, 'shards'> & {
   readonly shards: readonly Omit<ShardProgress, 'due'>[];
@@ -137,7 +140,8 @@ export class Archive {
 
   async #create(root: Objects): Promise<void> {
     const timelines = await this.#storage.list(folders.timelines);
-    // Read `archive-id` again: another process may have created it and a timeline since `open` found it missing.
+    // Backups exist, so read `archive-id` again: another process may have initialized the archive since `open` found
+    // the id missing.
     if (timelines.length > 0 && (await root.find(names.archive)) === undefined)
       throw archiveError(
         `${root.location}/${names.archive} is missing, so the archive cannot be read. ${PUT_ID_BACK}`,
@@ -157,7 +161,10 @@ export class Archive {
     return new Objects(this.#storage, this.#options.archive, archiveId);
   }
 
-  /** Reads who owns the archive, and whether `take-over` was run for `clusterId`. Read-only on an existing archive. */
+  /**
+   * Reads which process holds the archive's write lease, and whether `holdfast backups take-over` was run for
+   * `clusterId`. Writes nothing to an existing archive.
+   */
   async look(clusterId?: string): Promise<Look> {
     const objects = await this.open();
     const found = await objects.newestTimeline();
@@ -186,10 +193,10 @@ export class Archive {
   }
 
   /**
-   * Returns the state that a cluster bootstrapped now would start from. Does not claim the archive.
+   * Returns the state that a cluster bootstrapped now would start from. Does not acquire the archive's write lease.
    *
-   * @param judged - The ownership read on which the decision to restore was based. If the archive has a newer timeline
-   *   or manifest by now, the result is undefined. Omitted with `backup.readOnly`.
+   * @param judged - What the caller had read from the archive when it decided to restore. If the lease was renewed or
+   *   taken since, or the archive was rewound, the result is undefined. Omitted with `backup.readOnly`.
    */
   async plan(judged?: Pick<Look, 'newest' | 'manifest'>): Promise<Plan | undefined> {
     const objects = await this.open();
@@ -229,17 +236,17 @@ export class Archive {
   }
 
   /**
-   * B4: starts a timeline (one cluster's backup history). Resolves to false if another writer won the race. A cluster
-   * that brings its own data (`start: 'snapshots'`) skips timeline numbers that still have leftover objects, which
-   * would mix with its own.
+   * B4: makes a cluster the archive's only uploader, by starting a new numbered backup history for it. Resolves to
+   * false if another process won the race. A cluster that brings its own data (`start: 'snapshots'`) skips numbers that
+   * still have leftover objects, which would mix with its own.
    *
-   * @param afterManifest - The number of the previous writer's newest manifest (lease record). That writer may come
+   * @param afterManifest - The number of the previous uploader's newest manifest (lease record). That uploader may come
    *   back and store the next manifest at any moment, so this call fences it by storing that manifest first. Only one
    *   of the two puts succeeds.
    */
   async begin(archiveId: string, timeline: Timeline, afterManifest?: number): Promise<boolean> {
     const objects = await this.open();
-    // If the archive was emptied since the caller read it, it has a new id and must not get a timeline for the old id.
+    // If the archive was emptied since the caller read it, it has a new id, and the caller's decision is stale.
     if (objects.id !== archiveId) return false;
     // The put alone would not detect a stale caller: after a long pause, retention may have deleted this number.
     if (((await objects.newestTimeline())?.timeline.number ?? 0) >= timeline.number) return false;
@@ -252,7 +259,10 @@ export class Archive {
     return number !== undefined && objects.putTimeline({ ...timeline, number });
   }
 
-  /** Revokes the previous writer's lease by storing a copy of its last manifest under the new cluster's id. */
+  /**
+   * Revokes the previous uploader's write lease. Stores a copy of its last manifest under the new cluster's id, taking
+   * the manifest number that its next renewal would need.
+   */
   async #fence(objects: Objects, { number, owner }: Timeline, afterManifest: number): Promise<boolean> {
     if (owner === undefined) return false;
     const { clusterId: runId, intervalMs } = owner;
@@ -272,9 +282,9 @@ export class Archive {
   }
 
   /**
-   * B6: rewrites a damaged `timelines/N` object from the copy that the caller read earlier. Only the process that
-   * stored the newest manifest may do so, because that manifest proves that it still owns the timeline. A restore
-   * between the delete and the put is refused, just as it was while the object was damaged.
+   * B6: rewrites `timelines/N`, the metadata record of this cluster's backups, from the caller's copy if it is damaged.
+   * Only the process that last renewed the archive's write lease may do so. A restore between the delete and the put is
+   * refused, just as it was while the record was damaged.
    */
   async repairTimeline(archiveId: string, timeline: Timeline, runId: string): Promise<void> {
     const objects = await this.open();
@@ -340,7 +350,7 @@ export class Archive {
     throw archiveError(`${this.#options.archive}/${name} already exists with different content. ${reason}`);
   }
 
-  /** B4: renews the writer's lease by storing the next manifest. */
+  /** B4: renews this cluster's exclusive lease on the archive by storing the next manifest. */
   putManifest(
     { archiveId, timeline }: Target,
     manifest: NewManifest,
@@ -401,8 +411,8 @@ export class Archive {
 }
 
 /**
- * Returns the first timeline number from `next` on that is above all leftover histories. Undefined if another process
- * has started a timeline meanwhile.
+ * Picks the number for a new backup history: `next`, or a higher one if leftover objects are stored under `next` or
+ * above. Undefined if another process has started a history meanwhile.
  */
 async function unusedFrom(objects: Objects, next: number): Promise<number | undefined> {
   const lost = await objects.lostTimeline(next - 1);

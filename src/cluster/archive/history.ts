@@ -1,5 +1,5 @@
 /**
- * Follows the objects of one shard backwards, through the timelines (rule B3).
+ * Follows the objects of one shard backwards, across earlier restores and rewinds (rule B3).
  *
  * An index alone does not identify an entry, because a lost majority or a power failure lets a leader use it again. An
  * index with its term does, and it also identifies all entries before it. Each log object therefore names the entry id
@@ -27,7 +27,7 @@ import {
 } from './layout.js';
 import { type Objects, unlessDamaged } from './objects.js';
 
-/** One step of a restore: an object to load or replay, or the start of a timeline. */
+/** One step of a restore: start empty, load a snapshot, replay a log object, or switch to the next cluster's log. */
 export type Step =
   /** The initial state of a cluster that started with no keys. */
   | { readonly kind: 'empty'; readonly timeline: number }
@@ -35,8 +35,8 @@ export type Step =
   /** The entries of this object up to `untilIndex`. */
   | (LogObject & { readonly untilIndex: LogIndex })
   /**
-   * Marks where a restore or rewind started a new timeline from the preceding steps. Its log continues after the entry
-   * id `end`.
+   * Marks where an earlier restore or rewind continued from the state that the preceding steps produce. The next
+   * cluster's log starts after the entry id `end`.
    */
   | { readonly kind: 'start'; readonly timeline: number; readonly end: EntryId };
 
@@ -55,14 +55,14 @@ export interface Span {
   readonly tip: RestorePoint;
 }
 
-/** Returns an upper bound for all restore points of a timeline. */
+/** Returns a sentinel that sorts after every restore point in the backup history numbered `timeline`. */
 function endOf(timeline: number): RestorePoint {
   return { timeline, end: { term: Number.MAX_VALUE, index: 0 }, index: Number.MAX_VALUE };
 }
 
 const keyOf = ({ term, index }: EntryId): string => `${term}-${index}`;
 
-/** The cached listings of one shard in one timeline. */
+/** The cached listings of one shard's snapshots and log objects in one backup history. */
 interface Listed {
   readonly timeline: Pick<Timeline, 'number' | 'start' | 'logId'>;
   /** Sorted by `end`. */
@@ -84,7 +84,7 @@ function deadEnd(number: number): Listed {
   return { timeline, snapshots: [], logs: [], logsByEnd: new Map(), logsFrom: NO_ENTRY };
 }
 
-/** Resolves to undefined if the timeline does not exist, and rejects if it is damaged. */
+/** Reads the metadata of backup history `number`. Resolves to undefined if it is missing; rejects if it is damaged. */
 function findTimeline(objects: Objects, number: number): Promise<Timeline | undefined> {
   return objects.timeline(number).catch(async (error) => {
     if (codeOf(error) !== 'ARCHIVE' || (await objects.find(names.timeline(number))) !== undefined)
@@ -117,7 +117,10 @@ export class ShardHistory {
     return Array.from({ length: shards }, (_, shard) => new ShardHistory(objects, shard, timelines));
   }
 
-  /** Returns a timeline's newest state, restorable or not. Undefined if it still awaits its first snapshot. */
+  /**
+   * Returns the shard's newest state in backup history `number`, restorable or not. Undefined if the cluster already
+   * had data when it began that history, and has uploaded nothing for this shard yet.
+   */
   async tip(number: number): Promise<RestorePoint | undefined> {
     const listed = await this.#list(number);
     const newest = listed.snapshots.at(-1)?.end;
@@ -130,7 +133,7 @@ export class ShardHistory {
     return end && { timeline: number, end, index: end.index };
   }
 
-  /** Returns all snapshots and log objects of a timeline, in the order of their ends. */
+  /** Returns all of the shard's snapshots and log objects in backup history `number`, sorted by their last entry. */
   async all(number: number): Promise<(SnapshotObject | LogObject)[]> {
     const listed = await this.#list(number);
     await this.#listLogs(listed, NO_ENTRY);
@@ -180,7 +183,7 @@ export class ShardHistory {
     return undefined;
   }
 
-  /** Returns the newest state of a timeline that has all of its objects, or undefined if there is none. */
+  /** Returns the shard's newest state in backup history `number` for which no object is missing, if there is one. */
   async newestRestorable(number: number): Promise<RestorePoint | undefined> {
     // The newest state is usually restorable, and checking it lists only the log after the last snapshot.
     const tip = await this.tip(number);
@@ -218,7 +221,10 @@ export class ShardHistory {
     }
   }
 
-  /** Returns a timeline's log objects whose predecessor is missing. An archive outage alone never produces these. */
+  /**
+   * Returns the log objects in backup history `number` whose preceding object is missing. An archive outage alone never
+   * produces these.
+   */
   async orphans(number: number): Promise<LogObject[]> {
     const ends = new Set((await this.#ends(number)).map(keyOf));
     return (await this.#list(number)).logs.filter(({ from }) => !ends.has(keyOf(from)));

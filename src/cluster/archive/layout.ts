@@ -1,6 +1,6 @@
 /**
- * The objects of an archive and their names. Names encode the links between objects, so following a chain only takes a
- * listing.
+ * The objects of an archive and their names. Names encode the links between objects, so a listing is enough to find
+ * what a restore needs. Each restore, rewind or takeover starts a new backup history, called timeline N.
  *
  *     archive-id                                   the format and the random id
  *     timelines/N                                  a Timeline
@@ -20,35 +20,35 @@ import { ARCHIVE_ID, METADATA_BYTES_MAX, type StoredObject } from './storage/sto
 export const OBJECT_BYTES = 8 * 1024 * 1024;
 /** The maximum uncompressed size of a log object. Its last entry may cross {@link OBJECT_BYTES}. */
 const LOG_BYTES_MAX = OBJECT_BYTES + limits.frameBytesMax;
-/** Limit on the parts of all snapshots of one shard and timeline (8 TiB). It bounds the part names we generate. */
+/** Limit on the snapshot parts (8 TiB) of one shard in one backup history. It bounds the part names we generate. */
 const PARTS_MAX = 2 ** 20;
-/**
- * The manifest period: the archive's writer stores a manifest (its heartbeat and progress report) once per this many
- * upload intervals.
- */
+/** A cluster stores a manifest, its heartbeat and progress report, once per this many upload intervals. */
 export const MANIFEST_INTERVALS = 3;
 
 /** The entry id before the first entry of a log. */
 export const NO_ENTRY: EntryId = { index: 0, term: 0 };
 
-/** The process that has stored a timeline or a manifest. */
+/** Identifies the process that acquired or renewed the exclusive lease to upload to the archive. */
 export interface Writer {
   /** The name of the peer, and its option `backup.intervalMs`. */
   readonly name: string;
   readonly intervalMs: number;
   /**
-   * A random id that the process draws at each start. A new cluster that fences the previous writer uses its cluster
-   * id instead.
+   * A random id that the process draws at each start. A new cluster puts its cluster id here instead when it revokes
+   * the previous uploader's lease.
    */
   readonly runId: string;
   /** Identifies the data directory until the machine reboots. A copy has a different id. Missing without `dir`. */
   readonly directoryId?: string | undefined;
 }
 
-/** The history that one cluster has written, with the settings on which its replay depends. */
+/**
+ * Describes one cluster's backup history, with the settings on which its replay depends. Each restore, rewind or
+ * takeover starts a new timeline, as does `holdfast recover`.
+ */
 export interface Timeline
   extends Pick<BootstrapRecord, 'shards' | 'limits' | 'version' | 'hashSecret' | 'logId'> {
-  /** Timelines are numbered from 1. The highest number is the current timeline. */
+  /** Starts at 1, and increases with each restore, rewind or takeover. New uploads go to the highest number. */
   readonly number: number;
   /**
    * The cluster that uploads this backup history. Absent after `holdfast backups rewind`, so that the next cluster can
@@ -82,7 +82,7 @@ export interface ShardProgress {
  * overwritten, so only one process can store the next one, which makes them a write lease too (rule B4).
  */
 export interface Manifest extends Writer {
-  /** The wall clock of the writer. */
+  /** The wall-clock time of the process that stored this manifest. */
   readonly atMs: number;
   /**
    * When the previous uploader last renewed its lease. Set only on the copy of that uploader's last manifest that a new
@@ -94,7 +94,7 @@ export interface Manifest extends Writer {
    * report. An empty `shards` then means "unknown", not "nothing uploaded".
    */
   readonly hasLostProgress?: boolean | undefined;
-  /** How long the writer has been without a known leader of shard 0. */
+  /** How long the process that stored this manifest had been without a known leader of shard 0. */
   readonly leaderlessMs: number;
   /**
    * Whether the whole cluster closed cleanly. The next cluster then need not wait for the archive's write lease to
@@ -198,7 +198,7 @@ export const names = {
   timeline: (number: number) => `${folders.timelines}${padded(number, 8)}`,
   grant: (timeline: number, clusterId: string) => `grants/${padded(timeline, 8)}-${clusterId}`,
   manifest: (timeline: number, number: number) => `${folders.manifest(timeline)}${padded(number)}`,
-  /** Sorts after all objects of a timeline. */
+  /** A name that sorts after everything under `history/N/`, so that a listing can start at the next number. */
   afterHistory: (timeline: number) => `${historyOf(timeline)}~~`,
   /** Sorts just before the log objects that end at `entryId`. */
   beforeLog: (place: Place, entryId: EntryId) => `${folders.log(place)}${entryIdText(entryId)}`,
@@ -236,9 +236,9 @@ function numbersOf({ name }: StoredObject, count: number): number[] | undefined 
 }
 
 /**
- * Returns the timelines or manifests in a listing, each with the number in its name. Like the other parsers, it accepts
- * only names exactly as {@link names} writes them. A stray `timelines/1` sorts last, and would otherwise be mistaken
- * for the newest timeline.
+ * Returns the `timelines/N` or `manifest/N` objects in a listing, each with its N. Accepts only zero-padded names,
+ * exactly as {@link names} writes them. A stray `timelines/1` sorts last, and would otherwise be mistaken for the
+ * newest.
  */
 export function numbered(listing: readonly StoredObject[]): (StoredObject & { readonly number: number })[] {
   return listing
@@ -254,7 +254,7 @@ export function partsIn(listing: readonly StoredObject[]): (StoredObject & { rea
   });
 }
 
-/** Returns the timeline number of each object in a listing of `history/`, ignoring snapshot parts and manifest 0. */
+/** Returns the N of each `history/N/…` object in a listing, ignoring snapshot parts and the placeholder manifest 0. */
 export function timelinesIn(listing: readonly StoredObject[]): number[] {
   const pattern = /^history\/(\d{8})\/(?:manifest\/0*[1-9]|shard-\d+\/(?:log|snapshots)\/\d)/;
   return listing.flatMap(({ name }) => pattern.exec(name)?.slice(1).map(Number) ?? []);
@@ -310,7 +310,7 @@ function snapshotOf(object: StoredObject, { timeline, shard }: Place): SnapshotO
   return names.snapshot(snapshot, snapshot) === object.name ? snapshot : undefined;
 }
 
-/** Returns the log objects and snapshots of any timeline and shard in a listing. */
+/** Returns all log objects and snapshots in a listing, whichever cluster and shard uploaded them. */
 export function objectsIn(listing: readonly StoredObject[]): (LogObject | SnapshotObject)[] {
   return listing.flatMap((object) => {
     const [, timeline, shard] = /^history\/(\d{8})\/shard-(\d+)\//.exec(object.name) ?? [];

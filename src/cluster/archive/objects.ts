@@ -20,7 +20,7 @@ import type { ObjectStorage } from './storage/storage.js';
 /** Each object ends with a line of eight hexadecimal digits, so that the small ones remain readable text. */
 export const CHECKSUM_BYTES = 10;
 
-/** The newest manifest of a timeline. */
+/** A manifest as read from the archive, with its sequence number and the storage's timestamp. */
 export interface StoredManifest extends Manifest {
   readonly number: number;
   readonly storedAtMs: number;
@@ -40,7 +40,10 @@ export function unlessDamaged(error: unknown): undefined {
 export const PUT_BACK_OR_REWIND =
   'Put the files back, or accept the loss with `holdfast backups rewind --latest`';
 
-/** Returns the error for a damaged or lost newest timeline. Suggests `rewind` only if an earlier timeline exists. */
+/**
+ * Returns the error for when the newest backup history's metadata record is damaged or lost. Suggests `rewind` only if
+ * there is an earlier history to go back to.
+ */
 export function timelineError(text: string, hasEarlier: boolean): HoldfastError {
   return archiveError(`${text}. ${hasEarlier ? PUT_BACK_OR_REWIND : 'Put it back, or use an empty archive'}`);
 }
@@ -120,14 +123,14 @@ export class Objects {
     throw archiveError(`${this.location}/${name} is damaged: ${parsed.reason}`);
   }
 
-  /** Rejects with `ARCHIVE` if the timeline is missing or damaged. */
+  /** Reads the metadata record of backup history `number`. Rejects with `ARCHIVE` if it is missing or damaged. */
   async timeline(number: number): Promise<Timeline> {
     const timeline = await this.findJson(names.timeline(number), timelineShape(number));
     if (timeline === undefined) throw archiveError(`${this.location}/${names.timeline(number)} is missing`);
     return timeline;
   }
 
-  /** Returns the current timeline and when it was stored, or undefined if the archive is empty. */
+  /** Returns the newest backup history's metadata and when it was stored, or undefined if the archive is empty. */
   async newestTimeline(): Promise<{ readonly timeline: Timeline; readonly storedAtMs: number } | undefined> {
     const all = numbered(await this.storage.list(folders.timelines));
     const newest = all.at(-1);
@@ -139,9 +142,8 @@ export class Objects {
   }
 
   /**
-   * Returns the highest timeline after `present` that has objects in `history/` but none in `timelines/`, if any.
-   * Either the timeline object was lost, or the archive was emptied and its owner kept uploading briefly before it
-   * noticed.
+   * Returns the highest N above `present` that has backups in `history/N/` but no metadata record `timelines/N`, if
+   * any. Either the record was lost, or the archive was emptied and a cluster kept uploading briefly before it noticed.
    */
   async lostTimeline(present: number): Promise<number | undefined> {
     const last = timelinesIn(await this.storage.list(folders.histories, names.afterHistory(present))).at(-1);
@@ -160,15 +162,19 @@ export class Objects {
   }
 
   /**
-   * Stores a timeline. Resolves to false if its number is taken. An empty manifest 0 is stored first, so that a timeline
-   * with no manifest at all is known to have lost objects, while one with only manifest 0 is merely new (rule B6).
+   * Creates a new numbered backup history. Resolves to false if the number is taken. An empty manifest (progress
+   * report) 0 is stored first, so that a history with no manifest at all is known to have lost objects, while one with
+   * only manifest 0 is merely new (rule B6).
    */
   async putTimeline(timeline: Timeline): Promise<boolean> {
     await this.put(names.manifest(timeline.number, 0), new Uint8Array());
     return this.putJson(names.timeline(timeline.number), timeline);
   }
 
-  /** Resolves to undefined if the owner has stored no manifest yet. Rejects with `ARCHIVE` if it is lost or damaged. */
+  /**
+   * Reads the latest progress report in a backup history. Resolves to undefined if no cluster has stored one there yet.
+   * Rejects with `ARCHIVE` if it is lost or damaged.
+   */
   async newestManifest(timeline: number): Promise<StoredManifest | undefined> {
     const folder = folders.manifest(timeline);
     // List twice if needed: a directory listing is not atomic, and can miss both a manifest and its replacement.

@@ -8,26 +8,26 @@ import type { EntryId } from '../../raft/types.js';
 import { compareEntryIds, type ShardProgress, type Timeline, type Writer } from './layout.js';
 import type { StoredManifest } from './objects.js';
 
-/** The writer counts as dead after this many upload intervals without a new manifest, its heartbeat object. */
+/** A cluster's exclusive lease on the archive expires after this many upload intervals without a renewal. */
 export const SILENT_INTERVALS = 6;
 /**
- * The writer's own cluster waits one interval less, so that a restarted store gets the archive back before a stray
- * process without data can restore from it and claim it.
+ * The cluster that held the archive's write lease treats it as expired one interval earlier than others do. After a
+ * restart it thus gets the lease back before a stray process without data can restore the backup and take the lease.
  */
 const SILENT_INTERVALS_OWN = SILENT_INTERVALS - 1;
 /** S3 timestamps have a resolution of one second, so an age can be overestimated by this much. */
 const CLOCK_STEP_MS = 1_000;
 
-/** The result of reading who owns an archive. */
+/** The result of reading an archive to find out which cluster may upload to it. */
 export interface Look {
   readonly archiveId: string;
-  /** The current timeline. Undefined if the archive is empty. */
+  /** Describes the newest backup history, and names the cluster that uploads it. Undefined if the archive is empty. */
   readonly newest: Timeline | undefined;
-  /** The timeline's newest manifest. Undefined before the first manifest, or if `damage` is set. */
+  /** The uploading cluster's latest lease and progress record. Undefined before its first, or if `damage` is set. */
   readonly manifest?: StoredManifest | undefined;
-  /** Why the manifest is unreadable. Without it, there is no record of what the timeline should contain. */
+  /** Why the manifest is unreadable. Without it, there is no record of which writes the backup should contain. */
   readonly damage?: string | undefined;
-  /** When the manifest was stored, or else the timeline, by the clock of the storage. */
+  /** When the archive's write lease was last renewed, or else when its newest backups began, by the storage's clock. */
   readonly renewedAtMs?: number;
   /** Whether an operator has run `holdfast backups take-over` to let the caller's cluster write to this archive. */
   readonly isGranted: boolean;
@@ -44,27 +44,32 @@ export interface Claimant {
    * for a copied directory (rule I6).
    */
   readonly knowsRun: (runId: string) => boolean;
-  /** Whether the claimant's shards contain the writes that this progress describes. Undefined while it cannot tell. */
+  /**
+   * Whether the local shards contain the writes that the archive's last uploader reported in `shards`. Unless that
+   * uploader closed cleanly (`isClosed`), its most recent writes may be missing. Undefined until the local shards have
+   * caught up with a leader.
+   */
   readonly descendsFrom: (shards: readonly ShardProgress[], isClosed: boolean) => boolean | undefined;
   /** A lower bound on how long the newest manifest has gone without renewal. */
   readonly silentMs: number;
   /**
-   * How many manifest renewals the claimant has seen from another writer that had a leader. If such a writer closes, it
-   * may only be restarting.
+   * How many times this process has seen an unknown process, which had a Raft leader, renew the archive's write
+   * lease. If a cluster that was seen running then closes, it may only be restarting.
    */
   readonly renewals: number;
 }
 
 /** Why a store may not write, until an operator acts. */
 export type Foreign =
-  /** This store's data has been superseded in the archive by a restore, a recovery or a rewind. */
+  /** A restore, `holdfast recover` or a rewind has superseded this store's data in the archive. */
   | 'successor'
   /** The archive was written under this cluster's id, but has writes that this store does not have. */
   | 'copy'
   /** The archive was written under this cluster's id, but its manifest (lease and progress record) is unreadable. */
   | 'damaged'
   /**
-   * This store has run concurrently with the writer, and one of the two started from a copy of the other's directory.
+   * Another store has been uploading while this one ran. One of the two started from a copy of the
+   * other's directory.
    */
   | 'rival'
   | 'stranger';
@@ -76,19 +81,20 @@ export type Verdict =
   /** This process may reacquire the archive's write lease, and append to its cluster's existing backups. */
   | { readonly kind: 'resume' }
   /**
-   * This process may start a new backup history. Unless `isForced`, it must first revoke the previous writer's lease.
+   * This process may start a new backup history. Unless `isForced`, it must first revoke the write lease of the cluster
+   * that uploaded last.
    */
   | { readonly kind: 'begin'; readonly start: Timeline['start']; readonly isForced: boolean }
-  /** The claimant may bootstrap a cluster from the archive. */
+  /** This process, which has no cluster yet, may bootstrap one from the archive. */
   | { readonly kind: 'restore' }
   /**
-   * The writer may still be running, and its lease lasts another `leftMs`. 0 means that this process only waits for its
-   * own shards.
+   * The process that uploaded last may still be running, and its lease on the archive lasts another `leftMs`. 0 means
+   * that this process only waits for its own shards to catch up with a leader.
    */
   | { readonly kind: 'wait'; readonly leftMs: number }
   | { readonly kind: 'foreign'; readonly why: Foreign };
 
-/** Returns what `claimant` may do with the archive. */
+/** Decides from the archive's state (`look`) whether a process may upload, may restore, must wait, or is refused. */
 export function judge(look: Look, claimant: Claimant): Verdict {
   const { bootstrap } = claimant;
   const owner = look.newest?.owner;
@@ -124,34 +130,38 @@ function judgeOther(look: Look, claimant: Claimant, bootstrap: NonNullable<Claim
   const next = (newest?.number ?? 0) + 1;
   if (claim?.timeline === next) {
     const start = origin?.restored ?? 'empty';
-    // Another member of the new cluster may already have stored the manifest that locks out the old writer, with the
-    // cluster id as its `runId`.
+    // Another member of the new cluster may already have revoked the previous uploader's lease, by storing a manifest
+    // with the cluster id as its `runId`. That does not count as a change to the backup.
     const isUnchanged = (manifest?.number ?? 0) === claim.afterManifest || manifest?.runId === clusterId;
     if (isUnchanged || endsAt(manifest, start)) return { kind: 'begin', start, isForced: false };
   }
   const begin = { kind: 'begin', start: 'snapshots', isForced: false } as const;
   if (newest === undefined) return begin;
   if (newest.owner !== undefined && ancestors.includes(newest.owner.clusterId)) {
-    // A recovery drill on a copied directory must not take the archive while the original cluster restarts. Forcing
-    // `renewals` above 0 makes the recovered cluster wait for the writer's lease to expire even if that writer has
-    // closed cleanly.
+    // `holdfast recover` created this cluster from the one that uploaded last. That may have been a drill on a copied
+    // directory, which must not take the archive while the original restarts. Forcing `renewals` above 0 makes this
+    // cluster wait for the original's write lease to expire even after a clean close.
     const patient = { ...claimant, renewals: Math.max(1, claimant.renewals) };
     return manifest?.runId === clusterId ? begin : afterWriter(look, patient, SILENT_INTERVALS, begin);
   }
-  // Tell whether the archive's newest backups supersede this store's data. Restore, recovery and rewind all keep
-  // `hashSecret`, so an equal secret means related data. A store restored with `backup.readOnly` never wrote to the
-  // archive, so nothing there supersedes it.
+  // Tell whether the archive's newest backups supersede this store's data. A restore, a rewind and `holdfast recover`
+  // all keep `hashSecret`, so an equal secret means related data. A store restored with `backup.readOnly` never wrote
+  // to the archive, so nothing there supersedes it.
   const isRelated = newest.hashSecret === bootstrap.hashSecret;
   const isReadOnlyCopy = origin?.archiveId === archiveId && claim === undefined;
   const isLater = next >= (claim?.timeline ?? 0) && !isReadOnlyCopy;
   return { kind: 'foreign', why: isRelated && isLater ? 'successor' : 'stranger' };
 }
 
-/** Returns `verdict` if the writer has stopped, or has been silent for this number of intervals. */
+/**
+ * Returns `verdict` if the process that holds the archive's write lease has stopped, or has not renewed it for
+ * `intervals` upload intervals. Otherwise the caller must wait, or is refused as a copy.
+ */
 function afterWriter(look: Look, claimant: Claimant, intervals: number, verdict: Verdict): Verdict {
   if (hasStopped(look, claimant)) return verdict;
-  // A store with data that has run concurrently with the writer is a copy, and must not take over when the writer has
-  // an outage. One observed renewal is not proof, because a crashed predecessor's last request can take effect late.
+  // A store with data that has watched another store renew the archive's write lease is a copy, and must not take over
+  // when the original has an outage. One observed renewal is not proof, because a crashed predecessor's last request
+  // can take effect late.
   if (claimant.bootstrap !== undefined && claimant.renewals > 1) return { kind: 'foreign', why: 'rival' };
   const leftMs = silenceLeftMs(look, claimant.silentMs, intervals);
   return leftMs > 0 ? { kind: 'wait', leftMs } : verdict;
@@ -160,23 +170,26 @@ function afterWriter(look: Look, claimant: Claimant, intervals: number, verdict:
 function hasStopped(look: Look, { bootstrap, directoryId, knowsRun, renewals }: Claimant): boolean {
   const [{ manifest }, writer] = [look, writerOf(look)];
   if (writer === undefined || (hasClosed(manifest) && renewals === 0)) return true;
-  // A long-leaderless writer is in a minority, so the rest of its cluster, or a recovery, need not wait for it.
+  // The lease holder reports that it has long had no Raft leader for shard 0, so it is in a minority. The rest
+  // of its cluster, or a cluster that `holdfast recover` made from it, need not wait for the lease to expire.
   if (
     bootstrap !== undefined &&
     manifest !== undefined &&
     manifest.leaderlessMs >= SILENT_INTERVALS * manifest.intervalMs
   )
     return true;
-  // The writer has also stopped if the claimant now holds its directory lock, or is the same process after a recovery.
+  // The lease holder must have stopped if it used the data directory that this process has now locked. It has also
+  // stopped uploading for its old cluster if it is this process or a known peer in the new cluster:
+  // `members.recover()` and `holdfast recover --peer` change the cluster id without a restart.
   return (directoryId !== undefined && writer.directoryId === directoryId) || knowsRun(writer.runId);
 }
 
-/** Whether the writer has closed, and no successor has claimed the archive since. */
+/** Whether the cluster that uploaded last closed cleanly, and no other cluster has taken its write lease since. */
 export function hasClosed(manifest: StoredManifest | undefined): manifest is StoredManifest {
   return manifest?.isClosed === true && manifest.renewedAtMs === undefined;
 }
 
-/** Returns how much longer the writer has to stay silent before it counts as dead. */
+/** Returns the time left until the archive's write lease expires, given that it was last renewed `silentMs` ago. */
 export function silenceLeftMs(
   look: Pick<Look, 'newest' | 'manifest'>,
   silentMs: number,
@@ -186,7 +199,7 @@ export function silenceLeftMs(
   return writer === undefined ? 0 : Math.max(0, intervals * writer.intervalMs + CLOCK_STEP_MS - silentMs);
 }
 
-/** Returns the process that has written last. Undefined if the archive is empty or was rewound. */
+/** Returns the process that last acquired or renewed the write lease. Undefined if the archive is empty or rewound. */
 export function writerOf({ newest, manifest }: Pick<Look, 'newest' | 'manifest'>): Writer | undefined {
   return newest?.owner && (manifest ?? newest.owner);
 }
@@ -208,9 +221,11 @@ function endsAt(manifest: StoredManifest | undefined, start: Timeline['start']):
 }
 
 /**
- * Returns the id to pass to `holdfast backups take-over --cluster` for a cluster. Copies of a directory share a cluster
- * id, so if that id owns the archive, the result also depends on the current timeline's number. Re-running an old
- * command then cannot authorize a later copy. The archive has no list of valid clusters, so check digits catch typos.
+ * Returns the id that an operator passes to `holdfast backups take-over --cluster` to let a cluster upload.
+ *
+ * Copies of a data directory share a cluster id. So if the newest backups already carry `clusterId`, it is hashed with
+ * `newest.number`, which increases with every restore, rewind or takeover. Re-running an old command then cannot
+ * authorize a later copy. The archive has no list of valid clusters, so check digits catch typos.
  */
 export function grantIdOf(look: Pick<Look, 'newest'>, clusterId: string): string {
   if (look.newest?.owner?.clusterId !== clusterId) return withCheckDigits(clusterId);

@@ -13,20 +13,23 @@ import {
 } from './layout.js';
 import { archiveError, type Objects, PUT_BACK_OR_REWIND, unlessDamaged } from './objects.js';
 
-/** The timeline whose newest state a restore loads. */
+/** The backup history whose newest state a restore loads, with its last progress report. */
 export interface Source {
   readonly timeline: Timeline;
   readonly manifest: Manifest | undefined;
-  /** The highest term in the later timelines, which the restore skips. */
+  /** The highest Raft term in any newer backups that the restore skips because they never covered every shard. */
   readonly skippedTerm: number;
 }
 
 /**
- * Returns the state that a cluster without data restores. `present` is the newest timeline.
+ * Returns the point to which a new, empty cluster restores each shard, and the Raft term in which it starts.
  *
- * @param manifest - The newest manifest. It must be read before this call, or it could promise objects that were uploaded
- *   after the listings.
- * @throws HoldfastError `ARCHIVE` if a shard is missing an object, or ends before an entry that the manifest promises.
+ * @param present - The newest backup history. If it never got a first snapshot of every shard, an earlier one is used
+ *   where possible.
+ * @param manifest - The uploading cluster's latest progress report. Read it before this call lists the objects: a later
+ *   report could mention uploads that the listings missed, which would look like data loss.
+ * @throws HoldfastError `ARCHIVE` if a shard's backup is missing an object, or ends before an entry that the report
+ *   says must be archived.
  */
 export async function newestState(
   objects: Objects,
@@ -40,9 +43,9 @@ export async function newestState(
 }
 
 /**
- * B6: returns the timeline to restore from, skipping timelines that never got a first snapshot of every shard. Such a
- * timeline was never a usable backup, and a crash just before it started would have restored its predecessor too.
- * Returns `present` if there is nothing to fall back to.
+ * B6: chooses the backup history to restore from. A takeover or `holdfast recover` starts a new history, which is
+ * unusable until every shard has uploaded a snapshot. One that never got that far is skipped for its predecessor, which
+ * a crash slightly earlier would have restored too. Returns `present`, the newest, if there is no fallback.
  */
 export async function sourceOf(
   objects: Objects,
@@ -70,9 +73,9 @@ async function wasNeverComplete(objects: Objects, { timeline, manifest }: Source
 }
 
 /**
- * Returns the timeline before `skipped`, or undefined if it holds an unrelated store's data, as after a `take-over`.
- * The application must not come back with that data. Related timelines share `hashSecret`, because restore, recovery
- * and rewind all keep it.
+ * Returns the backup history before `skipped`, or undefined if it holds an unrelated store's data, as it can after
+ * `holdfast backups take-over`. The application must not come back with that data. Related histories share
+ * `hashSecret`, because a restore, a rewind and `holdfast recover` all keep it.
  */
 async function predecessorOf(objects: Objects, skipped: Source): Promise<Source | undefined> {
   const { number, hashSecret, shards } = skipped.timeline;
@@ -92,9 +95,10 @@ async function predecessorOf(objects: Objects, skipped: Source): Promise<Source 
 }
 
 /**
- * Returns the newest state of each shard in one timeline.
+ * Returns the newest state of each shard in one backup history.
  *
- * @throws HoldfastError `ARCHIVE` if a shard is missing an object, or ends before an entry that the manifest promises.
+ * @throws HoldfastError `ARCHIVE` if a shard's backup is missing an object, or ends before an entry that `manifest`,
+ *   the cluster's last progress report, says must be archived.
  */
 export async function completeTips(
   objects: Objects,
@@ -112,7 +116,10 @@ export async function completeTips(
   return points;
 }
 
-/** B6: returns a shard's newest state, or undefined if an object or an entry that `manifest` promises is missing. */
+/**
+ * B6: returns a shard's newest archived state. Undefined if an object needed to restore it is missing, or if it ends
+ * before an entry that `manifest`, the cluster's last progress report, says must be archived.
+ */
 export async function completeTip(
   history: ShardHistory,
   timeline: number,
@@ -125,7 +132,7 @@ export async function completeTip(
 }
 
 /**
- * Returns the start of a timeline that continues from `points`. It jumps to a range of terms that the archive has
+ * Returns the initial state of a cluster restored to `points`. It jumps to a range of terms that the archive has
  * never used, because new entries will reuse the indexes of the entries lost after `points` (rules L6 and P5).
  *
  * @param usedTerm - The highest term in the objects that the points leave behind.

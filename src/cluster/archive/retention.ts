@@ -21,14 +21,14 @@ import { archiveError, type Objects, unlessDamaged } from './objects.js';
 import { lostBaseText } from './restore-plan.js';
 import type { StoredObject } from './storage/storage.js';
 
-/** How many timelines are read at the same time. */
+/** How many `timelines/N` records are downloaded concurrently. */
 const READS_AT_ONCE = 16;
 
 type Dated = Timeline & Lifetime;
 
 /**
- * Returns a lower bound on the storage's current time: the timestamp of the writer's newest manifest (its heartbeat
- * object), or else of the newest timeline.
+ * Returns a lower bound on the storage's current time: its timestamp on the uploading cluster's latest heartbeat
+ * (manifest), or else on the newest `timelines/N` record.
  */
 export async function storageTime(objects: Objects, timeline: number): Promise<number> {
   const manifest = numbered(await objects.storage.list(folders.manifest(timeline))).at(-1);
@@ -36,9 +36,11 @@ export async function storageTime(objects: Objects, timeline: number): Promise<n
 }
 
 /**
- * Deletes the parts of abandoned snapshots, and expired objects and timelines. Does nothing unless `owned` is the
- * current timeline. Writes nothing, so it also works on a full bucket. @param nowMs - A lower bound on the storage's
- * current time.
+ * Deletes expired backups, and the parts of abandoned snapshots. Writes nothing, so it also works on a full bucket.
+ *
+ * @param owned - The number of the caller's backup history. Nothing is deleted if a restore, rewind or takeover has
+ *   since started a newer one.
+ * @param nowMs - A lower bound on the storage's current time.
  */
 export async function prune(
   objects: Objects,
@@ -58,15 +60,15 @@ export async function prune(
   const cutoffMs = nowMs - retentionMs;
   if (lifetimes.every(({ beganAtMs }) => beganAtMs >= cutoffMs)) return;
   const timelines = await readTimelines(objects, lifetimes);
-  // A damaged timeline may depend on any earlier one, and the operator may put it back. A parent always has a lower number
-  // than its child, so the later timelines can expire regardless.
+  // Each `timelines/N` record says which earlier backups its cluster was restored from. A damaged record could refer to
+  // any lower number, and the operator may still repair it, so only backups with higher numbers may expire.
   const damage = timelines.findLast((one) => 'error' in one);
   const later = timelines.filter((one): one is Dated => one.number > (damage?.number ?? 0));
   await new Expiry(objects, later, cutoffMs).run();
   if (damage !== undefined) throw damageError(damage);
 }
 
-/** Placeholder for a timeline that cannot be read until an operator acts. */
+/** Placeholder for a `timelines/N` record that cannot be read until an operator repairs it. */
 interface Damaged {
   readonly number: number;
   readonly error: unknown;
@@ -95,16 +97,17 @@ function damageError({ number, error }: Damaged): Error {
 }
 
 /**
- * One retention pass. It lists only the timelines that started before the cutoff, and deletes each once it is empty. So
- * its cost does not grow with the number of restarts, apart from one read per newer timeline.
+ * One retention pass. Every restore adds a backup history (timeline), so an archive can have many. The pass searches
+ * only those that began before the retention cutoff, and deletes each once it is empty. So its cost does not grow with
+ * the number of restores, apart from one read per newer history.
  */
 export class Expiry {
   readonly #objects: Objects;
   readonly #timelines: readonly Dated[];
   readonly #cutoffMs: number;
-  /** The timelines that began before the cutoff. No other timeline has an old object. */
+  /** The backup histories that began before the retention cutoff. Only these can contain expired objects. */
   readonly #old: readonly Dated[];
-  /** The timelines that still have a retained object, or that the restore of a retained state passes through. */
+  /** The numbers of the backup histories to keep: each has a retained object, or a retained state builds on it. */
   readonly #inUse = new Set<number>();
 
   constructor(objects: Objects, timelines: readonly Dated[], cutoffMs: number) {
@@ -148,7 +151,7 @@ export class Expiry {
    * Returns the names of one shard's expired objects, in two batches. Snapshots are deleted before their parts, so that
    * an interruption never leaves a snapshot that looks complete but is not.
    *
-   * @param lasting - The old timelines whose last state is kept.
+   * @param lasting - The backup histories that began before the retention cutoff, but whose last state is kept.
    */
   async #expiredOf(history: ShardHistory, lasting: readonly Dated[]): Promise<string[][]> {
     const hasShard = ({ shards }: Timeline) => history.shard < shards;
@@ -190,8 +193,9 @@ export class Expiry {
   }
 
   /**
-   * Returns the error that aborts the pass when archived log objects have lost the snapshot or timeline that they
-   * build on. The operator may still put the missing object back, so nothing that depends on it may be deleted.
+   * Returns the error that aborts the retention pass when archived log objects have lost the snapshot, or the earlier
+   * cluster's backups, that they build on. The operator may still put the missing object back, so nothing that depends
+   * on it may be deleted.
    */
   #lostBase(place: Place, parent: number): Error {
     return archiveError(
@@ -210,7 +214,10 @@ export class Expiry {
       .filter(({ timeline }) => this.#old.some(({ number }) => number === timeline));
   }
 
-  /** Returns the names of the objects that the restore of any of `points` reads, and marks their timelines as in use. */
+  /**
+   * Returns the names of the objects needed to restore any of `points`. Also adds every backup history that those
+   * restores pass through to `#inUse`, so that it is not deleted.
+   */
   async #neededBy(history: ShardHistory, points: readonly RestorePoint[]): Promise<Set<string>> {
     const needed = new Set<string>();
     for (const point of points) {
@@ -231,7 +238,10 @@ export class Expiry {
     return needed;
   }
 
-  /** Deletes unused timelines. The current timeline is never among them, so timeline numbers are never reused. */
+  /**
+   * Deletes what remains of expired backup histories, except one that records the highest Raft term. The newest history
+   * is never in `unused`, so the numbering never restarts.
+   */
   async #deleteTimelines(unused: readonly Dated[]): Promise<void> {
     if (unused.length === 0) return;
     const spared = await this.#withHighestTerm([...unused, ...this.#timelines.slice(-1)]);
@@ -244,9 +254,9 @@ export class Expiry {
   }
 
   /**
-   * Returns the timeline with the highest term. It must be kept, because `rewind` has to start above every term that
-   * the archive has seen (rule P5). It is usually the current timeline, but a cluster that took over the archive can
-   * have lower terms than its predecessor.
+   * Returns the backup history with the highest Raft term. It must be kept, because `holdfast backups rewind` has to
+   * start above every term that the archive has seen (rule P5). It is usually the newest history, but a cluster that
+   * took over the archive can have lower terms than its predecessor.
    */
   async #withHighestTerm(timelines: readonly Dated[]): Promise<Dated | undefined> {
     let highest: { readonly timeline: Dated; readonly term: number } | undefined;
@@ -260,8 +270,8 @@ export class Expiry {
   }
 
   /**
-   * Deletes the batches in order. Resolves to false, and deletes nothing, if a new timeline has started since the
-   * listings, because that timeline may depend on an older state.
+   * Deletes the batches in order. Resolves to false, and deletes nothing, if a restore, rewind or takeover has added a
+   * `timelines/N` record since this pass began, because the next cluster may build on the objects to be deleted.
    */
   async #delete(batches: readonly string[][]): Promise<boolean> {
     const { storage } = this.#objects;

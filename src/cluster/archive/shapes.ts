@@ -77,7 +77,10 @@ const TIMELINE = objectOf<Timeline>({
   logId: ID,
 });
 
-/** Returns the shape of timeline number `stored`. Parents must have lower numbers, which rules out cycles. */
+/**
+ * Returns the validator for the record `timelines/<stored>`. The backups that its cluster was restored from must have
+ * lower numbers, which rules out cycles.
+ */
 export function timelineShape(stored: number): Shape<Timeline> {
   return (value) => {
     const path = TIMELINE(value);

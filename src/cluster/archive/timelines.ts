@@ -1,4 +1,4 @@
-/** The operator's view of an archive's timelines, and the `rewind` and `take-over` operations (rules B4 and B5). */
+/** Lists an archive's backup histories for the CLI, and implements `rewind` and `take-over` (rules B4 and B5). */
 import { messageOf } from '../../base/kinds.js';
 import type { RestorePoint } from '../../disk/archive-origin.js';
 import { nextRollCallTerm } from '../../raft/generation.js';
@@ -9,17 +9,20 @@ import { sourceOf, startAt } from './restore-plan.js';
 import { timelineShape } from './shapes.js';
 import type { StoredObject } from './storage/storage.js';
 
-/** A timeline, with its start time by the storage's clock and its owner's last manifest. */
+/** One cluster's backup history, with its start time by the storage's clock and that cluster's last progress report. */
 export interface StoredTimeline {
   readonly timeline: Timeline;
   readonly storedAtMs: number;
   readonly manifest: StoredManifest | undefined;
 }
 
-/** All timelines of an archive, as they were when it was read. */
+/**
+ * A point-in-time view of an archive's timelines: the numbered backup histories, of which each restore, rewind or
+ * takeover starts a new one.
+ */
 export class Timelines {
   readonly objects: Objects;
-  /** The readable timelines, the oldest first. */
+  /** The backup histories whose metadata is readable, oldest first. */
   readonly all: readonly StoredTimeline[];
   readonly present: StoredTimeline;
   /**
@@ -27,11 +30,17 @@ export class Timelines {
    * snapshot of some shard (rule B6).
    */
   readonly source: StoredTimeline;
-  /** Set if `present` may not have the newest state: its manifest is damaged, or a later timeline is damaged or lost. */
+  /**
+   * The error, if damage may be hiding newer writes: the newest readable backup history has a damaged manifest, or a
+   * later history's metadata is damaged or lost.
+   */
   readonly damage: unknown;
-  /** The errors of damaged timelines before `present`, by number. They affect only states that depend on them. */
+  /**
+   * The error for each damaged `timelines/N` record older than the newest readable one, by N. Only restores that need
+   * those older backups are affected.
+   */
   readonly damagedEarlier: ReadonlyMap<number, unknown>;
-  /** The number of the next timeline. */
+  /** The number that the next backup history will get: above all existing ones, including damaged ones. */
   readonly #next: number;
 
   private constructor(
@@ -51,7 +60,11 @@ export class Timelines {
     this.source = this.get(source);
   }
 
-  /** @throws HoldfastError `ARCHIVE` if the archive has no timeline. */
+  /**
+   * Reads the metadata of every backup history in the archive.
+   *
+   * @throws HoldfastError `ARCHIVE` if none is readable.
+   */
   static async read(objects: Objects): Promise<Timelines> {
     const all: StoredTimeline[] = [];
     const damaged = new Map<number, unknown>();
@@ -65,7 +78,7 @@ export class Timelines {
           damaged.set(number, error);
           return unlessDamaged(error);
         });
-      // The timeline is either damaged, or retention has deleted it since the listing.
+      // The `timelines/N` record is either damaged, or retention has deleted it since the listing.
       if (timeline === undefined) continue;
       damage = undefined;
       // Retry once: a running cluster replaces its manifest (heartbeat object) periodically, which can happen between
@@ -93,7 +106,7 @@ export class Timelines {
     return new Timelines(objects, all, source, (lost ?? highest) + 1, damage, earlier);
   }
 
-  /** Returns the timeline with this number, or {@link source} for undefined. */
+  /** Returns the backup history with this number. Defaults to the one that a restore would load. */
   get(number = this.source.timeline.number): StoredTimeline {
     const found = this.all.find(({ timeline }) => timeline.number === number);
     if (found !== undefined) return found;
@@ -103,16 +116,16 @@ export class Timelines {
     );
   }
 
-  /** Returns a new history for each shard of a timeline. */
+  /** Returns a reader of the archived objects for each shard, with nothing cached yet. */
   historiesOf({ shards }: Timeline): ShardHistory[] {
     return Array.from({ length: shards }, (_, shard) => new ShardHistory(this.objects, shard));
   }
 
   /**
-   * Stores a new timeline that starts at `points`. It has no owner, so the next empty cluster restores it immediately.
-   * The previous owner stops uploading when it sees the new timeline.
+   * Makes `points` the archive's newest state, by starting a new backup history there. Nobody holds its write lease, so
+   * the next empty cluster restores it immediately. A cluster that is still uploading stops when it notices.
    *
-   * @param points - A restorable state of each shard, all from the history of one timeline.
+   * @param points - A restorable state of each shard, all from one backup history or those that it builds on.
    */
   async rewind(points: readonly RestorePoint[]): Promise<Timeline> {
     const { timeline, manifest } = this.get(Math.max(...points.map((point) => point.timeline)));
@@ -139,8 +152,9 @@ export class Timelines {
         highest = newestEntryId(highest, tip?.end, manifest?.shards[history.shard]?.applied);
       }
     }
-    // An unreadable timeline started no higher than the next range of terms (`nextRollCallTerm`). Any later term shows
-    // in its objects' names.
+    // If the newest `timelines/N` record is unreadable, so is the term in which its cluster started. A restore jumps to
+    // the next range of terms (`nextRollCallTerm`), so assume that. Any later term shows in the uploaded objects'
+    // names.
     const isAllRead = this.#next === this.present.timeline.number + 1;
     const listings = [await this.laterObjects()];
     for (const number of this.damagedEarlier.keys())
@@ -149,7 +163,7 @@ export class Timelines {
     return objectsIn(listings.flat()).reduce((term, { end }) => Math.max(term, end.term), first);
   }
 
-  /** Lists the objects of the damaged or lost timelines after `present`. */
+  /** Lists the objects of any backup histories newer than `present`, whose metadata must be damaged or lost. */
   async laterObjects(): Promise<StoredObject[]> {
     const { number } = this.present.timeline;
     return this.#next === number + 1
@@ -162,7 +176,7 @@ export class Timelines {
    * number of that timeline.
    */
   async grant(clusterId: string): Promise<number> {
-    // Rejects if the newest timeline is damaged, because no cluster could use the grant then.
+    // Rejects if the newest `timelines/N` record is damaged: a cluster must read it to find this takeover permission.
     await this.objects.newestTimeline();
     await this.objects.putJson(names.grant(this.present.timeline.number + 1, clusterId), {});
     return this.#next;

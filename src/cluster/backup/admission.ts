@@ -1,7 +1,7 @@
 /**
- * Rule B5: holds back a process's loaded shards until the archive's ownership has been checked. Until then the shards
- * neither campaign nor accept calls, so no entry point can acknowledge a write. If the archive is unreachable, a
- * restarted store serves anyway, unless its newly bootstrapped cluster still has to claim the archive.
+ * Rule B5: holds back a process's loaded shards until it has checked which cluster may upload to the archive. Until
+ * then the shards neither campaign nor accept calls, so no entry point can acknowledge a write. If the archive is
+ * unreachable, a restarted store serves anyway, unless its newly bootstrapped cluster has yet to get the write lease.
  */
 
 import { restoredEntryId } from '../../disk/archive-origin.js';

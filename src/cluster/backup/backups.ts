@@ -1,10 +1,10 @@
 /**
  * Implements the `backup` option on the shard worker (rules B1 to B9). {@link Backups} wires up these components:
  *
- *     before bootstrap       BootstrapCheck    reads the archive, and waits for its previous owner to stop
+ *     before bootstrap       BootstrapCheck    reads the archive, and waits for the previous uploader to stop
  *     before a shard opens   Restore          loads the restore point named in the `BootstrapRecord`
- *     before serving         Admission        waits until the cluster owns its timeline; refuses a stale directory
- *     while running          Ownership        becomes the writer, and detects when another store has taken over
+ *     before serving         Admission        waits until the cluster has the write lease; refuses a stale directory
+ *     while running          Ownership        acquires the lease, and detects when another store has taken over
  *                            Uploads          uploads entries, snapshots and manifests
  */
 
@@ -81,7 +81,8 @@ export class Backups {
   /** Tracks which cluster may write to the archive. Undefined on a replica, which neither bootstraps nor uploads. */
   readonly #ownership: Ownership | undefined;
   /**
-   * Checks the archive before a bootstrap, or a restart after quorum loss. A replica only uses it for manual recovery.
+   * Checks the archive before a bootstrap, or a restart after quorum loss. A replica only uses it for
+   * `members.recover()` and `holdfast recover --peer`.
    */
   readonly #check: BootstrapCheck | undefined;
   /** Set while the loaded shards wait for the startup check that the archive has not superseded their data. */
@@ -154,8 +155,8 @@ export class Backups {
   }
 
   /**
-   * B6: checks that the logs a recovery would continue from are not behind the archive. Returns false until the archive
-   * has replied.
+   * B6: checks that the surviving logs from which `members.recover()` or `holdfast recover --peer` would rebuild the
+   * cluster are not behind the archive. Returns false until the archive has replied.
    *
    * @throws HoldfastError `ARCHIVE` if the archive has writes that the logs are missing, or this process cannot check.
    */
@@ -176,8 +177,8 @@ export class Backups {
 
   /**
    * Returns why the shard's log cannot be compared with the archive, if it cannot. A shard's automatic restart after
-   * quorum loss goes ahead in that case, because it runs unattended. A manual recovery is refused, because an operator
-   * is there to decide.
+   * quorum loss goes ahead in that case, because it runs unattended. `members.recover()` and `holdfast recover --peer`
+   * are refused, because an operator is there to decide.
    */
   #whyUnchecked(shard: ShardId, last: EntryId): string | undefined {
     const { backup, self } = this.#deps.settings;

@@ -153,7 +153,7 @@ export class BootstrapCheck implements RollCallArchive {
     if (plan === undefined) ownership.invalidate();
   }
 
-  /** Returns an error if the timeline was written with incompatible settings, which would change what replay does. */
+  /** Returns an error if the backup was written with incompatible settings, which would change what replay does. */
   #settingsError({ shards, limits, version }: Timeline): HoldfastError | undefined {
     const { settings, versions, options } = this.#deps;
     const limit = differingLimit(limits, { ...settings.limits });
@@ -258,8 +258,8 @@ export class BootstrapCheck implements RollCallArchive {
     const { clusterId, ancestors = [], origin } = network.bootstrap ?? {};
     const start = origin?.restored && { index: 0, term: origin.restored.term };
     const { archiveId, newest, manifest, damage } = await archive.look();
-    // A recovery gives the cluster a new id, but it only starts backing up under that id once all shards work. Until
-    // then, its backups are those of the cluster it was recovered from, so accept those ids too.
+    // `holdfast recover` gives the cluster a new id, but it only starts backing up under that id once all shards work.
+    // Until then, its backups carry one of its former ids (`ancestors`), so accept those too.
     const isOwn = [clusterId, ...ancestors].includes(newest?.owner?.clusterId ?? '');
     if (newest === undefined || !isOwn) return newestEntryId(start);
     const timeline = newest.number;

@@ -1,8 +1,8 @@
 /**
- * Detects log objects that another store has uploaded to this store's timeline (rule B4). Suppose that the writer is
- * partitioned from the archive, and a copy of its directory resumes the timeline. The old writer's uploads can still
- * arrive until it notices. They usually have a lower term than the copy's uploads, so they do not sort last, and the
- * hourly restore check misses them.
+ * Detects log objects that another store has uploaded among this store's backups (rule B4). Suppose that a store is
+ * partitioned from the archive, and a copy of its directory acquires the write lease and appends to the same backups.
+ * The original's uploads can still arrive until it notices. They usually have a lower term than the copy's uploads, so
+ * they do not sort last, and the hourly restore check misses them.
  */
 
 import type { EntryId, Milliseconds } from '../../raft/types.js';
@@ -11,15 +11,15 @@ import { compareEntryIds, type LogObject, MANIFEST_INTERVALS, type Place } from 
 import type { Clock } from '../clock.js';
 
 /**
- * The first search runs after one manifest period, and the delay then doubles. Searching stops once this time and at
- * least three manifest periods have passed. By then the previous writer has stopped uploading, and its requests have
- * timed out.
+ * How long to keep searching for late uploads from the process that previously held the archive's write lease. The
+ * first search runs after one lease renewal period, and the delay then doubles. After this time and at least three
+ * periods, that process has stopped uploading, and its requests have timed out.
  */
 const SEARCH_MS = 5 * 60_000;
 
 /**
- * Searches one shard's backups, during one leader term, for log objects that the archive's previous writer uploaded
- * after it had lost its write lease.
+ * Searches one shard's backups, during one leader term, for log objects that another store uploaded after it had lost
+ * the archive's write lease to this one.
  */
 export class LateObjects {
   readonly #archive: ArchiveCalls;
@@ -52,7 +52,10 @@ export class LateObjects {
     return this.#clock.now() - this.#beganAtMs >= this.#nextAfterMs;
   }
 
-  /** Returns the first object after `#tip` that passes `isForeign` and was not in the previous search. */
+  /**
+   * Lists the log objects beyond where the backup ended when this process began uploading. Returns the first that
+   * passes `isForeign` and that the previous search did not find.
+   */
   async search(isForeign: (log: LogObject) => boolean): Promise<LogObject | undefined> {
     const afterMs = this.#clock.now() - this.#beganAtMs;
     const logs = await this.#archive.logsFrom(this.#place, this.#tip);

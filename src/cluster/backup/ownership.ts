@@ -1,4 +1,4 @@
-/** Polls who owns the archive, and claims it when `judge` allows that (rule B4: one writer per archive). */
+/** Polls the archive's exclusive write lease, and acquires it when `judge` allows that (rule B4). */
 
 import { codeOf } from '../../base/kinds.js';
 import type { BootstrapRecord } from '../../disk/identity.js';
@@ -25,11 +25,11 @@ import type { BackupPeers } from './peers.js';
 import { Task } from './task.js';
 import { WriterWatch } from './writer-watch.js';
 
-/** Initial polling interval of a process that is not the writer. It doubles up to `backup.intervalMs`. */
+/** How often a process without the write lease polls the archive at first. Doubles up to `backup.intervalMs`. */
 const FIRST_PAUSE_MS = 500;
 /**
- * Minimum time for which a read of the archive's owner stays valid. With a short interval and a slow archive, every
- * read would otherwise be stale by the time it completes.
+ * Minimum time for which a check of who holds the archive's write lease stays valid. With a short upload interval
+ * and a slow archive, every check would otherwise be stale by the time it completes.
  */
 const DOUBT_MS_MIN = 30_000;
 
@@ -43,7 +43,8 @@ export interface OwnShards {
   readonly term: Term;
   descendsFrom: Claimant['descendsFrom'];
   /**
-   * Becomes the archive's writer by storing the manifest after number `after`, whichever process wrote that manifest.
+   * Reacquires the archive's write lease by storing the manifest (lease record) that follows number `after`, whichever
+   * process stored that one.
    */
   resume(target: Target, after: number): Promise<unknown>;
 }
@@ -67,13 +68,13 @@ export interface OwnershipDeps {
   readonly onChange: () => void;
 }
 
-/** Tracks the archive's owner as last read by this process, and the resulting verdict on whether it may write. */
+/** Tracks which cluster holds the archive's exclusive write lease, and acquires it when this process may. */
 export class Ownership {
   readonly watch: WriterWatch;
   readonly #deps: OwnershipDeps;
   readonly #task: Task;
   #look: Look | undefined;
-  /** The cluster id for which `#look` was read. `#look.isGranted` is valid only for that cluster. */
+  /** This process's cluster id when it last read the archive. A takeover permission found then is only for that id. */
   #lookedFor: string | undefined;
   #lookedAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
   #pauseMs: Milliseconds = FIRST_PAUSE_MS;
@@ -108,7 +109,10 @@ export class Ownership {
     return this.#lookedFor === this.#deps.network.bootstrap?.clusterId ? this.#verdict : undefined;
   }
 
-  /** The timeline that this cluster writes to. The object stays the same while the timeline does, so `===` works. */
+  /**
+   * Where this cluster uploads. Undefined unless it holds the archive's write lease. The object is reused while the
+   * destination stays the same, so `===` works.
+   */
   get target(): Target | undefined {
     return this.verdict?.kind === 'write' ? this.#target : undefined;
   }
@@ -135,7 +139,10 @@ export class Ownership {
     return this.verdict?.kind === 'resume' ? this.#target : this.target;
   }
 
-  /** Whether the last read is so old that another store may have become the writer. Uploads then wait for a read. */
+  /**
+   * Whether the archive was last read so long ago that another store may have taken its write lease. Uploads then wait
+   * for the next read.
+   */
   get isInDoubt(): boolean {
     const { clock, options } = this.#deps;
     return clock.now() - this.#lookedAtMs > Math.max(DOUBT_MS_MIN, SILENT_INTERVALS * options.intervalMs);
@@ -152,7 +159,7 @@ export class Ownership {
     return this.#task.problem ?? (message === undefined ? undefined : { code: 'ARCHIVE', message });
   }
 
-  /** What an operator has to do before this cluster uploads. Undefined while it can still expect to become the writer. */
+  /** What an operator has to do before this cluster uploads. Undefined if it uploads, or only has to wait. */
   get refusal(): string | undefined {
     const { options, network, peers } = this.#deps;
     const [look, verdict, bootstrap] = [this.#look, this.verdict, network.bootstrap];
@@ -163,8 +170,8 @@ export class Ownership {
     const isWaiting = verdict.kind === 'wait' && this.watch.isWriterAlive;
     const why = verdict.kind === 'foreign' ? verdict.why : isWaiting && 'rival';
     // `rival` means that an unknown process is writing to the archive under this cluster's id. Don't report that while
-    // this member has no leader: it may be partitioned, and the writer may be a newly started member of its own
-    // cluster.
+    // this member has no leader: it may be partitioned, and the unknown process may be a newly started member of its
+    // own cluster.
     return !why || (why === 'rival' && !this.#isCurrent)
       ? undefined
       : whyNotWriter(options, look, bootstrap.clusterId, why);
@@ -179,9 +186,7 @@ export class Ownership {
     this.#lookedAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  /**
-   * Becomes the writer as soon as this process may, and reads the archive again once the polling interval has passed.
-   */
+  /** Acquires the archive's write lease as soon as this process may, and re-reads the archive when a poll is due. */
   tick(): void {
     const { clock, options } = this.#deps;
     this.#judge();
@@ -235,20 +240,21 @@ export class Ownership {
     const after = this.manifestNumber ?? seenByPeer;
     this.#hasMissedManifest = this.target === target && after >= before && after < seenByPeer;
     const isWaiting = this.#verdict?.kind === 'wait' && this.#verdict.leftMs > 0;
-    // The writer may have gone silent long before this process started, so ask the storage's clock for the manifest's
-    // age. That probe writes an object and fails on a full bucket, so errors are ignored.
+    // The lease holder may have died long before this process started, so ask the storage's clock how old its last
+    // renewal is. That probe writes an object and fails on a full bucket, so errors are ignored.
     if (!isWaiting || !this.watch.needsClock || options.readOnly) return;
     this.watch.setClock(await archive.now().catch(() => undefined));
     this.#judge();
   }
 
   /**
-   * Reads the archive's owner, and tries to repair the timeline object if that fails with `ARCHIVE`. Rejects even after
-   * a successful repair, so that the damage is reported. The next read shows whether it is fixed.
+   * Reads who holds the archive's write lease. If that fails with `ARCHIVE`, tries to rewrite the metadata record of
+   * this cluster's backups (`timelines/N`) from memory. Rejects even after a successful repair, so that the damage is
+   * reported. The next read shows whether it is fixed.
    */
   async #lookOrRepair(clusterId: string | undefined): Promise<Look> {
-    // A repair deletes the damaged object, then stores it again. If that put failed, finish the repair first: a read
-    // would overwrite `#look`, which holds the only intact copy of the timeline.
+    // A repair deletes the damaged `timelines/N` record, then stores it again. If that put failed, finish the repair
+    // first: a new read would replace the cached one (`#look`), which holds the record's only intact copy.
     if (this.#isRepairing) await this.#repairTimeline();
     return this.#deps.archive.look(clusterId).catch(async (error) => {
       if (codeOf(error) === 'ARCHIVE') await this.#repairTimeline().catch(() => {});
@@ -289,8 +295,8 @@ export class Ownership {
     if (!isSame) this.#target = newest && { archiveId, timeline: newest.number };
     const isWriter = this.#verdict.kind === 'write';
     peers.writer = isWriter ? writerOf(look)?.runId : undefined;
-    // The manifests that seemed to show a rival writer came from members of this same cluster, while this process was
-    // partitioned from them.
+    // This cluster holds the archive's write lease. So any renewals that were counted as another store's came from its
+    // own members, while this process was partitioned from them.
     if (isWriter) this.watch.renewals = 0;
   }
 
@@ -305,8 +311,8 @@ export class Ownership {
     if (look === undefined || bootstrap === undefined || !shards?.areLoaded) return undefined;
     if (verdict?.kind === 'resume' && target !== undefined)
       return () => shards.resume(target, look.manifest?.number ?? 0);
-    // Delete an operator's takeover permission that the writer does not need. Otherwise a copy of its directory could
-    // use it weeks later.
+    // This cluster already holds the write lease, so delete its unused `holdfast backups take-over` permission.
+    // Otherwise a store on a copy of its directory could use that weeks later.
     if (verdict?.kind === 'write' && look.isGranted && target !== undefined) {
       const grant = names.grant(target.timeline + 1, grantIdOf(look, bootstrap.clusterId));
       return () => this.#deps.archive.discard([grant]);
@@ -316,7 +322,7 @@ export class Ownership {
     return verdict.start !== 'snapshots' || isReady ? () => this.#begin(look, verdict, bootstrap) : undefined;
   }
 
-  /** B1: a running cluster starts a timeline in an empty archive only if all voters report that archive's id. */
+  /** B1: a running cluster starts backing up to an empty archive only if all voters report that archive's id. */
   #doVotersAgree(archiveId: string): boolean {
     const { peers } = this.#deps;
     const voters = peers.otherVoters;

@@ -12,8 +12,8 @@ type PeersNetwork = Pick<Network, 'connected' | 'members' | 'bootstrap'>;
 export type KnownRuns = ReadonlyMap<string, string>;
 
 /**
- * How many process ids (`runId`) are remembered. They serve to recognize the archive's latest writer, so only recent
- * ones matter.
+ * How many process ids (`runId`) are remembered. They serve to tell whether a member of this cluster made the latest
+ * renewal of the archive's write lease, so only recent ones matter.
  */
 const RUNS_MAX = 64;
 
@@ -35,8 +35,9 @@ export class BackupPeers {
   }
 
   /**
-   * The `runId` of every process known to be in this cluster: the peers heard from, and the archive writers that they
-   * reported. A manifest from any other process may come from a copy of this store (rule B4).
+   * The `runId` (a random id per process start) of every process known to be in this cluster: the peers heard from, and
+   * the holders of the archive's write lease that they vouched for. A manifest from any other process may come from a
+   * copy of this store (rule B4).
    */
   get runs(): string[] {
     return [...this.#runs].flatMap(([run, clusterId]) =>

@@ -56,7 +56,7 @@ export function checkEntry(log: LogObject, { index, term, payload }: ArchivedEnt
 
 /** Dependencies of a {@link Replay}. */
 export interface ReplayDeps {
-  /** A state machine that has applied nothing yet, and uses the timeline's `hashSecret`. */
+  /** A state machine that has applied nothing yet, and uses the `hashSecret` of the cluster that made the backup. */
   readonly machine: Pick<StateMachine, 'id' | 'replay' | 'save' | 'restore'>;
   readonly io: SnapshotIo;
   readonly clock: Pick<Clock, 'now' | 'defer'>;

@@ -1,4 +1,4 @@
-/** Thresholds at which a shard's chain of log objects is long enough to need a new snapshot (rule B2). */
+/** Thresholds at which a shard's archived log is long enough to need a new snapshot (rule B2). */
 import type { Chain } from '../archive/archive.js';
 import { OBJECT_BYTES } from '../archive/layout.js';
 

@@ -56,9 +56,10 @@ export type Continues = (id: MemberId) => boolean;
 /**
  * Uploads one shard from one process.
  *
- * Normally the leader uploads. If there is no leader, or its uploads fail or go to another timeline, each voter uploads
- * what it has applied. Otherwise the last writes before a loss of the majority would never be archived. Concurrent
- * uploaders are safe: each sends only committed entries, and only extends an object whose last entry is in its log.
+ * Normally the leader uploads. If there is no leader, or its uploads fail or go to a different destination, each voter
+ * uploads what it has applied. Otherwise the last writes before a loss of the majority would never be archived.
+ * Concurrent uploaders are safe: each sends only committed entries, and only extends an object whose last entry is in
+ * its log.
  */
 export class Uploader {
   readonly #shard: UploadedShard;
@@ -72,7 +73,7 @@ export class Uploader {
   /** The number of consecutive failed or cancelled snapshots, and when the backoff for the next one expires. */
   #failedSnapshots = 0;
   #snapshotAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
-  /** The newest entry that is known to be in the archive, and in which timeline. */
+  /** The newest entry that is known to be uploaded, and the destination that it was uploaded to. */
   #archived: EntryId | undefined;
   #archivedIn: Target | undefined;
   /** The archive has all writes that were acknowledged before this time on the monotonic clock. */
@@ -120,7 +121,10 @@ export class Uploader {
     return progress === undefined || descends(machine.terms, this.#applied, progress, isClosed);
   }
 
-  /** The leader's reported backup state. Undefined if this process has a `#target` and the leader's differs from it. */
+  /**
+   * The leader's reported backup state. Undefined if this process has an upload destination that the leader does not
+   * share.
+   */
   get #ofLeader(): (ShardBackup & { readonly atMs: Milliseconds }) | undefined {
     const report = this.#report;
     const { archiveId, timeline } = this.#target ?? report?.backup?.target ?? {};
@@ -238,7 +242,10 @@ export class Uploader {
     return raft.termAt(raft.status().commit) === raft.term;
   }
 
-  /** Starts the next log or snapshot upload, if it is time for one. `target` is the timeline that the cluster owns. */
+  /**
+   * Starts the next log or snapshot upload, if it is time for one. `target` is where to upload, or undefined while the
+   * cluster does not hold the archive's write lease.
+   */
   tick(target: Target | undefined): void {
     const { driver, clock } = this.#shard;
     if (target !== this.#target) this.#forgetUnlessIn(target);
@@ -292,7 +299,8 @@ export class Uploader {
     const report = this.#ofLeader;
     if (report === undefined) return;
     const { target, archived, lagMs, wallMs, atMs } = report;
-    // A new timeline starts with nothing archived, so the previous timeline's progress must not be reported for it.
+    // If the leader now uploads to a different destination, as after a takeover, the progress recorded for the old one
+    // no longer applies.
     if (target !== undefined || archived.index > 0) this.#forgetUnlessIn(target);
     if (archived.index === 0) return;
     const { clock } = this.#shard;
@@ -431,8 +439,8 @@ export class Uploader {
   }
 
   /**
-   * B6: checks that the shard's archived snapshot and log can be restored, and reach at least `expected.tip`. If not,
-   * records the damage, which triggers a new snapshot.
+   * B6: checks that the shard's archived snapshot and log can be restored, up to at least the last entry known to be
+   * uploaded (`expected.tip`). If not, records the damage, which triggers a new snapshot.
    */
   async #audit(chain: OwnChain, expected: Chain): Promise<void> {
     const { shard, clock } = this.#shard;

@@ -47,7 +47,10 @@ export interface UploadsDeps extends Omit<UploaderDeps, 'hasRoomFor' | 'isInDoub
     | undefined;
 }
 
-/** The timeline for which this process stores manifests, and when the next manifest and retention run are due. */
+/**
+ * The schedule of the process that does the cluster-wide backup work: when it next stores a manifest (progress report)
+ * in `target`, and when it next deletes expired objects.
+ */
 interface Duty {
   readonly target: Target;
   manifestAtMs: Milliseconds;
@@ -195,8 +198,9 @@ export class Uploads implements OwnShards {
   }
 
   /**
-   * B6: schedules a manifest as soon as every shard has its first snapshot. Until a manifest says so, a restore cannot
-   * tell a lost snapshot from one that was never uploaded, and would go back to the previous timeline.
+   * B6: schedules a manifest (progress report) as soon as every shard has uploaded its first snapshot. Until one says
+   * so, a restore cannot tell a lost snapshot from one that was never uploaded, and would fall back to the previous
+   * cluster's backups.
    */
   #announceSnapshots(duty: Duty): void {
     if (!duty.awaitsSnapshots || this.#manifest.isRunning) return;
@@ -251,8 +255,8 @@ export class Uploads implements OwnShards {
   }
 
   /**
-   * Stores the final manifest (`isClosed`), which lets the next cluster start without waiting for this writer's lease
-   * to expire. Never rejects, because a failure only delays that cluster.
+   * Stores the final manifest (`isClosed`), which lets the next cluster start without waiting for this cluster's lease
+   * on the archive to expire. Never rejects, because a failure only delays the next cluster.
    */
   async putLastManifest(): Promise<void> {
     const target = this.#deps.ownership?.target;

@@ -4,12 +4,12 @@ import { hasClosed, type Look, writerOf } from '../archive/one-writer.js';
 import type { Clock } from '../clock.js';
 
 /**
- * Measures how long the archive's writer has gone without storing a manifest (rule B4). Reading the storage's clock takes
- * several writes, so it is done at most once. Otherwise the silence is measured on the local clock, from the first read
- * that returned the current manifest.
+ * Measures how long ago the archive's write lease was last renewed, which its holder does by storing a manifest (rule
+ * B4). Reading the storage's clock takes several writes, so it is done at most once. Otherwise the time is measured on
+ * the local clock, from the first read that returned the current manifest.
  */
 export class WriterWatch {
-  /** How often a writer outside of this cluster has renewed its manifest while it had a leader. */
+  /** How many times a process outside this cluster was seen to renew the archive's lease while it had a Raft leader. */
   renewals = 0;
   /** A lower bound on how long the manifest in the last read has gone without renewal. */
   silentMs: Milliseconds = 0;
@@ -32,13 +32,16 @@ export class WriterWatch {
     return !this.#hasAskedClock && !this.#isRenewalSeen;
   }
 
-  /** Whether another writer has renewed its manifest, and the next renewal is not overdue yet. */
+  /** Whether a process outside this cluster was seen to renew the archive's lease, and its next renewal is not late. */
   get isWriterAlive(): boolean {
     const { intervalMs = 0 } = (this.#look && writerOf(this.#look)) ?? {};
     return this.#isRenewalSeen && this.silentMs <= (MANIFEST_INTERVALS + 1) * intervalMs;
   }
 
-  /** Records a read that started at `beganAtMs`. `isOwn`: whether the writer belongs to this process's cluster. */
+  /**
+   * Records a read of the archive that started at `beganAtMs`. `isOwn`: whether the process that holds the write lease
+   * belongs to this process's cluster.
+   */
   observe(look: Look, beganAtMs: Milliseconds, isOwn: boolean): void {
     const previous = this.#look;
     this.#look = look;
@@ -51,17 +54,17 @@ export class WriterWatch {
   }
 
   /**
-   * Called after a failed read. If the writer was seen alive, its silence is measured again from now, because the same
-   * archive outage may be keeping it from storing manifests.
+   * Called after a failed read of the archive. If another store was seen renewing the write lease, the wait for that
+   * lease to expire starts over, because the same outage may be blocking its renewals.
    */
   interrupt(): void {
     if (this.renewals > 0) this.#renewedAtMs = this.#clock.now();
   }
 
   /**
-   * Records the storage's current time, or undefined if it could not be read. The writer may have renewed its manifest
-   * since the last read, which makes {@link silentMs} too large. That is safe: every write that relies on it names the
-   * manifest that it follows, and fails if there is a newer one.
+   * Uses the storage's current time, if it could be read, to work out how long ago the write lease was renewed. Its
+   * holder may have renewed it again since the last read, which makes {@link silentMs} too large. That is safe: an
+   * attempt to take the lease names the last renewal that it saw, and fails if there is a newer one.
    */
   setClock(storageMs: number | undefined): void {
     this.#hasAskedClock = true;

@@ -67,13 +67,17 @@ export interface Platform {
    * this because it syncs every entry. Default: false.
    */
   readonly readsWaitForSyncs?: boolean;
-  /** Opens the archive of the `backup` option. No request is made until the archive is first used. */
+  /** Returns a client for the bucket or directory in `backup.archive`. It makes no request until it is first used. */
   readonly openArchive: typeof openArchive;
-  /** Returns the `directoryId` that identifies this data directory in the backup archive's manifests (rule B4). */
+  /**
+   * Returns an id that tells this data directory apart from any copy of it, until the machine reboots. Backups record
+   * the id, so that a process restarted on the same directory knows that the previous uploader has stopped (rule B4).
+   */
   readonly directoryIdOf: (dir: string) => string | undefined;
   /**
-   * The cluster id of each process seen so far, by `runId`. Carried over from the previous worker when this process
-   * acquires or releases the directory lock (rule B4).
+   * The cluster id of each process seen so far, by `runId` (a random id per process start). Carried over when this
+   * process reopens its shards after acquiring or releasing the data directory's lock, so that it still recognizes
+   * those processes' backup uploads as its own cluster's (rule B4).
    */
   readonly knownRuns?: ReadonlyMap<string, string>;
   /** Maximum combined log size retained for entries that are not archived yet (rule B2). Default: 256 MiB. */

@@ -87,7 +87,7 @@ export interface ShardDriverDeps {
   readonly sendSnapshot: (to: MemberId) => void;
   /** Runs a callback. An exception faults the store. */
   readonly guard: (work: () => void) => void;
-  /** The previous driver's state. Set if this process has just acquired or released the directory lock. */
+  /** Acquiring or releasing the directory lock reopens the shard. This carries its pending calls over. */
   readonly kept?: KeptCalls | undefined;
 }
 

@@ -39,7 +39,7 @@ export interface EntrySearch {
   readonly count: number;
 }
 
-/** The history of one shard up to the end of one timeline. */
+/** One shard's archived history: the backups of one cluster (`end`), and the earlier backups that they build on. */
 export class ArchivedShard {
   readonly timelines: Timelines;
   readonly end: StoredTimeline;
@@ -52,7 +52,7 @@ export class ArchivedShard {
     this.history = history;
   }
 
-  /** Returns all shards of the timeline with this number, or of the one that a restore loads. */
+  /** Returns a reader for each shard of backup history `number`. Defaults to the history that a restore would load. */
   static allOf(timelines: Timelines, number: number | undefined): ArchivedShard[] {
     const end = timelines.get(number);
     return timelines.historiesOf(end.timeline).map((history) => new ArchivedShard(timelines, end, history));
@@ -73,9 +73,10 @@ export class ArchivedShard {
   }
 
   /**
-   * Returns the latest time at which the state at the end of the newest span is known to have been current. Having no
-   * later entry can mean an idle shard or stalled uploads, so the time extends past the last entry only if the owner's
-   * manifest confirms that nothing more was applied.
+   * Returns the wall-clock time up to which the backup is known to have all of this shard's writes, given its newest
+   * restorable range. That is normally the time of the range's last entry, because having no later entry can mean
+   * either an idle shard or stalled uploads. If the cluster's last progress report (`manifest`) shows that nothing more
+   * was applied, the result extends to the time of that report.
    */
   knownUntilMs({ tip, untilMs = 0 }: TimedSpan): number {
     const { manifest } = this.end;
@@ -83,7 +84,7 @@ export class ArchivedShard {
     return Math.max(untilMs, hasAll ? (manifest?.atMs ?? 0) : 0);
   }
 
-  /** Returns what can be restored, the newest span first. */
+  /** Returns the gapless ranges of the shard's history that can be restored, newest first. */
   spans(): Promise<TimedSpan[]> {
     this.#spans ??= this.#readSpans();
     return this.#spans;
@@ -100,7 +101,8 @@ export class ArchivedShard {
         spans.push({ ...span, fromMs: await this.#timeOfBase(span.steps), untilMs });
       }
     } catch (error) {
-      // A damaged earlier timeline just ends the history. The spans found so far do not depend on it.
+      // Reading backwards may hit the damaged metadata of an earlier cluster's backups. Just stop there: the restorable
+      // ranges found so far do not depend on it.
       const endsAtDamage = [...this.timelines.damagedEarlier.values()]
         .map(messageOf)
         .includes(messageOf(error));
@@ -140,7 +142,7 @@ export class ArchivedShard {
     return entries.filter(({ wallMs }) => wallMs > 0);
   }
 
-  /** Returns the log objects of all spans, the oldest first. */
+  /** Returns the log objects in all restorable ranges of the shard's history, oldest first. */
   async logs(): Promise<LogStep[]> {
     return (await this.spans()).toReversed().flatMap(({ steps }) => logsIn(steps));
   }
@@ -193,7 +195,8 @@ export class ArchivedShard {
     const own = all.filter(
       (log) => log.timeline === timeline && log.untilIndex > index && compareEntryIds(log.end, end) >= 0,
     );
-    // A later timeline may have branched off before the point, so its indexes are not comparable with `index`.
+    // If the same cluster archived nothing after the point, search the logs of later clusters from their start. They
+    // may have been restored to an earlier point and reused indexes, so theirs are not comparable with `index`.
     const logs = own.length > 0 ? own : all.filter((log) => log.timeline > timeline);
     const select = (entries: TimedEntry[]) =>
       entries.filter((entry) => own.length === 0 || entry.index > index);

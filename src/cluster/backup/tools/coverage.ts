@@ -83,7 +83,10 @@ export async function lossText(
   return `${state} It excludes up to ${durationText(durationMs)} of writes${count}${when}.`;
 }
 
-/** The writes that one shard loses. `entries` is 0 across timelines, because their indexes are not comparable. */
+/**
+ * The writes that one shard loses by going back to an older state. `entries` is 0 if a restore, rewind or takeover
+ * happened after that state, because log indexes before and after one are not comparable.
+ */
 interface Loss {
   readonly fromMs: number;
   readonly untilMs: number;

@@ -133,8 +133,8 @@ async function locatorBefore(
     const shard = shards[number];
     if (shard === undefined)
       throw new HoldfastError('NOT_FOUND', `the archived cluster has no shard ${number}: check --before`);
-    // After a shard has lost writes, two restorable ranges (spans) can contain this index. The operator most likely
-    // means the newer span.
+    // A shard that has lost writes reuses their indexes, so two log objects can contain this index. The operator most
+    // likely means the newer one.
     const log = (await shard.logs()).findLast(
       ({ from, untilIndex }) => from.index < index && index <= untilIndex,
     );
@@ -193,8 +193,8 @@ async function pointAt(shard: ArchivedShard, atMs: number, isExact: boolean): Pr
   await refuseGivenUp(shard, span, atMs);
   const point = await pointBeforeLater(shard, span, atMs);
   if (point !== undefined) return point;
-  // No entry follows `atMs` in this span. If the shard was idle, its last state is still valid at `atMs`. If a gap
-  // follows, it is unknown how long that state lasted.
+  // No entry follows `atMs` in this gapless range of the backup. If the shard was idle, its last state is still valid
+  // at `atMs`. If a gap follows, it is unknown how long that state lasted.
   if (atMs === span.untilMs) return span.tip;
   if (span === newest && (await shard.isComplete())) {
     if (isExact) refuseUnknown(shard, span, atMs);
@@ -221,7 +221,7 @@ function refuseUnknown(shard: ArchivedShard, span: TimedSpan, atMs: number): voi
   throw archiveError(`${shard.where} has backups only until ${timeText(knownMs)}. ${remedy}`);
 }
 
-/** Returns the state before the clock in `span` passes `atMs`, or undefined if the span ends earlier. */
+/** Returns the state just before the entry timestamps in `steps` pass `atMs`, or undefined if they end earlier. */
 async function pointBeforeLater(
   shard: ArchivedShard,
   { steps }: TimedSpan,
@@ -240,8 +240,8 @@ async function pointBeforeLater(
 
 /**
  * Throws if the writes at `atMs` were undone by a rewind. Suppose that an operator rewinds to 10:00, finds that too
- * early, and asks for 10:30. The current timeline has no entries in between, so it would silently return the 10:00
- * state again. The writes up to 10:30 are in the abandoned timeline.
+ * early, and asks for 10:30. The rewind started a new backup history with no entries in between, which would silently
+ * yield the 10:00 state again. The writes up to 10:30 are in the previous history, which `--timeline` selects.
  */
 async function refuseGivenUp(shard: ArchivedShard, { steps }: TimedSpan, atMs: number): Promise<void> {
   const { timelines, history } = shard;

@@ -18,7 +18,7 @@ export class OfflineMachine {
   readonly id: number;
   readonly #deps: ReplayDeps;
 
-  /** The state machine gets the settings of the timeline, because the effects of the entries depend on them. */
+  /** Uses the settings of the cluster that made the backup, because the effects of the entries depend on them. */
   constructor({ end: { timeline }, shard }: ArchivedShard, deps: OfflineDeps) {
     this.id = native.machineCreate(undefined, undefined, checkLimits(timeline.limits));
     native.machineSetShard(this.id, shard, timeline.shards);

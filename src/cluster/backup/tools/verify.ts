@@ -53,8 +53,8 @@ export class Verification {
   }
 
   /**
-   * Restores the newest state of `shards`, replays their earlier history, and then checks the remaining objects of all
-   * timelines. Rejects if the archive is unreachable.
+   * Restores the newest state of `shards`, replays their earlier history, and then checks the remaining snapshots and
+   * log objects, including those of earlier clusters. Rejects if the archive is unreachable.
    */
   async run(shards: readonly ArchivedShard[]): Promise<Verified> {
     // List the restorable ranges before the trial restore, so that the restore reaches at least their ends even if a
@@ -185,7 +185,7 @@ export class Verification {
   }
 
   /**
-   * Checks an object and its parts. An object that has vanished since the listing is fine, because a running owner
+   * Checks an object and its parts. An object that has vanished since the listing is fine, because a running cluster
    * deletes expired ones. Retention deletes a snapshot before its parts, so a part counts as missing only if the
    * snapshot still exists.
    */

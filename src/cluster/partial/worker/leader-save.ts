@@ -22,7 +22,7 @@ const SPARE_BYTES = 16 * 1024 * 1024;
 /** The parts of a shard that a {@link LeaderSave} uses. */
 export interface LeaderSaveDeps {
   readonly shard: ShardId;
-  /** The expected size of this shard's prepared but unwritten save file, and the total across all shards. */
+  /** The disk space that this shard still expects to need for a running `store.save()`, and the total of all shards. */
   readonly unsaved: { bytes: number; total(): number };
   readonly driver: Pick<
     ShardDriver,
