@@ -387,10 +387,10 @@ test('holdfast recover refuses a survivor that is older than the archive, unless
 test('a time after the owner was last seen is refused, and the owner needs no takeover', async () => {
   using archive = new TestArchive();
   await using store = await archive.open({}, { intervalMs: 600_000 });
-  // The first status replaces the status 0.
+  // Manifest 1 replaces the empty manifest 0.
   await expect
     .poll(() => archive.names(/manifest\/\d+$|\/log\//), PATIENT)
-    .toEqual([expect.stringContaining('/log/'), expect.stringMatching(/manifest\/0*1$/)]);
+    .toEqual([expect.stringMatching(/manifest\/0*1$/), expect.stringContaining('/log/')]);
   await store.set('step', 'not uploaded');
   await sleep(3);
   expect(await refused(archive, 'rewind', '--at', new Date().toISOString())).toContain(
