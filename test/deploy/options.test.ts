@@ -194,14 +194,14 @@ describe('statefulSet', () => {
 
   test('makes members of the first pods, and replicas of the others', () => {
     expect(check({ name: 'shop-2' })).toMatchObject({
-      role: 'member',
+      peerKind: 'member',
       self: PEERS[2],
       peers: PEERS,
       listen: '0.0.0.0:7600',
     });
     expect(check({ name: 'shop-2', listen: '[::]:7600' }).listen).toBe('[::]:7600');
     expect(check({ name: 'shop-10' })).toMatchObject({
-      role: 'replica',
+      peerKind: 'replica',
       self: { name: 'shop-10' },
       peers: PEERS,
       listen: undefined,

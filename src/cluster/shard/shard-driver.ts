@@ -87,7 +87,7 @@ export interface ShardDriverDeps {
   readonly sendSnapshot: (to: MemberId) => void;
   /** Runs a callback. An exception faults the store. */
   readonly guard: (work: () => void) => void;
-  /** Acquiring or releasing the directory lock reopens the shard. This carries its pending calls over. */
+  /** Acquiring or releasing the directory lock reopens the shard. This carries its pending reads over. */
   readonly kept?: KeptCalls | undefined;
 }
 
