@@ -72,7 +72,7 @@ test('a full shard refuses writes with the reason, and keeps a member from being
   const shard = [1, 2, 3].find((other) => !held.includes(other)) ?? 0;
   const owner = await cluster.leader(shard);
   const refusal = await failure(() => fill(nonHost, shard, 4));
-  expect(refusal).toMatchObject({ code: 'OOM', message: expect.stringContaining('its part of the limit') });
+  expect(refusal).toMatchObject({ code: 'OOM', message: expect.stringContaining('its share of the limit') });
   await nonHost.set(tagOf(0), VALUE);
   const keys = await keysOf(nonHost, shard);
   expect(keys).toBeGreaterThan(40);

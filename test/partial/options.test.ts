@@ -74,7 +74,7 @@ describe.each<[string, () => Promise<Store>]>([
     await store.set('cart', 'v');
     const { local } = store;
     expect((await failure(() => local.get('cart'))).message).toMatch(
-      /'cart' has no hash tag of the option `localKeys`/,
+      /'cart' has no hash tag listed in `localKeys`/,
     );
     const reads = [
       () => local.bytes.get('cart'),

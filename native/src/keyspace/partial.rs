@@ -7,7 +7,7 @@
 use super::{Db, Keyspace};
 use crate::status::Status;
 
-const SHARD_IS_FULL: &str = "The shard of the key has used its part of the limit, although the process may have free \
+const SHARD_IS_FULL: &str = "This key's shard has used up its share of the limit, although the process may have free \
                              memory. Raise maxmemory, add members, or spread the keys over more hash tags.";
 
 impl Keyspace {

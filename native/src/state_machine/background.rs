@@ -66,7 +66,7 @@ impl<T: Send + 'static> Background<T> {
     /// Executes a job after all earlier ones.
     pub fn start(&self, job: impl FnOnce() -> T + Send + 'static) {
         let sent = self.jobs.send(Box::new(job));
-        assert!(sent.is_ok(), "the thread has ended");
+        assert!(sent.is_ok(), "the background thread exited");
     }
 
     /// Waits at most `timeout` for the next result. Returns whether [`Background::take`] has one.
@@ -76,7 +76,7 @@ impl<T: Send + 'static> Background<T> {
             results.next = match results.received.recv_timeout(timeout) {
                 Ok(result) => Some(result),
                 Err(RecvTimeoutError::Timeout) => None,
-                Err(RecvTimeoutError::Disconnected) => panic!("a job has panicked"),
+                Err(RecvTimeoutError::Disconnected) => panic!("a background job panicked"),
             };
         }
         results.next.is_some()

@@ -19,8 +19,8 @@ use std::sync::Arc;
 const QUOTED_BYTES_MAX: usize = 100;
 
 const ANY_KEY: Status = Status::Text(
-    "NOT_LOCAL this request can read any key, but with `copies`, store.local only reads the keys with a hash tag of \
-     the option `localKeys`; call the method of the store, which returns a promise",
+    "NOT_LOCAL this request can read any key, but with `copies`, store.local only reads keys whose hash tag is in \
+     `localKeys`; use the store's async method instead",
 );
 
 /// The keys that a handle may read. Only the handle of `store.local` with the option `copies` refuses any.
@@ -73,8 +73,8 @@ impl HeldSlots {
         }
         let quoted = String::from_utf8_lossy(&key[..key.len().min(QUOTED_BYTES_MAX)]);
         Err(Status::Owned(format!(
-            "NOT_LOCAL the key '{quoted}' has no hash tag of the option `localKeys`, and with `copies`, store.local only reads \
-             such keys; add its tag to `localKeys`, or call the method of the store, which returns a promise"
+            "NOT_LOCAL the key '{quoted}' has no hash tag listed in `localKeys`, which store.local requires with \
+             `copies`; add its tag to `localKeys`, or use the store's async method instead"
         )))
     }
 

@@ -12,7 +12,7 @@ use crate::keyspace::registry;
 use napi::bindgen_prelude::BufferSlice;
 use napi_derive::napi;
 
-/// The memory of a shard, and its part of the limit.
+/// The memory of a shard, and its share of the limit.
 #[napi(object)]
 pub struct ShardMemory {
     /// The bytes that count towards the limit.

@@ -8,7 +8,7 @@ const END_MARK_BYTES: usize = 40;
 pub(super) const APPEND_ONLY_ADVICE: &str = "let Redis load the file, and use the result of its SAVE";
 
 /// Redis 7 keeps the recent writes in other files, and marks the RDB file with the auxiliary field `aof-base`.
-pub(super) const REFUSAL_OF_BASE_FILE: &str = "it is the base of an append-only file, and lacks the writes in \
+pub(super) const REFUSAL_OF_BASE_FILE: &str = "it is the base of an append-only file, and is missing the writes in \
     the other files of its appendonlydir (let Redis load this directory, and use the result of its SAVE)";
 
 /// The first bytes after the RDB data, which are enough to name their kind.
