@@ -41,7 +41,7 @@ export interface Application {
 
 /** Returns the data types of a client, for an application that cannot run without them. */
 export function dataTypesOf({ dataTypes }: Client): DataTypes {
-  if (dataTypes === undefined) throw new TypeError('this application needs the data types of Redis');
+  if (dataTypes === undefined) throw new TypeError('this application requires Redis data types');
   return dataTypes;
 }
 

@@ -34,7 +34,7 @@ const FIRST_STOCK = Object.fromEntries(
 );
 
 function checkStock(count: string | null): void {
-  if (count === null || Number(count) < 0) throw new Error(`wrong result: a product has the stock ${count}`);
+  if (count === null || Number(count) < 0) throw new Error(`wrong result: a product's stock is ${count}`);
 }
 
 /** In the end, the stock lacks exactly the sold items, and each added item is sold, refused or still in a cart. */
@@ -75,7 +75,7 @@ export const cart: Application = {
       const carts = await Promise.all(range(CUSTOMERS).map((at) => commands.hgetall(cartKey(shop, at))));
       for (const items of carts) inCarts += sum(items);
     }
-    expectEqual('the number of items that left the stock', taken, sold);
+    expectEqual('the number of items taken from stock', taken, sold);
     expectEqual('the number of items in carts', inCarts, added - sold - refused);
   },
 };

@@ -39,7 +39,7 @@ export const leaderboard: Application = {
       const isInOrder = best.every(({ score }, at) => score <= (best[at - 1]?.score ?? score));
       if (rank === null || best.length !== SHOWN || !isInOrder) {
         throw new Error(
-          `wrong result: ${player} has the rank ${rank}, and the best are ${JSON.stringify(best)}`,
+          `wrong result: ${player} has rank ${rank}, and the top players are ${JSON.stringify(best)}`,
         );
       }
     };

@@ -72,7 +72,7 @@ export async function fillAndEmpty(client: Client, jobs: number): Promise<QueueR
     worker.run().catch(reject);
   });
   const emptiedMs = clockMs();
-  expectEqual('the number of different jobs that ran', seen.size, jobs);
+  expectEqual('the number of distinct jobs that ran', seen.size, jobs);
   expectEqual('the number of waiting jobs', await queue.count(), 0);
   await worker.close();
   await queue.close();

@@ -69,7 +69,7 @@ export async function compareBuilds(
     ([name]) => names.length === 0 || names.some((start) => name.startsWith(start)),
   );
   if (selected.length === 0)
-    throw new RangeError(`there is no such call; choose from ${Object.keys(owns).join('; ')}`);
+    throw new RangeError(`unknown call; choose from ${Object.keys(owns).join('; ')}`);
   const line = (name: string, ...cells: string[]) =>
     print(name.padEnd(22) + cells.map((cell) => cell.padStart(11)).join(''));
   line('call', 'other, ns', 'own, ns', 'ratio');

@@ -34,18 +34,18 @@ function parse(): { names: string[]; flags: Flags } {
   const size = (name: string, help: string) =>
     new Option(`--${name}`, help).conflicts(['from', ...SIZES.filter((other) => other !== name)]);
   const command = new Command('npm run bench --')
-    .description('Measures holdfast beside its rivals, in about 17 minutes.')
+    .description('Benchmarks holdfast against its rivals. Takes about 17 minutes.')
     .argument('[questions...]', 'names from --list (default: all)')
     .addOption(size('quick', 'fewer keys, faults and repetitions: about 4 minutes'))
     .addOption(size('full', 'up to 10 million keys, and more faults and repetitions'))
-    .addOption(size('tiny', 'only check that the questions work; the figures mean nothing'))
+    .addOption(size('tiny', 'smoke-test the questions; the numbers are meaningless'))
     .option('--list', 'list the questions with their durations')
-    .option('--report <dir>', 'where index.html, result.json and the SVG files are written', newDirectory())
-    .option('--from <result>', 'measure nothing, and report an earlier result.json or its directory')
+    .option('--report <dir>', 'output directory for index.html, result.json and the SVGs', newDirectory())
+    .option('--from <result>', 'rebuild the report from an earlier result.json or its directory')
     .option('--compare <result>', 'show the changes since an earlier result.json or its directory')
     .option(
       '--builds <checkout>',
-      'compare single calls with those of another built checkout; names select calls',
+      'compare per-call times with another built checkout; the arguments select calls',
     )
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_USAGE))
     .parse();
@@ -119,7 +119,8 @@ async function execute(catalogue: URL, names: readonly string[], flags: Flags): 
     print(`Report: ${join(resolve(flags.report), 'index.html')}`);
   };
   if (flags.from !== undefined) {
-    if (names.length > 0) throw new RangeError('--from reports a whole result, so it takes no questions');
+    if (names.length > 0)
+      throw new RangeError('--from reports on a whole run and cannot be combined with question names');
     const result = readResult(flags.from);
     print([runText(result), ...(before === undefined ? result.answers.map(answerText) : [])].join('\n'));
     await finish(result);

@@ -68,7 +68,7 @@ export class Progress {
       .reduce((sum, next) => sum + next.seconds, Math.max(1, own));
     const spent = (nowMs - this.#runStartMs) / 1_000;
     const place = `[${this.#index + 1}/${this.#plan.length}] ${id}: ${this.#step}`;
-    const time = `${formatDuration(spent)} spent, about ${formatDuration(left)} left`;
+    const time = `${formatDuration(spent)} elapsed, about ${formatDuration(left)} left`;
     const bar = '█'.repeat(Math.round((BAR_WIDTH * spent) / (spent + left))).padEnd(BAR_WIDTH, '░');
     if (this.#update === undefined) this.#stream.write(`${place} (${time})\n`);
     else this.#update(`\n${place}\n${bar} ${time}`);

@@ -114,7 +114,7 @@ export interface TableRow {
   readonly cells: readonly (number | string | null)[];
 }
 
-/** Several quantities for each system, such as lost writes, doubled writes and stale reads. */
+/** Several quantities for each system, such as lost writes, duplicated writes and stale reads. */
 export interface Table extends Captioned {
   readonly kind: 'table';
   readonly columns: readonly Quantity[];

@@ -87,7 +87,7 @@ function watch(child: ChildProcess, findings: Findings, options: RunOptions): Pr
     timers.push(setTimeout(() => resolve(failure), GRACE_MS));
   };
   const expire = () => {
-    failure = `it was ended after ${options.limitSeconds} s, which is far more than it should need`;
+    failure = `timed out after ${options.limitSeconds} s`;
     abort();
   };
   timers.push(setTimeout(expire, options.limitSeconds * 1_000));
@@ -105,7 +105,7 @@ function watch(child: ChildProcess, findings: Findings, options: RunOptions): Pr
   child.on('error', (error) => resolve(error.message));
   // The last messages and output can arrive after `exit`. `close` is no option, because servers may hold stderr open.
   child.on('exit', (code, signal) => {
-    const crash = () => `its process ended with ${signal ?? `code ${code}`}\n${output}`.trim();
+    const crash = () => `the process exited with ${signal ?? `code ${code}`}\n${output}`.trim();
     timers.push(setTimeout(() => resolve(isAborted ? failure : crash()), GRACE_MS).unref());
   });
   return promise.finally(() => {

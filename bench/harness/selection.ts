@@ -14,7 +14,7 @@ export function select(questions: readonly Question[], names: readonly string[],
   const unknown = names.find((name) => !questions.some((question) => matches(name, question)));
   if (unknown !== undefined) {
     const known = questions.map(({ id }) => id).join(', ');
-    throw new RangeError(`there is no question ${JSON.stringify(unknown)}; choose from ${known}`);
+    throw new RangeError(`unknown question ${JSON.stringify(unknown)}; choose from ${known}`);
   }
   return questions.filter((question) => names.some((name) => matches(name, question)));
 }

@@ -14,7 +14,7 @@ export interface Quartiles {
  * @throws RangeError if `p` is not from 0 to 1.
  */
 export function quantile(values: ArrayLike<number>, p: number): number {
-  if (!(p >= 0 && p <= 1)) throw new RangeError('p must be from 0 to 1');
+  if (!(p >= 0 && p <= 1)) throw new RangeError('p must be between 0 and 1');
   const sorted = Float64Array.from(values).sort();
   const place = (sorted.length - 1) * p;
   const below = sorted[Math.floor(place)] ?? Number.NaN;

@@ -16,8 +16,8 @@ export const testStores: Question = {
   id: 'test-stores',
   title: 'How much time and memory does holdfast/testing add to my tests?',
   method:
-    'A new process imports holdfast/testing. It then creates stores one after the other, connects a socket to each, ' +
-    'subscribes, and closes the store but not the socket. The first 300 stores only warm up. Times are CPU time of all threads.',
+    'A fresh process imports holdfast/testing. It then repeatedly creates a store, connects a socket, subscribes, and ' +
+    'closes the store but not the socket. The first 300 stores are a warm-up. Times are CPU time across all threads.',
   seconds: { full: 40 },
   async run(context) {
     const count = STORES[context.size];
@@ -26,15 +26,15 @@ export const testStores: Question = {
       title: `${counted(count)} test stores`,
       columns: [
         cost('import', 'ms'),
-        cost('a store with a connection', 'ms'),
-        cost('growth of the resident memory', 'bytes'),
+        cost('per store and connection', 'ms'),
+        cost('resident memory growth', 'bytes'),
       ],
     });
     const system = {
       name: 'holdfast/testing',
       version: holdfastVersion(),
       setup: 'testRedis() with one key',
-      acknowledged: 'in the memory of one process',
+      acknowledged: "in one process's memory",
     };
     await context.attempt(system.name, async () => {
       const { stdout } = await promisify(execFile)(process.execPath, ['--expose-gc', PROGRAM, String(count)]);

@@ -12,7 +12,7 @@ const LEAST_SAMPLES = 3;
 export const LEVEL = 1.1;
 
 /** How one series of samples compares with another. `better` and `worse` require that their ranges do not overlap. */
-export type Verdict = 'better' | 'worse' | 'within the spread' | 'too few samples';
+export type Verdict = 'better' | 'worse' | 'within noise' | 'too few samples';
 
 /** One measured value with its repetitions. */
 interface Reading {
@@ -60,7 +60,7 @@ function readingsOf(question: string, figure: Figure): Reading[] {
 function verdictOf(before: readonly number[], after: readonly number[], quantity: Quantity): Verdict {
   if (Math.min(before.length, after.length) < LEAST_SAMPLES) return 'too few samples';
   const hasRisen = Math.min(...after) > Math.max(...before);
-  if (!hasRisen && Math.max(...after) >= Math.min(...before)) return 'within the spread';
+  if (!hasRisen && Math.max(...after) >= Math.min(...before)) return 'within noise';
   return hasRisen === (quantity.better === 'higher') ? 'better' : 'worse';
 }
 
@@ -97,7 +97,7 @@ export function describeComparison(before: Result, after: Result): string[] {
   const differences = [
     ['machine', machineOf(before), machineOf(after)],
     ['size', before.size, after.size],
-    ['version of Node.js', before.node, after.node],
+    ['Node.js version', before.node, after.node],
   ].filter(([, old, now]) => old !== now);
   return [
     `Compared with holdfast ${before.holdfast}, measured on ${before.date.slice(0, 10)}.`,
@@ -139,7 +139,7 @@ export function standingsIn({ rows, quantity }: Bars): Standing[] {
     if (!(advantage > 0 && Number.isFinite(advantage))) return [];
     const bySamples = verdictOf(rival.samples, own.samples, quantity);
     const isLevel = bySamples !== 'too few samples' && Math.max(advantage, 1 / advantage) < LEVEL;
-    const verdict = isLevel ? 'within the spread' : bySamples;
+    const verdict = isLevel ? 'within noise' : bySamples;
     return [{ group: own.group ?? '', quantity, own, rival, advantage, verdict }];
   });
 }

@@ -6,9 +6,9 @@ import { byGroup, formatFactor, formatNumber } from './format.js';
 const LIST = new Intl.ListFormat('en');
 
 /** The columns of the fault questions that count broken promises, each with the noun for what it counts. */
-const BROKEN_PROMISES = [
+const VIOLATIONS = [
   ['lost', 'lost write'],
-  ['doubled', 'doubled write'],
+  ['duplicated', 'duplicated write'],
   ['stale', 'stale read'],
 ] as const;
 
@@ -16,8 +16,8 @@ const BROKEN_PROMISES = [
 const OUTCOMES = {
   better: 'Where holdfast is better',
   worse: 'Where holdfast is worse',
-  mixed: 'Where it depends on the case',
-  open: 'Where the systems are level, or the samples are too few',
+  mixed: 'Where results are mixed',
+  open: 'Where the systems are tied, or there are too few samples',
 } as const;
 
 const counted = (count: number, noun: string): string =>
@@ -52,7 +52,7 @@ export function verdictOn(answer: Answer): string | undefined {
     const cases = withVerdict(standings, direction);
     return cases.length === 0 ? [] : [describeCases(cases, direction)];
   });
-  const level = withVerdict(standings, 'within the spread');
+  const level = withVerdict(standings, 'within noise');
   const sentences = [
     clear.length > 0 && `holdfast is ${clear.join(', and ')}.`,
     level.length > 0 && `No clear difference from ${describeRivals(level)}.`,
@@ -89,12 +89,12 @@ export function answersByOutcome({ answers }: Result): [heading: string, answers
 
 function describeStandings({ answers }: Result): string {
   const standings = answers.flatMap(standingsOf);
-  if (standings.length === 0) return 'This run has no case that compares holdfast with a rival.';
+  if (standings.length === 0) return 'This run does not compare holdfast with any rival.';
   const count = (verdict: Verdict) => withVerdict(standings, verdict).length;
   return (
     `This run compares holdfast with the best rival in ${counted(standings.length, 'case')}. ` +
     `holdfast is better in ${count('better')} and worse in ${count('worse')}. ` +
-    `The difference is small or within the noise in ${count('within the spread')}, ` +
+    `The difference is small or within the noise in ${count('within noise')}, ` +
     `and there are too few samples to tell in ${count('too few samples')}.`
   );
 }
@@ -117,10 +117,11 @@ function describeFaults({ answers }: Result): string {
   );
   const sentences = [...byGroup(rows)].map(([name, members]) => {
     const sum = (column: string) => members.reduce((total, { count }) => total + count(column), 0);
-    const broken = BROKEN_PROMISES.filter(([column]) => sum(column) > 0).map(([column, noun]) =>
+    const broken = VIOLATIONS.filter(([column]) => sum(column) > 0).map(([column, noun]) =>
       counted(sum(column), noun),
     );
-    const found = broken.length === 0 ? 'no lost or doubled write and no stale read' : LIST.format(broken);
+    const found =
+      broken.length === 0 ? 'no lost writes, duplicated writes or stale reads' : LIST.format(broken);
     return `In ${counted(sum('faults'), 'fault')}, ${name} had ${found}.`;
   });
   return sentences.join(' ');

@@ -21,7 +21,7 @@ function tableOf(figure: Bars | Curves | Table): Content {
       ...cells,
     ]),
   ]);
-  const corner = 'System, and what an acknowledged write is';
+  const corner = 'System and write guarantee';
   const labelled = heads.map((head) =>
     figure.kind === 'curves' ? `${head} ${figure.x.unit || figure.x.name}` : head,
   );
@@ -73,10 +73,10 @@ function overview(result: Result): Section[] {
   ]);
   const cases = folded('All cases, with their rivals', table(['', 'Measured', 'Result', 'Best rival'], rows));
   const note =
-    'holdfast is represented by the first configuration of each plot, and not by its best one. The systems promise ' +
-    'different things for an acknowledged write, and each plot below states what.';
+    'holdfast is represented by the first configuration in each plot, not by its best. The systems give different ' +
+    'guarantees for an acknowledged write, which are listed in each plot below.';
   const content = folded(
-    'One plot of all cases',
+    'All cases in one plot',
     card(OVERVIEW_TITLE, [inline(drawOverview(compared), OVERVIEW_TITLE), cases], note),
   );
   return [{ id: 'at-a-glance', title: 'At a glance', content }];
@@ -92,7 +92,7 @@ function changesSection(before: Result, after: Result): Section {
     return card(figure, table(CHANGE_HEADS, rows, [1, 2, 4]));
   });
   const content = [
-    html`<p>${what} A value is better or worse only if the ranges of its samples do not overlap.
+    html`<p>${what} A value counts as better or worse only if its sample ranges do not overlap.
 If the rivals have changed too, the cause is probably the machine.</p>`,
     doubts.map((doubt) => callout('warning', doubt)),
     folded('All values', cards),
@@ -122,9 +122,9 @@ function verdictLists(result: Result): Content {
     );
     return html`<h3>${heading}</h3><ul class="verdicts">${items}</ul>`;
   });
-  const rule = html`<p class="note">A case is one group of bars in a plot. It counts as better or worse only if the ranges
-of the samples do not overlap, and the medians differ by at least ${LEVEL}×. The best rival may promise less than holdfast.
-Only the first configuration of holdfast in each group counts, which is usually in memory. Those with <code>dir</code> are in the plots.</p>`;
+  const rule = html`<p class="note">A case is one group of bars in a plot. It counts as better or worse only if the sample
+ranges do not overlap and the medians differ by at least ${LEVEL}×. The best rival may offer weaker guarantees than holdfast.
+Only the first holdfast configuration in each group counts, usually the in-memory one. See the plots for those with <code>dir</code>.</p>`;
   return lists.length > 0 && [rule, lists];
 }
 
@@ -142,7 +142,7 @@ export function documentOf(result: Result, before?: Result): string {
     verdictLists(result),
     html`<h3>How it was measured</h3><p>holdfast and its rivals were measured in one run. All servers and clients shared one machine, so there is no
 network latency, and they competed for its ${result.machine.cores} cores. A bar or dot is the median of its samples, and
-its line spans from the smallest to the largest. All samples are in <a href="result.json">result.json</a>.</p>`,
+its whisker runs from the minimum to the maximum. All samples are in <a href="result.json">result.json</a>.</p>`,
     facts(circumstancesOf(result)),
   ];
   return page('holdfast benchmarks', introduction, [

@@ -90,7 +90,7 @@ function drawBars(figure: Bars): Drawing {
   const y = { domain: [count - 0.5, -0.5], axis: null };
   const height = Math.ceil(count * ROW_HEIGHT) + AXIS_HEIGHT;
   return grid([
-    heading('', `${describeQuantity(figure.quantity)}${x.type === 'log' ? ', logarithmic' : ''}`),
+    heading('', `${describeQuantity(figure.quantity)}${x.type === 'log' ? ', log scale' : ''}`),
     plot({ height, marginLeft, marginRight, marginTop: 0, marginBottom: AXIS_HEIGHT, x, y, marks }),
   ]);
 }

@@ -44,9 +44,9 @@ export async function writeReport(directory: string, result: Result, before?: Re
 export function readResult(path: string): Result {
   try {
     const result = JSON.parse(readFileSync(statSync(path).isDirectory() ? join(path, RESULT) : path, 'utf8'));
-    if (result?.format !== 1 || !Array.isArray(result.answers)) throw new Error('it has another format');
+    if (result?.format !== 1 || !Array.isArray(result.answers)) throw new Error('unrecognized format');
     return result;
   } catch (error) {
-    throw new RangeError(`${path} is no result of the benchmarks: ${(error as Error).message}`);
+    throw new RangeError(`${path} is not a valid benchmark result: ${(error as Error).message}`);
   }
 }

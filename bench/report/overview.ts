@@ -6,7 +6,7 @@ import { formatFactor } from './format.js';
 import { colourOf, type Drawing, FAULT_COLOUR, grid, heading, MUTED, plot, widthOf } from './plot.js';
 
 /** The title of the plot. */
-export const OVERVIEW_TITLE = 'holdfast beside the best rival in each case';
+export const OVERVIEW_TITLE = 'holdfast vs. the best rival in each case';
 
 /** The ends of the axis. Larger factors are drawn there, and their labels have the true value. */
 const LIMIT = 30;
@@ -17,7 +17,7 @@ const INDENT = 14;
 /** Returns a text such as "2.5× worse". */
 export function describeAdvantage(advantage: number): string {
   const factor = Math.max(advantage, 1 / advantage);
-  if (factor < LEVEL) return 'level';
+  if (factor < LEVEL) return 'tied';
   return `${formatFactor(factor)} ${advantage > 1 ? 'better' : 'worse'}`;
 }
 
@@ -64,7 +64,7 @@ export function drawOverview(all: readonly Compared[]): Drawing {
   const marginRight = widthOf(lines.map(({ range }) => range)) + 2 * INDENT;
   const left = { y: 'y', frameAnchor: 'left', dx: -marginLeft } as const;
   const x: Plot.ScaleOptions = { type: 'log', domain: [1 / LIMIT, LIMIT], clamp: true, label: null };
-  const tickFormat = (at: number) => (at === 1 ? 'level' : describeAdvantage(at));
+  const tickFormat = (at: number) => (at === 1 ? 'tied' : describeAdvantage(at));
   const ticks = [0.1, 1, 10];
   const marks = [
     Plot.axisX(ticks, { anchor: 'top', tickSize: 0, tickFormat }),
@@ -93,7 +93,7 @@ export function drawOverview(all: readonly Compared[]): Drawing {
   const height = Math.ceil(count * ROW_HEIGHT) + AXIS_HEIGHT;
   const y = { domain: [count - 0.5, -0.5], axis: null };
   return grid([
-    heading('', 'Each dot is one case: the ratio of the medians of holdfast and of the best rival'),
+    heading('', "Each dot is one case: holdfast's median relative to the best rival's"),
     plot({
       height,
       marginLeft,

@@ -18,7 +18,7 @@ function describeRatios(own: Bar, rows: readonly Bar[]): string {
 }
 
 /** The heads of the columns of {@link ratiosIn}. */
-export const RATIO_HEADS = ['', '', 'persistence', 'holdfast', 'ratio of the medians'];
+export const RATIO_HEADS = ['', '', 'persistence', 'holdfast', 'ratio of medians'];
 
 /** Returns the cells of a row for each bar of holdfast in the figures with `summarize`. */
 export function ratiosIn({ answers }: Result): string[][] {

@@ -21,13 +21,13 @@ export function circumstancesOf({ machine, node, holdfast, date, size }: Result)
 export function warningsOf({ machine, size, interrupted }: Result): string[] {
   const { loadBefore, cores, stolenPercent, scratchInMemory } = machine;
   return [
-    size === 'tiny' && 'This run only checked that the questions work. Its figures mean nothing.',
-    interrupted && 'The run did not reach its end, so questions or rows are missing.',
+    size === 'tiny' && 'This run was only a smoke test. Its numbers are meaningless.',
+    interrupted && 'The run was interrupted, so some questions or rows are missing.',
     loadBefore > cores / 2 &&
       `The machine was busy before the run: its load average was ${formatNumber(loadBefore)} on ${cores} cores.`,
     stolenPercent > NOTABLE_STOLEN_PERCENT &&
-      `The hypervisor withheld ${formatNumber(stolenPercent)} % of the CPU time during the run.`,
-    scratchInMemory && 'The temporary directory is in memory, so syncs cost nothing. Set TMPDIR to a disk.',
+      `CPU steal time was ${formatNumber(stolenPercent)}% during the run.`,
+    scratchInMemory && 'The temporary directory is in memory, so fsync is free. Point TMPDIR at a disk.',
   ].filter((warning) => warning !== false);
 }
 

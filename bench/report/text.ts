@@ -46,7 +46,7 @@ function figureText(figure: Figure): string {
       ? ''
       : `: ${describeQuantity(figure.kind === 'bars' ? figure.quantity : figure.y)}`;
   const corner = figure.kind === 'curves' ? nameWithUnit(figure.x) : '';
-  return `${figure.title}${quantity}\n${columns([[corner, ...wrapped, 'an acknowledged write is'], ...rows])}`;
+  return `${figure.title}${quantity}\n${columns([[corner, ...wrapped, 'write guarantee'], ...rows])}`;
 }
 
 /** Returns the machine and the versions. */
@@ -89,7 +89,7 @@ export function comparisonText(before: Result, after: Result): string {
   const tables = [...byFigure(changesBetween(before, after))].map(
     ([figure, changes]) => `${figure}\n${columns([CHANGE_HEADS, ...changes.map(cellsOf)])}`,
   );
-  const body = tables.length > 0 ? tables : ['The two results have no figure in common.'];
+  const body = tables.length > 0 ? tables : ['The two results have no measurements in common.'];
   return ['\n== Changes', describeComparison(before, after).join('\n'), ...body].join('\n\n');
 }
 

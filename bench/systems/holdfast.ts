@@ -70,7 +70,7 @@ export function singleHoldfast(persistence: Persistence): Contender {
     describe: () => ({
       name: `holdfast, one process, ${STORED[persistence]}`,
       version: holdfastVersion(),
-      setup: `${isInMemory ? 'a cluster of one peer' : 'a store without peers'}, with default options${DISK_SETUP[persistence]}`,
+      setup: `${isInMemory ? 'a single-peer cluster' : 'a store with no peers'}, with default options${DISK_SETUP[persistence]}`,
       acknowledged: `${STORED[persistence]} on one machine`,
       persistence,
     }),
@@ -106,7 +106,7 @@ export function holdfastWithBackup(): Contender {
       return {
         ...rest,
         name: `${name}, with backup`,
-        setup: `${setup} and backup.archive, which is a directory`,
+        setup: `${setup} and backup.archive set to a directory`,
       };
     },
     start: (site) => configure(site, 'memory', { backup: { archive: site.newDirectory() } }),

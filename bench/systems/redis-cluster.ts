@@ -77,7 +77,7 @@ async function start(site: Site, replicaCount: number): Promise<Servers> {
     async primary() {
       for (const { master } of hosts)
         if ((await master.call('exists', FAULT_TAG)) === '0') return master.machine;
-      throw new Error(`no master has the slot of ${FAULT_TAG}`);
+      throw new Error(`no master owns the slot for ${FAULT_TAG}`);
     },
     // After a failover, one machine has two masters, and its failure would leave no majority of the masters.
     async restore() {
@@ -93,7 +93,7 @@ export const redisCluster = (replicaCount: number): Contender => ({
   hasDataTypes: true,
   heartbeatMs: DOWN_AFTER_MS / 2,
   describe: (machines) => ({
-    name: `Redis Cluster${replicaCount === 1 ? '' : `, ${replicaCount + 1} copies`} (waits ${DOWN_AFTER_MS / 1_000} s)`,
+    name: `Redis Cluster${replicaCount === 1 ? '' : `, ${replicaCount + 1} copies`} (${DOWN_AFTER_MS / 1_000} s timeout)`,
     version: serverOf('Redis')?.version ?? '',
     setup: `${machines} masters with ${replicaCount === 1 ? 'a replica' : `${replicaCount} replicas`} each, no persistence, cluster-node-timeout ${DOWN_AFTER_MS}; ioredis, auto-pipelining under high load`,
     acknowledged: "in one master's memory; a failover can lose it",

@@ -51,7 +51,7 @@ async function start(site: Site, variant: Variant): Promise<Servers> {
     async primary() {
       for (const server of servers)
         if ((await server.call('role')).startsWith('master')) return server.machine;
-      throw new Error(`no server of ${variant.brand} is the primary`);
+      throw new Error(`no ${variant.brand} server is the primary`);
     },
     // Sentinel needs about ten seconds to turn a former primary into a replica. A new group is ready sooner.
     async restore() {
@@ -77,7 +77,7 @@ function describe({ brand, persistence, usesWait }: Variant, machines: number): 
       ? `in memory on ${copies}; a failover can lose it`
       : `${onPrimary}, copies on ${copies}`;
   return {
-    name: `${brand} with ${features && `${features}, `}Sentinel (waits ${DOWN_AFTER_MS / 1_000} s)`,
+    name: `${brand} with ${features && `${features}, `}Sentinel (${DOWN_AFTER_MS / 1_000} s timeout)`,
     version: serverOf(brand)?.version ?? '',
     setup: `a server and a Sentinel on each machine, ${describeSettings(persistence)}, down-after-milliseconds ${DOWN_AFTER_MS}; ioredis${usesWait ? '' : ', auto-pipelining under high load'}`,
     acknowledged: usesWait ? afterWait : `${onPrimary}; a failover can lose it`,

@@ -23,8 +23,7 @@ export function sqlite(persistence: Exclude<Persistence, 'memory'>): Contender {
     describe: () => ({
       name: `SQLite, synchronous=${synchronous}`,
       version: process.versions.sqlite ?? '',
-      setup:
-        'node:sqlite, WAL, prepared statements, a transaction for each write; a sync blocks the event loop',
+      setup: 'node:sqlite, WAL, prepared statements, one transaction per write; fsync blocks the event loop',
       acknowledged,
       persistence,
     }),

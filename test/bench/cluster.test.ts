@@ -23,10 +23,10 @@ const lifeOf = (beginMs: number, acknowledgedMs: readonly number[], endMs: numbe
 ];
 
 describe('the verdict on a fault', () => {
-  test('counts lost, doubled and failed writes', () => {
+  test('counts lost, duplicated and failed writes', () => {
     const journal = [write('kept', 0, 1), write('lost', 2, 3), write('twice', 4, 5), write('open', 6)].flat();
     const counts = new Map(Object.entries({ kept: 1, lost: 0, twice: 2, open: 0 }));
-    expect(judge([journal], counts)).toMatchObject({ acknowledged: 3, lost: 1, doubled: 1, failed: 1 });
+    expect(judge([journal], counts)).toMatchObject({ acknowledged: 3, lost: 1, duplicated: 1, failed: 1 });
   });
 
   test('counts a read as stale only if it started after the acknowledgement', () => {
@@ -119,7 +119,7 @@ describe('the load', () => {
 
 describe('the check of an application', () => {
   const commandsOf = (client: Client) => client.dataTypes?.commands;
-  /** Each is a write that the application has not made, as after a doubled one. */
+  /** Each is a write that the application has not made, as after a duplicated one. */
   const DAMAGES = {
     cart: (client: Client) => commandsOf(client)?.hincrby('{shop:0}:stock', '1', -1),
     leaderboard: (client: Client) => commandsOf(client)?.zincrby('leaderboard', 1, 'player:0'),
@@ -127,18 +127,21 @@ describe('the check of an application', () => {
     push: (client: Client) => commandsOf(client)?.publish('messages', '{"number":1,"arrivalMs":0}'),
   };
 
-  test.each(Object.keys(DAMAGES) as (keyof typeof DAMAGES)[])('%s notices a doubled write', async (name) => {
-    const client = await openPeer({});
-    onTestFinished(() => client.close());
-    const application: Application = APPLICATIONS[name];
-    await application.prepare?.(client);
-    const { request, tally = {} } = (await application.start(client, { index: 0, count: 1 })) as Instance;
-    const check = async () => application.check?.(client, tally);
-    await atFullSpeed({ inFlight: 4, requests: 500 }, request);
-    await vi.waitFor(check, 10_000);
-    await DAMAGES[name](client);
-    await vi.waitFor(() => expect(check()).rejects.toThrow('wrong result'), 10_000);
-  });
+  test.each(Object.keys(DAMAGES) as (keyof typeof DAMAGES)[])(
+    '%s notices a duplicated write',
+    async (name) => {
+      const client = await openPeer({});
+      onTestFinished(() => client.close());
+      const application: Application = APPLICATIONS[name];
+      await application.prepare?.(client);
+      const { request, tally = {} } = (await application.start(client, { index: 0, count: 1 })) as Instance;
+      const check = async () => application.check?.(client, tally);
+      await atFullSpeed({ inFlight: 4, requests: 500 }, request);
+      await vi.waitFor(check, 10_000);
+      await DAMAGES[name](client);
+      await vi.waitFor(() => expect(check()).rejects.toThrow('wrong result'), 10_000);
+    },
+  );
 });
 
 test('the keys of `resharding` notice a lost write and a lost key', async () => {

@@ -27,7 +27,7 @@ test.skipIf(!canRun)(
     expect(redis.pauseMs).toBeGreaterThan(DOWN_AFTER_MS / 2);
     expect(redis.lost).toBeGreaterThan(0);
     expect(redis.stale).toBeGreaterThan(0);
-    expect(holdfast).toMatchObject({ lost: 0, doubled: 0, stale: 0 });
+    expect(holdfast).toMatchObject({ lost: 0, duplicated: 0, stale: 0 });
     expect(Math.min(holdfast.acknowledged, holdfast.reads)).toBeGreaterThan(0);
   },
 );

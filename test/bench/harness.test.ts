@@ -66,7 +66,7 @@ test('a crashed question and a failed rival lose no other result, and leave noth
     answers: [
       {
         figures: [{ rows: [{ samples: [1] }] }],
-        failures: [{ name: 'crash', reason: expect.stringContaining('ended with code 7') }],
+        failures: [{ name: 'crash', reason: expect.stringContaining('exited with code 7') }],
       },
       {
         figures: [{ rows: [{ samples: [1, 3] }, { samples: [4] }] }],
@@ -120,14 +120,14 @@ test('a question that exceeds its time fails', async () => {
     onProgress() {},
     onOutput() {},
   });
-  expect(failures).toEqual([{ name: 'hang-idle', reason: expect.stringContaining('ended after 0.2 s') }]);
+  expect(failures).toEqual([{ name: 'hang-idle', reason: expect.stringContaining('timed out after 0.2 s') }]);
 });
 
 test('names select questions, and a size selects those with an estimate for it', () => {
   const ids = (...args: [string[], 'quick']) => select(questions, ...args).map(({ id }) => id);
   expect(ids([], 'quick')).toEqual(['crash', 'rivals']);
   expect(ids(['hang', 'crash'], 'quick')).toEqual(['crash', 'hang-idle', 'hang-blocked']);
-  expect(() => ids(['han'], 'quick')).toThrow('there is no question "han"; choose from crash, rivals');
+  expect(() => ids(['han'], 'quick')).toThrow('unknown question "han"; choose from crash, rivals');
 });
 
 test('the estimates of the suite fit the durations in its help', () => {

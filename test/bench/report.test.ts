@@ -92,10 +92,10 @@ test('the page loads and runs nothing, whatever text a result contains', () => {
   expect(document.querySelector('#kill figcaption')?.textContent).toBe(attack);
 });
 
-test('a file that is no result is refused', () => {
+test('a file that is not a benchmark result is rejected', () => {
   const path = join(temporaryDirectory(), 'other.json');
   writeFileSync(path, '[]');
-  expect(() => readResult(path)).toThrow('is no result of the benchmarks: it has another format');
+  expect(() => readResult(path)).toThrow('is not a valid benchmark result: unrecognized format');
 });
 
 test.each([
@@ -103,7 +103,7 @@ test.each([
   [[4, 5, 6], 'higher', 'worse'],
   [[13, 14, 15], 'lower', 'worse'],
   [[13, 14, 15], 'higher', 'better'],
-  [[4, 5, 10], 'lower', 'within the spread'],
+  [[4, 5, 10], 'lower', 'within noise'],
   [[4, 5], 'lower', 'too few samples'],
 ] as const)('a change from 10, 11, 12 to %j is, if %s is better: %s', (samples, better, verdict) => {
   const before = resultOf(bars({ holdfast: [10, 11, 12], removed: [1] }, better));
@@ -169,8 +169,8 @@ test('the addon that stores nothing is never the best rival', () => {
 test.each([
   [[4, 5, 6], 'is better', 'holdfast is 2× better than Redis in 1 case (pause).'],
   [[29, 30, 31], 'is worse', 'holdfast is 3× worse than Redis in 1 case (pause).'],
-  [[4, 5, 10], 'are level', 'No clear difference from Redis in 1 case (pause).'],
-  [[9.5, 9.6, 9.7], 'are level', 'No clear difference from Redis in 1 case (pause).'],
+  [[4, 5, 10], 'are tied', 'No clear difference from Redis in 1 case (pause).'],
+  [[9.5, 9.6, 9.7], 'are tied', 'No clear difference from Redis in 1 case (pause).'],
   [[30], 'too few', 'Too few samples in 1 case; holdfast is behind in 1, by up to 3×.'],
 ])('the conclusion for pauses of %j beside pauses of about 10 is: %s', (holdfast, heading, verdict) => {
   const outcomes = answersByOutcome(resultOf(bars({ holdfast, 'Redis, tuned': [9.9, 10, 10.1] })));
@@ -182,12 +182,12 @@ test.each([
 test('a win does not hide a loss in the same question', () => {
   const samples = { holdfast: [1, 1, 1], Redis: [2, 2, 2] };
   const result = resultOf(bars(samples), bars(samples, 'higher'));
-  expect(answersByOutcome(result).map(([heading]) => heading)).toEqual(['Where it depends on the case']);
+  expect(answersByOutcome(result).map(([heading]) => heading)).toEqual(['Where results are mixed']);
   expect(conclusionOf(result)).toEqual([expect.stringContaining('better in 1 and worse in 1')]);
 });
 
 test('the conclusion reports the writes that any configuration of holdfast has lost', () => {
-  const columns = ['faults', 'lost', 'doubled', 'stale'].map((name) => ({ name, unit: '' }));
+  const columns = ['faults', 'lost', 'duplicated', 'stale'].map((name) => ({ name, unit: '' }));
   const rows = [
     { system: system('holdfast, in memory'), cells: [5, 0, 0, 0] },
     { system: system('holdfast, on disk'), cells: [5, 1, 0, 2] },
@@ -195,7 +195,7 @@ test('the conclusion reports the writes that any configuration of holdfast has l
   ];
   expect(conclusionOf(resultOf({ kind: 'table', id: 'promises', title: '', columns, rows }))[1]).toBe(
     'In 10 faults, holdfast had 1 lost write and 2 stale reads. ' +
-      'In 3 faults, Redis had no lost or doubled write and no stale read.',
+      'In 3 faults, Redis had no lost writes, duplicated writes or stale reads.',
   );
 });
 

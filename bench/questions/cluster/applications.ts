@@ -55,8 +55,8 @@ export const typicalRequest = define({
   id: 'app-reads',
   title: 'How fast is a typical request in each process of my application?',
   method:
-    'A request reads three of 20,000 keys one after the other, and every tenth request also writes one. The values ' +
-    'have 100 bytes, and a few keys receive most requests.',
+    'Each request makes three sequential reads from 20,000 keys, and one request in ten also writes. Values are 100 bytes, ' +
+    'and a few hot keys get most of the traffic.',
   application: 'mostlyReads',
   perSecond: 170,
   needsDataTypes: false,
@@ -80,9 +80,8 @@ const sessions = define({
   id: 'app-sessions',
   title: 'How fast is an HTTP server with sessions and a cache?',
   method:
-    'Each HTTP request reads one of 10,000 sessions and one of 1,000 cached pages of 2 kB. Of 100 requests, five ' +
-    'change the session, and one removes a page from the cache and renders it again. Three further processes send ' +
-    'the requests and check each response.',
+    'Each HTTP request reads one of 10,000 sessions and one of 1,000 cached 2 kB pages. 5% of requests update the session, ' +
+    'and 1% invalidate and re-render a page. Three separate processes generate the load and verify every response.',
   application: 'sessions',
   perSecond: 150,
   needsDataTypes: false,
@@ -91,10 +90,10 @@ const sessions = define({
 
 const cart = define({
   id: 'app-cart',
-  title: 'How fast is a shop with carts and a stock?',
+  title: 'How fast is a shop with carts and inventory?',
   method:
-    'Of 100 requests, 60 show a product and a cart, 30 add to a cart, and 10 order one with a Lua script. Some ' +
-    'products sell out. The run checks that none is oversold, and that each item is accounted for.',
+    '60% of requests view a product and a cart, 30% add to a cart, and 10% check out with a Lua script. Some products sell ' +
+    'out. The run verifies that nothing is oversold and every item is accounted for.',
   application: 'cart',
   perSecond: 150,
   needsDataTypes: true,
@@ -105,8 +104,8 @@ const leaderboard = define({
   id: 'app-leaderboard',
   title: 'How fast is a leaderboard?',
   method:
-    'A sorted set has 20,000 players. One request of five adds points, and the others read the ten best players and ' +
-    'one rank. The run checks the order of each list, and the sum of all scores.',
+    'The leaderboard is a sorted set of 20,000 players. One request in five adds points; the rest read the top ten and one ' +
+    "player's rank. The run verifies the order of every list and the sum of all scores.",
   application: 'leaderboard',
   perSecond: 150,
   needsDataTypes: true,
@@ -115,10 +114,10 @@ const leaderboard = define({
 
 const push = define({
   id: 'app-push',
-  title: 'How soon does a message reach the other processes?',
+  title: 'How quickly does a pub/sub message reach the other processes?',
   method:
-    'Each request publishes a message, and each process subscribes. The latency lasts until a process receives the ' +
-    'message. The run checks that each process has received each message once.',
+    'Each request publishes a message, and every process subscribes. Latency is measured up to delivery. The run verifies ' +
+    'that every process receives each message exactly once.',
   application: 'push',
   perSecond: 150,
   needsDataTypes: true,
@@ -127,10 +126,10 @@ const push = define({
 
 const jobQueue = define({
   id: 'app-bullmq',
-  title: 'How soon does a job of BullMQ start?',
+  title: 'How quickly does a BullMQ job start?',
   method:
-    'Each request adds a job, and each process has a worker. The latency lasts until a worker starts the job, and ' +
-    'the throughput counts completed jobs. The run checks that each job has run once.',
+    'Each request adds a job, and every process runs a worker. Latency is measured until a worker starts the job, and ' +
+    'throughput counts completed jobs. The run verifies that each job runs exactly once.',
   application: 'jobQueue',
   perSecond: 50,
   needsDataTypes: true,
@@ -141,12 +140,12 @@ const jobQueue = define({
 export const applications: readonly Question[] = [sessions, cart, leaderboard, push, jobQueue];
 
 const MIXES: readonly Subject[] = [
-  { group: 'A: 50 % updates', application: 'ycsbA', perSecond: 150 },
-  { group: 'B: 5 % updates', application: 'ycsbB', perSecond: 150 },
-  { group: 'C: only reads', application: 'ycsbC', perSecond: 150 },
-  { group: 'D: newest records', application: 'ycsbD', perSecond: 150 },
+  { group: 'A: 50% updates', application: 'ycsbA', perSecond: 150 },
+  { group: 'B: 5% updates', application: 'ycsbB', perSecond: 150 },
+  { group: 'C: read-only', application: 'ycsbC', perSecond: 150 },
+  { group: 'D: read latest', application: 'ycsbD', perSecond: 150 },
   { group: 'E: short scans', application: 'ycsbE', perSecond: 50 },
-  { group: 'F: read, then write', application: 'ycsbF', perSecond: 150 },
+  { group: 'F: read-modify-write', application: 'ycsbF', perSecond: 150 },
 ];
 
 const MIX_EXTENTS: Readonly<Record<Size, Extent>> = {
@@ -159,15 +158,15 @@ const MIX_EXTENTS: Readonly<Record<Size, Extent>> = {
 /** The mixes of YCSB. */
 export const ycsb: Question = {
   id: 'ycsb',
-  title: 'How fast are the standard mixes of reads and writes?',
+  title: 'How fast are the standard YCSB workloads?',
   method:
-    'The mixes follow the workloads A to F of YCSB, on 10,000 records that are strings of 1,000 bytes. For the scans ' +
-    'of E, all systems but etcd keep the keys in a sorted set. All mixes run in the same processes, ' +
-    `so only A has cold figures. ${COMMON_METHOD}`,
+    'The workloads are modelled on YCSB A to F, with 10,000 records stored as 1,000-byte strings. For the scans in E, every ' +
+    'system except etcd indexes the keys in a sorted set. All workloads run in the same processes, so only A has cold ' +
+    `results. ${COMMON_METHOD}`,
   seconds: { quick: 11, default: 51, full: 210 },
   async run(context) {
     const extent = MIX_EXTENTS[context.size];
-    const figures = new ApplicationFigures(context, extent, '150 requests/s, or 50 in mix E');
+    const figures = new ApplicationFigures(context, extent, '150 requests/s (50 in workload E)');
     const contenders = available(context, extent.contenders);
     const turns = contenders.map(
       (contender): Turn => ({

@@ -1,4 +1,4 @@
-/** The questions about faults: the pause of writes, and what is lost, doubled or stale. */
+/** The questions about faults: the pause of writes, and what is lost, duplicated or stale. */
 import { Machines } from '../../../test/chaos/machines.js';
 import { STEP_MS } from '../../applications/probe.js';
 import type { Context, Question } from '../../harness/question.js';
@@ -24,11 +24,11 @@ const MANY_FAULTS = 100;
 const SLOW_HEARTBEAT_MS = 500;
 
 const METHOD =
-  `On each of three machines, an application process writes a new key every ${STEP_MS} ms, and reads a recent key of ` +
-  'another process. The pause is the longest time without an acknowledged write in a process that was not hit. A read ' +
-  'is stale if it misses a write that was acknowledged before it started. The application repeats no call, but its ' +
-  'client library may. In a Redis Cluster, all keys belong to one master. To save time, the failovers of Redis, ' +
-  'Valkey and Redis Cluster run side by side, because they consist of waiting for timers.';
+  `On each of three machines, an application process writes a new key every ${STEP_MS} ms and reads a key that another ` +
+  'process wrote recently. The pause is the longest gap between acknowledged writes in any process that the fault ' +
+  'did not target. A read is stale if it misses a write that was acknowledged before the read started. The ' +
+  'application never retries, but its client library may. In Redis Cluster, all keys map to one master. To save time, ' +
+  'the Redis, Valkey and Redis Cluster failovers run concurrently, since they mostly wait on timers.';
 
 /** Shows all figures again. `results` has the outcomes of each system. */
 function show(context: Context, results: ReadonlyMap<System, readonly Outcome[]>): void {
@@ -36,23 +36,30 @@ function show(context: Context, results: ReadonlyMap<System, readonly Outcome[]>
   context.show({
     kind: 'bars',
     id: 'pause',
-    title: 'Longest time without an acknowledged write',
-    note: `The writes are ${STEP_MS} ms apart, so a pause of about that length means that there was none.`,
+    title: 'Longest gap between acknowledged writes',
+    note: `Writes are sent every ${STEP_MS} ms, so a gap of about that length means no interruption.`,
     quantity: latency('pause'),
     worst: true,
     rows: measured.map(([system, outcomes]) => ({ system, samples: outcomes.map(({ pauseMs }) => pauseMs) })),
   });
-  const counts: readonly (keyof Verdict)[] = ['acknowledged', 'lost', 'doubled', 'failed', 'reads', 'stale'];
+  const counts: readonly (keyof Verdict)[] = [
+    'acknowledged',
+    'lost',
+    'duplicated',
+    'failed',
+    'reads',
+    'stale',
+  ];
   context.show({
     kind: 'table',
     id: 'promises',
-    title: 'Lost writes, doubled writes and stale reads',
-    note: 'The counts are sums over all faults and processes. Failed writes were rejected or had no reply, in a process that was not hit.',
+    title: 'Lost writes, duplicated writes and stale reads',
+    note: 'Counts are totals across all faults and processes. A failed write is one that was rejected or got no reply, excluding the targeted process.',
     columns: [
       { name: 'faults', unit: '' },
       { name: 'acknowledged writes', unit: '' },
       cost('lost'),
-      cost('doubled'),
+      cost('duplicated'),
       cost('failed'),
       { name: 'reads', unit: '' },
       cost('stale'),
@@ -66,8 +73,8 @@ function show(context: Context, results: ReadonlyMap<System, readonly Outcome[]>
   context.show({
     kind: 'timeline',
     id: 'timeline',
-    title: 'Acknowledged writes around the fault with the median pause',
-    note: 'It shows the processes that were not hit. The peak after a pause consists of the writes that have waited, and is cut off.',
+    title: 'Write throughput during the fault with the median pause',
+    note: 'The targeted process is excluded. The spike after a pause is the write backlog draining, and is clipped.',
     ceiling: (2 * 3 * 1_000) / STEP_MS,
     y: { name: 'acknowledged writes', unit: 'writes/s', better: 'higher' },
     rows: measured.map(([system, outcomes]) => {
@@ -79,10 +86,10 @@ function show(context: Context, results: ReadonlyMap<System, readonly Outcome[]>
 }
 
 /** holdfast promises that none of this happens, so it is a failure of the run and not only a figure. */
-function checkPromises({ lost, doubled, stale }: Verdict): void {
-  if (lost + doubled + stale === 0) return;
+function checkGuarantees({ lost, duplicated, stale }: Verdict): void {
+  if (lost + duplicated + stale === 0) return;
   throw new Error(
-    `a promise was broken: ${lost} writes were lost, ${doubled} were doubled, ${stale} reads were stale`,
+    `guarantee violated: ${lost} lost writes, ${duplicated} duplicated writes, ${stale} stale reads`,
   );
 }
 
@@ -100,8 +107,8 @@ function batchesOf(contenders: readonly Contender[], fault: Fault): Contender[][
 async function run(context: Context, fault: Fault): Promise<void> {
   if (fault === 'cut' && !Machines.areSupported()) {
     return context.missing(
-      'cuts of the network',
-      'they need Linux with user namespaces, ip, nft and a C compiler',
+      'network partitions',
+      'requires Linux with user namespaces, ip, nft and a C compiler',
     );
   }
   const contenders = available(context, SYSTEMS[context.size]);
@@ -121,7 +128,7 @@ async function run(context: Context, fault: Fault): Promise<void> {
       const outcome = await runFault(deployment, fault);
       outcomes.push(outcome);
       show(context, results);
-      if (contender.isEmbedded) checkPromises(outcome);
+      if (contender.isEmbedded) checkGuarantees(outcome);
       if (fault !== 'deployment' && outcomes.length < countFor(contender))
         await deployment.restore(outcome.machine);
     }
@@ -146,27 +153,27 @@ export const availability: readonly Question[] = [
   define(
     'kill',
     'What happens when the leader crashes?',
-    'SIGKILL ends the processes of the store on the machine of the leader. With holdfast, that is the application process.',
+    "The store's processes on the leader's machine are killed with SIGKILL. For holdfast, that is the application process.",
     { quick: 7, default: 68, full: 340 },
   ),
   define(
     'stop',
     'What happens when the leader hangs?',
-    'SIGSTOP halts the processes of the store on the machine of the leader. They continue after the failover.',
+    "The store's processes on the leader's machine are paused with SIGSTOP and resumed after the failover.",
     { quick: 9, default: 68, full: 65 },
   ),
   define(
     'cut',
-    'What happens when the network cuts off the leader?',
-    'The machine of the leader loses all packets until after the failover, while its application process continues. ' +
-      'Redis and Valkey run without min-replicas-to-write, which would shorten the time in which writes are lost.',
+    'What happens when a network partition isolates the leader?',
+    "The leader's machine drops all packets until after the failover, while its application process keeps running. Redis " +
+      'and Valkey run without min-replicas-to-write, which would narrow the window for lost writes.',
     { quick: 9, default: 70, full: 335 },
   ),
   define(
     'deployment',
     'What happens when I deploy my application?',
-    'Each application process in turn closes its connection and is replaced. With holdfast, this restarts each peer. ' +
-      'The servers of the other systems are not affected.',
+    'In a rolling deploy, each application process closes its connection and is replaced. For holdfast, this restarts every ' +
+      "peer. The other systems' servers keep running.",
     { quick: 8, default: 75, full: 105 },
   ),
 ];

@@ -47,8 +47,8 @@ async function measureWrites(context: Context): Promise<number | undefined> {
   const { rounds, writeSeconds } = EXTENTS[context.size];
   const addRate = bars(context, {
     id: 'writes',
-    title: 'Writes per second of all processes',
-    note: 'The archive is a directory, because an S3 server on this computer would take processor time from the peers. So the figure lacks the cost of signing and sending the requests.',
+    title: 'Total write throughput',
+    note: 'The archive is a directory, because a local S3 server would compete with the peers for CPU. The result therefore excludes the cost of signing and sending S3 requests.',
     quantity: rate('writes'),
   });
   const addCosts = writeCosts(context);
@@ -86,14 +86,14 @@ async function measureRestore(context: Context): Promise<number> {
   const system = (name: string): System => ({
     name,
     version: holdfastVersion(),
-    setup: `a single store in memory; the archive is ${s3 ? 'in SeaweedFS' : 'a directory'} on this computer`,
-    acknowledged: 'in the memory of one process',
+    setup: `a single in-memory store; the archive is ${s3 ? 'in SeaweedFS' : 'a directory'} on the same host`,
+    acknowledged: "in one process's memory",
   });
   const add = table(context, {
     id: 'restore',
-    title: 'Until a new process has all data',
-    note: 'A restore reads the last snapshot and executes the log after it.',
-    columns: [cost('time', 'ms'), cost('of which the download', 'ms'), cost('downloaded', 'MB')],
+    title: 'Time for a new process to load all data',
+    note: 'A restore loads the latest snapshot and replays the log from there.',
+    columns: [cost('total time', 'ms'), cost('download time', 'ms'), cost('downloaded', 'MB')],
   });
   const file = join(context.scratch, 'dump.rdb');
   context.progress('writing the archive');
@@ -119,18 +119,18 @@ export const backup: Question = {
   id: 'backup',
   title: 'What do continuous backups cost, and how long does a restore take?',
   method:
-    `Three processes each keep ${MANY_CALLERS} calls of SET pending, in turns with and without the option backup. Then a ` +
-    'single store writes values of 1,000 bytes, 1 GB in a full run, and closes. A new process restores its archive. Another ' +
-    'one downloads an RDB file of the same data from the same storage, and loads it.',
+    `Three processes each keep ${MANY_CALLERS} SETs in flight, in alternating runs with and without the backup option. ` +
+    'Next, a single store writes 1,000-byte values (1 GB in a full run) and closes, and a new process restores from its ' +
+    'archive. As a baseline, another process downloads an RDB file of the same data from the same storage and loads it.',
   seconds: { full: 330 },
   async run(context) {
     const part = await measureWrites(context);
     const multiple = await context.attempt('the restore', () => measureRestore(context));
     const add = table(context, {
       id: 'aims',
-      title: 'The cost of the option',
-      note: 'The aims are at most 5 % fewer writes, and a restore within twice the time of a download and load.',
-      columns: [cost('fewer writes', '%'), cost('restore / download and load')],
+      title: 'Backup overhead',
+      note: 'The targets are at most 5% lower write throughput, and a restore that takes at most twice as long as a download and load.',
+      columns: [cost('write throughput loss', '%'), cost('restore / download and load')],
     });
     const fewer = part === undefined ? null : 100 * (1 - part);
     add(CONTENDERS.holdfastWithBackup.describe(3), undefined, [fewer, multiple ?? null]);

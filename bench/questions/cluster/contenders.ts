@@ -18,7 +18,7 @@ export function available(
     .map((name) => CONTENDERS[name])
     .filter((contender) => {
       const isUnfit = needsDataTypes && !contender.hasDataTypes;
-      const reason = isUnfit ? 'it lacks the data types and commands of Redis' : contender.unavailable();
+      const reason = isUnfit ? 'does not support Redis data types and commands' : contender.unavailable();
       if (reason !== undefined) context.missing(nameOf(contender), reason);
       return reason === undefined;
     });

@@ -60,7 +60,7 @@ function measureEach(
   names: readonly ContenderName[],
   measure: Measure,
 ) {
-  if (!HAS_USAGE) context.missing('CPU time and memory', 'they are read from /proc, which only Linux has');
+  if (!HAS_USAGE) context.missing('CPU time and memory', 'requires /proc (Linux only)');
   const turns = available(context, names).map((contender) => ({ contender, needs: { machines }, measure }));
   return takeTurns(context, turns);
 }
@@ -93,8 +93,8 @@ const cpuPerWrite: Question = {
   id: 'dir-cpu',
   title: 'How much CPU time does dir add to a write?',
   method:
-    'Each of three processes has one caller of SET, so few writes share a log entry or a sync. The CPU time is that ' +
-    'of all processes together.',
+    'Three processes each send one SET at a time, so few writes share a log entry or an fsync. CPU time is summed across ' +
+    'all processes.',
   seconds: { full: 48 },
   run(context) {
     const add = summarized(context, 'cpu', 'CPU time per write', cost('CPU time per write', 'µs'));
@@ -130,11 +130,11 @@ function forEachPersistence({ lineup, things, withMemory, load, ...question }: T
     id: `${question.id}-${persistence}`,
     title: `${question.title} ${CONDITIONS[persistence]}?`,
     run(context) {
-      const addRate = summarized(context, 'total', 'Throughput of all processes', rate(things));
+      const addRate = summarized(context, 'total', 'Total throughput', rate(things));
       const addMemory = summarized(
         context,
         'memory',
-        'Memory of a machine after the load',
+        'Memory per machine after the workload',
         cost('anonymous memory', 'MB'),
       );
       const addCosts = writeCosts(context);
@@ -154,7 +154,7 @@ const THROUGHPUTS: readonly Throughput[] = [
     id: 'dir-single',
     title: 'How fast does one caller write in a single process',
     method:
-      'One caller sets 1,000 keys to values of 100 bytes, and waits for each reply. No system has a replica.',
+      'One caller writes 100-byte values to 1,000 keys, awaiting each reply. None of the systems is replicated.',
     seconds: { full: 18 },
     lineup: ONE_PROCESS,
     things: 'writes',
@@ -164,8 +164,8 @@ const THROUGHPUTS: readonly Throughput[] = [
     id: 'dir-sets',
     title: 'How fast do three processes write',
     method:
-      `Each of three processes has ${CALLERS} callers of SET, for 1,000 keys with values of 100 bytes. Redis does not ` +
-      'wait for a replica. The memory is the mean over the machines, each with its application process and its servers.',
+      `Three processes each keep ${CALLERS} SETs in flight, writing 100-byte values to 1,000 keys. Redis does not wait for a ` +
+      'replica. Memory is the mean per machine, including its application process and servers.',
     seconds: { full: 19 },
     lineup: THREE_PROCESSES,
     things: 'writes',
@@ -175,7 +175,7 @@ const THROUGHPUTS: readonly Throughput[] = [
   {
     id: 'dir-cart',
     title: 'How fast is the shop',
-    method: `Each of three processes runs the shop of app-cart with ${CALLERS} callers. Redis does not wait for a replica.`,
+    method: `Three processes each run the app-cart shop with ${CALLERS} concurrent callers. Redis does not wait for a replica.`,
     seconds: { full: 19 },
     lineup: THREE_PROCESSES,
     things: 'requests',
@@ -192,7 +192,7 @@ function measureFootprint(
   const add = summarized(
     context,
     'cpu',
-    'CPU time of a machine',
+    'CPU usage per machine',
     cost('CPU time per machine', '% of a core'),
   );
   const [[inMemory], [onDisk, redis]] = [lineup.memory, lineup.always];
@@ -209,8 +209,7 @@ function measureFootprint(
 const idle: Question = {
   id: 'dir-idle',
   title: 'How much CPU time does an idle process with dir use?',
-  method:
-    'A single process opens a store, and makes no calls. For Redis, the figure includes the server and its client.',
+  method: 'A single process opens a store and sits idle. The Redis result includes both server and client.',
   seconds: { full: 38 },
   run: (context) =>
     measureFootprint(context, ONE_PROCESS, (deployment) => sampleCores(deployment, WATCHES[context.size])),
@@ -220,8 +219,8 @@ const lightLoad: Question = {
   id: 'dir-light',
   title: 'How much CPU time does a machine with dir use under light load?',
   method:
-    `Three new processes together make ${LIGHT_PER_SECOND} calls of SET a second, at random times. The figure is the ` +
-    'mean over the machines, each with its application process and its servers.',
+    `Three fresh processes send a total of ${LIGHT_PER_SECOND} SETs per second at random intervals. The result is the mean ` +
+    'per machine, including its application process and servers.',
   seconds: { full: 47 },
   run: (context) =>
     measureFootprint(context, THREE_PROCESSES, async (deployment) => {

@@ -79,7 +79,7 @@ async function inject(deployment: Deployment, fault: Exclude<Fault, 'deployment'
       await signalAll('SIGSTOP');
       return () => signalAll('SIGCONT');
     case 'cut':
-      if (network === undefined) throw new Error('a cut needs network namespaces');
+      if (network === undefined) throw new Error('a network partition requires network namespaces');
       await network.isolate(machine);
       return () => network.heal();
   }
@@ -143,7 +143,11 @@ export async function runFault(deployment: Deployment, fault: Fault): Promise<Ou
     pauseMs: longestPause(ofSurvivors, startMs).ms,
     timeline: writeRates(ofSurvivors, startMs, TIMELINE_STEP_MS),
     marks: [
-      { label: fault, atSeconds: 0, ...(endMs !== undefined && { untilSeconds: (endMs - startMs) / 1_000 }) },
+      {
+        label: fault === 'cut' ? 'partition' : fault,
+        atSeconds: 0,
+        ...(endMs !== undefined && { untilSeconds: (endMs - startMs) / 1_000 }),
+      },
     ],
   };
 }

@@ -17,10 +17,10 @@ const OVERLOAD_MS = 30;
 
 /** The part of the method that is the same for all applications. */
 export const COMMON_METHOD =
-  'The application runs in three processes, and each figure is that of the slowest one. Requests arrive at random ' +
-  'times with a fixed mean rate, and their latency counts from the planned arrival, so that waiting counts. Because ' +
-  `timers are coarse, a request may start up to ${EARLY_MS} ms early, and then counts from its start. Cold is the ` +
-  'first load of new processes, and warm follows the run at full speed.';
+  'The application runs in three processes, and results are for the slowest. Requests arrive at random intervals with a ' +
+  'fixed mean rate. Latency is measured from the scheduled arrival, so it includes queueing. Because timers are coarse, a ' +
+  `request may start up to ${EARLY_MS} ms early, in which case it is timed from its actual start. Cold results come from ` +
+  'freshly started processes; warm results are taken after the full-speed run.';
 
 /** The durations of one measurement. */
 export interface Plan {
@@ -55,7 +55,7 @@ export class ApplicationFigures {
   constructor(context: Context, plan: Plan, rates: string) {
     this.#context = context;
     this.#plan = plan;
-    if (!HAS_USAGE) context.missing('CPU time and memory', 'they are read from /proc, which only Linux has');
+    if (!HAS_USAGE) context.missing('CPU time and memory', 'requires /proc (Linux only)');
     this.#latency = bars(context, {
       id: 'latency',
       title: 'Median latency in the slowest process',
@@ -64,14 +64,14 @@ export class ApplicationFigures {
     });
     this.#throughput = bars(context, {
       id: 'throughput',
-      title: 'Requests per second of the slowest process',
-      note: `All processes run at full speed, each with ${IN_FLIGHT} requests at a time.`,
+      title: 'Throughput in the slowest process',
+      note: `All processes run at full speed, each with ${IN_FLIGHT} requests in flight.`,
       quantity: rate('requests'),
     });
     this.#details = table(context, {
       id: 'details',
-      title: 'Slow requests, CPU time and memory',
-      note: `Each process receives ${rates}. CPU time and memory are the sums over all application processes and servers.`,
+      title: 'Tail latency, CPU time and memory',
+      note: `Each process receives ${rates}. CPU time and memory are summed across all application processes and servers.`,
       columns: [
         latency('99th percentile, cold'),
         latency('99th percentile, warm'),
@@ -79,7 +79,7 @@ export class ApplicationFigures {
         cost('CPU time per request, warm', 'ms'),
         cost('resident memory, cold', 'MB'),
         cost('resident memory, warm', 'MB'),
-        { ...rate('requests'), name: 'all processes at full speed' },
+        { ...rate('requests'), name: 'total throughput at full speed' },
       ],
     });
   }
@@ -127,9 +127,9 @@ export class ApplicationFigures {
     this.#context.show({
       kind: 'curves',
       id: 'load',
-      title: 'Latency against load, in the slowest process',
-      note: `A curve ends where the system is overloaded, with a median above ${OVERLOAD_MS} ms.`,
-      x: { name: 'arrivals in each process', unit: 'requests/s', log: true },
+      title: 'Latency vs. load in the slowest process',
+      note: `Each curve stops once the system is overloaded (median above ${OVERLOAD_MS} ms).`,
+      x: { name: 'offered load per process', unit: 'requests/s', log: true },
       y: latency('latency'),
       rows: [...this.#curves.values()].flat(),
     });

@@ -73,13 +73,13 @@ export async function sampleCores(
 export function writeCosts(context: Context) {
   const add = table(context, {
     id: 'costs',
-    title: 'What a request costs in all processes together',
+    title: 'Cost per request, across all processes',
     note:
-      'The write calls are the system calls write and writev, for sockets and files. Linux does not count send, by which ' +
-      'holdfast wakes its worker and then the caller: two further calls for a lone write, or for a whole batch.',
+      'Write syscalls are write and writev, on both sockets and files. The Linux counter excludes send, which holdfast uses ' +
+      'to wake its worker and then the caller. That adds two syscalls per batch, even a batch of one write.',
     columns: [
       cost('CPU time per request', 'µs'),
-      cost('write calls per request'),
+      cost('write syscalls per request'),
       { name: 'requests per log entry', unit: '', better: 'higher' },
     ],
   });

@@ -35,22 +35,27 @@ export const peers: Question = {
   id: 'peers',
   title: 'What do five or seven peers cost, compared with three?',
   method:
-    `Each machine runs an application process. First they share ${TOTAL_PER_SECOND} requests/s with three reads, of ` +
-    'which every tenth also writes. Then one process on a follower makes one write at a time, which waits for a ' +
-    'majority in each system. All machines are processes on this computer, so larger clusters also compete for its cores.',
+    `Each machine runs one application process. First, the processes share ${TOTAL_PER_SECOND} requests/s; each request ` +
+    'makes three reads, and one in ten also writes. Then one process on a follower makes sequential writes, which wait for ' +
+    'a majority in every system. The machines are simulated by processes on one host, so larger clusters also have more CPU ' +
+    'contention.',
   seconds: { default: 29, full: 165 },
   async run(context) {
     const { contenders, warmUpSeconds, seconds, samples } = EXTENTS[context.size];
     const quantity = latency('median latency');
     const addRequest = bars(context, {
       id: 'request',
-      title: 'A typical request in the slowest process',
+      title: 'Typical request latency in the slowest process',
       quantity,
     });
-    const addWrite = bars(context, { id: 'write', title: 'One write at a time on a follower', quantity });
+    const addWrite = bars(context, {
+      id: 'write',
+      title: 'Sequential write latency on a follower',
+      quantity,
+    });
     const addCosts = table(context, {
       id: 'costs',
-      title: 'CPU time and memory of all processes together',
+      title: 'Total CPU time and memory',
       columns: [
         cost('CPU time per request', 'ms'),
         cost('CPU time per write', 'ms'),

@@ -14,21 +14,22 @@ const READS_PER_SECOND = 500;
 /** The latency and throughput of writes while the followers hold read leases. */
 export const writesBesideReaders: Question = {
   id: 'write-readers',
-  title: 'How fast are writes while the followers read?',
+  title: 'How fast are writes while followers serve reads?',
   method:
-    `Both followers read ${READS_PER_SECOND} keys a second, which nobody writes. They hold read leases for this, so a write ` +
-    `waits for both of them. Meanwhile each process has ${MANY_CALLERS} calls of SET at a time, or only the leader has one. ` +
-    'Redis receives the same reads, and uses WAIT 1 for the single writes. The costs include those of the reads.',
+    `Each follower makes ${READS_PER_SECOND} reads per second, on keys that are not being written. Both followers therefore ` +
+    `hold read leases, and every write waits for both. Meanwhile, either every process keeps ${MANY_CALLERS} SETs in ` +
+    'flight, or the leader alone writes sequentially. Redis gets the same reads, and uses WAIT 1 for the sequential writes. ' +
+    'The costs include the reads.',
   seconds: { default: 25, full: 40 },
   async run(context) {
     const addTotal = bars(context, {
       id: 'total',
-      title: 'Writes per second of all processes',
+      title: 'Total write throughput',
       quantity: rate('writes'),
     });
     const addLatency = bars(context, {
       id: 'latency',
-      title: 'Median latency of one write at a time',
+      title: 'Median sequential write latency',
       quantity: latency('median latency'),
     });
     const addCosts = writeCosts(context);
@@ -50,7 +51,7 @@ export const writesBesideReaders: Question = {
         await writing.check();
         if (isSingle) addLatency(system, undefined, ...phases.map((phase) => slowestMs([phase], 0.5)));
         else addTotal(system, undefined, ...phases.map(totalRate));
-        addCosts(system, isSingle ? 'one caller' : `${inFlight} callers in each process`, phases);
+        addCosts(system, isSingle ? 'one caller' : `${inFlight} callers per process`, phases);
       }
     };
     const turnsOf = (name: ContenderName, ...callerCounts: number[]): Turn[] =>
@@ -66,28 +67,28 @@ export const writesBesideReaders: Question = {
   },
 };
 
-const WRITERS = { 'beside SET': 'sets', 'beside a script': 'scripts' } as const;
+const WRITERS = { 'during SETs': 'sets', 'during scripts': 'scripts' } as const;
 
 /** The reads of a follower beside scripts, which can write keys that they do not declare. */
 export const readsBesideScripts: Question = {
   id: 'write-scripts',
-  title: 'Does a script slow down the reads of other keys?',
+  title: 'Do scripts slow down reads of other keys?',
   method:
-    'One caller on a follower reads keys that nobody writes, at full speed. Meanwhile one caller on the leader repeats ' +
-    'either SET or a script of one command. Redis serves both callers from its primary.',
+    'One caller on a follower reads at full speed, from keys that are not being written. Meanwhile, one caller on the ' +
+    'leader runs either SET or a one-command script in a loop. Redis serves both callers from its primary.',
   seconds: { full: 36 },
   async run(context) {
     const addRate = bars(context, {
       id: 'reads',
-      title: 'Reads per second of a follower',
+      title: 'Read throughput on a follower',
       quantity: rate('reads'),
     });
     const addDetails = table(context, {
       id: 'details',
-      title: 'The reader and the writer',
+      title: 'Reader and writer details',
       columns: [
-        { name: 'reads, relative to those beside SET', unit: '', better: 'higher' },
-        latency('99th percentile of reads'),
+        { name: 'read throughput relative to the SET case', unit: '', better: 'higher' },
+        latency('99th percentile read latency'),
         rate('writes'),
       ],
     });

@@ -22,9 +22,9 @@ interface PortTest {
 
 /** The tests by their headings. */
 const PORT_TESTS: Readonly<Record<string, PortTest>> = {
-  [`GET, ${PIPELINE} in a pipeline`]: { test: 'get', pipeline: PIPELINE },
+  [`GET, pipeline of ${PIPELINE}`]: { test: 'get', pipeline: PIPELINE },
   GET: { test: 'get', pipeline: 1 },
-  [`SET, ${PIPELINE} in a pipeline`]: { test: 'set', pipeline: PIPELINE },
+  [`SET, pipeline of ${PIPELINE}`]: { test: 'set', pipeline: PIPELINE },
 };
 
 const WITH_VALKEY: readonly ContenderName[] = [...MAIN_PAIR, 'valkey'];
@@ -72,10 +72,11 @@ async function benchmark(
 /** The throughput of the port for Redis clients. */
 export const port: Question = {
   id: 'port',
-  title: 'How fast are clients in other languages, on the port of each peer?',
+  title: 'How fast is the RESP server for clients in other languages?',
   method:
-    'redis-benchmark uses 50 connections and 10,000 keys with values of 100 bytes. Each peer of holdfast returns ' +
-    'current data and accepts writes. A replica of Redis does neither, so its primary stands beside both kinds of peers.',
+    'redis-benchmark runs with 50 connections, 10,000 keys and 100-byte values. Every holdfast peer serves up-to-date reads ' +
+    'and accepts writes. A Redis replica does neither, so both the leader and the follower are compared with the Redis ' +
+    'primary.',
   seconds: { quick: 7, default: 16, full: 45 },
   async run(context) {
     if (toolOf('benchmark') === undefined) {
@@ -84,7 +85,7 @@ export const port: Question = {
     const { contenders, seconds, samples } = PORT_EXTENTS[context.size];
     const add = bars(context, {
       id: 'throughput',
-      title: 'Requests per second on one port',
+      title: 'Throughput of one server',
       quantity: rate('requests'),
     });
     const measure = async (deployment: Deployment): Promise<void> => {
@@ -128,12 +129,12 @@ export const queueThroughput: Question = {
   id: 'bullmq-throughput',
   title: 'How many jobs per second does BullMQ add and process?',
   method:
-    `One of three processes fills a queue, and then empties it with jobs that do nothing, both with ${JOBS_AT_A_TIME} ` +
-    'jobs at a time. The first pass warms it up. Redis has no follower: its client is remote in both rows.',
+    `One of three processes fills a queue with no-op jobs and then drains it, both at a concurrency of ${JOBS_AT_A_TIME}. ` +
+    'The first pass is a warm-up. For Redis, the client connects to the primary in both the leader and follower rows.',
   seconds: { quick: 7, default: 17, full: 100 },
   async run(context) {
     const { contenders, jobs, samples } = QUEUE_EXTENTS[context.size];
-    const title = `Jobs per second, ${JOBS_AT_A_TIME} at a time`;
+    const title = `Jobs per second at concurrency ${JOBS_AT_A_TIME}`;
     const add = bars(context, { id: 'jobs', title, quantity: rate('jobs') });
     const measure = async (deployment: Deployment): Promise<void> => {
       for (const [place, machine] of Object.entries(await deployment.places())) {

@@ -55,7 +55,7 @@ const functions = {
     writing = Object.assign(state, { longestMs: write(() => state.isStopped) });
   },
   stopWriting(): Promise<number> {
-    if (writing === undefined) throw new Error('the process does not write');
+    if (writing === undefined) throw new Error('the process is not writing');
     writing.isStopped = true;
     return writing.longestMs;
   },

@@ -28,8 +28,8 @@ const AROUND_KILL_MS = 500;
 const system = (name: string): System => ({
   name,
   version: holdfastVersion(),
-  setup: 'a store with dir and without peers',
-  acknowledged: 'synced to the disk of one machine',
+  setup: 'a store with dir and no peers',
+  acknowledged: 'synced to disk on one machine',
 });
 
 async function withLock(workers: readonly Worker[]): Promise<Worker | undefined> {
@@ -43,7 +43,7 @@ async function killOnce(workers: Worker[]): Promise<number> {
   await Promise.all(workers.map((worker) => worker.call('startWriting')));
   await sleep(AROUND_KILL_MS);
   await killed?.stop();
-  await until('another worker has taken over', async () => (await withLock(workers)) !== undefined);
+  await until('a standby is promoted', async () => (await withLock(workers)) !== undefined);
   await sleep(AROUND_KILL_MS);
   return Math.max(...(await Promise.all(workers.map((worker) => worker.call('stopWriting')))));
 }
@@ -51,17 +51,22 @@ async function killOnce(workers: Worker[]): Promise<number> {
 /** The reads of each worker, and the pause of the writes when the one with the lock is killed. */
 export const sharedDirectory: Question = {
   id: 'shared-directory',
-  title: 'What does it cost if the workers of one machine share a directory?',
+  title: 'What does it cost for workers on one machine to share a directory?',
   method:
-    'One process writes 1 GB in values of 1,000 bytes, and reads alone. Three more then open its directory, and each of ' +
-    'the four reads while the others are idle. Finally the process with the lock is killed three times, while the others write.',
+    'One process writes 1 GB of 1,000-byte values and measures reads on its own. Three more processes then open the same ' +
+    'directory, and each of the four reads while the others are idle. Finally, the active process (the one with the ' +
+    'directory lock) is killed three times while the standbys write.',
   // It needs more than 5 GB of memory, so it is not a part of the default run.
   seconds: { full: 180 },
   async run(context) {
-    const reads = bars(context, { id: 'reads', title: 'Reads of one process', quantity: rate('reads') });
+    const reads = bars(context, {
+      id: 'reads',
+      title: 'Read throughput per process',
+      quantity: rate('reads'),
+    });
     const pauses = bars(context, {
       id: 'pause',
-      title: 'Longest pause of writes',
+      title: 'Longest write pause',
       quantity: cost('pause', 'ms'),
     });
     const workers: Worker[] = [];
@@ -84,10 +89,10 @@ export const sharedDirectory: Question = {
       await measureReads('a single process', first);
       while (workers.length < WORKERS) await start();
       for (const [at, worker] of workers.entries())
-        await measureReads(`worker ${at + 1} of ${WORKERS}${at === 0 ? ', with the lock' : ''}`, worker);
+        await measureReads(`worker ${at + 1} of ${WORKERS}${at === 0 ? ', active' : ''}`, worker);
       while (workers.length > 1) {
         context.progress(`kill ${WORKERS + 1 - workers.length} of ${WORKERS - 1}`);
-        pauses(system('after a kill of the process with the lock'), undefined, await killOnce(workers));
+        pauses(system('after killing the active process'), undefined, await killOnce(workers));
       }
     });
     await Promise.all(workers.map((worker) => worker.stop()));

@@ -112,15 +112,16 @@ const REDIS: Starter = {
 /** The time to import the package and to open a store. */
 export const start: Question = {
   id: 'start',
-  title: 'How much time does the store add to the start of my process?',
+  title: 'How much does the store add to my startup time?',
   method:
-    'A new process imports the package, opens a store without peers, and reads from it. The store is empty, or was closed with a log ' +
-    'of 1,000 writes. For Redis, a new process imports ioredis, and redis-server starts with the same data.',
+    'A fresh process imports the package, opens a store with no peers, and makes one read. The store is either empty or was ' +
+    'closed with 1,000 writes in its log. For Redis, a fresh process imports ioredis, and redis-server starts with the same ' +
+    'data.',
   seconds: { quick: 4, default: 10, full: 16 },
   async run(context) {
     const add = bars(context, {
       id: 'time',
-      title: 'Time to start',
+      title: 'Startup time',
       quantity: cost('time', 'ms'),
       summarize: true,
     });
@@ -131,14 +132,10 @@ export const start: Question = {
       await starter.fill(filled);
       for (let sample = 0; sample < SAMPLES[context.size]; sample++) {
         const { importMs, openMs, keys } = await starter.start(filled);
-        expectEqual('the number of keys after the start', keys, KEYS);
+        expectEqual('the key count after startup', keys, KEYS);
         add(system, 'import', importMs ?? (await starter.importMs?.()) ?? Number.NaN);
-        add(system, 'open with a log, until the first read', openMs);
-        add(
-          system,
-          'open an empty directory, until the first read',
-          (await starter.start(newDirectory())).openMs,
-        );
+        add(system, 'open to first read, existing log', openMs);
+        add(system, 'open to first read, empty directory', (await starter.start(newDirectory())).openMs);
       }
     };
     for (const starter of [HOLDFAST, REDIS]) {

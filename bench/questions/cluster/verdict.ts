@@ -13,7 +13,7 @@ export interface Verdict {
   /** Acknowledged writes that no longer exist. */
   readonly lost: number;
   /** Writes that took effect more than once. */
-  readonly doubled: number;
+  readonly duplicated: number;
   readonly reads: number;
   /** Reads that missed a write which had been acknowledged before they started. */
   readonly stale: number;
@@ -41,7 +41,7 @@ export function judge(journals: readonly Journal[], counts: ReadonlyMap<string, 
     acknowledged: acknowledgedMs.size,
     failed: writtenKeys(journals).length - acknowledgedMs.size,
     lost: [...acknowledgedMs.keys()].filter((key) => !counts.get(key)).length,
-    doubled: [...counts.values()].filter((count) => count > 1).length,
+    duplicated: [...counts.values()].filter((count) => count > 1).length,
     reads: absent.length + calls(journals, 'found').length,
     stale: absent.filter(({ key, atMs }) => (acknowledgedMs.get(key) ?? atMs) < atMs).length,
   };

@@ -27,14 +27,14 @@ function singleWriteMeasurement(context: Context) {
   const { seconds, samples } = DURATIONS[context.size];
   const addLatency = bars(context, {
     id: 'latency',
-    title: 'Median latency of one write at a time',
-    note: 'The occasional writes follow the first ones, before the warm-up. Redis has no follower: its client is remote in both rows.',
+    title: 'Median sequential write latency',
+    note: 'Occasional writes are measured after the first writes and before the warm-up. For Redis, the client connects to the primary in both the leader and follower rows.',
     quantity: latency('median latency'),
   });
   const addCosts = writeCosts(context);
   const addWarmUp = table(context, {
     id: 'warm-up',
-    title: 'Length of the warm-up',
+    title: 'Warm-up length',
     columns: [{ name: 'writes', unit: '' }],
   });
   return async (deployment: Deployment): Promise<void> => {
@@ -49,8 +49,8 @@ function singleWriteMeasurement(context: Context) {
     const groups = {
       'warm, on the leader': warm,
       'warm, on a follower': onFollower,
-      [`the first ${FIRST_WRITES} writes, on the leader`]: first,
-      [`occasional writes, ${OCCASIONAL_PER_SECOND} a second`]: occasional,
+      [`first ${FIRST_WRITES} writes, on the leader`]: first,
+      [`occasional writes, ${OCCASIONAL_PER_SECOND} per second`]: occasional,
     };
     for (const [group, phases] of Object.entries(groups)) {
       addLatency(deployment.system, group, ...phases.map((phase) => slowestMs([phase], 0.5)));
@@ -63,10 +63,10 @@ function singleWriteMeasurement(context: Context) {
 /** The latency of a replicated write. */
 export const singleWrite: Question = {
   id: 'write-single',
-  title: 'How long does a write take that a majority must have?',
+  title: 'How long does a majority-acknowledged write take?',
   method:
-    'One caller sets keys to values of 100 bytes, and waits for each reply. For Redis, a write is SET and WAIT 1 in ' +
-    'one packet. The first writes are those of new processes.',
+    'One caller writes 100-byte values, awaiting each reply. For Redis, each write is SET plus WAIT 1 in one packet. The ' +
+    'first writes are measured in freshly started processes.',
   seconds: { quick: 24, default: 70, full: 110 },
   async run(context) {
     const contenders = context.size === 'quick' ? REPLICATING_PAIR : REPLICATING;
@@ -76,15 +76,15 @@ export const singleWrite: Question = {
   },
 };
 
-const MIXES = { 'mixed writes': 'mixedWrites', 'only SET': 'sets' } as const;
+const MIXES = { 'mixed writes': 'mixedWrites', 'SET only': 'sets' } as const;
 
 /** Measures the throughput of each mix on each of `contenders`. */
 async function measureMixes(context: Context, contenders: readonly ContenderName[]): Promise<void> {
   const quantity = rate('writes');
-  const addTotal = bars(context, { id: 'total', title: 'Writes per second of all processes', quantity });
+  const addTotal = bars(context, { id: 'total', title: 'Total write throughput', quantity });
   const addSlowest = bars(context, {
     id: 'slowest',
-    title: 'Writes per second of the slowest process',
+    title: 'Write throughput in the slowest process',
     quantity,
   });
   const addCosts = writeCosts(context);
@@ -109,11 +109,11 @@ async function measureMixes(context: Context, contenders: readonly ContenderName
 /** The throughput of writes. */
 export const manyWrites: Question = {
   id: 'write-mixed',
-  title: 'How many writes per second can all processes make together?',
+  title: 'How many writes per second can the cluster handle?',
   method:
-    `Each of three processes has ${MANY_CALLERS} writes at a time. The mix has equal parts of SET, DEL, HINCRBY, ` +
-    'ZINCRBY, LPUSH, LPOP, a transaction and a script, and the run checks its counters. Redis and Valkey do not wait ' +
-    'for a replica here, and ioredis uses automatic pipelining.',
+    `Three processes each keep ${MANY_CALLERS} writes in flight. The mixed workload is equal parts SET, DEL, HINCRBY, ` +
+    'ZINCRBY, LPUSH, LPOP, a transaction and a script, and the run verifies the resulting counters. Redis and Valkey do not ' +
+    'wait for a replica here, and ioredis uses auto-pipelining.',
   seconds: { quick: 22, default: 48, full: 70 },
   run: (context) =>
     measureMixes(context, context.size === 'quick' ? MAIN_PAIR : [...MAIN_PAIR, 'valkey', 'redisCluster']),
@@ -122,10 +122,10 @@ export const manyWrites: Question = {
 /** The throughput of writes that are synced. */
 export const syncedWrites: Question = {
   id: 'write-disk',
-  title: 'How many writes per second remain if each one is synced to disk?',
+  title: 'What is the throughput when every write is synced to disk?',
   method:
-    `Each of three processes has ${MANY_CALLERS} writes at a time, with the mixes of the previous question. holdfast has ` +
-    'dir, and waits for the disks of a majority. Redis has appendfsync always, and waits only for the disk of the primary.',
+    `Three processes each keep ${MANY_CALLERS} writes in flight, using the write-mixed workloads. holdfast runs with dir ` +
+    'and waits for a majority to fsync. Redis runs with appendfsync always and waits only for the primary to fsync.',
   seconds: { default: 22, full: 35 },
   run: (context) => measureMixes(context, ['holdfastOnDisk', 'redisOnDiskWithoutWait']),
 };
@@ -133,10 +133,10 @@ export const syncedWrites: Question = {
 /** The price of the option `secret`. */
 export const encryptedWrites: Question = {
   id: 'write-encrypted',
-  title: 'How many writes per second remain if a secret encrypts the connections between the peers?',
+  title: 'What is the write throughput with encrypted peer connections?',
   method:
-    `Each of three processes has ${MANY_CALLERS} writes at a time, with the mixes of write-mixed. In all other ` +
-    'questions, no system encrypts its connections.',
+    `Three processes each keep ${MANY_CALLERS} writes in flight, using the write-mixed workloads, with and without the ` +
+    'secret option. In every other benchmark, all connections are unencrypted.',
   seconds: { default: 22, full: 35 },
   run: (context) => measureMixes(context, ['holdfast', 'holdfastWithSecret']),
 };
@@ -152,19 +152,19 @@ export const shardedWrites: Question = {
   id: 'write-shards',
   title: 'What do more shards cost?',
   method:
-    `Each of three processes has ${MANY_CALLERS} calls of SET at a time, for keys of all shards. Afterwards the cluster ` +
-    'is idle. Both systems have three copies of each key. Redis Cluster always has three masters and does not wait for ' +
-    'a replica, so each group of bars repeats the same measurement of it.',
+    `Three processes each keep ${MANY_CALLERS} SETs in flight across all shards, and then the cluster sits idle. Both ` +
+    'systems keep three copies of each key. Redis Cluster does not wait for a replica. It always has three masters, so the ' +
+    'same Redis measurement appears in every group.',
   seconds: { default: 36, full: 56 },
   async run(context) {
     const addTotal = bars(context, {
       id: 'total',
-      title: 'Writes per second of all processes',
+      title: 'Total write throughput',
       quantity: rate('writes'),
     });
     const addIdle = bars(context, {
       id: 'idle',
-      title: 'CPU time of an idle cluster',
+      title: 'Idle cluster CPU usage',
       quantity: cost('CPU time', 'cores'),
     });
     const addCosts = writeCosts(context);

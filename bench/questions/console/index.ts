@@ -33,7 +33,7 @@ const APPLICATION: System = {
   name: 'holdfast, with a console',
   version: holdfastVersion(),
   setup: 'open() without peers or a log, and serveConsole()',
-  acknowledged: 'in the memory of one process',
+  acknowledged: "in one process's memory",
 };
 const DEV: System = {
   name: 'holdfast dev',
@@ -46,13 +46,13 @@ const DEV: System = {
 function actionsOf(page: Client, { keys, valueBytes }: Sizes): Record<string, () => Promise<void>> {
   const openFolder = async (prefix: string, expected: number) => {
     const folder = await page.folder({ prefix });
-    expectEqual(`the number of keys below "${prefix}"`, folder.count, expected);
+    expectEqual(`the number of keys under "${prefix}"`, folder.count, expected);
   };
   const openValue = async (type: keyof typeof LARGE_KEYS) => {
     const request = { db: 0, key: LARGE_KEYS[type] };
     const [details, first] = await Promise.all([page.call('key', request), page.call('value', request)]);
     expectEqual('the type of the value', details.type, type);
-    expectEqual('whether the value has a further page', first.next !== undefined, true);
+    expectEqual('whether the value has another page', first.next !== undefined, true);
   };
   const inFolder = keys / 2;
   return {
@@ -68,14 +68,14 @@ async function measureKeys(context: Context, application: Script<ApplicationFunc
   const plan = PLANS[context.size];
   const addTime = bars(context, {
     id: 'time',
-    title: 'Time until the first page',
+    title: 'Time to first page',
     quantity: cost('time', 'ms'),
   });
   const addDelay = bars(context, {
     id: 'delay',
-    title: 'Longest stop of the event loop of the application meanwhile',
-    note: 'The timer that notices a stop fires once a millisecond, so no value is below that.',
-    quantity: cost('longest stop', 'ms'),
+    title: 'Longest event-loop stall in the application',
+    note: 'Stalls are detected with a 1 ms timer, which sets the floor for these values.',
+    quantity: cost('longest stall', 'ms'),
   });
   // The process of each question loads this file, and only this question needs the package itself.
   const { Client } = await import('../../../test/console/support.js');
@@ -101,10 +101,10 @@ async function measureKeys(context: Context, application: Script<ApplicationFunc
 
 const keys: Question = {
   id: 'console-keys',
-  title: 'Can I look at a large store without slowing my application?',
+  title: 'Can I browse a large store without slowing down my application?',
   method:
-    'An application has many small strings, a large string and a large hash. Another process sends the requests of the ' +
-    'page to its console, and checks the replies. The time of the browser is not included. The first sample is cold.',
+    'The application stores many small strings, one large string and one large hash. Another process sends the same ' +
+    'requests as the console UI and verifies the replies. Browser time is not included. The first sample is cold.',
   seconds: { default: 15, full: 30 },
   async run(context) {
     if (!fits(context, PLANS[context.size].keys)) return;
@@ -127,13 +127,13 @@ async function measureDev(dir: string, start: number): Promise<number> {
     }
     const [redisUrl, pageUrl] = urls;
     if (redisUrl === undefined || pageUrl === undefined)
-      throw new Error('it has ended without its addresses');
+      throw new Error('holdfast dev exited before printing its addresses');
     const redis = new Redis(redisUrl);
     const [starts, page] = await Promise.all([redis.incr('starts'), fetch(pageUrl)]).finally(() =>
       redis.disconnect(),
     );
     expectEqual('the number of starts', starts, start);
-    expectEqual('the status of the page', page.status, 200);
+    expectEqual('the HTTP status of the page', page.status, 200);
     return performance.now() - startMs;
   } finally {
     await kill(dev);
@@ -144,13 +144,13 @@ const dev: Question = {
   id: 'console-dev',
   title: 'How long does holdfast dev take to start?',
   method:
-    'The time runs from the start of the process until a Redis client has written a key and the page is loaded. The ' +
-    'process is then killed with SIGKILL, and started again on its data.',
+    'Startup is timed from process launch until a Redis client has written a key and the console page has loaded. The ' +
+    'process is then killed with SIGKILL and restarted on the same data.',
   seconds: { default: 4, full: 12 },
   async run(context) {
     const add = bars(context, {
       id: 'time',
-      title: 'Time to start holdfast dev',
+      title: 'Startup time for holdfast dev',
       quantity: cost('time', 'ms'),
     });
     await context.attempt(DEV.name, async () => {

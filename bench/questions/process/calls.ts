@@ -20,10 +20,10 @@ const ON_STRINGS = [
 /** Compares `get`, `set` and the read of a record with `Map`, lru-cache and lmdb, and with an empty addon. */
 export const calls: Question = {
   id: 'calls',
-  title: 'How fast is a call inside one process?',
+  title: 'How fast is an in-process call?',
   method:
-    'One caller reads and writes random keys with values of 100 bytes, and checks each value that it reads. ' +
-    'Each sample comes from a new process after a warm-up, and the stores take turns.',
+    'One caller reads and writes random keys with 100-byte values, verifying every read. Each sample comes from a fresh ' +
+    'process after a warm-up, and the stores take turns.',
   seconds: { quick: 15, default: 33, full: 85 },
   async run(context) {
     const { keys, calls, rounds } = PLANS[context.size];
@@ -43,19 +43,18 @@ export const calls: Question = {
         if (name === 'floor') return;
         await store.call('open', false);
         await store.call('fill', 'records', keys);
-        samples.add(system, 'get a record of 5 fields', await store.call('time', 'getRecord', calls));
+        samples.add(system, 'get a 5-field record', await store.call('time', 'getRecord', calls));
       });
       context.show({
         kind: 'bars',
         id: 'time',
-        title: `Time of a call among ${counted(keys)} keys`,
+        title: `Time per call with ${counted(keys)} keys`,
         note:
-          'Each key is built for its call, as if it came with a request, and that time is included. Only the hot keys ' +
-          'are reused strings, which is the best case for a Map. A Map and lru-cache return the stored record itself, ' +
-          'while the others build a copy. ' +
-          'The native call alone is a C++ addon that receives the strings and stores nothing. It shows how much of a ' +
-          'get or set is the price of entering native code at all.',
-        quantity: { name: 'time of a call', unit: 'ns', better: 'lower' },
+          'Each key string is built per call, as if it came from a request, and that time is included. Only the hot keys reuse ' +
+          'their strings, which is the best case for a Map. Map and lru-cache return records by reference; the others build a ' +
+          'copy. The "native call alone" row is a C++ addon that accepts the strings and stores nothing. It shows how much of a ' +
+          'get or set is the overhead of calling native code.',
+        quantity: { name: 'time per call', unit: 'ns', better: 'lower' },
         rows: samples.rows,
       });
     }

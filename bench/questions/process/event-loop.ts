@@ -85,8 +85,8 @@ async function measure(store: Script<StoreFunctions>, system: System, plan: Plan
 }
 
 const PHASES = [
-  { group: 'while it grows', has: (one: Measured, seconds: number) => seconds < one.fullAtSeconds },
-  { group: 'when it is full', has: (one: Measured, seconds: number) => seconds >= one.fullAtSeconds },
+  { group: 'while growing', has: (one: Measured, seconds: number) => seconds < one.fullAtSeconds },
+  { group: 'at full size', has: (one: Measured, seconds: number) => seconds >= one.fullAtSeconds },
 ];
 
 function show(context: Context, keys: number, all: readonly Measured[]): void {
@@ -94,9 +94,9 @@ function show(context: Context, keys: number, all: readonly Measured[]): void {
   context.show({
     kind: 'timeline',
     id: 'delay',
-    title: `Event-loop delay of an HTTP server that grows to ${counted(keys)} entries`,
-    note: 'A Map stops the thread whenever it doubles its table, and the garbage collector visits all of its entries.',
-    y: ms('longest delay in each quarter of a second'),
+    title: `Event-loop delay in an HTTP server growing to ${counted(keys)} entries`,
+    note: 'A Map blocks the thread whenever it doubles its hash table, and the garbage collector has to scan every entry.',
+    y: ms('longest delay per 250 ms window'),
     rows: all.map(({ system, delays, fullAtSeconds }) => ({
       system,
       points: delays,
@@ -106,8 +106,8 @@ function show(context: Context, keys: number, all: readonly Measured[]): void {
   context.show({
     kind: 'table',
     id: 'requests',
-    title: 'Latency of its requests',
-    note: 'Latency counts from the planned start of a request, so it includes up to 1 ms of the timer in the client.',
+    title: 'Request latency',
+    note: "Latency is measured from each request's scheduled start, so it includes up to 1 ms of client timer delay.",
     columns: ['median', '99th percentile', '99.9th percentile', 'slowest'].map(ms),
     rows: PHASES.flatMap(({ group, has }) =>
       all.map((one) => {
@@ -117,15 +117,14 @@ function show(context: Context, keys: number, all: readonly Measured[]): void {
     ),
   });
   const stops = {
-    'longest stop for any reason': ({ delays }: Measured) =>
-      Math.max(...delays.map(([, delayMs]) => delayMs)),
-    'longest garbage collection': ({ longestCollectionMs }: Measured) => longestCollectionMs,
-    'all garbage collections': ({ collectorMs }: Measured) => collectorMs,
+    'longest stall, any cause': ({ delays }: Measured) => Math.max(...delays.map(([, delayMs]) => delayMs)),
+    'longest GC pause': ({ longestCollectionMs }: Measured) => longestCollectionMs,
+    'total GC time': ({ collectorMs }: Measured) => collectorMs,
   };
   context.show({
     kind: 'bars',
     id: 'stops',
-    title: `Stops of the event loop on the way to ${counted(keys)} entries`,
+    title: `Event-loop stalls while growing to ${counted(keys)} entries`,
     quantity: ms('duration'),
     rows: Object.entries(stops).flatMap(([group, of]) =>
       all.map((one) => ({ system: one.system, group, samples: [of(one)] })),
@@ -138,9 +137,9 @@ export const eventLoop: Question = {
   id: 'growth-event-loop',
   title: 'Does a large store stall my HTTP server?',
   method:
-    `An HTTP server receives ${counted(REQUESTS_PER_SECOND)} requests a second from another process, and each reads and ` +
-    `replaces a session of 100 bytes. Meanwhile the server adds ${counted(KEYS_PER_SECOND)} sessions a second until ` +
-    'the store is full. No garbage collection is forced.',
+    `An HTTP server receives ${counted(REQUESTS_PER_SECOND)} requests per second from another process. Each request reads ` +
+    `and overwrites a 100-byte session. Meanwhile, the server adds ${counted(KEYS_PER_SECOND)} sessions per second until ` +
+    'the store reaches full size. Garbage collection is never forced.',
   seconds: { quick: 12, default: 68, full: 370 },
   async run(context) {
     const plan = PLANS[context.size];

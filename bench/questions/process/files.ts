@@ -47,7 +47,7 @@ class Files {
   async measureServer(server: Server, path: string): Promise<void> {
     await withServer(server, path, async (client, log) => {
       const found = await client.dbsize();
-      if (found !== this.#keys) throw new Error(`it has loaded ${found} keys instead of ${this.#keys}`);
+      if (found !== this.#keys) throw new Error(`the server loaded ${found} keys instead of ${this.#keys}`);
       const loadSeconds = Number(/DB loaded from disk: ([\d.]+) seconds/.exec(log)?.[1]);
       // Without the old file, the server does not pay for its removal. The other stores also write a new file.
       const original = `${path}.original`;
@@ -70,16 +70,16 @@ class Files {
       kind: 'bars',
       id: 'time',
       title: `Time to save and load ${counted(this.#keys)} strings`,
-      note: 'holdfast uses all cores for this, and the others use one. lmdb has no row, because its data is always in its file.',
+      note: 'holdfast uses all cores; the others use one. lmdb is omitted because its data always lives in its file.',
       quantity: { name: 'duration', unit: 'ms', better: 'lower' },
       rows: this.#durations.rows,
     });
     this.#context.show({
       kind: 'bars',
       id: 'blocked',
-      title: 'Longest stop of the event loop during a save or load',
-      note: 'Redis and Valkey have no row, because they are other processes.',
-      quantity: { name: 'longest stop', unit: 'ms', better: 'lower' },
+      title: 'Longest event-loop stall during a save or load',
+      note: 'Redis and Valkey are omitted because they run in separate processes.',
+      quantity: { name: 'longest stall', unit: 'ms', better: 'lower' },
       rows: this.#blocked.rows,
     });
   }
@@ -90,8 +90,8 @@ export const files: Question = {
   id: 'files',
   title: 'How long does it take to save and load my data?',
   method:
-    'Each store writes random strings of 100 bytes to a file and syncs it. A new process loads the file from the page ' +
-    'cache. Redis and Valkey load the RDB file of holdfast, and write their own with SAVE.',
+    'Each store saves random 100-byte strings to a file and fsyncs it. A fresh process then loads the file from the page ' +
+    "cache. Redis and Valkey load holdfast's RDB file and write their own with SAVE.",
   seconds: { quick: 5, default: 40, full: 40 },
   async run(context) {
     const { keys, rounds } = PLANS[context.size];

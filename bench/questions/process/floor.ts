@@ -32,7 +32,7 @@ export function buildFloor(context: Pick<Context, 'scratch' | 'missing'>): boole
   const words = [...FLAGS, SOURCE, '-o', join(context.scratch, FLOOR_FILE)];
   const { error, status, stderr } = spawnSync(compiler, words, { encoding: 'utf8' });
   if (error !== undefined) {
-    context.missing(SYSTEMS.floor.name, `install a C++ compiler, because ${compiler} cannot be started`);
+    context.missing(SYSTEMS.floor.name, `cannot run ${compiler}; install a C++ compiler`);
     return false;
   }
   if (status !== 0) throw new Error(`${compiler} cannot compile ${SOURCE}:\n${stderr}`);

@@ -30,17 +30,17 @@ function show(context: Context, names: readonly StoreName[], all: readonly Measu
   context.show({
     kind: 'curves',
     id: 'time',
-    title: 'Time of a call by the number of keys',
-    note: 'All stores become slower when their data outgrows the caches of the processor.',
+    title: 'Time per call vs. key count',
+    note: 'Every store slows down once its data outgrows the CPU caches.',
     x,
-    y: { name: 'time of a call', unit: 'ns', better: 'lower', log: true },
+    y: { name: 'time per call', unit: 'ns', better: 'lower', log: true },
     rows: (['get', 'set'] as const).flatMap((group) => curves(group).map((curve) => ({ ...curve, group }))),
   });
   context.show({
     kind: 'curves',
     id: 'memory',
-    title: 'Memory of the process by the number of keys',
-    note: 'Node.js itself is included. The reading follows the fill and a garbage collection.',
+    title: 'Process memory vs. key count',
+    note: 'Includes Node.js itself. Measured after filling the store and running the garbage collector.',
     x,
     y: { name: 'resident memory', unit: 'MB', better: 'lower', log: true },
     rows: curves('megabytes'),
@@ -52,8 +52,8 @@ export const growth: Question = {
   id: 'growth-keys',
   title: 'What happens when the number of keys grows?',
   method:
-    'For each point, a new process fills a store with strings of 100 bytes. Then one caller reads and overwrites ' +
-    'random keys. A point is the mean of all its calls, so it includes the garbage collections among them.',
+    'For each point, a fresh process fills a store with 100-byte strings, and then one caller reads and overwrites random ' +
+    'keys. Each point is the mean over all calls, so it includes GC pauses.',
   seconds: { quick: 9, default: 30, full: 180 },
   async run(context) {
     const { sizes, calls } = PLANS[context.size];

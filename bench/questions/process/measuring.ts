@@ -24,7 +24,7 @@ export const counted = (count: number): string => count.toLocaleString('en');
 export function fits(context: Context, keys: number): boolean {
   const needed = keys * BYTES_PER_KEY;
   if (needed < Math.min(totalmem(), process.constrainedMemory() || totalmem())) return true;
-  context.missing(`${counted(keys)} keys`, `they need a machine with more than ${needed / 1e9} GB of memory`);
+  context.missing(`${counted(keys)} keys`, `requires more than ${needed / 1e9} GB of memory`);
   return false;
 }
 
@@ -34,7 +34,7 @@ export async function availableStores(context: Context, names: readonly StoreNam
     await import('lmdb');
     return [...names];
   } catch (error) {
-    context.missing('lmdb', `its native part cannot be loaded: ${(error as Error).message.split('\n')[0]}`);
+    context.missing('lmdb', `cannot load the native addon: ${(error as Error).message.split('\n')[0]}`);
     return names.filter((name) => name !== 'lmdb');
   }
 }
@@ -85,7 +85,7 @@ export function availableServers(context: Context): Server[] {
       name: `${product}, one server`,
       version: server.version,
       setup: 'default settings without persistence; a record is a hash',
-      acknowledged: 'in the memory of one process',
+      acknowledged: "in one process's memory",
     };
     return [{ program: server.path, system }];
   });

@@ -26,7 +26,7 @@ const PLANS = {
 /** A growing `Map` makes V8 enlarge its young generation by some 30 MB. That fixed cost must not count for the keys. */
 const SMALL_YOUNG_GENERATION = '--max-semi-space-size=2';
 
-const GROUPS = { strings: 'a string of 100 bytes', records: 'a record of 5 × 20 bytes' };
+const GROUPS = { strings: '100-byte string', records: 'record with five 20-byte fields' };
 
 async function residentBytes(client: Redis): Promise<number> {
   return Number(/^used_memory_rss:(\d+)/m.exec(await client.info('memory'))?.[1]);
@@ -36,7 +36,7 @@ async function residentBytes(client: Redis): Promise<number> {
 async function serverBytes(server: Server, path: string, keys: number): Promise<number> {
   const settled = async (client: Redis, expected: number) => {
     const found = await client.dbsize();
-    if (found !== expected) throw new Error(`it has ${found} keys instead of ${expected}`);
+    if (found !== expected) throw new Error(`the server has ${found} keys instead of ${expected}`);
     // The server samples its resident memory ten times a second.
     await new Promise((resolve) => setTimeout(resolve, 250));
     return residentBytes(client);
@@ -50,8 +50,8 @@ export const memory: Question = {
   id: 'memory',
   title: 'How much memory does my data need?',
   method:
-    'The growth of the resident memory of a process, from an empty store to a full one, divided by the number of keys. ' +
-    'Node.js collects its garbage before both readings. Redis and Valkey load the same data from an RDB file.',
+    'The result is the increase in resident memory from an empty store to a full one, divided by the key count. Node.js ' +
+    'runs the garbage collector before both readings. Redis and Valkey load the same data from an RDB file.',
   seconds: { quick: 10, default: 35, full: 45 },
   async run(context) {
     const { keys, shapes, rounds } = PLANS[context.size];
@@ -64,11 +64,11 @@ export const memory: Question = {
       context.show({
         kind: 'bars',
         id: 'per-key',
-        title: `Memory for each of ${counted(keys)} keys`,
+        title: `Memory per key with ${counted(keys)} keys`,
         note:
-          'The key and its data are about 114 bytes of this. In a cluster, each peer or replica holds a copy. ' +
-          'The memory of lmdb is its mapped file, which the system can evict.',
-        quantity: { name: 'resident memory for a key', unit: 'bytes', better: 'lower' },
+          'The key and value account for about 114 bytes. In a cluster, every peer or replica keeps a copy. For lmdb, this is its ' +
+          'memory-mapped file, which the OS can page out.',
+        quantity: { name: 'resident memory per key', unit: 'bytes', better: 'lower' },
         rows: samples.rows,
       });
     for (const [turn, shape] of turns.entries()) {

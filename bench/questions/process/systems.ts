@@ -3,7 +3,7 @@ import { holdfastVersion, packageVersion } from '../../harness/machine.js';
 import type { System } from '../../harness/result.js';
 import type { StoreName } from './stores.js';
 
-const IN_PROCESS = 'in the memory of one process';
+const IN_PROCESS = "in one process's memory";
 
 /** The description of each store. */
 export const SYSTEMS: Readonly<Record<StoreName, System>> = {
@@ -22,26 +22,27 @@ export const SYSTEMS: Readonly<Record<StoreName, System>> = {
   map: {
     name: 'Map',
     version: `V8 ${process.versions.v8.split('-')[0]}`,
-    setup: 'a record is an object; a file is written with v8.serialize',
-    acknowledged: 'in the memory of one thread',
+    setup: 'a record is an object; saved with v8.serialize',
+    acknowledged: "in one thread's memory",
   },
   lruCache: {
     name: 'lru-cache',
     version: packageVersion('lru-cache'),
-    setup: 'max is the number of keys, so nothing is evicted; a record is an object',
-    acknowledged: 'in the memory of one thread',
+    setup: 'max equals the key count, so nothing is evicted; a record is an object',
+    acknowledged: "in one thread's memory",
   },
   lmdb: {
     name: 'lmdb',
     version: packageVersion('lmdb'),
-    setup: 'noSync, 1,000 writes in each transaction; a record is MessagePack with shared structures',
+    setup: 'noSync, 1,000 writes per transaction; a record is MessagePack with shared structures',
     acknowledged: 'in a file, not synced',
   },
   floor: {
     name: 'native call alone (no store)',
     version: `node-addon-api ${packageVersion('node-addon-api')}`,
-    setup: 'a C++ addon that only receives the key and the value; get returns a fixed string of 100 bytes',
-    acknowledged: 'not stored: this row is no rival',
+    setup:
+      'a C++ addon that accepts the key and value and discards them; get returns a fixed 100-byte string',
+    acknowledged: 'not stored (baseline only)',
     isReference: true,
   },
 };

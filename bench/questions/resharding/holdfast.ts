@@ -66,7 +66,7 @@ export const holdfast: Resizable = {
   describe: () => ({
     name: `holdfast, ${COPIES} copies`,
     version: holdfastVersion(),
-    setup: `a peer in each application process and on each further machine, with shards: ${SHARDS}, copies: ${COPIES}, dir and fsync: 'everysec'`,
+    setup: `a peer in each application process and on each added machine, with shards: ${SHARDS}, copies: ${COPIES}, dir and fsync: 'everysec'`,
     acknowledged: `on ${majorityOf(COPIES)} of ${COPIES} copies, synced within a second`,
   }),
   unavailable: () => undefined,

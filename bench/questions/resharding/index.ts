@@ -36,14 +36,14 @@ function figuresOf(context: Context, { megabytes }: Extent) {
   return {
     duration: bars(context, {
       id: 'duration',
-      title: `Time to move the data of a cluster with ${megabytes} MB`,
-      note: 'The processes already run. Redis runs three migrations at a time, and holdfast one move.',
+      title: `Time to rebalance a ${megabytes} MB cluster`,
+      note: 'Excludes process startup. Redis runs three migrations at a time; holdfast runs one shard move at a time.',
       quantity: cost('time', 's'),
     }),
     calls: table(context, {
       id: 'calls',
-      title: 'The calls of the applications in each step',
-      note: 'The throughput is the sum of all processes. The 99th percentile is that of the slowest process, for its calls at the fixed rate.',
+      title: 'Application calls during each step',
+      note: 'Throughput is summed across all processes. The 99th percentile is for the fixed-rate calls in the slowest process.',
       columns: [
         cost('duration', 's'),
         rate('calls'),
@@ -54,16 +54,17 @@ function figuresOf(context: Context, { megabytes }: Extent) {
     }),
     memory: table(context, {
       id: 'memory',
-      title: 'Data and memory of each machine',
+      title: 'Data and memory per machine',
       note:
-        `The peak is that of the preceding step, sampled every ${MEMORY_POLL_MS} ms. For holdfast, the share counts shards, and the ` +
-        'memory includes the application. For Redis, the share counts keys, and the memory excludes the forks that send them.',
+        `The peak covers the preceding step, sampled every ${MEMORY_POLL_MS} ms. For holdfast, the share is by shard count, and ` +
+        'memory includes the application. For Redis, the share is by key count, and memory excludes the forked processes that ' +
+        'transfer the keys.',
       columns: [cost('share of the data', '%'), cost('resident memory', 'MB'), cost('peak', 'MB')],
     }),
     single: bars(context, {
       id: 'single',
-      title: 'One call at a time on six machines, without other load',
-      note: 'The application process never has the data of Redis, so its calls are the same in both cases.',
+      title: 'Sequential call latency on six otherwise idle machines',
+      note: 'Redis data is never local to the application process, so both cases are the same for Redis.',
       quantity: latency('median latency'),
     }),
   };
@@ -192,11 +193,7 @@ class Measurement {
       for (const isHosted of [true, false]) {
         const groups = all.filter((group) => holds === undefined || holds(tagOf(0, group)) === isHosted);
         const ms = await this.#processes.on('a').call('timeCalls', kind, groups, this.#extent.seconds / 5);
-        this.#figures.single(
-          this.#system,
-          `${kind}, shard that the peer ${isHosted ? 'holds' : 'lacks'}`,
-          ms,
-        );
+        this.#figures.single(this.#system, `${kind}, ${isHosted ? 'local' : 'remote'} shard`, ms);
       }
     }
   }
@@ -207,11 +204,11 @@ export const resharding: Question = {
   id: 'resharding',
   title: 'What happens when my cluster grows from three machines to six, and shrinks again?',
   method:
-    `Both systems keep ${COPIES} copies of values with ${VALUE_BYTES} random characters. Three machines join and leave ` +
-    'again, while the applications on the other three read and write random keys in equal parts. Each application ' +
-    `has ${CALLERS} callers at full speed, and ${ARRIVALS_PER_SECOND} further calls/s that arrive at a fixed rate. Each read ` +
-    'is compared with the last write, and so is each key in the end. All machines are processes on this computer, so ' +
-    'six of them have no more cores than three, and cannot show a gain in throughput.',
+    `Both systems keep ${COPIES} copies of each value (${VALUE_BYTES} random characters). Three machines join and then ` +
+    'leave, while the applications on the other three run an even mix of reads and writes on random keys. Each application ' +
+    `runs ${CALLERS} callers at full speed, plus a fixed ${ARRIVALS_PER_SECOND} calls/s. Every read is checked against the ` +
+    'latest write, as is every key at the end. The machines are simulated by processes on one host, so adding machines adds ' +
+    'no cores and cannot show a throughput gain.',
   seconds: { full: 810 },
   async run(context) {
     const extent = EXTENTS[context.size];
@@ -219,7 +216,7 @@ export const resharding: Question = {
     if (totalmem() < neededGb * 1e9)
       return context.missing(
         'this size',
-        `it needs ${neededGb} GB of memory; add --quick for a small cluster`,
+        `requires ${neededGb} GB of memory; add --quick for a small cluster`,
       );
     const figures = figuresOf(context, extent);
     for (const contender of [holdfast, redis]) {
@@ -235,7 +232,7 @@ export const resharding: Question = {
         const errors = await new Measurement(context, figures, { system, cluster, processes }).run();
         // holdfast promises that a move fails no call, so this is a failure of the run and not only a figure.
         if (contender === holdfast && errors.length > 0)
-          throw new Error(`calls have failed: ${errors.slice(0, 3).join('; ')}`);
+          throw new Error(`calls failed: ${errors.slice(0, 3).join('; ')}`);
       });
     }
   },

@@ -88,7 +88,7 @@ async function start(site: Site, processes: Processes): Promise<Cluster> {
   /** A step ends as for holdfast: all copies have the keys, and the sources have dropped them. */
   const move = async (targets: readonly Shard[], keys: number) => {
     await migrate(targets);
-    await untilStepEnds('each key has its copies', async () => {
+    await untilStepEnds('every key is fully replicated', async () => {
       // `nodes` lists each master before its replicas.
       const counts = await Promise.all(nodes.map((node) => keysOn([node])));
       const isCopied = counts.every((count, at) => count === counts[at - (at % COPIES)]);
