@@ -37,7 +37,7 @@ const FOR_TESTS = [
 function problemsOf({ name, probe, oldest, remedy }) {
   const { status, stdout } = spawnSync(probe, { cwd, shell: true, encoding: 'utf8' });
   const needed = oldest === undefined ? name : `${name} ${oldest} or later`;
-  if (status !== 0) return [`${needed}, but "${probe}" fails (${remedy})`];
+  if (status !== 0) return [`${needed}, but "${probe}" failed (${remedy})`];
   const found = /\d+\.\d+/.exec(stdout)?.[0] ?? '';
   const isOld = oldest !== undefined && found.localeCompare(oldest, 'en', { numeric: true }) < 0;
   return isOld ? [`${needed}, but found ${found} (${remedy})`] : [];
@@ -65,19 +65,17 @@ function isAddonBuilt() {
 function run(commandLine) {
   const { status } = spawnSync(commandLine, { cwd, shell: true, stdio: 'inherit' });
   if (status === 0) return;
-  console.error(`holdfast is not ready, because "${commandLine}" failed: see its output above.`);
+  console.error(`Setup stopped because "${commandLine}" failed. See the output above.`);
   process.exit(status ?? 1);
 }
 
 const problems = [...FOR_BUILDS, ...(process.argv.includes('--test') ? FOR_TESTS : [])].flatMap(problemsOf);
 if (problems.length > 0) {
-  console.error(
-    ['Install these tools, and run the command again. holdfast needs:', ...problems].join('\n- '),
-  );
+  console.error(['Install or update these tools, then try again. holdfast needs:', ...problems].join('\n- '));
   process.exit(1);
 }
 // With scripts, `prepare` would build too. NODE_ENV=production would omit the compiler.
 if (!arePackagesInstalled()) run('npm ci --ignore-scripts --include=dev --no-audit --no-fund');
-if (!isAddonBuilt()) console.log('The first build of the native part takes a few minutes.');
+if (!isAddonBuilt()) console.log('The first build compiles the native addon, which takes a few minutes.');
 // cargo compiles only what has changed, and TypeScript takes about a second.
 run('npm run --silent build');

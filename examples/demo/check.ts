@@ -110,7 +110,7 @@ class Examination {
         this.#find(
           'torn',
           Math.abs(sold - orders.length),
-          `${key} has ${orders.length} orders, the stock says ${sold}`,
+          `${key} has ${orders.length} orders, but stock fell by ${sold}`,
         );
       }
     }
@@ -126,9 +126,9 @@ class Examination {
       if (write.kind === 'score') continue;
       const times = this.#seen.get(write.id) ?? 0;
       const { min, max } = ALLOWED[outcome];
-      if (times < min) this.#find('lost', 1, `${write.id} is not in ${write.key}`);
-      else if (times > 1) this.#find('duplicated', 1, `${write.id} is ${times} times in ${write.key}`);
-      else if (times > max) this.#find('stray', 1, `${write.id} was refused and is in ${write.key}`);
+      if (times < min) this.#find('lost', 1, `${write.id} is missing from ${write.key}`);
+      else if (times > 1) this.#find('duplicated', 1, `${write.id} appears ${times} times in ${write.key}`);
+      else if (times > max) this.#find('stray', 1, `${write.id} was rejected but appears in ${write.key}`);
     }
   }
 
@@ -140,13 +140,12 @@ class Examination {
         const { min, max } = bounds.get(name) ?? { min: 0, max: 0 };
         bounds.delete(name);
         if (score < min)
-          this.#find('lost', Math.ceil((min - score) / POINTS), `${name} has ${score} of ${min}`);
+          this.#find('lost', Math.ceil((min - score) / POINTS), `${name} has score ${score} < ${min}`);
         if (score > max)
-          this.#find('duplicated', Math.ceil((score - max) / POINTS), `${name} has ${score}, not ${max}`);
+          this.#find('duplicated', Math.ceil((score - max) / POINTS), `${name} has score ${score} > ${max}`);
       }
     }
-    for (const [name, { min }] of bounds)
-      if (min > 0) this.#find('lost', min / POINTS, `${name} is not there`);
+    for (const [name, { min }] of bounds) if (min > 0) this.#find('lost', min / POINTS, `${name} is missing`);
   }
 
   #scoreBounds(): Map<string, { min: number; max: number }> {

@@ -87,7 +87,7 @@ export class DemoCluster {
 
   /** Starts or restarts a peer. Resolves when it has caught up. */
   async start(name: PeerName): Promise<void> {
-    if (this.#disposed) throw new HoldfastError('CLOSED', 'the demo is over');
+    if (this.#disposed) throw new HoldfastError('CLOSED', 'the demo has stopped');
     const restarted = this.#processes.has(name);
     const peer = new PeerProcess(name, {
       news: (news) => this.#receive(name, news),

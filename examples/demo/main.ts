@@ -1,4 +1,4 @@
-/** `npm start`: starts three peers, kills the leader during writes, and checks that nothing is lost. */
+/** `npm start`: starts three peers, kills the leader under load, and checks that nothing is lost. */
 
 import { access, constants } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
@@ -20,7 +20,7 @@ const IN_FLIGHT_MAX = 1_024;
 /** How long an interrupted demo waits until its output is read. */
 const FLUSH_MS = 500;
 const EXAMPLES = `
-Example:
+Examples:
   npm start -- --console
   npm start -- --shards 3
   npm start --silent -- --rdb dump.rdb --json`;
@@ -82,38 +82,33 @@ async function runDemo(options: Flags): Promise<number> {
     printLine(resultTable(result));
     printLine(rateExplanation(result, inFlight, availableParallelism()));
     for (const example of result.examples) printLine(example);
-    if (keep) printLine(`the data is in ${demo.dir}`);
-    printLine(`\nTo watch the demo in a browser, and to kill its peers yourself: npm start -- --console`);
+    if (keep) printLine(`data kept in ${demo.dir}`);
+    printLine(`\nTo watch in a browser and kill peers yourself, run: npm start -- --console`);
   }
   return result.ok ? 0 : 1;
 }
 
 const program = new Command('npm start --')
   .description(
-    'start three peers on this machine, kill the leader during writes, and check that no acknowledged write is lost',
+    'start three peers on this machine, kill the leader under load, and verify that no acknowledged write is lost',
   )
-  .option('--rdb <file>', 'RDB file to restore (default: a shop of 22,245 keys that comes with the demo)')
-  .option('--shards <n>', 'number of shards of the cluster', inRange('an integer', 1, SHARDS_MAX), 1)
-  .option('--seconds <n>', 'duration of the writes in seconds', inRange('a number', 1, SECONDS_MAX), 9)
-  .option(
-    '--in-flight <n>',
-    'number of concurrent writes on each peer',
-    inRange('an integer', 1, IN_FLIGHT_MAX),
-    32,
-  )
-  .option('--keep', 'keep the data directory instead of deleting it at the end')
+  .option('--rdb <file>', 'RDB file to restore (default: sample shop data with 22,245 keys)')
+  .option('--shards <n>', 'number of shards', inRange('an integer', 1, SHARDS_MAX), 1)
+  .option('--seconds <n>', 'how long to run the workload', inRange('a number', 1, SECONDS_MAX), 9)
+  .option('--in-flight <n>', 'concurrent writes per peer', inRange('an integer', 1, IN_FLIGHT_MAX), 32)
+  .option('--keep', 'keep the data directory instead of deleting it on exit')
   .option('--json', 'print only the result, as JSON')
   .addOption(
     new Option(
       '--console [port]',
-      'run until Ctrl-C, with a page on which you kill, pause and restart the peers (default: a free port)',
+      'run until Ctrl-C, with a web page for killing, pausing and restarting peers (default: any free port)',
     )
       .preset('0')
       .argParser(inRange('an integer', 0, 65_535))
       .conflicts(['seconds', 'json']),
   )
   .option('--no-open', 'with --console: do not open the page in a browser')
-  .option('--verbose', 'print errors with their stack trace')
+  .option('--verbose', 'print stack traces for errors')
   .addHelpText('after', EXAMPLES)
   .exitOverride()
   .configureOutput({ outputError() {} });

@@ -88,7 +88,7 @@ const calls: { [C in PeerCall]: (params: PeerCalls[C]['params']) => Promise<Peer
   },
   stop: async () => {
     const workload = workloads.shift();
-    if (workload === undefined) throw new HoldfastError('NOT_READY', 'nothing is being written');
+    if (workload === undefined) throw new HoldfastError('NOT_READY', 'no workload is running');
     return workload.stop();
   },
   cpu: async () => {

@@ -56,8 +56,8 @@ export class PeerProcess {
       this.#stderr = (this.#stderr + text).slice(-STDERR_CHARS_MAX);
     });
     this.#child.on('message', (message: FromPeer) => this.#receive(message));
-    this.#child.on('error', (error) => this.#fail(`could not be started: ${error.message}`));
-    this.#child.on('close', (code, signal) => this.#fail(`ended with ${signal ?? `exit code ${code}`}`));
+    this.#child.on('error', (error) => this.#fail(`failed to start: ${error.message}`));
+    this.#child.on('close', (code, signal) => this.#fail(`exited with ${signal ?? `code ${code}`}`));
   }
 
   /** `undefined` if the process could not be started. */
@@ -138,7 +138,7 @@ export class PeerProcess {
     const said = this.#stderr.trim().split('\n');
     // In a stack trace, the line with the error is the most helpful.
     const line = said.findLast((text) => /^\S*(Error|error)\b.*:/.test(text)) ?? said.at(-1) ?? '';
-    const text = `peer ${this.name} ${how}${line === '' ? '' : `, and said: ${line.trim()}`}`;
+    const text = `peer ${this.name} ${how}${line === '' ? '' : `; stderr: ${line.trim()}`}`;
     this.#failure = new HoldfastError('PEER_ENDED', text, { cause: this.#stderr });
     for (const { reject } of this.#waiting.values()) reject(this.#failure);
     this.#waiting.clear();

@@ -53,11 +53,11 @@ export const number = (value: number): string => grouped.format(value);
 export function resultTable(result: DemoResult): string {
   const rows = [
     ['keys restored', number(result.keysRestored)],
-    ['restore', `${number(result.restoreMs)} ms`],
+    ['restore time', `${number(result.restoreMs)} ms`],
     ['writes acknowledged', number(result.acknowledged)],
     ['writes per second', number(result.writesPerSecond)],
     ['  in the last phase', number(result.lastWritesPerSecond)],
-    ['CPU time of a write', `${number(result.cpuUsPerWrite)} µs`],
+    ['CPU time per write', `${number(result.cpuUsPerWrite)} µs`],
     ['outcome unknown', number(result.unknown)],
     ['lost', number(result.lost)],
     ['duplicated', number(result.duplicated)],
@@ -65,9 +65,9 @@ export function resultTable(result: DemoResult): string {
     ['killed leader', result.killed],
     ['new leader', `${result.newLeader}, term ${result.term}`],
     ['unavailable', `${number(result.unavailableMs)} ms`],
-    ['start of the process', `${number(result.startMs)} ms`],
+    ['process startup', `${number(result.startMs)} ms`],
     ['catch-up', `${number(result.catchUpMs)} ms`],
-    ...Object.entries(result.digests).map(([name, digest]) => [`digest of ${name}`, digest]),
+    ...Object.entries(result.digests).map(([name, digest]) => [`peer ${name} digest`, digest]),
   ];
   return tableOf(rows, { colAligns: ['left', 'right'] });
 }
@@ -76,9 +76,9 @@ export function resultTable(result: DemoResult): string {
 export function rateExplanation(result: DemoResult, inFlight: number, processors: number): string {
   const busy = (result.lastWritesPerSecond * result.cpuUsPerWrite) / 1_000_000;
   return [
-    'This rate is not the limit of holdfast. The three peers share one machine and its disk:',
-    `in the last phase, they kept ${busy.toFixed(1)} of its ${processors} processors busy. Each peer has ${inFlight} writes`,
-    'under way (--in-flight), and each write waits for the disks of a majority. A new process also',
-    'needs about twice the CPU time, until Node.js has optimized its code (--seconds).',
+    'This is not peak throughput. All three peers share one machine and one disk, and they',
+    `used ${busy.toFixed(1)} of ${processors} CPUs in the last phase. Each peer keeps up to ${inFlight} writes in flight`,
+    '(--in-flight), and every write waits for a majority to sync it to disk. Writes also cost',
+    'about twice as much CPU until the JIT warms up, so try a longer run (--seconds).',
   ].join('\n');
 }

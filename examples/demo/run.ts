@@ -106,11 +106,13 @@ export class Demo {
     const { shards } = this.#options;
     this.#view.note(`starting three peers, data in ${this.dir}`);
     await this.#interruptible(this.#cluster.startAll());
-    await this.#until('a leader of every shard', START_WITHIN_MS, () =>
+    await this.#until('every shard to elect a leader', START_WITHIN_MS, () =>
       Array.from({ length: shards }, (_, shard) => shard).every((shard) => this.#cluster.leader(shard)),
     );
     const leaders = Array.from({ length: shards }, (_, shard) => this.#cluster.leader(shard)?.name);
-    this.#view.note(shards === 1 ? `${leaders[0]} leads` : `leaders of the shards: ${leaders.join(' ')}`);
+    this.#view.note(
+      shards === 1 ? `peer ${leaders[0]} is the leader` : `shard leaders: ${leaders.join(' ')}`,
+    );
   }
 
   async #restoreFile(): Promise<Pick<DemoResult, 'keysRestored' | 'restoreMs'>> {
@@ -130,8 +132,8 @@ export class Demo {
     const start = (name: PeerName) =>
       this.#cluster.peer(name).call('write', { writer: `${name}${incarnation}`, inFlight });
     await this.#interruptible(Promise.all(names.map(start)));
-    const from = names.length === 1 ? `${names[0]} again` : 'all peers';
-    this.#view.note(`writing from ${from}, ${inFlight} writes at a time each`);
+    const from = names.length === 1 ? `peer ${names[0]} again` : 'all peers';
+    this.#view.note(`writing from ${from}, ${inFlight} concurrent writes per peer`);
   }
 
   async #killLeader(): Promise<Failover> {
@@ -139,11 +141,11 @@ export class Demo {
     if (leader === undefined) throw new HoldfastError('NO_QUORUM', 'shard 0 has no leader');
     const killed = leader.name;
     const led = this.#shardsLedBy(killed);
-    this.#view.note(`killing ${killed}, the leader, with SIGKILL`);
+    this.#view.note(`killing the leader (peer ${killed}) with SIGKILL`);
     const killedMs = monotonicMs();
     await this.#cluster.kill(killed);
     let leadsMs: number | undefined;
-    await this.#until('writes under a new leader', FAILOVER_WITHIN_MS, () => {
+    await this.#until('writes to resume under a new leader', FAILOVER_WITHIN_MS, () => {
       if (this.#shardsLedBy(killed).length > 0 || led.some((shard) => !this.#cluster.leader(shard)))
         return false;
       leadsMs ??= monotonicMs();
@@ -155,7 +157,7 @@ export class Demo {
     const next = this.#cluster.leader(0);
     if (next === undefined) throw new HoldfastError('NO_QUORUM', 'shard 0 lost its leader again');
     this.#view.note(
-      `${next.name} leads in term ${next.term}, after ${unavailableMs} ms without an acknowledged write`,
+      `peer ${next.name} is the new leader (term ${next.term}); writes resumed after ${unavailableMs} ms`,
     );
     return { killed, newLeader: next.name, term: next.term, unavailableMs };
   }
@@ -166,12 +168,12 @@ export class Demo {
   }
 
   async #restart(name: PeerName): Promise<Restart> {
-    this.#view.note(`starting ${name} again`);
+    this.#view.note(`restarting peer ${name}`);
     const startedMs = monotonicMs();
     await this.#interruptible(this.#cluster.start(name));
     // The peer has caught up when it has applied everything that the leaders have applied now.
     const goals = this.#cluster.views().map((peer) => peer.shards.map((shard) => shard.applied));
-    await this.#until(`${name} to catch up`, CATCH_UP_WITHIN_MS, () => {
+    await this.#until(`peer ${name} to catch up`, CATCH_UP_WITHIN_MS, () => {
       const { shards } = this.#cluster.view(name);
       if (shards.length < this.#options.shards) return false;
       return shards.every((shard, at) => goals.every((goal) => shard.applied >= (goal[at] ?? 0)));
@@ -179,7 +181,7 @@ export class Demo {
     const startMs = Math.round(this.#peerStartedMs - startedMs);
     const catchUpMs = Math.round(monotonicMs() - this.#peerStartedMs);
     this.#view.note(
-      `${name} started in ${number(startMs)} ms, and has caught up after ${number(catchUpMs)} ms more`,
+      `peer ${name} started in ${number(startMs)} ms and caught up in another ${number(catchUpMs)} ms`,
     );
     return { startMs, catchUpMs };
   }
@@ -221,7 +223,7 @@ export class Demo {
       const commits = views.map((shards) => shards.map((shard) => shard.commit).join());
       if (new Set([...applied, ...commits]).size === 1) return;
       if (monotonicMs() > deadlineMs)
-        throw late('all peers to have applied the same index', SETTLE_WITHIN_MS);
+        throw late('all peers to reach the same applied index', SETTLE_WITHIN_MS);
       await this.#pass(POLL_EVERY_MS);
     }
   }
@@ -229,7 +231,7 @@ export class Demo {
   async #check(): Promise<
     Omit<DemoResult, keyof (Failover & Restart & Cost) | 'keysRestored' | 'restoreMs'>
   > {
-    this.#view.note('checking every peer');
+    this.#view.note('verifying the data on every peer');
     const digests = await this.#digests();
     const ask = async (name: PeerName) => {
       const trace = await this.#cluster.peer(name).call('trace', {});
@@ -319,5 +321,5 @@ export class Demo {
 }
 
 function late(what: string, withinMs: number): HoldfastError {
-  return new HoldfastError('TIMEOUT', `waited ${withinMs} ms in vain for ${what}`);
+  return new HoldfastError('TIMEOUT', `timed out after ${withinMs} ms waiting for ${what}`);
 }

@@ -50,7 +50,7 @@ export class TerminalView implements View {
       return [name, pid ?? '', this.#role(peer), term, commit, sum(shards.map((shard) => shard.applied))];
     });
     return tableOf(rows, {
-      head: ['peer', 'process', 'role', 'term', 'commit', 'applied'],
+      head: ['peer', 'pid', 'role', 'term', 'commit', 'applied'],
       colAligns: ['left', 'right', 'left', 'right', 'right', 'right'],
     });
   }

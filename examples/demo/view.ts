@@ -62,7 +62,7 @@ function statusLine({ restore, writing, acknowledged, writesPerSecond, peers }: 
 
 /** Returns the completed part of a restore as a percentage. */
 export function percent({ keys, totalKeys }: { keys: number; totalKeys: number }): string {
-  return `${totalKeys === 0 ? 100 : Math.floor((100 * keys) / totalKeys)} %`;
+  return `${totalKeys === 0 ? 100 : Math.floor((100 * keys) / totalKeys)}%`;
 }
 
 /** Returns `leader` or `follower` or, with several shards, the ones that the peer leads. */

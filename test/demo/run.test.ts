@@ -82,9 +82,9 @@ describe('demo', () => {
       `restored ${KEYS.toLocaleString('en-US')} keys`,
       'writing from all peers',
       'with SIGKILL',
-      'without an acknowledged write',
-      'has caught up after',
-      'checking every peer',
+      'writes resumed after',
+      'caught up in another',
+      'verifying the data on every peer',
     ]) {
       expect(stdout).toContain(text);
     }
@@ -108,7 +108,7 @@ describe('demo', () => {
 
   it('reports a Ctrl-C that comes while it writes its RDB file', { timeout: DEMO_WITHIN_MS }, async () => {
     const demo = startDemo([], { TMPDIR: tmp });
-    demo.child.stdout?.on('data', (text) => / leads\n/.test(text) && demo.child.kill('SIGINT'));
+    demo.child.stdout?.on('data', (text) => / is the leader\n/.test(text) && demo.child.kill('SIGINT'));
     const { exitCode, stderr } = await demo.ended;
     expect([exitCode, stderr]).toEqual([130, 'holdfast: INTERRUPTED: interrupted by SIGINT\n']);
   });
@@ -125,7 +125,7 @@ describe('demo', () => {
     process.kill(peers[0] as number, 'SIGKILL');
     const { exitCode, stderr } = await demo.ended;
     expect(exitCode).toBe(1);
-    expect(stderr).toMatch(/^holdfast: PEER_ENDED: peer [abc] ended with SIGKILL\n$/);
+    expect(stderr).toMatch(/^holdfast: PEER_ENDED: peer [abc] exited with SIGKILL\n$/);
     await expectNothingLeft(peers);
   });
 
@@ -158,7 +158,9 @@ describe('the flags', () => {
   it('have a help that describes the data as it is', async () => {
     const { exitCode, stdout } = await run(['--help']);
     expect(exitCode).toBe(0);
-    expect(stdout.replace(/\s+/g, ' ')).toContain(`a shop of ${KEYS.toLocaleString('en-US')} keys`);
+    expect(stdout.replace(/\s+/g, ' ')).toContain(
+      `sample shop data with ${KEYS.toLocaleString('en-US')} keys`,
+    );
   });
 
   it('name a missing file in a single line, with --verbose also the stack', async () => {

@@ -68,7 +68,7 @@ describe('picture on a terminal', () => {
   it('shows a bar while the file is being restored', () => {
     const restore = { keys: 5_000, totalKeys: 20_000 };
     const text = onTerminal((view) => view.draw({ ...picture, writing: false, restore }));
-    expect(text).toContain(`restoring ${'█'.repeat(10)}${'░'.repeat(30)} 25 %, 5,000 keys`);
+    expect(text).toContain(`restoring ${'█'.repeat(10)}${'░'.repeat(30)} 25%, 5,000 keys`);
   });
 
   it('keeps the picture below what is noted', () => {
@@ -108,16 +108,16 @@ describe('table of the result', () => {
       /lost +│ +0 /,
       /duplicated +│ +0 /,
       /unavailable +│ +340 ms /,
-      /CPU time of a write +│ +125 µs /,
-      /start of the process +│ +600 ms /,
+      /CPU time per write +│ +125 µs /,
+      /process startup +│ +600 ms /,
       /catch-up +│ +800 ms /,
-      /digest of c +│ +one /,
+      /peer c digest +│ +one /,
     ]) {
       expect(table).toMatch(row);
     }
   });
 
   it('is followed by the reasons for the rate', () => {
-    expect(rateExplanation(result, 16, 2)).toMatch(/1\.5 of its 2 processors busy.+16 writes/);
+    expect(rateExplanation(result, 16, 2)).toMatch(/1\.5 of 2 CPUs.+16 writes/);
   });
 });

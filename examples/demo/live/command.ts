@@ -19,7 +19,7 @@ export async function liveCommand(
   printLine(`starting three peers, data in ${demo.dir}`);
   await demo.start();
   printLine(
-    `The demo runs until you press Ctrl-C. Kill, pause and restart its peers here:\n\n  ${page.url}\n`,
+    `The demo is running (Ctrl-C to stop). Open this page to kill, pause and restart peers:\n\n  ${page.url}\n`,
   );
   if (opensBrowser) await openInBrowser(page.url);
   const reason = await reasonOf(demo.signal);
@@ -29,6 +29,6 @@ export async function liveCommand(
   const found = `${number(checked)} checked, ${number(lost)} lost, ${number(duplicated)} duplicated`;
   const others = `${number(stray)} stray, ${number(torn)} torn`;
   printLine(`\n${number(acknowledged)} writes acknowledged, ${found}, ${others}`);
-  if (options.keep) printLine(`the data is in ${demo.dir}`);
+  if (options.keep) printLine(`data kept in ${demo.dir}`);
   return lost + duplicated + stray + torn === 0 ? 0 : 1;
 }

@@ -65,7 +65,7 @@ export class LiveDemo implements AsyncDisposable {
     this.#note = note;
     this.signal = AbortSignal.any([signal, this.#ending.signal]);
     const failed = (name: string, error: unknown): void => {
-      this.#history.mark(`${name} ended`);
+      this.#history.mark(`${name} exited`);
       note(messageOf(error));
     };
     this.#cluster = new DemoCluster(
@@ -126,7 +126,7 @@ export class LiveDemo implements AsyncDisposable {
 
   /** Ends all processes, and removes the data unless `keep` is set. */
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#ending.abort(new HoldfastError('CLOSED', 'the demo is over'));
+    this.#ending.abort(new HoldfastError('CLOSED', 'the demo has stopped'));
     clearInterval(this.#sampler);
     process.off('SIGCONT', this.#pauseAgain);
     // The replica waits for its pending writes, which is quick only while the peers run.
@@ -153,7 +153,7 @@ export class LiveDemo implements AsyncDisposable {
     const running = this.#running();
     const led = running.length < MAJORITY ? [] : running.flatMap(({ leads }) => leads);
     const pauseMs = this.#history.measurePause(this.#options.shards, (shard) => led.includes(shard));
-    if (pauseMs !== undefined) this.#note(`writes continue after a pause of ${pauseMs} ms`);
+    if (pauseMs !== undefined) this.#note(`writes resumed after ${pauseMs} ms`);
   }
 
   async #start(): Promise<void> {
@@ -165,7 +165,7 @@ export class LiveDemo implements AsyncDisposable {
       fault: (error: Error) => this.#ending.abort(error),
       failover: ({ shard, leader }: { shard: number; leader: string }) => {
         // One mark for each of many shards would cover the plot.
-        if (shard === 0) this.#history.mark(`${leader} leads`);
+        if (shard === 0) this.#history.mark(`${leader} elected`);
       },
     };
     const clusterOptions = await this.#cluster.clusterOptions();

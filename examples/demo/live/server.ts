@@ -31,7 +31,7 @@ function replyTo(path: string, demo: Served): [status: number, body: unknown] {
   if (path === 'state') return [200, demo.state()];
   const [action, peer = ''] = path.split('/');
   if (demo.act({ action: action as DemoAction['action'], peer })) return [200, {}];
-  return [400, { code: 'BAD_REQUEST', message: `${action} is not possible for this peer now` }];
+  return [400, { code: 'BAD_REQUEST', message: `cannot ${action} this peer in its current state` }];
 }
 
 /** Serves the page on `port` of this machine, or on a free one for 0. The URL contains a random token. */
@@ -61,8 +61,8 @@ export async function servePage(demo: Served, port: number): Promise<{ url: stri
   };
   await once(server.listen(port, '127.0.0.1'), 'listening').catch(async (cause) => {
     await close();
-    const reason = `cannot listen for the console on 127.0.0.1:${port}: ${messageOf(cause)}`;
-    throw new HoldfastError('IO', `${reason}; change the flag --console`, { cause });
+    const reason = `the console cannot listen on 127.0.0.1:${port}: ${messageOf(cause)}`;
+    throw new HoldfastError('IO', `${reason}; pass a different port to --console`, { cause });
   });
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/#token=${token}`;
   return { url, [Symbol.asyncDispose]: close };

@@ -88,7 +88,7 @@ function Figures({ acknowledged, check, peers }: DemoState) {
     count === undefined ? 'plain' : count > 0 ? 'bad' : 'good';
   return (
     <dl class="stats">
-      <Stat label="Acknowledged writes" note="each is on a majority">
+      <Stat label="Acknowledged writes" note="replicated to a majority">
         {whole(acknowledged)}
       </Stat>
       <Stat
@@ -98,12 +98,12 @@ function Figures({ acknowledged, check, peers }: DemoState) {
       >
         {check ? whole(check.lost) : '–'}
       </Stat>
-      <Stat label="Applied twice" tone={toneOf(check?.duplicated)} note="in the same check">
+      <Stat label="Applied twice" tone={toneOf(check?.duplicated)} note="among the checked writes">
         {check ? whole(check.duplicated) : '–'}
       </Stat>
       <Stat
         label="Peers running"
-        note={running < needed ? 'writes wait for a majority' : `a write needs ${needed}`}
+        note={running < needed ? 'no majority: writes are blocked' : `${needed} needed for writes`}
       >
         {running} of {peers.length}
       </Stat>
@@ -122,11 +122,11 @@ export function DemoScreen() {
     );
   const times = demo.writes.map(({ atMs }) => atMs);
   return (
-    <Scroll label="State of the demo" look="grow">
+    <Scroll label="Demo status" look="grow">
       <div class="screen demo">
         <p class="muted">
-          <b>Kill the leader and watch the plot.</b> Each peer is a real process that writes all the time. The
-          demo keeps comparing the data with all acknowledged writes.
+          <b>Kill the leader and watch the plot.</b> Each peer is a real process under constant write load.
+          The demo continuously checks that acknowledged writes are still in the store.
         </p>
         <div class="columns">
           {demo.peers.map((peer) => (
