@@ -36,14 +36,14 @@ interface Deployment {
 
 export const DEPLOYMENTS: readonly Deployment[] = [
   { name: 'redis-server', isMissing: redisVersion() === undefined, start: redisServer },
-  { name: 'a store in memory', start: (dir) => single(dir, {}) },
+  { name: 'an in-memory store', start: (dir) => single(dir, {}) },
   {
-    name: 'a store with a directory and 4 shards',
+    name: 'a persistent store with 4 shards',
     start: (dir) => single(dir, { dir: join(dir, 'data'), shards: 4 }),
   },
   { name: 'a light client', start: lightClient },
-  { name: 'the leader and a follower of a cluster', isShort: true, start: cluster },
-  { name: 'two processes that do not host the keys, with partial replication', start: nonHosts },
+  { name: 'a cluster leader and a follower', isShort: true, start: cluster },
+  { name: 'two processes that do not host the keys (partial replication)', start: nonHosts },
 ];
 
 /** Returns an instance with clients of the major version `ioredis`. */

@@ -24,7 +24,7 @@ export function updatePage(
       ({ name, version = versionOf(name), connection, cases }) =>
         `| ${name} | ${version} | \`${connection}\` | ${Object.keys(cases).join('; ')} |`,
     ),
-    '\nEach test runs on:\n',
+    '\nEvery test runs against:\n',
     ...deployments.map((name) => `- ${name}`),
     '\n### Known differences\n',
     ...libraries.flatMap(({ name, differences = [] }) => differences.map((text) => `- **${name}**: ${text}`)),

@@ -28,9 +28,9 @@ async function serveViews(instance: Instance, prefix: string) {
 const connectRedis: Library = {
   name: 'connect-redis',
   connection: 'new RedisStore({ client })',
-  differences: ['With several shards, `all` and `clear` need a hash tag in `prefix`.'],
+  differences: ['In a sharded store, `all` and `clear` need a hash tag in `prefix`.'],
   cases: {
-    async 'one session on two servers'(a, b, name) {
+    async 'session shared by two servers'(a, b, name) {
       const [first, second] = [await serveViews(a, name), await serveViews(b, name)];
       const response = await fetch(first.url);
       expect(await response.json()).toBe(1);
@@ -52,7 +52,7 @@ function keyvOf({ socket }: Instance, namespace: string): Keyv {
 const keyvRedis: Library = {
   name: '@keyv/redis',
   connection: 'new KeyvRedis({ socket: socketOptions(store) })',
-  differences: ['With several shards, methods for several keys need a hash tag in `namespace`.'],
+  differences: ['In a sharded store, multi-key methods need a hash tag in `namespace`.'],
   cases: {
     async 'values, expiry and clear'(a, b, name) {
       const [first, second] = [keyvOf(a, name), keyvOf(b, name)];

@@ -65,7 +65,7 @@ const redisPy: Library = {
   connection: 'redis.Redis(unix_socket_path=path)',
   isMissing: !existsSync(PYTHONPATH),
   cases: {
-    async 'pipelines, transactions, messages, locks and streams in RESP2 and RESP3'(a, b, name) {
+    async 'pipelines, transactions, pub/sub, locks and streams in RESP2 and RESP3'(a, b, name) {
       const args = [join(import.meta.dirname, 'redis_py.py'), a.path, b.path, name];
       const { stdout } = await promisify(execFile)('python3', args, { env: { ...process.env, PYTHONPATH } });
       expect(stdout).toBe('RESP2 passed\nRESP3 passed\n');

@@ -21,7 +21,7 @@ function redlockOf(instance: Instance, retryCount: number): Redlock {
 const redlock: Library = {
   name: 'redlock',
   connection: 'new Redlock([redis])',
-  differences: ['Pass one client, not one for each peer: all peers serve the same keys.'],
+  differences: ['Pass a single client rather than one per peer, since all peers serve the same keys.'],
   takesIoredis: true,
   cases: {
     async 'lock and unlock'(a, b, name) {
@@ -67,7 +67,7 @@ const rateLimiterFlexible: Library = {
   connection: 'new RateLimiterRedis({ storeClient: redis })',
   takesIoredis: true,
   cases: {
-    async 'one limit for ioredis and node-redis'(a, b, name) {
+    async 'limit shared by ioredis and node-redis'(a, b, name) {
       const limit = { points: 3, duration: 60 };
       const first = new RateLimiterRedis({ ...limit, storeClient: a.ioredis() });
       const second = new RateLimiterRedis({
@@ -97,7 +97,7 @@ const rateLimitRedis: Library = {
   connection: 'new RedisStore({ sendCommand: (...args) => redis.call(...args) })',
   takesIoredis: true,
   cases: {
-    async 'one limit for ioredis and node-redis'(a, b, name) {
+    async 'limit shared by ioredis and node-redis'(a, b, name) {
       const [redis, client] = [a.ioredis(), await nodeRedis(b)];
       const first = await serveLimited(
         name,

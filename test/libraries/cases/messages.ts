@@ -37,14 +37,14 @@ const redisAdapter: Library = {
   name: '@socket.io/redis-adapter',
   connection: 'createAdapter(redis, redis.duplicate())',
   differences: [
-    '`fetchSockets` and acknowledgements count a new server of another peer after one network delay.',
+    '`fetchSockets` and acknowledgements include a new server on another peer only after one network delay.',
   ],
   takesIoredis: true,
   cases: {
     'rooms and acknowledgements': reachesOtherServer(async (at, key) =>
       createAdapter(at.ioredis(), at.ioredis(), { key }),
     ),
-    'sharded on node-redis': reachesOtherServer(async (at, channelPrefix) =>
+    'sharded adapter on node-redis': reachesOtherServer(async (at, channelPrefix) =>
       createShardedAdapter(await nodeRedis(at), await nodeRedis(at), { channelPrefix }),
     ),
   },
@@ -54,7 +54,7 @@ const streamsAdapter: Library = {
   name: '@socket.io/redis-streams-adapter',
   connection: 'createAdapter(redis)',
   differences: [
-    'It counts servers in the same way. After `store.close()`, it retries its read until `io.close()`.',
+    'New servers appear after the same delay. After `store.close()`, the adapter keeps retrying its read until you call `io.close()`.',
   ],
   takesIoredis: true,
   cases: {
@@ -69,7 +69,7 @@ const graphqlSubscriptions: Library = {
   connection: 'new RedisPubSub({ publisher: redis, subscriber: redis.duplicate() })',
   takesIoredis: true,
   cases: {
-    async 'a subscription of a schema'(a, b, topic) {
+    async 'GraphQL subscriptions'(a, b, topic) {
       // The library has the types of its own copy of ioredis 5.
       const pubsubOf = (at: Instance) =>
         new RedisPubSub({

@@ -36,8 +36,8 @@ const bullmq: Library = {
   connection: '{ connection: redisOptions(store) }',
   takesIoredis: true,
   differences: [
-    '`getWorkers` returns only the workers of the same peer, because it reads `CLIENT LIST`.',
-    'With several shards, a queue needs a hash tag, such as `{mail}`. All queues of a flow need the same one.',
+    '`getWorkers` lists only workers connected to the same peer, because it reads `CLIENT LIST`.',
+    'In a sharded store, each queue needs a hash tag, such as `{mail}`. All queues in a flow must share the same tag.',
   ],
   cases: {
     async 'workers and retries'(a, b, name) {
@@ -58,7 +58,7 @@ const bullmq: Library = {
       const job = await queue.add('later', {}, { delay: DELAY_MS });
       expect(await job.waitUntilFinished(events)).toBeGreaterThanOrEqual(DELAY_MS);
     },
-    async 'repeated jobs'(a, b, name) {
+    async 'repeatable jobs'(a, b, name) {
       const { queue } = startQueue(a, b, name, async () => {});
       await queue.upsertJobScheduler('report', { every: 50, limit: 3 });
       await expect.poll(() => queue.getCompletedCount()).toBe(3);
@@ -76,7 +76,7 @@ const bullmq: Library = {
       });
       expect(await job.waitUntilFinished(events)).toBe(4321);
     },
-    async 'workers of the same peer'(_, b, name) {
+    async 'listing workers on the same peer'(_, b, name) {
       const { queue } = startQueue(b, b, name, async () => {});
       await expect.poll(() => queue.getWorkersCount()).toBe(1);
     },
@@ -88,7 +88,7 @@ const bullBoard: Library = {
   name: '@bull-board/api',
   connection: 'createBullBoard({ queues: [new BullMQAdapter(queue)], serverAdapter })',
   cases: {
-    async 'lists and retries failed jobs; statistics of the server'(a, b, name) {
+    async 'listing and retrying failed jobs; server stats'(a, b, name) {
       const { queue } = startQueue(a, b, name, async (job) => {
         if (job.attemptsMade === 0) throw new Error('no paint');
       });
@@ -116,7 +116,7 @@ const bullBoard: Library = {
 const bull: Library = {
   name: 'bull',
   connection: 'new Queue(name, { redis: redisOptions(store) })',
-  differences: ['`getWorkers` and hash tags: as for bullmq.'],
+  differences: ['The bullmq notes on `getWorkers` and hash tags also apply.'],
   cases: {
     async 'delayed jobs, progress and results'(a, b, name) {
       const queue = closing(new Bull(name, { redis: a.options }));
@@ -134,7 +134,7 @@ const bull: Library = {
 const beeQueue: Library = {
   name: 'bee-queue',
   connection: 'new Queue(name, { redis: { path } })',
-  differences: ['With several shards, a queue needs a hash tag.'],
+  differences: ['In a sharded store, each queue needs a hash tag.'],
   cases: {
     async 'retries and results'(a, b, name) {
       const queue = closing(new BeeQueue(name, { redis: { path: a.path }, isWorker: false }));
