@@ -44,7 +44,7 @@ import type { PeerCredentials, TlsMaterial } from './tls.js';
 export type { LinkPeer };
 
 const IF_IN_USE =
-  'If another process of this application has the port, give both the same dir, so that they share one member. Otherwise set listen to a free address';
+  'If another process of this application has the port, give both the same dir, so that they share one member. Otherwise set listen (HOLDFAST_LISTEN) to a free address';
 
 const PROBED = encodeJson(FrameKind.bye, { code: 'CLOSING', message: 'a probe can send no requests' });
 

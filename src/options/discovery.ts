@@ -1,6 +1,7 @@
 /** Peers without names: the forms of the `peers` option that have none, and the options that follow from them. */
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
+import { attempt } from '../base/attempt.js';
 import { formatAddress, parseAddress } from '../net/address.js';
 import type { PeerKind } from '../net/handshake.js';
 import { DISCOVERY_DEFAULTS } from './member-rows.js';
@@ -88,15 +89,12 @@ function portOf(source: PeerSource): number {
   if (source.kind !== 'addresses') return DISCOVERY_DEFAULTS.port;
   const [port, ...others] = new Set(source.addresses.map((address) => parseAddress(address).port));
   if (port !== undefined && others.length === 0) return port;
-  throw new TypeError('the addresses in peers have different ports; set listen to the one of this process');
+  throw new TypeError("peers lists different ports; set listen (HOLDFAST_LISTEN) to this process's address");
 }
 
 /** A socket on `::` also accepts IPv4, but cannot be opened on a host without IPv6. */
 function hasIPv6(): boolean {
-  try {
-    return Object.values(networkInterfaces()).some((all) => all?.some(({ family }) => family === 'IPv6'));
-  } catch {
-    // Some sandboxes do not let a process list the interfaces.
-    return false;
-  }
+  // Some sandboxes do not let a process list the interfaces.
+  const interfaces = attempt(networkInterfaces) ?? {};
+  return Object.values(interfaces).some((all) => all?.some(({ family }) => family === 'IPv6'));
 }

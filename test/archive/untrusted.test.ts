@@ -288,6 +288,9 @@ describe('JSON with a valid checksum', () => {
     await expect(archive.open()).rejects.toThrow(
       /put it back from any copy.* empty location as backup.archive/,
     );
+    // The advice to put the id back does not apply to a missing directory.
+    fs.rmSync(to, { recursive: true });
+    await expect(archive.open()).rejects.toThrow(/the directory does not exist.* a new archive$/);
   });
 
   /** Returns the path of each value inside `value`. */

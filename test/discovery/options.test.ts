@@ -76,7 +76,7 @@ describe('unnamed peers', () => {
     [{ peers: [] }, 'must not be empty'],
     [{ peers: '0.0.0.0:7600' }, 'belongs in listen'],
     [{ peers: '10.0.0.1:7600' }, 'waits for 3 voters, but peers lists only 1'],
-    [{ peers: 'h:1,h:2,h:3' }, 'set listen'],
+    [{ peers: 'h:1,h:2,h:3' }, 'set listen (HOLDFAST_LISTEN)'],
     [{ peers: 'a=h:1,h:2' }, 'is not name=host:port'],
   ])('refuse %j', (options, reason) => {
     expect(() => check(options)).toThrow(reason);

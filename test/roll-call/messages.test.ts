@@ -162,5 +162,7 @@ test('a list without a lag is not blamed for a wait', () => {
 test('the error for a port in use says what to do next', async () => {
   const listen = await freeAddress();
   await start({ peers: [listen], listen });
-  await expect(start({ peers: [listen], listen })).rejects.toThrow(/EADDRINUSE.*the same dir.*set listen/);
+  await expect(start({ peers: [listen], listen })).rejects.toThrow(
+    /EADDRINUSE.*the same dir.*set listen \(HOLDFAST_LISTEN\)/,
+  );
 });

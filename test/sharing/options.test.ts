@@ -159,9 +159,12 @@ test('a restart warns only if it drops an option or can lose data, even after th
   expect(await restart(lower)).toEqual(warning('maxMemory', 'with a value that can lose data'));
   expect(await restart({ ...cache, zone: 'z' })).toEqual([]);
   rmSync(join(dir.path, 'lock'));
-  expect(await restart(cache)).toEqual(warning('zone', 'without zone'));
+  expect(await restart(cache)).toEqual(warning('zone', 'without a value for zone'));
   const address = `127.0.0.1:${await freePort()}`;
   expect(await restart({ ...cache, name: 'main', peers: { main: address }, listen: address })).toEqual([]);
+  expect(await restart({ ...cache, name: 'main', listen: address })).toEqual(
+    warning('peers', 'without a value for peers (omitting peers does not change cluster membership)'),
+  );
 });
 
 test('running processes report mismatched passwords, and so does a promoted standby', async () => {

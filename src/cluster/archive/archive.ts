@@ -128,7 +128,9 @@ export class Archive {
     const root = this.#objects('');
     const read = () =>
       root.findJson(names.archive, ARCHIVE_IDENTITY).catch((error) => {
-        throw codeOf(error) === 'ARCHIVE' ? archiveError(`${messageOf(error)}. ${PUT_ID_BACK}`) : error;
+        // Storage errors, such as a missing directory or denied access, already carry their own advice.
+        const isDamaged = codeOf(error) === 'ARCHIVE' && messageOf(error).includes(' is damaged');
+        throw isDamaged ? archiveError(`${messageOf(error)}. ${PUT_ID_BACK}`) : error;
       });
     const found = (await read()) ?? (await this.#create(root).then(read));
     if (found === undefined) throw new HoldfastError('IO', `${archive}/${names.archive} has disappeared`);

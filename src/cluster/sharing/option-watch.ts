@@ -5,9 +5,11 @@
  * The options in effect are recorded separately in `store-options`, because operators delete lock files that look
  * stale.
  */
+
 import { closeSync, existsSync, readdirSync, rmSync, writeSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { attempt } from '../../base/attempt.js';
 import { backoffMs } from '../../base/backoff.js';
 import { ownNote } from '../../disk/directory-lock.js';
 import { replaceFile } from '../../disk/durable-file.js';
@@ -199,12 +201,13 @@ export class OptionWatch {
     const dropped = this.#dropped(record.options);
     const destructive = destructiveOptions(this.#own.options, this.#inForce);
     const changes = listGroups([
-      ['without', dropped],
+      ['without a value for', dropped],
       ['with a value that can lose data for', destructive],
     ]);
     if (changes.length === 0) return;
     const text = `the options of ${this.#dir} have changed since its last run: the store now runs ${changes.join(', and ')}`;
-    const message = `${text}. If that is not intended, stop this process and pass the previous options`;
+    const note = dropped.includes('peers') ? ' (omitting peers does not change cluster membership)' : '';
+    const message = `${text}${note}. If that is not intended, stop this process and pass the previous options`;
     this.#listener.onWarning({ options: [...dropped, ...destructive], message });
   }
 
@@ -324,13 +327,4 @@ function listGroups(groups: readonly (readonly [text: string, names: readonly st
 function parse<T = Published>(text: string | undefined): T | undefined {
   const parsed = attempt(() => JSON.parse(text ?? ''));
   return typeof parsed?.options === 'object' && parsed.options !== null ? parsed : undefined;
-}
-
-/** Returns undefined if `work` fails, as it does for a file that has just been removed, or on a full disk. */
-function attempt<T>(work: () => T): T | undefined {
-  try {
-    return work();
-  } catch {
-    return undefined;
-  }
 }
