@@ -1,4 +1,6 @@
 /** The one classification of system errors that pass by themselves. All other errors of a disk are final. */
+
+import { attempt } from './attempt.js';
 import { codeOf, isError } from './kinds.js';
 
 /** What the process or the machine lacks for the moment. */
@@ -64,9 +66,5 @@ export function shortageError(shortage: Shortage): Error {
 
 /** Returns the resident memory of the process, or `undefined` during a shortage: on Linux, reading it needs a descriptor. */
 export function residentBytes(): number | undefined {
-  try {
-    return process.memoryUsage.rss();
-  } catch {
-    return undefined;
-  }
+  return attempt(() => process.memoryUsage.rss());
 }

@@ -1,6 +1,7 @@
 /** `holdfast exec`: runs a command with a store in memory, which it finds through the variables for Redis. */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
+import { attempt } from '../base/attempt.js';
 import { codeOf, messageOf } from '../base/kinds.js';
 import { formatAddress } from '../net/address.js';
 import { type Flag, optionsOf } from '../options/flags.js';
@@ -63,11 +64,7 @@ function environmentOf(address: RespAddress): NodeJS.ProcessEnv {
 
 /** Whether `child` has made a process group of its own, as `timeout` does. Signals for this group then miss it. */
 function leadsGroup({ pid }: ChildProcess): boolean {
-  try {
-    return pid !== undefined && process.kill(-pid, 0);
-  } catch {
-    return false;
-  }
+  return pid !== undefined && attempt(() => process.kill(-pid, 0)) === true;
 }
 
 /** Waits for the end of `child`, and returns the exit code that a shell would report. */

@@ -1,4 +1,6 @@
 /** Relates the error of an executor to the call that has failed. */
+
+import { attempt } from '../base/attempt.js';
 import { HoldfastError } from '../base/errors.js';
 import { native } from '../native/addon.js';
 import type { Request } from './executor.js';
@@ -19,12 +21,8 @@ export function subjectOf(call: Request | readonly Request[]): CallSubject {
 }
 
 function firstKey({ argv }: Request): string | undefined {
-  try {
-    return native.keysOf(argv)?.[0]?.toString('utf8', 0, KEY_BYTES_MAX);
-  } catch {
-    // The request is malformed, and its own error describes this.
-    return undefined;
-  }
+  // This fails for a malformed request, whose own error describes the problem.
+  return attempt(() => native.keysOf(argv)?.[0]?.toString('utf8', 0, KEY_BYTES_MAX));
 }
 
 /**

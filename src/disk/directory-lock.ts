@@ -2,6 +2,7 @@ import { closeSync, ftruncateSync, openSync, readdirSync, writeSync } from 'node
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { threadId } from 'node:worker_threads';
+import { attempt } from '../base/attempt.js';
 import { HoldfastError } from '../base/errors.js';
 import { codeOf } from '../base/kinds.js';
 import { describeErrno } from '../base/system-error.js';
@@ -105,7 +106,7 @@ export class DirectoryLock {
     if (errno !== 0) throw noLocks(this.#file.path, errno);
     if (native.logIsOpen(shardDirectory(dir, 0))) return false;
     this.#state = 'held';
-    this.previousOptions = this.#readOptions();
+    this.previousOptions = attempt(() => this.message('options'));
     this.#writeNote();
     hideFromGit(dir);
     return true;
@@ -157,14 +158,6 @@ export class DirectoryLock {
   #line(topic: Topic): string {
     const text = this.#messages.get(topic) ?? (topic === 'options' ? this.previousOptions : undefined);
     return text === undefined ? '' : `${topic} ${text}\n`;
-  }
-
-  #readOptions(): string | undefined {
-    try {
-      return this.message('options');
-    } catch {
-      return undefined;
-    }
   }
 
   /**
@@ -221,11 +214,7 @@ export class DirectoryLock {
 
 /** Describes the process that has the lock of `dir`, for the text of an error. Never throws. */
 export function activeProcessOf(dir: string): string {
-  try {
-    return processNamedIn(readNote(lockPath(dir)));
-  } catch {
-    return processNamedIn('');
-  }
+  return processNamedIn(attempt(() => readNote(lockPath(dir))) ?? '');
 }
 
 function processNamedIn(note: string, unknown = 'another process'): string {

@@ -1,10 +1,9 @@
 /** The name that a data directory keeps for a discovered process without the option `name`. */
 import { closeSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { codeOf } from '../base/kinds.js';
 import { openPrivateSync } from '../platform/private-files.js';
 import { hideFromGit } from './directory-lock.js';
-import { enterDataDirectory, fileError } from './durable-file.js';
+import { enterDataDirectory, fileError, unlessCorrupt } from './durable-file.js';
 import { readName } from './identity.js';
 
 const fileName = 'name';
@@ -20,13 +19,9 @@ const fileName = 'name';
  */
 export function keptName(dir: string, madeUp: string): string {
   enterDataDirectory(dir);
-  try {
-    const stored = readName(dir);
-    if (stored !== undefined) return stored;
-  } catch (error) {
-    // The peer repairs a damaged identity when it opens, and needs a name for that.
-    if (codeOf(error) !== 'CORRUPT') throw error;
-  }
+  // The peer repairs a damaged identity when it opens, and needs a name for that.
+  const stored = unlessCorrupt(() => readName(dir));
+  if (stored !== undefined) return stored;
   hideFromGit(dir);
   const path = join(dir, fileName);
   try {

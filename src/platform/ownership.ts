@@ -16,6 +16,7 @@ import {
 } from 'node:fs';
 import { lstat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { attempt } from '../base/attempt.js';
 import { HoldfastError, ioError } from '../base/errors.js';
 import { codeOf } from '../base/kinds.js';
 import { userId } from './files.js';
@@ -93,11 +94,7 @@ export function accessError(dir: string, cause: unknown): HoldfastError {
 }
 
 function ownerOf(path: string): number | undefined {
-  try {
-    return statSync(path).uid;
-  } catch {
-    return undefined;
-  }
+  return attempt(() => statSync(path).uid);
 }
 
 /**
@@ -146,12 +143,8 @@ class Writer {
   /** Returns the owner that the file system gives to a new file, or undefined if this process cannot create one. */
   #probe(): number | undefined {
     const path = join(this.#dir, `.holdfast-probe-${randomUUID()}`);
-    let fd: number;
-    try {
-      fd = openPrivateSync(path, 'wx');
-    } catch {
-      return undefined;
-    }
+    const fd = attempt(() => openPrivateSync(path, 'wx'));
+    if (fd === undefined) return undefined;
     try {
       return fstatSync(fd).uid;
     } finally {

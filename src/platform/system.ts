@@ -5,6 +5,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { readFileSync, readlinkSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { attempt } from '../base/attempt.js';
 
 export const isLinux = process.platform === 'linux';
 export const isMacOs = process.platform === 'darwin';
@@ -29,11 +30,7 @@ export const NAME_FILES = isWindows
  * folder, which any user can create.
  */
 function onLinux(read: () => string): string | undefined {
-  try {
-    return isLinux ? read() : undefined;
-  } catch {
-    return undefined;
-  }
+  return isLinux ? attempt(read) : undefined;
 }
 
 /**

@@ -6,6 +6,7 @@ import { createRequire } from 'node:module';
 import { availableParallelism } from 'node:os';
 import { MessageChannel } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
+import { attempt } from '../base/attempt.js';
 import { HoldfastError } from '../base/errors.js';
 import { messageOf } from '../base/kinds.js';
 import { shortageError } from '../base/shortage.js';
@@ -148,12 +149,8 @@ const require = createRequire(import.meta.url);
 const piscinaPath = resolved('piscina');
 
 function resolved(name: string): string {
-  try {
-    return require.resolve(name);
-  } catch {
-    // A missing package must fail the first job, not the import of holdfast.
-    return name;
-  }
+  // A missing package must fail the first job, not the import of holdfast.
+  return attempt(() => require.resolve(name)) ?? name;
 }
 
 function loadPiscina(): { Piscina: typeof Piscina } {

@@ -1,3 +1,4 @@
+import { attempt } from '../../base/attempt.js';
 import { addDuration, histogramOf, newDurations } from '../../base/histogram.js';
 import { within } from '../../base/wait.js';
 import type { ShardId } from '../../engine/router.js';
@@ -92,21 +93,14 @@ export class PeerMetrics {
   }
 
   #dataOf(shard: ShardId): ShardData | undefined {
-    try {
-      const { keys, memoryBytes } = native.statistics(this.#peer.shards.keyspaces[shard] ?? 0);
-      return { keys, memoryBytes };
-    } catch {
-      // The store was closed after its worker had replied.
-      return undefined;
-    }
+    // The store may have closed since its worker replied.
+    const data = attempt(() => native.statistics(this.#peer.shards.keyspaces[shard] ?? 0));
+    return data && { keys: data.keys, memoryBytes: data.memoryBytes };
   }
 
   #readsOf(shard: ShardId): ReadCounts {
-    try {
-      return native.machineReads(this.#peer.shards.keyspaces[shard] ?? 0);
-    } catch {
-      // The store was closed after its worker had replied.
-      return { leaderLease: 0, readLease: 0, barrier: 0 };
-    }
+    // The store may have closed since its worker replied.
+    const reads = attempt(() => native.machineReads(this.#peer.shards.keyspaces[shard] ?? 0));
+    return reads ?? { leaderLease: 0, readLease: 0, barrier: 0 };
   }
 }

@@ -17,17 +17,17 @@ import type { StoreStatus } from '../../status/status.js';
 import { serveListPeers } from '../discovery/function-reader.js';
 import { newId } from '../members/bootstrap.js';
 import { hasSuccessor, LAST_COPY } from '../members/life-cycle.js';
-import type {
-  Bootstrapped,
-  Failure,
-  FromWorker,
-  OpenedStatus,
-  PeerInfo,
-  ShardVoteState,
-  WorkerEvent,
-  WorkerSetup,
+import {
+  type Bootstrapped,
+  CallerId,
+  type Failure,
+  type FromWorker,
+  type OpenedStatus,
+  type PeerInfo,
+  type ShardVoteState,
+  type WorkerEvent,
+  type WorkerSetup,
 } from '../protocol.js';
-import { CallerId } from '../protocol.js';
 import { DirectoryAccess, type DirectoryUser } from '../sharing/directory-access.js';
 import { replicaSettingsOf } from '../sharing/settings.js';
 import { nameAmong, storeStatusOf } from '../store-status.js';

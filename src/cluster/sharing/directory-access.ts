@@ -6,9 +6,10 @@ import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { backoffMs } from '../../base/backoff.js';
 import { HoldfastError } from '../../base/errors.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
+import { messageOf } from '../../base/kinds.js';
 import { clearTimeout, setTimeout, sleep } from '../../base/timers.js';
 import { DirectoryLock } from '../../disk/directory-lock.js';
+import { unlessCorrupt } from '../../disk/durable-file.js';
 import {
   hasIdentity,
   readBootstrap,
@@ -211,13 +212,8 @@ export class DirectoryAccess {
   #readIdentity(): StoredIdentity | undefined {
     const { self, isUnnamed, shards, copies, limits } = this.#options;
     const expected = { shards, copies, limits: { ...limits } };
-    try {
-      return readIdentity(this.#dir, { name: self.name, isUnnamed, expected });
-    } catch (error) {
-      // The process with the lock will either repair a damaged identity, or fail and release the lock.
-      if (codeOf(error) === 'CORRUPT') return undefined;
-      throw error;
-    }
+    // The process with the lock will either repair a damaged identity, or fail and release the lock.
+    return unlessCorrupt(() => readIdentity(this.#dir, { name: self.name, isUnnamed, expected }));
   }
 
   /**

@@ -13,6 +13,7 @@ import {
   rmSync,
 } from 'node:fs';
 import { basename, join } from 'node:path';
+import { attempt } from '../../base/attempt.js';
 import { digestOf } from '../../base/digest.js';
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf } from '../../base/kinds.js';
@@ -201,20 +202,14 @@ export class Presence {
 
   /** Removes the file. Must be called only once. */
   remove(): void {
-    try {
-      rmSync(this.#path, { force: true });
-    } catch {
-      // The next process to lock the directory removes the file.
-    }
+    // If this fails, the next process to lock the directory removes the file.
+    attempt(() => rmSync(this.#path, { force: true }));
     closeSync(this.#fd);
   }
 
   #write(state: number): void {
-    try {
-      ftruncateSync(this.#fd, state);
-    } catch {
-      // This can fail on a full file system without sparse files. The process can still join and acquire the lock; the
-      // other processes just do not count on it.
-    }
+    // This can fail on a full file system without sparse files. The process can still join and acquire the lock; the
+    // other processes just do not count on it.
+    attempt(() => ftruncateSync(this.#fd, state));
   }
 }

@@ -8,8 +8,6 @@ import type { Watched } from '../watched.js';
 import { type DecodeOptions, Decoder, type Oversized } from './decode.js';
 import type { RdbBytes, RdbKey, RdbOmittedKey } from './shapes.js';
 
-export type { Oversized } from './decode.js';
-
 /** Options for {@link readRdb}. */
 export interface ReadOptions extends Watched, SkipUnsupported {
   /** Return strings (UTF-8, with replacement characters) instead of Buffers. Default: false. */

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { closeSync, lstatSync, rmSync, statSync } from 'node:fs';
 import { connect, createServer, type ListenOptions, type Server } from 'node:net';
 import { dirname } from 'node:path';
+import { attempt } from '../../base/attempt.js';
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { sleep } from '../../base/timers.js';
@@ -63,14 +64,10 @@ function unusable(label: string, reason: string, cause?: unknown): HoldfastError
  * file descriptor to close, or `undefined` if the directory cannot be locked.
  */
 async function lockDirectory(path: string): Promise<number | undefined> {
-  let descriptor: number;
-  try {
-    descriptor = openForLocking(path);
-  } catch {
-    // `listen` reports the reason.
-    return undefined;
-  }
-  for (let attempt = 0; attempt < LOCK_ATTEMPTS_MAX; attempt++) {
+  const descriptor = attempt(() => openForLocking(path));
+  // `listen` reports the reason.
+  if (descriptor === undefined) return undefined;
+  for (let i = 0; i < LOCK_ATTEMPTS_MAX; i++) {
     if (lockUnlessTaken(descriptor)) break;
     await sleep(LOCK_RETRY_MS);
   }
@@ -78,11 +75,7 @@ async function lockDirectory(path: string): Promise<number | undefined> {
 }
 
 function isSameFolder(one: string, other: string | undefined): boolean {
-  try {
-    return other !== undefined && isSameFile(statSync(one), statSync(other));
-  } catch {
-    return false;
-  }
+  return other !== undefined && attempt(() => isSameFile(statSync(one), statSync(other))) === true;
 }
 
 /** Removes the socket of a process that has ended. */

@@ -1,6 +1,7 @@
 /** Snapshots for replicas. They pass through a temporary file, so that a slow replica does not delay writers. */
 import { closeSync, createReadStream, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { attempt } from '../../base/attempt.js';
 import { HoldfastError } from '../../base/errors.js';
 import { checkCopyIsComplete } from '../../engine/upstream-status.js';
 import { type NativeSnapshot, native } from '../../native/addon.js';
@@ -53,13 +54,8 @@ export async function saveSnapshotFile(
   };
   // The calls are synchronous, because this thread may end directly after its last connection.
   const fd = openPrivateSync(path, 'wx+');
-  const unlink = (): void => {
-    try {
-      rmSync(path);
-    } catch {
-      // The next start removes a file that is left in the data directory.
-    }
-  };
+  // The next start removes a file that is left in the data directory.
+  const unlink = () => attempt(() => rmSync(path));
   signal.addEventListener('abort', unlink);
   try {
     const { bytes } = await saveSnapshot(keyspaces, take, { signal });

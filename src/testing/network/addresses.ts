@@ -1,4 +1,6 @@
 /** The addresses that a test store takes over, and the one that it has for itself. */
+
+import { attempt } from '../../base/attempt.js';
 import { messageOf } from '../../base/kinds.js';
 import { whole } from '../../base/option-checks.js';
 import { testGlobal } from '../../base/test-global.js';
@@ -50,11 +52,7 @@ export function patternOf(address: TestAddress, name: string): AddressPattern {
 
 /** Like {@link patternOf}, but returns an empty list for an invalid address, which a test may set on purpose. */
 export function patternsInVariable(address: TestAddress): AddressPattern[] {
-  try {
-    return [patternOf(address, 'the address')];
-  } catch {
-    return [];
-  }
+  return attempt(() => [patternOf(address, 'the address')]) ?? [];
 }
 
 /** The names that a Redis server commonly has in Docker Compose and in the service containers of CI. */

@@ -1,9 +1,10 @@
 /** Reads the entries of one shard from an archive, without executing them. */
 
-import { codeOf, messageOf } from '../../../base/kinds.js';
+import { messageOf } from '../../../base/kinds.js';
 import type { RestorePoint } from '../../../disk/archive-origin.js';
 import type { ShardHistory, Span, Step } from '../../archive/history.js';
 import { compareEntryIds, newestEntryId, OBJECT_BYTES, type SnapshotObject } from '../../archive/layout.js';
+import { unlessDamaged } from '../../archive/objects.js';
 import { completeTip } from '../../archive/restore-plan.js';
 import type { StoredTimeline, Timelines } from '../../archive/timelines.js';
 import { timeOf } from '../../entry-payload.js';
@@ -138,7 +139,7 @@ export class ArchivedShard {
    * the rest of the history stays visible.
    */
   async #clocksOf(log: LogStep): Promise<Clocks[]> {
-    const entries = await this.entriesOf(log).catch(unlessDamaged([log]));
+    const entries = (await this.entriesOf(log).catch(unlessDamaged)) ?? [log];
     return entries.filter(({ wallMs }) => wallMs > 0);
   }
 
@@ -171,7 +172,7 @@ export class ArchivedShard {
   /** Returns the positions in `logs` that `atMs` can refer to, oldest first. Undefined means the end of the log. */
   crossingsOf(logs: readonly LogStep[], atMs: number): Promise<(Crossing | undefined)[]> {
     const read = async (log: LogStep) => (await this.entriesOf(log)).filter(({ wallMs }) => wallMs > 0);
-    return crossingsOf(logs, atMs, read, (log) => read(log).catch(unlessDamaged([])));
+    return crossingsOf(logs, atMs, read, async (log) => (await read(log).catch(unlessDamaged)) ?? []);
   }
 
   /** Returns entries with requests, the oldest first. It downloads the log until it has found enough of them. */
@@ -200,7 +201,7 @@ export class ArchivedShard {
     const logs = own.length > 0 ? own : all.filter((log) => log.timeline > timeline);
     const select = (entries: TimedEntry[]) =>
       entries.filter((entry) => own.length === 0 || entry.index > index);
-    return (await this.#collect(logs, 1, undefined, select).catch(unlessDamaged([]))).at(0);
+    return (await this.#collect(logs, 1, undefined, select).catch(unlessDamaged))?.at(0);
   }
 
   /** Collects up to `count` matching entries. Batches start at one object and double, since most searches end there. */
@@ -246,12 +247,4 @@ export function* batchesOf<T extends { readonly sizeBytes: number }>(
 /** Returns the log objects among these steps. */
 export function logsIn(steps: readonly Step[]): LogStep[] {
   return steps.filter((step) => step.kind === 'log');
-}
-
-/** Returns a handler that turns the error for a damaged or missing object into `fallback`. */
-function unlessDamaged<T>(fallback: T): (error: unknown) => T {
-  return (error) => {
-    if (codeOf(error) === 'ARCHIVE') return fallback;
-    throw error;
-  };
 }
