@@ -1,6 +1,7 @@
-// Builds the addon into build/. Run by `npm ci` through the package's own `prepare`. `--dev` builds in seconds after a
-// change, with little optimization: for tests, not for measurements. `--dist` is the slowest build, for packages. Other
-// arguments are passed to `napi build`, such as `--target aarch64-unknown-linux-gnu --use-napi-cross`.
+// Builds the addon into build/. `npm ci` runs this through the `prepare` script. `--dev` rebuilds in seconds
+// with little optimization: use it for tests, not benchmarks. `--dist` is the slowest build, for release
+// packages. Other arguments go to `napi build`, such as
+// `--target aarch64-unknown-linux-gnu --use-napi-cross`.
 import { spawnSync } from 'node:child_process';
 import { resolve } from 'node:path';
 

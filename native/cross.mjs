@@ -1,17 +1,18 @@
-// Builds the addon for another platform on Linux, into build/PLATFORM/, and first installs the tools for that.
+// Cross-compiles the addon on Linux into build/PLATFORM/, installing the toolchain first.
 //
 //   node native/cross.mjs PLATFORM [--dev | --check]
 //
-// `--dev` builds with little optimization. `--check` only compiles the C code and runs clippy, which is much faster.
-// These addons are for tests. The release workflow builds those of the packages, for Windows with Microsoft's compiler.
+// `--dev` builds with little optimization. `--check` only compiles the C code and runs clippy, which is much
+// faster. These addons are for tests. The release workflow builds the published ones, using MSVC for Windows.
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, existsSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { CACHE, install, isInstalled, PATH, requireTool } from '../tools/cache.mjs';
 
 /**
- * `group` is the argument of `.ci/install` that provides `program`, and `remedy` says how to install it by hand.
- * `library` is the file that cargo writes. `prepare` creates what the tools lack, and returns the flags for rustc.
+ * `group` is the `.ci/install` group that provides `program`, and `remedy` says how to install it by hand.
+ * `library` is cargo's output file. `prepare` creates any files missing from the toolchain and returns the
+ * rustc flags.
  */
 const MINGW = {
   group: 'mingw',
@@ -27,7 +28,7 @@ const ZIG = {
 };
 const MACOS = { ...ZIG, library: 'libholdfast.dylib', prepare: prepareMacos };
 const GLIBC = { ...ZIG, library: 'libholdfast.so', prepare: () => [] };
-// By default, a target with musl links the C library statically, and then cannot be a shared library.
+// By default, musl targets link libc statically, which rules out building a shared library.
 const MUSL = { ...ZIG, library: 'libholdfast.so', prepare: () => ['-Ctarget-feature=-crt-static'] };
 
 const PLATFORMS = {
@@ -40,7 +41,7 @@ const PLATFORMS = {
 };
 
 const root = resolve(import.meta.dirname, '..');
-/** `RUSTC_BOOTSTRAP` changes how some crates are built, so a shared folder would make other builds start over. */
+/** `RUSTC_BOOTSTRAP` changes how some crates compile, so sharing a target directory would force rebuilds. */
 const targetFolder = join(root, 'native/target/cross');
 const env = {
   ...process.env,
@@ -68,11 +69,11 @@ function installTools({ group, program, remedy }) {
   return realpathSync(source);
 }
 
-/** Creates the files that the linker of MinGW needs, and returns the flags for rustc. */
+/** Creates the files that the MinGW linker needs, and returns the rustc flags. */
 function prepareMingw(target, source) {
   const folder = join(targetFolder, 'mingw');
   mkdirSync(folder, { recursive: true });
-  // napi-build insists on this library. With the feature `dyn-symbols`, nothing is taken from it.
+  // napi-build requires this library to exist, but links nothing from it with the `dyn-symbols` feature.
   writeFileSync(join(folder, 'libnode.dll'), '');
   env.LIBNODE_PATH = folder;
   // `-Zbuild-std` leaves out these two objects, which rustc links into each library.
@@ -83,7 +84,7 @@ function prepareMingw(target, source) {
   return [`-Lnative=${folder}`];
 }
 
-/** Declares the one function that mimalloc uses from two headers of macOS that Zig lacks. */
+/** Stubs two macOS headers that Zig does not ship, declaring the one function that mimalloc needs. */
 function prepareMacos() {
   const folder = join(targetFolder, 'macos');
   const headers = {
@@ -117,7 +118,7 @@ const args = cargoArguments(platform, source);
 const [cargo, build] = platform.group === 'zig' ? ['cargo-zigbuild', 'zigbuild'] : ['cargo', 'build'];
 if (mode === '--check') {
   env.CARGO_PROFILE_DEV_OPT_LEVEL = '0';
-  // The second lint reports each `thread_local!` of MinGW, even if it is `const`.
+  // On MinGW, `missing_const_for_thread_local` flags every `thread_local!`, even `const` ones.
   run(cargo, ['clippy', ...args, '--', '-Dwarnings', '-Aclippy::missing_const_for_thread_local']);
 } else {
   run(cargo, [build, ...args, ...(mode === '--dev' ? [] : ['--release'])]);

@@ -1,5 +1,5 @@
-// `node native/test-programs.mjs NAME...` builds Rust programs that tests need, and prints their paths. It imports only
-// from Node.js, because `.ci/run` starts it while the packages are still being installed.
+// `node native/test-programs.mjs NAME...` builds Rust programs that tests need, and prints their paths. It
+// imports only Node.js built-ins, because `.ci/run` starts it while packages are still being installed.
 import { execFileSync } from 'node:child_process';
 
 const ROOT = new URL('..', import.meta.url);

@@ -15,7 +15,7 @@ const fileOf = (crate, path) => readFileSync(join(dirname(crate.manifest_path), 
 
 function noticeOf(crate) {
   const { name, version, license, authors, repository } = crate;
-  // Subfolders have the licenses of C libraries.
+  // Search recursively, because vendored C libraries keep their licenses in subdirectories.
   const folder = dirname(crate.manifest_path);
   const texts = readdirSync(folder, { recursive: true })
     .filter((path) => LICENSE_FILE.test(basename(path)) && statSync(join(folder, path)).isFile())

@@ -1,9 +1,9 @@
-// Creates the tarball of `holdfast`, and prints its name. It contains the addons, so an installation asks no registry
-// for a package of ours. The version and all other facts come from package.json. `npm run package` builds first.
+// Creates the `holdfast` tarball and prints its name. It includes the addons, so installing it fetches none
+// of our packages from a registry. All metadata comes from package.json. `npm run package` builds first.
 //
-// `--split` is for publishing: each addon gets a package of its own, so that a user downloads only one.
-// `--addons DIR` is the folder with the addons (default: build).
-// `--out DIR` is the folder for the tarballs (default: build/npm).
+// `--split` is for publishing: each addon gets its own package, so that users download only one.
+// `--addons DIR` is where to find the addons (default: build).
+// `--out DIR` is where to write the tarballs (default: build/npm).
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
@@ -18,15 +18,15 @@ const { values: flags } = parseArgs({
 });
 const ROOT = resolve(import.meta.dirname, '..');
 const ADDONS = resolve(flags.addons ?? join(ROOT, 'build'));
-/** The folders of the packages are put together here. Nothing is deleted in `--out`, which can be any folder. */
+/** The staging directory for packages. `--out` can be any directory, so nothing is ever deleted there. */
 const STAGE = join(ROOT, 'build', flags.out === undefined ? 'npm' : 'npm-stage');
 const OUT = resolve(flags.out ?? STAGE);
 const MAIN = join(STAGE, 'holdfast');
-/** The complete build, of which the package gets a part. */
+/** The full build. Only a subset goes into the package. */
 const BUILT = join(STAGE, 'built');
-/** Fields of package.json that only serve development. */
+/** Development-only package.json fields. */
 const DEVELOPMENT = ['private', 'scripts', 'devDependencies', 'overrides', 'napi'];
-/** What the package needs besides the files that its entry points lead to. */
+/** Files to ship even though they are not reachable from an entry point. */
 const ASSETS = ['dist/console/page', 'dist/LICENSES.txt'];
 
 const node = (...args) =>
@@ -48,7 +48,7 @@ function required({ types, require, default: code }) {
   return { types: path, default: require ?? code };
 }
 
-/** Replaces each link to a file that is not in the package by its text and the path in the repository. */
+/** Replaces each link to an unpackaged file with the link text and the file's repository path. */
 function replaceDeadLinks(page) {
   const link = /!?\[([^\]]+)\]\((?!\w+:)([^)#\s]+)[^)]*\)/g;
   const replaced = readFileSync(page, 'utf8').replace(link, (whole, text, target) => {
@@ -83,7 +83,8 @@ async function packAddons() {
   const folders = join(STAGE, 'platforms');
   node('node_modules/@napi-rs/cli/dist/cli.js', 'create-npm-dirs', '--npm-dir', folders);
   const packages = {};
-  // A name that is never published would fail the installation with pnpm, or let a stranger supply the code.
+  // Skip unbuilt addons. Depending on an unpublished name would break pnpm installs, or let a squatter supply
+  // the code.
   for (const platform of readdirSync(folders).filter((name) => addons.includes(addonOf(name)))) {
     await cp(join(ADDONS, addonOf(platform)), join(folders, platform, addonOf(platform)));
     writeFileSync(join(folders, platform, 'LICENSE'), licenses);
@@ -106,7 +107,7 @@ await copyReachable();
 if (flags.split) {
   manifest.optionalDependencies = await packAddons();
 } else {
-  // This includes the addon of a platform that is not among `napi.targets`, which a user has built from source.
+  // This includes addons built from source for platforms outside `napi.targets`.
   for (const addon of addons) await cp(join(ADDONS, addon), join(MAIN, 'build', addon));
   writeFileSync(join(MAIN, 'LICENSE'), licenses);
 }

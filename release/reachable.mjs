@@ -1,9 +1,10 @@
-// Finds the files that a user of the package can reach. The build has a file for each source file, because the tests
-// import single modules. The package gets a subset of the same files, so it contains no code that the tests have not run.
+// Finds the files reachable from the package's entry points. The build emits a file per source file, because
+// tests import individual modules. The package ships a subset of those same files, so users run the code that
+// was tested.
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
-/** What `tools/bundle.mjs` writes instead of `import.meta.url`: the place that the module would have without chunks. */
+/** Matches what `tools/bundle.mjs` substitutes for `import.meta.url`: the module's unbundled location. */
 const OWN_URL = /(?:new URL\("([^"]+)", )?new URL\("([^"]+)", import\.meta\.url\)\.href/g;
 const RELATIVE_MODULE = /["'](\.\.?\/[^"']+\.c?js)["']/g;
 const PAGE = /\b(docs\/[\w/-]+|CHANGELOG)\.md/g;
@@ -14,12 +15,14 @@ function modulesOf(code) {
   return [...plain.matchAll(RELATIVE_MODULE)].map(([, path]) => path);
 }
 
-/** Returns the relative paths of the type files that `types` imports. Examples in comments import other files. */
+/**
+ * Returns the relative paths of the declaration files that `types` imports, ignoring examples in comments.
+ */
 function typesOf(types) {
   return modulesOf(types.replace(/^\s*(\/\*\*|\*).*/gm, '')).map((path) => path.replace(/js$/, 'd.ts'));
 }
 
-/** Returns the paths `entries`, and those of all code and type files that they lead to. */
+/** Returns `entries` plus all code and declaration files reachable from them. */
 export function reachableFrom(entries) {
   const reached = new Set(entries);
   for (const file of reached) {
@@ -32,7 +35,7 @@ export function reachableFrom(entries) {
   return reached;
 }
 
-/** Returns the pages of the documentation that the code among `files` names: in an error, or as help of the console. */
+/** Returns the doc pages that the code in `files` refers to, in error messages or console help. */
 export function pagesNamedIn(files) {
   const code = [...files].filter((file) => file.endsWith('js'));
   return new Set(code.flatMap((file) => readFileSync(file, 'utf8').match(PAGE) ?? []));

@@ -1,4 +1,4 @@
-// Bundles the page of the console, from src/console/page/, into four files that the console's handler serves.
+// Bundles the console page in src/console/page/ into the four files that the console handler serves.
 import { appendFileSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -7,7 +7,7 @@ import { licensesOf } from './licenses.mjs';
 
 const ROOT = resolve(import.meta.dirname, '..');
 
-/** The folder of the page, below src/ and below dist/. */
+/** The page's directory, relative to both src/ and dist/. */
 export const PAGE = 'console/page';
 
 /** The first releases that have `light-dark()` in CSS and `AbortSignal.any`. */

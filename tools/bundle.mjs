@@ -1,11 +1,11 @@
-// Compiles src/ into a few files in dist/chunks/, because Node.js spends more time on finding and linking hundreds of
-// modules than on running them, and does so again in each worker thread.
+// Bundles src/ into a few files in dist/chunks/. With hundreds of modules, Node.js spends more time resolving
+// and linking than running them, and pays that cost again in every worker thread.
 //
-// Each source file also gets a file with its own path in dist/, which only re-exports from its chunk. So a test can
-// import `dist/native/addon.js`, and receives the same instance of the module as the package.
+// Each source file also gets a stub at the matching path in dist/, which re-exports from its chunk. A test
+// can therefore import `dist/native/addon.js` and get the same module instance as the package.
 //
-// `--no-types` omits the declarations, which take most of the time. `npm run check` fails without them.
-// `--package DIR` writes to DIR instead, and without source maps, because the package does not contain the sources.
+// `--no-types` skips the declarations, which take most of the time. `npm run check` fails without them.
+// `--package DIR` writes to DIR instead and omits source maps, because the package ships no sources.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
@@ -22,7 +22,7 @@ const ROOT = resolve(import.meta.dirname, '..');
 const SRC = join(ROOT, 'src');
 const ADDON = join(SRC, 'native', 'addon.ts');
 
-/** The modules with which a thread starts, or which `open()` imports on demand. The key is used in names of chunks. */
+/** Entry modules: those that start a thread, or that `open()` imports lazily. Keys appear in chunk names. */
 const STARTS = {
   api: 'index.ts',
   peer: 'cluster/app/peer-engine.ts',
@@ -32,7 +32,7 @@ const STARTS = {
   cli: 'cli/run.ts',
 };
 
-/** Returns `path` as it is written in an import or a URL. */
+/** Returns `path` with forward slashes, for use in an import or URL. */
 const withSlashes = (path) => path.replaceAll(sep, '/');
 const withoutExtension = (path) => path.replace(/\.ts$/, '');
 
@@ -47,9 +47,9 @@ function importedBy(start, graph) {
 let starts;
 
 /**
- * Returns the name of the chunk for the module `id`, or null if the module stays in a file of its own. Modules share
- * a chunk if the same starts load them. So a start loads no module that it has not imported, and chunks have no cycles.
- * The starts stay outside: a test that imports a part of a worker must not run the worker.
+ * Returns the chunk name for module `id`, or null if it stays in its own file. Modules share a chunk when the
+ * same entry modules (`STARTS`) load them, so an entry loads only what it imports and chunks have no cycles.
+ * Entries themselves stay out of chunks: a test that imports part of a worker must not run the worker.
  */
 function chunkOf(id, graph) {
   starts ??= Object.entries(STARTS).map(([name, start]) => ({ name, modules: importedBy(start, graph) }));
@@ -58,9 +58,9 @@ function chunkOf(id, graph) {
 }
 
 /**
- * Modules find workers and the addon relative to their own path, so `import.meta.url` must not name the chunk. The
- * first hook notes the path of the module, and the second one makes it relative to the file that received the code.
- * Neither moves a line, so the source maps stay valid.
+ * Modules locate workers and the addon relative to their own path, so `import.meta.url` must not point to the
+ * chunk. The first hook records the module's path, and the second makes it relative to the output file.
+ * Neither shifts any lines, so source maps stay valid.
  */
 const ownUrls = {
   name: 'own-urls',
@@ -79,8 +79,8 @@ const ownUrls = {
 };
 
 /**
- * Writes the file for `require()` of an entry point. It returns the ES module, so a program that uses both `require`
- * and `import` has one copy of the package. The plain `require` also lets tools that trace files find the module.
+ * Writes an entry point's CommonJS wrapper. It returns the ES module, so a program that mixes `require` and
+ * `import` gets one copy of the package. The plain `require` also lets file tracers find the module.
  */
 function writeCommonJs(entry) {
   const path = join(dir, relative('dist', entry.require));
@@ -95,7 +95,7 @@ function writeCommonJs(entry) {
   writeFileSync(path, `${lines.join('\n')}\n`);
 }
 
-/** Returns the path of `source` as seen from the place that the source map `map` will have in the target. */
+/** Returns the path of `source` relative to the final location of the source map `map`. */
 function pathFromTarget(source, map) {
   const folder = dirname(map);
   return withSlashes(relative(join(target, relative(dir, folder)), resolve(folder, source)));
@@ -111,7 +111,7 @@ const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 const { dependencies, peerDependencies } = manifest;
 const { values } = parseArgs({ options: { package: { type: 'string' }, 'no-types': { type: 'boolean' } } });
 const target = values.package ?? join(ROOT, 'dist');
-// Programs may be running from the target, so it changes only when the build is complete.
+// Programs may be running from the target directory, so update it only once the build is complete.
 const dir = mkdtempSync(join(tmpdir(), 'holdfast-build-'));
 process.on('exit', () => rmSync(dir, { recursive: true, force: true }));
 process.on('SIGINT', () => process.exit(130));
@@ -122,12 +122,12 @@ const { output } = await build({
   cwd: ROOT,
   input: Object.fromEntries(sources.map((path) => [withoutExtension(path), join(SRC, path)])),
   platform: 'node',
-  // Only what an installation provides. The packages of the command line become part of dist/, so that an
-  // application does not install them, and so do the helpers of rolldown, such as that for `using`.
+  // Only Node.js built-ins and declared dependencies stay external. The CLI's packages are bundled so that
+  // applications don't have to install them, as are rolldown's helpers, such as the one for `using`.
   external: [/^node:/, ...Object.keys({ ...dependencies, ...peerDependencies })],
   plugins: [ownUrls],
   transform: { target: 'node20.19' },
-  // The code stays as it is written, so that stack traces and profiles are easy to match with the sources.
+  // Keep the code as written, so that stack traces and profiles are easy to match to the sources.
   treeshake: false,
   optimization: { inlineConst: false },
   preserveEntrySignatures: 'allow-extension',

@@ -14,7 +14,10 @@ export const PATH = `${join(CACHE, 'bin')}${delimiter}${process.env.PATH}`;
 export const isInstalled = (program) =>
   spawnSync(program, ['--version'], { env: { ...process.env, PATH } }).status === 0;
 
-/** Installs what is missing from these groups of `.ci/install`. That script reports no failure, so check the result. */
+/**
+ * Installs anything missing from these `.ci/install` groups. A failed install does not throw, so check the
+ * result afterwards.
+ */
 export function install(...groups) {
   execFileSync(resolve(import.meta.dirname, '../.ci/install'), [CACHE, ...groups], { stdio: 'inherit' });
 }

@@ -1,8 +1,8 @@
-// Collects the licenses of the npm packages that a bundle contains. They require that each copy contains their text.
+// Collects the licenses of bundled npm packages, whose text must accompany every copy.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Matches the folder of the innermost package in the path of a module. */
+/** Matches the innermost package directory in a module path. */
 const PACKAGE = /^.*node_modules[\\/](@[^\\/]+[\\/])?[^\\/]+/;
 
 function licenseOf(folder) {

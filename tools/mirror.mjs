@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 
-/** The end of the name of a file that is still being written. */
+/** The suffix of a file that is still being written. */
 const UNFINISHED = '.unfinished';
 
 function filesIn(dir) {
@@ -11,7 +11,7 @@ function filesIn(dir) {
     .map(({ parentPath, name }) => relative(dir, join(parentPath, name)));
 }
 
-/** On Windows, a virus scanner opens each new file for a moment, and a rename fails meanwhile. */
+/** Retries the rename, which fails on Windows while a virus scanner briefly has the new file open. */
 function renameWhenFree(from, to) {
   for (let attempt = 1; ; attempt++) {
     try {
@@ -33,17 +33,17 @@ function replaceIfChanged(path, bytes) {
 }
 
 /**
- * Gives the folder `target` the same files as `source`. A program that uses the checkout loads modules long after its
- * start, for example for a new worker thread, so no file may be missing or half written meanwhile. Therefore an equal
- * file is not touched, new ones come before the changed ones that import them, a changed one is replaced by a rename,
- * and obsolete ones are removed last.
+ * Syncs the `target` directory to match `source`. A program running from the checkout can load modules at any
+ * time, such as for a new worker thread, so no file may ever be missing or half written. Unchanged files are
+ * left alone, new files are written before the changed files that import them, changed files are replaced by
+ * rename, and obsolete files are removed last.
  */
 export function mirror(source, target) {
   const files = new Set(filesIn(source));
   const isPresent = (file) => Number(existsSync(join(target, file)));
   const newFirst = [...files].sort((a, b) => isPresent(a) - isPresent(b));
   for (const file of newFirst) replaceIfChanged(join(target, file), readFileSync(join(source, file)));
-  // An unfinished file can belong to a second build that runs at the same time.
+  // An unfinished file may belong to a concurrent build.
   const obsolete = filesIn(target).filter((file) => !files.has(file) && !file.endsWith(UNFINISHED));
   for (const file of obsolete) rmSync(join(target, file), { force: true });
 }

@@ -1,8 +1,8 @@
-// Runs npm on each platform.
+// A cross-platform way to run npm.
 import { exec, execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 
-/** Runs npm with `args` in the folder `cwd`, and resolves with its output. A failure rejects with its messages. */
+/** Runs npm with `args` in `cwd`. Resolves to its stdout, or rejects with its error output. */
 export async function npm(args, cwd) {
   // On Windows, npm is a batch file, which only a shell can start.
   const running =

@@ -1,6 +1,6 @@
-// Makes a checkout ready, so that scripts such as `npm start` and `npm test` work as the first command after a clone or a pull. It
-// names missing tools, installs the packages if they differ from the lock file, and builds what is outdated. `--test`
-// also asks for the tools of the tests. It imports only from Node.js, because no package may be installed yet.
+// Prepares a checkout so that scripts such as `npm start` and `npm test` work straight after a clone or pull.
+// Reports missing tools, installs packages if they differ from the lock file, and rebuilds whatever is stale.
+// `--test` also checks for test tools. Imports only Node.js built-ins, since it runs before `npm ci`.
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -44,8 +44,9 @@ function problemsOf({ name, probe, oldest, remedy }) {
 }
 
 /**
- * Compares versions with the record that npm keeps of an installation. Times of files would not do: git also changes
- * them when it switches between branches with the same packages. Optional packages are those of other platforms.
+ * Compares the lock file's versions with npm's record of what is installed. Modification times would be
+ * unreliable, because git also changes them when switching between branches with the same packages. Optional
+ * packages may be absent, since they target other platforms.
  */
 function arePackagesInstalled() {
   const record = 'node_modules/.package-lock.json';
@@ -74,7 +75,7 @@ if (problems.length > 0) {
   console.error(['Install or update these tools, then try again. holdfast needs:', ...problems].join('\n- '));
   process.exit(1);
 }
-// With scripts, `prepare` would build too. NODE_ENV=production would omit the compiler.
+// Skip scripts, or `prepare` would build too. Without --include=dev, NODE_ENV=production omits the compiler.
 if (!arePackagesInstalled()) run('npm ci --ignore-scripts --include=dev --no-audit --no-fund');
 if (!isAddonBuilt()) console.log('The first build compiles the native addon, which takes a few minutes.');
 // cargo compiles only what has changed, and TypeScript takes about a second.

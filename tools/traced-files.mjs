@@ -1,6 +1,6 @@
-// Next.js with `output: 'standalone'`, Vercel and similar tools deploy only the files that a static analysis of the code
-// finds. They miss the addon, the workers and the files of the console, because we compute those paths at run time.
-// So the build writes a module that names each of them literally. The module is never loaded.
+// Next.js with `output: 'standalone'`, Vercel and similar tools deploy only the files that static analysis
+// finds. They miss the addon, the workers and the console assets, whose paths we compute at run time. The
+// build therefore emits a module that references each one literally. That module is never loaded.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { pagesNamedIn, reachableFrom } from '../release/reachable.mjs';
@@ -8,13 +8,15 @@ import { pagesNamedIn, reachableFrom } from '../release/reachable.mjs';
 const TRACED_FILES = 'traced-files.js';
 const MODULE_URL = /new URL\('(\.[^']+\.js)', import\.meta\.url\)/g;
 
-/** Returns the code with which the chunk `fileName` leads a file tracer to the module. */
+/** Returns a snippet for the chunk `fileName` that points file tracers to the generated module. */
 export function referenceFrom(fileName) {
   const path = posix.relative(posix.dirname(fileName), TRACED_FILES);
   return `function neverCalledButTraced() { return import("./${path}"); }`;
 }
 
-/** Returns a name such as `linux-x64-gnu` for a target of Rust. Loading `@napi-rs/cli` for this would slow down each build. */
+/**
+ * Maps a Rust target to a name like `linux-x64-gnu`. Loading `@napi-rs/cli` for this would slow every build.
+ */
 function platformOf(target) {
   const [cpu, , system, abi] = target.split('-');
   const arch = { x86_64: 'x64', aarch64: 'arm64' }[cpu] ?? cpu;
@@ -30,13 +32,13 @@ function workersOf(src, sources) {
   );
 }
 
-/** Writes the module into the finished build in `dir`. `page` is the folder with the files of the console. */
+/** Writes the module into the finished build in `dir`. `page` is the console's asset directory. */
 export function writeTracedFiles({ dir, src, sources, page, manifest }) {
   const { dependencies, peerDependencies, napi } = manifest;
   const path = join(dir, TRACED_FILES);
   const addons = napi.targets.map((target) => `${napi.packageName}-${platformOf(target)}`);
   const packages = [...Object.keys({ ...dependencies, ...peerDependencies }), ...addons];
-  // The search for the help pages of the console passes through this file, so it must exist already.
+  // The search for the console's help pages follows imports through this file, so create it first.
   writeFileSync(path, '');
   const helpPages = [...pagesNamedIn(reachableFrom([join(dir, 'entries/console.js')]))].map(
     (name) => `../${name}`,

@@ -1,10 +1,10 @@
-/** What an application implements. The same code runs on each system, in each of its processes. */
+/** The interface for benchmark applications. The same code runs in every process, against every system. */
 import type { Client, DataTypes } from '../systems/clients/client.js';
 
-/** Counts of what a process has done, by name. The sums over all processes are compared with the data in the end. */
+/** Named counters for one process. After a run, the totals across processes are checked against the data. */
 export type Tally = Record<string, number>;
 
-/** The position of a process among those of the application. */
+/** A process's index among the application's processes. */
 export interface Place {
   readonly index: number;
   readonly count: number;
@@ -12,14 +12,14 @@ export interface Place {
 
 /** An application in one process. */
 export interface Instance {
-  /** Serves one request, and throws if a reply is wrong. `arrivalMs` is a time of `clockMs`. */
+  /** Serves one request, and throws if a reply is wrong. `arrivalMs` is a `clockMs` timestamp. */
   request(arrivalMs: number): Promise<void>;
   /**
-   * If requests end in another process, `due` counts the deliveries that this process has caused. `delivered` then
-   * counts those that it has received.
+   * For requests that complete in another process, `due` counts the deliveries that this process triggered,
+   * and `delivered` counts those that it received.
    */
   readonly tally?: Tally;
-  /** The milliseconds from the arrival of each request to its delivery here. They replace the latencies of `request`. */
+  /** Milliseconds from each request's arrival to its delivery here. Reported instead of `request` latency. */
   readonly deliveries?: number[];
 }
 
@@ -33,19 +33,21 @@ export interface Application {
   /** Loads the initial data. It runs in one process, with few calls, so that the processes stay cold. */
   prepare?(client: Client): Promise<void>;
   start(client: Client, place: Place): Promise<Instance | Listener>;
-  /** Returns the requests to a {@link Listener}. They run in a process of their own, which is not measured. */
+  /**
+   * Creates a load generator ("visitor") for a {@link Listener}. It runs in a separate, unmeasured process.
+   */
   visit?(listener: Listener, place: Place): Instance;
   /** Throws unless the data agrees with the sums of all tallies. It runs in one process, when no request is pending. */
   check?(client: Client, total: Tally): Promise<void>;
 }
 
-/** Returns the data types of a client, for an application that cannot run without them. */
+/** Returns the client's Redis data type commands, or throws if the system has none. */
 export function dataTypesOf({ dataTypes }: Client): DataTypes {
   if (dataTypes === undefined) throw new TypeError('this application requires Redis data types');
   return dataTypes;
 }
 
-/** Throws unless a result of the store is the expected one. */
+/** Throws unless the store returned the expected result. */
 export function expectEqual(what: string, actual: unknown, expected: unknown): void {
   if (actual !== expected) throw new Error(`wrong result: ${what} is ${actual} instead of ${expected}`);
 }

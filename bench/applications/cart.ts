@@ -7,7 +7,9 @@ const PRODUCTS = 50;
 const CUSTOMERS = 200;
 /** The most popular product of each shop sells out early, while all processes compete for it. */
 const [SCARCE_STOCK, AMPLE_STOCK] = [3, 1e9];
-/** Of 100 requests, these order a cart, and these add to one. The others show a product and the cart. */
+/**
+ * The percentages of requests that check out and that add to a cart. The rest view a product and the cart.
+ */
 const [ORDERS, ADDITIONS] = [10, 30];
 
 /** Sells what is in stock, and empties the cart. Returns the numbers of sold and of refused items. */
@@ -22,7 +24,7 @@ const ORDER = `
   redis.call('DEL', KEYS[2])
   return { sold, refused }`;
 
-// The braces put the keys of a shop into one slot, which a script needs in a Redis Cluster.
+// The hash tag keeps a shop's keys in one slot, as scripts require in Redis Cluster.
 const stockKey = (shop: number): string => `{shop:${shop}}:stock`;
 const cartKey = (shop: number, customer: number): string => `{shop:${shop}}:cart:${customer}`;
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
@@ -37,7 +39,9 @@ function checkStock(count: string | null): void {
   if (count === null || Number(count) < 0) throw new Error(`wrong result: a product's stock is ${count}`);
 }
 
-/** In the end, the stock lacks exactly the sold items, and each added item is sold, refused or still in a cart. */
+/**
+ * Checks that stock fell by exactly the items sold, and that every added item is sold, refused or in a cart.
+ */
 export const cart: Application = {
   async prepare(client) {
     for (const shop of range(SHOPS)) await dataTypesOf(client).commands.hset(stockKey(shop), FIRST_STOCK);

@@ -3,12 +3,12 @@ import { SeededRandom } from '../../test/support/random.js';
 import type { Entry } from '../systems/clients/client.js';
 import type { Place } from './application.js';
 
-/** The skew of YCSB. Of 20,000 keys, the first one has 9 % of the requests. */
+/** YCSB's skew. With 20,000 keys, the hottest key gets 9% of requests. */
 const ZIPF_EXPONENT = 0.99;
 const BATCH = 500;
 const RANGE = 2 ** 32;
 
-/** Returns a generator with other numbers in each process. */
+/** Returns a random generator seeded differently for each process. */
 export const randomFor = ({ index }: Place): SeededRandom => new SeededRandom(index + 1);
 
 /** Returns a number above 0 and up to 1. */

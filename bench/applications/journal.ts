@@ -1,7 +1,9 @@
-/** The record of the calls of one process during a fault. It is a file, so that it survives a kill of the process. */
+/** Records one process's calls during a fault. The journal is a file, so it survives a kill. */
 import { readFileSync } from 'node:fs';
 
-/** The start of all keys during faults. In a Redis Cluster, it puts them on the one master that the fault hits. */
+/**
+ * The prefix of all keys in fault runs. In Redis Cluster, it puts them on the master that the fault targets.
+ */
 export const FAULT_TAG = '{fault}';
 
 /** One line of a journal. All times are from `clockMs`. */
@@ -10,10 +12,10 @@ export type JournalEntry =
   | { readonly kind: 'begin' | 'end'; readonly atMs: number }
   /** A write was sent, or was acknowledged. Each key is written by one call. */
   | { readonly kind: 'sent' | 'acknowledged'; readonly atMs: number; readonly key: string }
-  /** A read that started at `atMs` has found the key, or has not. */
+  /** Whether a read that started at `atMs` found the key. */
   | { readonly kind: 'found' | 'absent'; readonly atMs: number; readonly key: string };
 
-/** Returns the entries of a journal. A last line that a kill has cut off is left out. */
+/** Returns a journal's entries, dropping the last line if a kill truncated it. */
 export function readJournal(path: string): JournalEntry[] {
   const lines = readFileSync(path, 'utf8').split('\n').slice(0, -1);
   return lines.map((line) => JSON.parse(line));

@@ -5,7 +5,7 @@ import { fill, randomFor, skewed } from './data.js';
 const KEY = 'leaderboard';
 const PLAYERS = 20_000;
 const SHOWN = 10;
-/** One of this many requests adds points. The others show the best players and the rank of the caller. */
+/** One request in this many adds points. The rest fetch the top players and the caller's rank. */
 const REQUESTS_PER_SCORE = 5;
 
 const playerOf = (at: number): string => `player:${at}`;

@@ -1,20 +1,20 @@
 /**
- * The two ways to create load: at a fixed arrival rate, and at full speed. As in a server, each request starts in its own
- * callback of the event loop. Requests from one loop would form batches that a real application does not get.
+ * Generates load, either at a fixed arrival rate or at full speed. As in a server, each request starts in its
+ * own event loop callback. Issuing requests from a single loop would batch them unrealistically.
  */
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import type { SeededRandom } from '../../test/support/random.js';
 import { fraction } from './data.js';
 
 /**
- * The timers of Node.js have steps of a millisecond, which is far more than a read from memory takes. So a request may
- * start this much before its planned arrival, and then counts from its start. Every later start counts as waiting.
+ * Node.js timers have 1 ms resolution, far longer than an in-memory read. A request may therefore start up to
+ * this much ahead of schedule, and is then timed from its actual start. A late start counts toward latency.
  */
 export const EARLY_MS = 1.5;
 
 /**
- * Returns the milliseconds of the monotonic clock, which all processes of a computer share. `performance.now()` with an
- * offset is not exact enough: an error of a millisecond between two processes makes a correct read look stale.
+ * Reads the machine-wide monotonic clock, in milliseconds. `performance.now()` plus an offset is not precise
+ * enough: 1 ms of skew between two processes makes a correct read look stale.
  */
 export function clockMs(): number {
   const [seconds, nanoseconds] = process.hrtime();
@@ -27,7 +27,7 @@ export interface FixedRate {
   readonly seconds: number;
 }
 
-/** Each of `inFlight` callers sends its next request when the last one is finished, until one of the limits. */
+/** Closed-loop load: `inFlight` callers each send requests back to back until either limit is reached. */
 export interface FullSpeed {
   readonly inFlight: number;
   readonly seconds?: number;
@@ -43,7 +43,7 @@ type Request = (arrivalMs: number) => Promise<void>;
 export async function follow(plan: Iterable<number>, arrive: (plannedMs: number, nowMs: number) => void) {
   let nowMs = clockMs();
   for (const plannedMs of plan) {
-    // The clock is read only after a sleep. So requests that are due together also wait for each other.
+    // Read the clock only after sleeping, so that latency includes queueing among requests due together.
     while (plannedMs - EARLY_MS > nowMs) {
       await sleep(Math.max(1, plannedMs - EARLY_MS - clockMs()));
       nowMs = clockMs();
@@ -52,7 +52,7 @@ export async function follow(plan: Iterable<number>, arrive: (plannedMs: number,
   }
 }
 
-/** The times of a Poisson process. With even gaps, the processes would either always or never collide. */
+/** Poisson arrival times. With even spacing, the processes would either always or never collide. */
 function* arrivals({ perSecond, seconds }: FixedRate, random: SeededRandom): Iterable<number> {
   let atMs = clockMs();
   for (let left = Math.ceil(perSecond * seconds); left > 0; left--) {
@@ -78,7 +78,7 @@ async function atFixedRate(load: FixedRate, request: Request, random: SeededRand
   await follow(arrivals(load, random), (plannedMs, nowMs) => {
     pending++;
     const arrivalMs = Math.min(plannedMs, nowMs);
-    // Of the requests that are due together, only the first can use the callback of the timer.
+    // When several requests are due together, only the first runs in the timer callback.
     if (nowMs === wokenMs) setImmediate(serve, arrivalMs);
     else void serve(arrivalMs);
     wokenMs = nowMs;
@@ -88,7 +88,7 @@ async function atFixedRate(load: FixedRate, request: Request, random: SeededRand
   return latenciesMs;
 }
 
-/** Returns the milliseconds of each request. */
+/** Returns each request's latency in milliseconds. */
 export async function atFullSpeed(load: FullSpeed, request: Request): Promise<number[]> {
   const latenciesMs: number[] = [];
   const endMs = clockMs() + 1_000 * (load.seconds ?? Number.POSITIVE_INFINITY);
@@ -98,7 +98,7 @@ export async function atFullSpeed(load: FullSpeed, request: Request): Promise<nu
     for (let startMs = clockMs(); startMs < endMs && left-- > 0; startMs = clockMs()) {
       await request(startMs);
       latenciesMs.push(clockMs() - startMs);
-      // Real requests come from the event loop. Without this, reads from memory would never let it run.
+      // Yield as real requests do. Otherwise, in-memory reads would starve the event loop.
       await nextTurn();
     }
   };
@@ -106,7 +106,7 @@ export async function atFullSpeed(load: FullSpeed, request: Request): Promise<nu
   return latenciesMs;
 }
 
-/** Runs a load, and returns the milliseconds of each request. Rejects if a request fails. */
+/** Runs a load and returns each request's latency in milliseconds. Rejects if a request fails. */
 export function runLoad(load: Load, request: Request, random: SeededRandom): Promise<number[]> {
   return 'perSecond' in load ? atFixedRate(load, request, random) : atFullSpeed(load, request);
 }

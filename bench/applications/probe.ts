@@ -1,4 +1,6 @@
-/** The load during faults: a process writes keys of its own at an even rate, and reads the newest keys of the others. */
+/**
+ * The load during faults: each process steadily writes its own keys and reads other processes' latest keys.
+ */
 import { closeSync, openSync, writeSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../systems/clients/client.js';
@@ -11,7 +13,7 @@ import { clockMs, follow } from './load.js';
 export const STEP_MS = 10;
 /** A read asks for a key that was planned up to this many steps ago. */
 const READ_STEPS_BACK = 3;
-/** Writes that are pending this long after the end count as failed. */
+/** Writes still pending this long after the load stops count as failed. */
 const DRAIN_MS = 2_000;
 
 /** A running load. */
@@ -37,7 +39,7 @@ export class Probe {
     return this.#newestAcknowledgedMs;
   }
 
-  /** Ends the load, waits for its pending calls, and closes the journal. */
+  /** Stops the load, waits for pending calls, and closes the journal. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#finished;
@@ -47,7 +49,7 @@ export class Probe {
     this.#file = undefined;
   }
 
-  /** The keys follow from the shared clock, so a process knows the keys of the others without a message. */
+  /** Keys derive from the shared clock, so processes know each other's keys without communicating. */
   *#steps(): Iterable<number> {
     for (let step = Math.ceil(clockMs() / STEP_MS) + 1; !this.#isStopped; step++) yield step * STEP_MS;
   }
@@ -59,7 +61,7 @@ export class Probe {
     this.#record({ kind: 'begin', atMs: clockMs() });
     await follow(this.#steps(), (plannedMs, nowMs) => {
       const other = (index + 1 + random.below(count - 1)) % count;
-      // The read is first, so that it need not wait for the write. After a SIGSTOP, it asks for a key of the present.
+      // Read first, so the read never queues behind the write. `nowMs` keeps the key recent after a SIGSTOP.
       void this.#read(keyOf(other, Math.round(nowMs / STEP_MS) - 1 - random.below(READ_STEPS_BACK)));
       void this.#write(keyOf(index, plannedMs / STEP_MS));
     });
@@ -75,7 +77,7 @@ export class Probe {
       this.#record({ kind: 'acknowledged', atMs: clockMs(), key });
       this.#newestAcknowledgedMs = Math.max(this.#newestAcknowledgedMs, sentMs);
     } catch {
-      // The journal shows a failed write by the lack of its acknowledgement.
+      // A failed write appears in the journal as sent but never acknowledged.
     }
     this.#pending--;
   }

@@ -1,4 +1,4 @@
-/** The program of an application process. A question controls it through these functions. */
+/** The entry point of an application process. A question controls it through these functions. */
 import { SeededRandom } from '../../test/support/random.js';
 import { serve } from '../../test/support/script.js';
 import type { Client, Connection } from '../systems/clients/client.js';
@@ -11,7 +11,7 @@ import { fillAndEmpty } from './queue.js';
 
 /** The number of keys that are read at a time after a fault. */
 const READS_AT_A_TIME = 100;
-/** Keeps the arrival times independent of the choices of the application, which has the seeds from 1. */
+/** Keeps arrival times independent of the application's random choices, whose seeds start at 1. */
 const ARRIVAL_SEED = 1_000;
 
 const state: { client?: Client; probe?: Probe } = {};
@@ -83,7 +83,7 @@ const functions = {
   /** Returns whether a write that was sent after `atMs` has been acknowledged. */
   hasWrittenSince: (atMs: number) => need('probe').newestAcknowledgedMs > atMs,
   stopProbe: () => need('probe').stop(),
-  /** Returns how often the write of each key has taken effect. */
+  /** Returns how many times each key's write took effect. */
   async countsOf(keys: readonly string[]): Promise<number[]> {
     const counts: number[] = [];
     for (let from = 0; from < keys.length; from += READS_AT_A_TIME) {

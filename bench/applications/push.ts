@@ -12,7 +12,9 @@ interface Message {
   readonly text: string;
 }
 
-/** Each process must receive each message. The sums of the message numbers show one that came instead of another. */
+/**
+ * Every process must receive every message. Summing message numbers catches a duplicate that masks a loss.
+ */
 export const push: Application = {
   async start(client, { index, count }) {
     const { commands, subscribe } = dataTypesOf(client);

@@ -1,4 +1,4 @@
-/** A job queue of BullMQ. The jobs do nothing, so the figures are those of the queue. */
+/** A BullMQ job queue. The jobs are no-ops, so only queue overhead is measured. */
 import type { Client } from '../systems/clients/client.js';
 import { type Application, dataTypesOf, expectEqual } from './application.js';
 import { atFullSpeed, clockMs } from './load.js';
@@ -6,7 +6,7 @@ import { atFullSpeed, clockMs } from './load.js';
 /** The number of jobs that a worker runs at a time. */
 export const JOBS_AT_A_TIME = 64;
 
-/** The braces put all keys of the queue into one slot, which BullMQ needs in a Redis Cluster. */
+/** The hash tag keeps the queue's keys in one slot, as BullMQ requires in Redis Cluster. */
 const NAME = '{jobs}';
 const JOB_OPTIONS = { removeOnComplete: true };
 
@@ -16,7 +16,7 @@ interface JobData {
   readonly arrivalMs: number;
 }
 
-/** Returns the queue, and a worker that does not run yet. */
+/** Returns the queue and a worker that has not been started. */
 async function openQueue(client: Client, work: (data: JobData) => void) {
   const { Queue, Worker } = await import('bullmq');
   const { queueConnection } = dataTypesOf(client);

@@ -11,7 +11,7 @@ const SESSIONS = 10_000;
 const PAGES = 1_000;
 const PAGE_BYTES = 2_000;
 const TTL_SECONDS = 3_600;
-/** Of 100 requests, these change the session, and these remove a page from the cache. */
+/** The percentages of requests that update the session and that evict a cached page. */
 const [SESSION_CHANGES, PAGE_EDITS] = [5, 1];
 const CONNECTIONS_MAX = 64;
 
@@ -57,7 +57,7 @@ function visit({ port }: Listener, place: Place): Instance {
   };
 }
 
-/** The visitors check each response: it must have their own name and the right page. */
+/** The HTTP clients check that every response has the right user name and page. */
 export const sessions: Application = {
   async prepare(client) {
     await fill(SESSIONS, (id) => [`session:${id}`, JSON.stringify(sessionOf(id))], client.setMany);

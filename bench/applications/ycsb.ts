@@ -24,7 +24,7 @@ interface Mix {
 const keyOf = (at: number): string => `record:${String(at).padStart(9, '0')}`;
 const recordOf = (at: number): Entry => [keyOf(at), valueFor(keyOf(at), RECORD_BYTES)];
 
-/** The records that this process has inserted, in all mixes, as their inserts were acknowledged. */
+/** The records that this process has inserted, across all mixes, in acknowledgement order. */
 const inserted: number[] = [];
 let inserts = 0;
 
@@ -43,7 +43,7 @@ function start(client: Client, place: Place, { main, percent, other }: Mix): Ins
     },
     async insert() {
       const at = RECORDS + inserts++ * place.count + place.index;
-      // Only a mix with scans pays for the order of its keys.
+      // Only mixes with scans pay the cost of keeping keys ordered.
       await (main === 'scan' ? client.insertOrdered([recordOf(at)]) : client.set(...recordOf(at)));
       inserted.push(at);
     },
@@ -65,7 +65,7 @@ function start(client: Client, place: Place, { main, percent, other }: Mix): Ins
 function mix(main: Operation, percent: number, other: Operation): Application {
   return {
     async prepare(client) {
-      // The mixes can follow each other on the same records.
+      // Consecutive mixes can reuse the same records.
       if ((await client.get(keyOf(RECORDS - 1))) === null)
         await fill(RECORDS, recordOf, client.insertOrdered);
     },

@@ -29,7 +29,7 @@ async function callsOf(checkout: string, copy: string): Promise<Calls> {
   return calls.callsOn(new build.Keyspace());
 }
 
-/** Returns the nanoseconds of each call. */
+/** Returns the mean nanoseconds per call. */
 function time(call: (i: number) => unknown, from: number, count: number): number {
   const start = performance.now();
   for (let i = from; i < from + count; i++) call(i);
@@ -52,7 +52,7 @@ function compare(other: (i: number) => unknown, own: (i: number) => unknown) {
 }
 
 /**
- * Prints the time of each call in both builds. `names` selects the calls that start with one of them.
+ * Prints each call's duration in both builds. `names` filters the calls by prefix.
  *
  * @throws RangeError if `checkout` has no build, or if no call is selected.
  */
@@ -61,7 +61,7 @@ export async function compareBuilds(
   names: readonly string[],
   print: (line: string) => void,
 ): Promise<void> {
-  // Programs with a Redis client contain such a class. It makes string methods slower in V8.
+  // Subclassing String slows down string methods in V8. Redis clients do it, so reproduce that here.
   void class extends String {};
   const others = await callsOf(checkout, 'other');
   const owns = await callsOf(fileURLToPath(new URL('../../', import.meta.url)), 'own');

@@ -69,7 +69,9 @@ interface Run {
   readonly questions: readonly Question[];
   readonly size: Size;
   readonly signal: AbortSignal;
-  /** Receives the partial result after each question, so that even a kill of this process loses only one question. */
+  /**
+   * Saves the partial result after each question, so that killing this process loses at most one question.
+   */
   save(result: Result): void;
 }
 
@@ -108,7 +110,7 @@ async function execute(catalogue: URL, names: readonly string[], flags: Flags): 
     await compareBuilds(flags.builds, names, print);
     return 0;
   }
-  // It is read first, because the report of this run may replace it.
+  // Read the baseline first, because this run's report may overwrite it.
   const before = flags.compare === undefined ? undefined : readResult(flags.compare);
   const save = (result: Result) => writeResult(flags.report, result);
   const finish = async (result: Result) => {
@@ -133,7 +135,7 @@ async function execute(catalogue: URL, names: readonly string[], flags: Flags): 
   }
   const size = SIZES.find((name) => flags[name]) ?? 'default';
   const selected = select(questions, names, size);
-  // A directory that cannot be created is reported now, and not after the first question.
+  // Fail now, rather than after the first question, if the directory can't be created.
   mkdirSync(flags.report, { recursive: true });
   const signal = interruption();
   const result = await measure({ catalogue, questions: selected, size, signal, save });
@@ -142,7 +144,7 @@ async function execute(catalogue: URL, names: readonly string[], flags: Flags): 
   return result.answers.some(({ failures }) => failures.length > 0) ? EXIT_FAILED : 0;
 }
 
-/** Runs the command line of this process for the `questions` of the module `catalogue`, and returns the exit code. */
+/** Runs the CLI on the `questions` that the `catalogue` module exports, and returns the exit code. */
 export async function runCommand(catalogue: URL): Promise<number> {
   const { names, flags } = parse();
   // A reader such as `head` may close the pipe early. The files of the report are still written.

@@ -1,13 +1,13 @@
 /**
- * Compiles the program of a measured process to JavaScript. With the loader of TypeScript, each process would
- * have a further thread, more memory and a slower start than a deployed application.
+ * Compiles a measured process's script to JavaScript. With the TypeScript loader, each process would have an
+ * extra thread, use more memory and start more slowly than a deployed application.
  */
 import { mkdtemp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build, type Plugin } from 'esbuild';
 
-/** Packages are loaded as they are installed. The output is outside of the checkout, so it needs their full paths. */
+/** Leaves packages unbundled. The output lives outside the checkout, so it imports them by absolute path. */
 const installedPackages: Plugin = {
   name: 'installed-packages',
   setup(bundler) {

@@ -7,7 +7,7 @@ import type { Machine } from './result.js';
 const ROOT = new URL('../../', import.meta.url);
 const TMPFS_MAGIC = 0x01021994;
 
-/** Returns the CPU time since the start of the system in clock ticks, or zeros if the system does not report it. */
+/** Returns the CPU time since boot in clock ticks, or zeros if the OS does not report it. */
 function processorTicks(): { busy: number; stolen: number } {
   if (process.platform !== 'linux') return { busy: 0, stolen: 0 };
   const [line = ''] = readFileSync('/proc/stat', 'utf8').split('\n', 1);
@@ -17,7 +17,7 @@ function processorTicks(): { busy: number; stolen: number } {
   return { busy: user + nice + system + irq + softIrq, stolen };
 }
 
-/** Starts to observe the machine. The result describes it for the time since this call. */
+/** Starts monitoring the machine. The returned function describes it over the period since this call. */
 export function observeMachine(): () => Machine {
   const before = processorTicks();
   const fixed = {

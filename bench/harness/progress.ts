@@ -1,14 +1,14 @@
-/** The display of a running suite on stderr. Results go to stdout, so they can be redirected without it. */
+/** Shows progress on stderr. Results go to stdout, so they can be redirected separately. */
 import { createLogUpdate } from 'log-update';
 import { formatDuration } from '../report/format.js';
 
 const BAR_WIDTH = 30;
-/** The display shares the processors with the measurement, so it is redrawn rarely. */
+/** Redraw rarely, because drawing competes with the benchmark for CPU. */
 const REDRAW_MS = 1_000;
-/** Without a terminal, each update is a new line of a log. */
+/** Without a TTY, each update prints a new line. */
 const LOG_EVERY_MS = 10_000;
 
-/** A question as the display needs it. */
+/** The question fields that the progress display needs. */
 export interface Planned {
   readonly id: string;
   readonly seconds: number;
@@ -41,7 +41,7 @@ export class Progress {
     this.#draw();
   }
 
-  /** Sets the step for the next redraw. `done` is the finished part of the question. */
+  /** Sets the step for the next redraw. `done` is the fraction of the question completed. */
   step(step: string, done: number | undefined): void {
     this.#step = step;
     if (done !== undefined && done !== this.#done.part) this.#done = { part: done, atMs: performance.now() };

@@ -11,13 +11,13 @@ export type QuestionEvent =
   | { readonly kind: 'end' };
 
 const [catalogue = '', id = '', size, scratch = ''] = process.argv.slice(2);
-// The harness does not pass this variable, because the loader of TypeScript would then start with an empty cache.
+// Set here rather than by the harness, or the TypeScript loader would start with an empty cache.
 process.env.TMPDIR = scratch;
 const controller = new AbortController();
 const { signal } = controller;
 
 function send(event: QuestionEvent): void {
-  // With a callback, a closed channel is no uncaught error. The handler of `disconnect` deals with it.
+  // The callback prevents an uncaught error on a closed channel. The `disconnect` handler covers that case.
   process.send?.(event, () => {});
 }
 
@@ -46,9 +46,9 @@ const context: Context = {
 };
 
 process.on('SIGTERM', () => controller.abort(new Error('the question was interrupted')));
-// A client of a server that has just failed may reject a promise without a handler. The other systems still count.
+// A client may leave a rejection unhandled when its server fails. Record it and keep measuring other systems.
 process.on('unhandledRejection', (error) => fail('an unhandled rejection', error));
-// The harness was killed and cannot clean up. A process outside of this group has to do it, because it kills the group.
+// The harness was killed and can't clean up. Cleanup kills this process group, so run it in a detached shell.
 process.on('disconnect', () => {
   const cleanUp = 'kill -s KILL -- "-$0"; sleep 1; rm -rf "$1"';
   spawn('sh', ['-c', cleanUp, String(process.pid), scratch], { detached: true, stdio: 'ignore' });

@@ -1,28 +1,32 @@
 /**
- * What a question of the suite implements, and what the harness provides to it.
+ * The interface between the harness and a question, which is one benchmark in the suite.
  *
- * Each question runs in a process of its own, which leads a process group. When the question returns, fails, exceeds
- * its time or is interrupted, the harness kills the whole group and removes the scratch directory. So a question may
- * start programs with `spawn`, unless it sets `detached` or the program becomes a daemon. It only has to stop those
- * that would disturb its own next measurement. `processes.ts` starts TypeScript files.
+ * Each question runs in its own process group. When it returns, fails, times out or is interrupted, the
+ * harness kills the group and removes the scratch directory. A question can therefore `spawn` programs
+ * freely, as long as they are not `detached` and don't daemonize. It only has to stop those that would
+ * disturb its next measurement. `processes.ts` starts TypeScript files.
  */
 import type { Figure, Size } from './result.js';
 
-/** The means of one running question. */
+/** What the harness provides to a running question. */
 export interface Context {
   readonly size: Size;
   /** An empty directory that the harness removes. It is also `TMPDIR` of this process and its children. */
   readonly scratch: string;
-  /** Aborts shortly before the harness kills the processes, after Ctrl-C or when the question exceeds its time. */
+  /** Aborts on Ctrl-C or a timeout, shortly before the harness kills the processes. */
   readonly signal: AbortSignal;
-  /** Displays the current step, such as "etcd, kill 3 of 5". `done` is the finished part of the question, 0 to 1. */
+  /**
+   * Displays the current step, such as "etcd, kill 3 of 5". `done` is the fraction completed, from 0 to 1.
+   */
   progress(step: string, done?: number): void;
   /**
    * Adds a figure to the result, or replaces the one with the same `id`. A question calls it after each system, so
    * that an interruption or a crash keeps the rows that exist. Figures without rows are left out.
    */
   show(figure: Figure): void;
-  /** Names a rival or a measurement that cannot run here. `reason` includes the remedy, such as a program to install. */
+  /**
+   * Reports a rival or measurement that can't run here. `reason` includes the fix, such as what to install.
+   */
   missing(name: string, reason: string): void;
   /**
    * Runs one measurement. If `measure` throws, the error is recorded under `name` and the result is undefined, so
@@ -40,9 +44,9 @@ export interface Question {
   /** A short paragraph for the page about what runs and what is counted. */
   readonly method: string;
   /**
-   * The expected duration on two cores with all rivals. A run omits the question if its size is absent here, unless
-   * the question is named on the command line. The harness ends a question after five times this duration plus two
-   * minutes. All questions together have 240 s in `quick` and 1,020 s in `default`.
+   * The expected duration on two cores with all rivals, by run size. If a size is absent, runs of that size
+   * skip the question unless it is named on the command line. A question times out after five times this
+   * duration plus two minutes. The budget for all questions is 240 s in `quick` and 1,020 s in `default`.
    */
   readonly seconds: Readonly<Partial<Record<Size, number>>>;
   run(context: Context): Promise<void>;

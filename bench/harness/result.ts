@@ -13,11 +13,14 @@ export interface System {
   readonly version?: string;
   /** The settings that affect its figures, such as "three Sentinels that wait 1 s". */
   readonly setup: string;
-  /** What an acknowledged write is worth, in about 40 characters, such as "in memory on 2 of 3 peers". */
+  /** The durability of an acknowledged write, in about 40 characters, such as "in memory on 2 of 3 peers". */
   readonly acknowledged: string;
   /** holdfast is only compared with rivals that have the same value. Absent if all systems of a question are alike. */
   readonly persistence?: Persistence;
-  /** Set if the system is no store, and only helps to judge the other rows. It never counts as a rival. */
+  /**
+   * Set for a reference point that is not a real store and only puts other rows in context. It is never
+   * ranked as a rival.
+   */
   readonly isReference?: boolean;
 }
 
@@ -27,14 +30,16 @@ export interface Quantity {
   readonly name: string;
   /** Such as "ms", "requests/s" or "MB". It is empty for a count. */
   readonly unit: string;
-  /** Absent if the quantity is chosen and not measured, such as the number of keys. */
+  /** Absent for an input rather than a measurement, such as the number of keys. */
   readonly better?: 'lower' | 'higher';
   /** Whether the axis is logarithmic, for values that differ by orders of magnitude. */
   readonly log?: boolean;
 }
 
 interface Captioned {
-  /** Unique in its question, of lowercase letters, digits and hyphens. It is part of the name of the SVG file. */
+  /**
+   * Unique within the question, and used in the SVG file name. Lowercase letters, digits and hyphens only.
+   */
   readonly id: string;
   readonly title: string;
   /** How it was measured, and what a reader must know to judge it. */
@@ -56,7 +61,7 @@ export interface Bars extends Captioned {
   readonly quantity: Quantity;
   /** Whether the worst sample is printed beside the median, as for the pauses after faults. */
   readonly worst?: boolean;
-  /** Whether the terminal repeats the rows of holdfast at the end of a run, with their ratios to the other rows. */
+  /** Whether the terminal's closing summary lists holdfast's rows, with their ratios to the other rows. */
   readonly summarize?: boolean;
   readonly rows: readonly Bar[];
 }
@@ -124,14 +129,14 @@ export interface Table extends Captioned {
 /** A plot or a table. The pair of system name and group identifies each of its rows. */
 export type Figure = Bars | Curves | Timeline | Table;
 
-/** Something that has no figures, and why. */
+/** A skipped or failed measurement, with the reason. */
 export interface Gap {
   /** A rival, or one measurement. */
   readonly name: string;
   readonly reason: string;
 }
 
-/** All that one question has found. */
+/** The results of one question. */
 export interface Answer {
   readonly id: string;
   readonly title: string;
@@ -146,17 +151,17 @@ export interface Answer {
   readonly failures: readonly Gap[];
 }
 
-/** The computer of a run. */
+/** The machine that ran the benchmarks. */
 export interface Machine {
   readonly processor: string;
   readonly cores: number;
   readonly memoryBytes: number;
   readonly os: string;
-  /** Whether the temporary directory is in memory, where a sync of a log costs nothing. */
+  /** Whether the temporary directory is in memory, which makes fsync free. */
   readonly scratchInMemory: boolean;
   /** The load average of the minute before the run. Other work on the machine distorts all figures. */
   readonly loadBefore: number;
-  /** The part of the CPU time that a hypervisor withheld during the run. */
+  /** CPU steal: the percentage of CPU time that the hypervisor withheld during the run. */
   readonly stolenPercent: number;
 }
 

@@ -11,15 +11,15 @@ import type { Answer, Figure, Gap, Point, Size } from './result.js';
 
 /** The time between the abort of `Context.signal` and the kill of the process group. */
 const GRACE_MS = 500;
-/** The end of stderr that explains a crash. */
+/** How much of the tail of stderr to keep for crash reports. */
 const KEPT_CHARACTERS = 1_500;
 
 /** How a question is run. */
 export interface RunOptions {
-  /** The module that exports the question in its array `questions`. */
+  /** The module whose exported `questions` array contains the question. */
   readonly catalogue: URL;
   readonly size: Size;
-  /** The time after which the question counts as hanging. */
+  /** The timeout after which the question is considered hung. */
   readonly limitSeconds: number;
   readonly signal: AbortSignal;
   onProgress(step: string, done: number | undefined): void;
@@ -53,7 +53,7 @@ class Findings {
 
   add(event: Exclude<QuestionEvent, { kind: 'progress' | 'end' }>): void {
     if (event.kind === 'figure') this.#figures.set(event.figure.id, withFiniteValues(event.figure));
-    // A rival that fails in the same way in each repetition is named once.
+    // Deduplicate, so that a rival that fails the same way in every repetition is reported once.
     else this.#gaps[event.kind].set(JSON.stringify(event.gap), event.gap);
   }
 
@@ -72,7 +72,7 @@ class Findings {
   }
 }
 
-/** Resolves when the process has nothing more to report: with the reason if that is a failure. */
+/** Resolves when the process has finished reporting, with the reason if it failed. */
 function watch(child: ChildProcess, findings: Findings, options: RunOptions): Promise<string | undefined> {
   let resolve = (_failure: string | undefined): void => {};
   const promise = new Promise<string | undefined>((settle) => {
@@ -103,7 +103,7 @@ function watch(child: ChildProcess, findings: Findings, options: RunOptions): Pr
     else findings.add(event);
   });
   child.on('error', (error) => resolve(error.message));
-  // The last messages and output can arrive after `exit`. `close` is no option, because servers may hold stderr open.
+  // Messages and output can arrive after `exit`. We can't wait for `close`, as servers may hold stderr open.
   child.on('exit', (code, signal) => {
     const crash = () => `the process exited with ${signal ?? `code ${code}`}\n${output}`.trim();
     timers.push(setTimeout(() => resolve(isAborted ? failure : crash()), GRACE_MS).unref());
@@ -118,13 +118,13 @@ async function killGroup(child: ChildProcess): Promise<void> {
   try {
     if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
   } catch {
-    // All processes of the group have already ended.
+    // Every process in the group has already exited.
   }
   await kill(child);
   child.stderr?.destroy();
 }
 
-/** Resolves with all that the question has found, even after a crash. Its processes and files are gone by then. */
+/** Resolves to the question's results, even after a crash, once its processes and files are cleaned up. */
 export async function runQuestion(question: Question, options: RunOptions): Promise<Answer> {
   const startMs = performance.now();
   const findings = new Findings();

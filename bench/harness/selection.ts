@@ -3,8 +3,8 @@ import type { Question } from './question.js';
 import type { Size } from './result.js';
 
 /**
- * Returns the questions with these names, or all that belong to `size` if `names` is empty. A name also selects the
- * questions that continue it after a hyphen.
+ * Returns the named questions, or all questions for `size` if `names` is empty. A name also matches as a
+ * prefix: `write` selects every `write-*` question.
  *
  * @throws RangeError for an unknown name.
  */
@@ -24,7 +24,7 @@ export function expectedSeconds({ seconds }: Question, size: Size): number {
   return seconds[size] ?? seconds.quick ?? seconds.default ?? seconds.full ?? 0;
 }
 
-/** Returns the time after which a question counts as hanging. It allows for a slow machine. */
+/** Returns a question's timeout, with headroom for slow machines. */
 export function limitSeconds(question: Question, size: Size): number {
   return 5 * expectedSeconds(question, size) + 120;
 }

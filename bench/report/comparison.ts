@@ -1,4 +1,4 @@
-/** The changes between two results, and the standing of holdfast in one. */
+/** Compares two runs with each other, and holdfast with its rivals within a run. */
 import type { Bar, Bars, Figure, Quantity, Result } from '../harness/result.js';
 import { median } from '../harness/statistics.js';
 import { byGroup, formatNumber } from './format.js';
@@ -8,7 +8,7 @@ import { byGroup, formatNumber } from './format.js';
  * samples each. With fewer samples, disjoint ranges mean nothing.
  */
 const LEAST_SAMPLES = 3;
-/** holdfast and a rival count as level if their medians differ by less than this factor. */
+/** holdfast and a rival are tied if their medians differ by less than this factor. */
 export const LEVEL = 1.1;
 
 /** How one series of samples compares with another. `better` and `worse` require that their ranges do not overlap. */
@@ -64,7 +64,9 @@ function verdictOf(before: readonly number[], after: readonly number[], quantity
   return hasRisen === (quantity.better === 'higher') ? 'better' : 'worse';
 }
 
-/** Returns the values of both results. Those of the rivals are included, because they show a change of the machine. */
+/**
+ * Compares the values present in both results. Rivals are included, since they reveal machine differences.
+ */
 export function changesBetween(before: Result, after: Result): Change[] {
   const readings = ({ answers }: Result) =>
     answers.flatMap(({ id, figures }) => figures.flatMap((figure) => readingsOf(id, figure)));
@@ -77,7 +79,7 @@ export function changesBetween(before: Result, after: Result): Change[] {
   });
 }
 
-/** The heads of the columns of {@link cellsOf}. */
+/** The column headers for {@link cellsOf}. */
 export const CHANGE_HEADS = ['', 'before', 'after', 'unit', 'change', ''];
 
 /** Returns a change as the cells of a table. */

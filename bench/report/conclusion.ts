@@ -5,7 +5,7 @@ import { byGroup, formatFactor, formatNumber } from './format.js';
 
 const LIST = new Intl.ListFormat('en');
 
-/** The columns of the fault questions that count broken promises, each with the noun for what it counts. */
+/** The fault table columns that count guarantee violations, each with its noun. */
 const VIOLATIONS = [
   ['lost', 'lost write'],
   ['duplicated', 'duplicated write'],
@@ -29,22 +29,22 @@ const standingsOf = ({ figures }: Answer): Standing[] =>
 const withVerdict = (standings: readonly Standing[], wanted: Verdict): Standing[] =>
   standings.filter(({ verdict }) => verdict === wanted);
 
-/** Returns a text such as "Redis or Valkey in 2 cases (median latency)". */
+/** Returns a string such as "Redis or Valkey in 2 cases (median latency)". */
 function describeRivals(standings: readonly Standing[]): string {
-  // The rest of a name describes the configuration, which the details of the question show.
+  // Strip the configuration from the name. The question's details show it.
   const rivals = new Set(standings.map(({ rival }) => rival.system.name.replace(/(,| with | \().*/, '')));
   const quantities = new Set(standings.map(({ quantity }) => quantity.name));
   return `${[...rivals].join(' or ')} in ${counted(standings.length, 'case')} (${[...quantities].join(', ')})`;
 }
 
-/** Returns a text such as "1.5× to 3× worse than Redis in 2 cases (pause)". All `standings` point in `direction`. */
+/** Returns, say, "1.5× to 3× worse than Redis in 2 cases (pause)". All `standings` must match `direction`. */
 function describeCases(standings: readonly Standing[], direction: 'better' | 'worse'): string {
   const factors = standings.map(({ advantage }) => Math.max(advantage, 1 / advantage));
   const range = new Set([Math.min(...factors), Math.max(...factors)].map(formatFactor));
   return `${[...range].join(' to ')} ${direction} than ${describeRivals(standings)}`;
 }
 
-/** Returns how holdfast compares with its rivals in one question, or `undefined` if no plot of bars has both. */
+/** Describes how holdfast compares with its rivals in one question. Undefined if no bar chart has both. */
 export function verdictOn(answer: Answer): string | undefined {
   const standings = standingsOf(answer);
   if (standings.length === 0) return undefined;
@@ -61,7 +61,9 @@ export function verdictOn(answer: Answer): string | undefined {
   return sentences.filter((sentence) => sentence !== false).join(' ');
 }
 
-/** Some questions take only one sample, such as that on memory. Their losses must still be visible. */
+/**
+ * Some questions, such as `memory`, take only one sample. The report must still show where holdfast loses.
+ */
 function describeUncertain(standings: readonly Standing[]): string | false {
   if (standings.length === 0) return false;
   const behind = standings.filter(({ advantage }) => advantage < 1);
@@ -104,13 +106,13 @@ function faultRowsOf({ columns, rows }: Table) {
   const names = columns.map(({ name }) => name);
   if (!names.includes('faults')) return [];
   return rows.map(({ system, cells }) => ({
-    // All configurations of holdfast make the same promises, so their counts are added.
+    // Every holdfast configuration gives the same guarantees, so their counts are summed.
     group: system.name.startsWith('holdfast') ? 'holdfast' : system.name,
     count: (column: string) => Number(cells[names.indexOf(column)] ?? 0),
   }));
 }
 
-/** Returns a sentence for each system that went through faults, with the promises that it broke. */
+/** Returns one sentence per fault-tested system, listing any guarantee violations. */
 function describeFaults({ answers }: Result): string {
   const rows = answers.flatMap(({ figures }) =>
     figures.flatMap((figure) => (figure.kind === 'table' ? faultRowsOf(figure) : [])),

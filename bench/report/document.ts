@@ -1,4 +1,4 @@
-/** The page of a result. */
+/** Renders a result as an HTML page. */
 import type { Answer, Bars, Curves, Figure, Gap, Result, System, Table } from '../harness/result.js';
 import { byFigure, CHANGE_HEADS, cellsOf, changesBetween, describeComparison, LEVEL } from './comparison.js';
 import { answersByOutcome, conclusionOf, verdictOn } from './conclusion.js';

@@ -1,4 +1,4 @@
-/** The plots of bars, curves and timelines. Each names its systems and what an acknowledged write is worth there. */
+/** Bar charts, curves and timelines. Each lists its systems and how durable their acknowledged writes are. */
 import * as Plot from '@observablehq/plot';
 import type { Bar, Bars, Curve, Curves, Lane, Point, Quantity, System, Timeline } from '../harness/result.js';
 import { median, worstOf } from '../harness/statistics.js';
@@ -9,7 +9,7 @@ import { colourOf, type Drawing, FAULT_COLOUR, grid, heading, MUTED, plot, WIDTH
 const ROW_HEIGHT = 23;
 const AXIS_HEIGHT = 26;
 const ACKNOWLEDGED = 'An acknowledged write is';
-/** Bars are easier to read than dots, so they get a logarithmic axis only if their ends differ by more than this. */
+/** Bars are easier to read than dots, so use a log axis only if the values span more than this ratio. */
 const LINEAR_RATIO = 40;
 /** Distinguishes the curves of systems with the same colour. */
 const DASHES = ['none', '7 4', '2 3', '10 3 2 3'];
@@ -36,7 +36,7 @@ function scaleOf(quantity: Quantity, values: readonly number[], ticks: number): 
   return { ...axis, type: 'log', domain, ticks: marks.filter((at) => at >= domain[0] && at <= domain[1]) };
 }
 
-/** Returns the lines of a plot of bars from top to bottom: the heading of each group, and then its bars. */
+/** Returns a bar chart's rows from top to bottom: each group's heading, followed by its bars. */
 function linesOf({ rows, quantity, worst }: Bars) {
   const headings: { y: number; text: string }[] = [];
   let y = 0;

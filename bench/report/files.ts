@@ -26,7 +26,7 @@ export async function writeReport(directory: string, result: Result, before?: Re
   for (const { id, title, figures } of result.answers) {
     for (const figure of figures) {
       if (figure.kind === 'table') continue;
-      // The ids may come from the file of a stranger, and must not lead out of the directory.
+      // The ids may come from an untrusted file, so prevent path traversal.
       const name = `${id}-${figure.id}`.replace(/[^\w-]/g, '-');
       writeFileSync(
         join(directory, `${name}.svg`),

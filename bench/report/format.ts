@@ -11,7 +11,7 @@ export function formatNumber(value: number): string {
   return Number.isInteger(value) ? WHOLE.format(value) : ROUNDED.format(value);
 }
 
-/** Returns a text such as "2.5×". */
+/** Returns a string such as "2.5×". */
 export function formatFactor(factor: number): string {
   return `${formatNumber(Number(factor.toPrecision(2)))}×`;
 }
@@ -21,19 +21,19 @@ export function formatTick(value: number): string {
   return Math.abs(value) >= 1_000 ? COMPACT.format(value) : ROUNDED.format(value);
 }
 
-/** Returns a text such as "45 s" or "14 min 5 s". */
+/** Returns a string such as "45 s" or "14 min 5 s". */
 export function formatDuration(seconds: number): string {
   const whole = Math.round(seconds);
   if (whole < 60) return `${whole} s`;
   return `${Math.floor(whole / 60)} min${whole % 60 === 0 ? '' : ` ${whole % 60} s`}`;
 }
 
-/** Returns a text such as "latency (ms)". */
+/** Returns a string such as "latency (ms)". */
 export function nameWithUnit({ name, unit }: Quantity): string {
   return unit === '' ? name : `${name} (${unit})`;
 }
 
-/** Returns a text such as "latency (ms), lower is better". */
+/** Returns a string such as "latency (ms), lower is better". */
 export function describeQuantity(quantity: Quantity): string {
   return `${nameWithUnit(quantity)}${quantity.better === undefined ? '' : `, ${quantity.better} is better`}`;
 }

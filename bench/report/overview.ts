@@ -1,4 +1,4 @@
-/** One plot of a whole result: for each plot of bars, by what factor holdfast is better or worse than the best rival. */
+/** The overview plot: for each bar chart, how much better or worse holdfast is than the best rival. */
 import * as Plot from '@observablehq/plot';
 import type { Result } from '../harness/result.js';
 import { LEVEL, type Standing, standingsIn } from './comparison.js';
@@ -8,27 +8,27 @@ import { colourOf, type Drawing, FAULT_COLOUR, grid, heading, MUTED, plot, width
 /** The title of the plot. */
 export const OVERVIEW_TITLE = 'holdfast vs. the best rival in each case';
 
-/** The ends of the axis. Larger factors are drawn there, and their labels have the true value. */
+/** The axis limit. Larger factors are clamped to it, but their labels show the true value. */
 const LIMIT = 30;
 const ROW_HEIGHT = 19;
 const AXIS_HEIGHT = 24;
 const INDENT = 14;
 
-/** Returns a text such as "2.5× worse". */
+/** Returns a string such as "2.5× worse". */
 export function describeAdvantage(advantage: number): string {
   const factor = Math.max(advantage, 1 / advantage);
   if (factor < LEVEL) return 'tied';
   return `${formatFactor(factor)} ${advantage > 1 ? 'better' : 'worse'}`;
 }
 
-/** The standings of one plot of bars. */
+/** How holdfast compares with its rivals in one bar chart. */
 export interface Compared {
   readonly question: { readonly id: string; readonly title: string };
   readonly title: string;
   readonly standings: readonly Standing[];
 }
 
-/** Returns all plots of bars that have both holdfast and a rival. None is left out, so no loss can be hidden. */
+/** Returns every bar chart that has both holdfast and a rival, whether holdfast wins or loses. */
 export function comparedIn({ answers }: Result): Compared[] {
   return answers.flatMap((question) =>
     question.figures.flatMap((figure) => {

@@ -20,7 +20,9 @@ function textOf(content: Content): string {
   return String(content).replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`);
 }
 
-/** A template of HTML or SVG. Error messages and results of other machines may contain any text. */
+/**
+ * A template tag for HTML or SVG. It escapes values, since errors and imported results can contain anything.
+ */
 export function html(parts: TemplateStringsArray, ...values: readonly Content[]): Markup {
   return new Markup(parts.map((part, at) => part + textOf(values[at])).join(''));
 }
@@ -62,14 +64,14 @@ export function card(title: string, content: Content, note?: string): Markup {
   }</figure>`;
 }
 
-/** Returns `content` behind a line that the reader clicks to see it. */
+/** Wraps `content` in a collapsed section. */
 export function folded(label: string, content: Content): Markup {
   return html`<details><summary>${label}</summary>${content}</details>`;
 }
 
 /** A part of a page, with an entry in its table of contents. */
 export interface Section {
-  /** The fragment of its address. */
+  /** The section's URL fragment. */
   readonly id: string;
   readonly title: string;
   readonly content: Content;

@@ -41,7 +41,7 @@ export interface Drawing {
   readonly content: Content;
 }
 
-/** Draws a plot. `title`, `caption` and legends must not be among the options, because Plot makes HTML of them. */
+/** Draws a plot. Don't pass `title`, `caption` or legends, because Plot renders those as HTML. */
 export function plot(options: Plot.PlotOptions & { readonly height: number }): Drawing {
   const { document } = parseHTML('<!doctype html><html></html>');
   const { width = WIDTH, height } = options;
@@ -51,7 +51,7 @@ export function plot(options: Plot.PlotOptions & { readonly height: number }): D
   svg.setAttribute('font-size', '12');
   svg.setAttribute('font-family', FONT);
   svg.setAttribute('overflow', 'visible');
-  // Hundredths of a pixel are invisible, and the other digits would be half of the file.
+  // Keep two decimals. Further digits are invisible and would double the file size.
   const shorten = (attribute: string) => attribute.replace(/(\.\d\d)\d+/g, '$1');
   return { width, height, content: new Markup(String(svg).replace(/ (?:d|transform)="[^"]*"/g, shorten)) };
 }

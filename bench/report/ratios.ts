@@ -1,10 +1,10 @@
-/** The table with which a run ends: the values of holdfast, and their ratios to comparable rows. */
+/** A run's closing table: holdfast's values and their ratios to comparable rows. */
 import type { Bar, Result } from '../harness/result.js';
 import { median } from '../harness/statistics.js';
 import { isOwn, rivalsOf } from './comparison.js';
 import { formatNumber } from './format.js';
 
-/** Returns a text such as "0.56× Redis, 0.45× SQLite, 0.2× in memory". */
+/** Returns a string such as "0.56× Redis, 0.45× SQLite, 0.2× in memory". */
 function describeRatios(own: Bar, rows: readonly Bar[]): string {
   const ratio = (other: Bar, label: string) =>
     `${formatNumber(median(own.samples) / median(other.samples))}× ${label}`;
@@ -17,10 +17,10 @@ function describeRatios(own: Bar, rows: readonly Bar[]): string {
   ].join(', ');
 }
 
-/** The heads of the columns of {@link ratiosIn}. */
+/** The column headers for {@link ratiosIn}. */
 export const RATIO_HEADS = ['', '', 'persistence', 'holdfast', 'ratio of medians'];
 
-/** Returns the cells of a row for each bar of holdfast in the figures with `summarize`. */
+/** Returns one table row per holdfast bar in the figures that set `summarize`. */
 export function ratiosIn({ answers }: Result): string[][] {
   return answers.flatMap(({ id, figures }) =>
     figures.flatMap((figure) => {

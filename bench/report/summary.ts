@@ -1,10 +1,10 @@
-/** What the terminal and the page both state about a result: its circumstances, and its figures as tables. */
+/** Shared by the terminal and HTML reports: the run's environment, and its figures as tables. */
 import type { Bars, Curves, Result, System, Table } from '../harness/result.js';
 import { median } from '../harness/statistics.js';
 import { byGroup, formatNumber, nameWithUnit } from './format.js';
 
 const GIB = 2 ** 30;
-/** Above this, pauses of the virtual machine are visible in the slowest requests. */
+/** Above this much CPU steal, VM pauses show up in tail latency. */
 const NOTABLE_STOLEN_PERCENT = 5;
 
 /** Returns the machine and the versions under their labels. */
@@ -43,7 +43,7 @@ export function systemsIn({ answers }: Result): System[] {
 /** The numbers of a figure as text. */
 export interface Numbers {
   readonly heads: readonly string[];
-  /** The rows of each group. Each has one cell for each head. */
+  /** The rows in each group, with one cell per column header. */
   readonly groups: ReadonlyMap<
     string,
     readonly { readonly system: System; readonly cells: readonly string[] }[]

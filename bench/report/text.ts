@@ -12,7 +12,7 @@ const CORNERS = ['top-left', 'top-right', 'bottom-left', 'bottom-right'];
 const NO_BORDERS = Object.fromEntries(
   [...EDGES, ...CORNERS, 'mid', 'mid-mid', 'middle'].map((name) => [name, '']),
 );
-/** Longer heads of columns continue on the next line. */
+/** Longer column headers wrap. */
 const HEAD_WIDTH = 14;
 
 /** Returns aligned columns. All but the first and the last are aligned to the right, unless `isText` is set. */

@@ -7,15 +7,15 @@ import type { Site } from './site.js';
 
 export type { Address };
 
-/** The running part of a system outside of the application processes. For holdfast, it is only a configuration. */
+/** A system's server processes. holdfast has none, so it only supplies configuration. */
 export interface Servers {
   /** Returns how the application process on `machine` reaches the data. */
   connection(machine: string): Connection;
-  /** Returns the address for clients of the server on `machine`. */
+  /** Returns the client-facing address of the server on `machine`. */
   address(machine: string): Address;
   /** Returns the server processes on `machine`. */
   processes(machine: string): readonly ChildProcess[];
-  /** Returns the machine that accepts writes. It is absent if the client knows, by `Client.leads`. */
+  /** Returns the machine that accepts writes. Omitted if the client implements `Client.leads`. */
   primary?(): Promise<string>;
   /** Brings back the full set of servers after a fault on `machine`. The data may be lost. */
   restore(machine: string): Promise<void>;
@@ -24,7 +24,7 @@ export interface Servers {
 /** A contender must state its persistence, so that the report never compares a synced write with one in memory. */
 export type Description = System & { readonly persistence: Persistence };
 
-/** How each persistence reads in the name of a system, and in what an acknowledged write is worth. */
+/** The wording for each persistence mode in system names and durability descriptions. */
 export const STORED: Readonly<Record<Persistence, string>> = {
   memory: 'in memory',
   everysec: 'synced within a second',
@@ -37,7 +37,7 @@ export interface Contender {
   readonly isEmbedded: boolean;
   /** Whether the system has the data types, scripts and channels of Redis. */
   readonly hasDataTypes: boolean;
-  /** How often the system checks that its leader lives. The pause after a fault depends on the phase of this timer. */
+  /** The interval between leader liveness checks. The pause after a fault depends on this timer's phase. */
   readonly heartbeatMs: number;
   /** Returns the description for the rows of a cluster on `machines` machines. */
   describe(machines: number): Description;

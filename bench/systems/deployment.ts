@@ -62,14 +62,14 @@ export class Deployment implements AsyncDisposable {
     return application;
   }
 
-  /** Starts the application process of a machine, after it has killed the previous one. */
+  /** Starts a machine's application process, killing the previous one first. */
   async startApplication(machine: string): Promise<void> {
     await this.#applications.get(machine)?.stop();
     this.#applications.set(machine, new Script(this.#program, { prefix: this.site.prefix(machine) }));
     await this.#connect(machine);
   }
 
-  /** Starts a process without a connection to the store, which can send HTTP requests. It does not count in `pids`. */
+  /** Starts an HTTP load generator, which has no store connection and is excluded from `pids`. */
   startVisitor(): ApplicationProcess {
     const visitor: ApplicationProcess = new Script(this.#program);
     this.#visitors.push(visitor);
@@ -93,7 +93,7 @@ export class Deployment implements AsyncDisposable {
     return leader ?? '';
   }
 
-  /** Returns the machine of the leader, and another one. */
+  /** Returns the leader's machine and a follower's machine. */
   async places(): Promise<{ leader: string; follower: string }> {
     const leader = await this.leader();
     return { leader, follower: this.site.names.find((name) => name !== leader) ?? leader };

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { type Address, type Contender, majorityOf, type Servers } from './contender.js';
 import type { Site } from './site.js';
 
-/** The heartbeat is that of holdfast, and the election timeout the shortest that etcd allows for it. */
+/** The heartbeat matches holdfast's, with the shortest election timeout that etcd allows for it. */
 const HEARTBEAT_MS = 50;
 const ELECTION_MS = 5 * HEARTBEAT_MS;
 

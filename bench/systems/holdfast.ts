@@ -6,7 +6,7 @@ import type { Persistence } from '../harness/result.js';
 import { type Contender, majorityOf, type Servers, STORED } from './contender.js';
 import type { Site } from './site.js';
 
-/** How each persistence reads in the setup, after "default options". */
+/** The wording for each persistence mode in the setup description, appended to "default options". */
 const DISK_SETUP: Readonly<Record<Persistence, string>> = {
   memory: '',
   everysec: ", dir and fsync: 'everysec'",

@@ -28,7 +28,7 @@ const SETTINGS = [
   'repl-ping-replica-period 1',
 ];
 
-/** Returns a cluster without nodes, whose nodes will have the settings of the benchmarks and then `more`. */
+/** Returns an empty cluster whose nodes will use the benchmark settings, followed by `more`. */
 export function newCluster(site: Site, more: readonly string[] = []): ClusterNodes {
   return new ClusterNodes(site, { path: serverOf('Redis')?.path, settings: [...SETTINGS, ...more] });
 }

@@ -3,7 +3,10 @@ import { kindOf, pathOf, redisVersion, toolOf } from '../../test/support/redis.j
 import { IN_MEMORY } from '../../test/support/rivals/redis-server.js';
 import type { Persistence } from '../harness/result.js';
 
-/** After this silence, a primary counts as failed. The defaults are 30 s for Sentinel and 15 s for a cluster. */
+/**
+ * A primary is considered down after this long without a reply. The defaults are 30 s for Sentinel and 15 s
+ * for Redis Cluster.
+ */
 export const DOWN_AFTER_MS = 1_000;
 
 /** The names of each brand's server on the `PATH`, the newest version first. */
@@ -28,6 +31,6 @@ export function missingProgram(brand: Brand): string | undefined {
 export const settingsFor = (persistence: Persistence): string[] =>
   persistence === 'memory' ? IN_MEMORY : [...IN_MEMORY, 'appendonly yes', `appendfsync ${persistence}`];
 
-/** Returns how {@link settingsFor} reads in the setup of a system. */
+/** Describes {@link settingsFor} for the report. */
 export const describeSettings = (persistence: Persistence): string =>
   persistence === 'memory' ? 'no persistence' : `appendfsync ${persistence}`;

@@ -61,7 +61,7 @@ async function start(site: Site, variant: Variant): Promise<Servers> {
   };
 }
 
-/** For each persistence: its part of the name, and where a write is when the primary acknowledges it. */
+/** For each persistence mode: its label in the system name, and where an acknowledged write is stored. */
 const WORDING: Readonly<Record<Persistence, { feature?: string; onPrimary: string }>> = {
   memory: { onPrimary: "in the primary's memory" },
   everysec: { feature: 'fsync every second', onPrimary: 'on the primary, synced within a second' },

@@ -1,4 +1,4 @@
-/** The machines on which a system runs. They are all on this computer. */
+/** The simulated machines that a system runs on, all hosted on this computer. */
 import { Machines } from '../../test/chaos/machines.js';
 import { ServerHosts } from '../../test/support/rivals/hosts.js';
 
@@ -8,11 +8,11 @@ export interface Needs {
   readonly machines?: number;
   /** Whether faults will occur. Clients are then set up for a fast failover. */
   readonly faults?: boolean;
-  /** Whether each peer of holdfast opens its port for Redis clients. */
+  /** Whether each holdfast peer starts its RESP server. */
   readonly port?: boolean;
 }
 
-/** The machines for the needs of one question. */
+/** The machines set up for one question. */
 export class Site extends ServerHosts {
   readonly needs: Needs;
   /** The network namespaces, if faults will occur and this computer has them. Otherwise all machines use loopback. */

@@ -5,8 +5,8 @@ import type { Persistence } from '../harness/result.js';
 import type { Contender } from './contender.js';
 
 /**
- * The closest counterpart of each persistence. With a write-ahead log, `FULL` syncs each commit. `NORMAL` syncs only
- * at a checkpoint, which follows every 1,000 pages instead of every second.
+ * The closest match for each persistence mode. In WAL mode, `FULL` syncs every commit. `NORMAL` syncs only at
+ * checkpoints, which occur every 1,000 pages rather than every second.
  */
 const MODES = {
   everysec: { synchronous: 'NORMAL', acknowledged: 'in a file, synced at the next checkpoint' },

@@ -1,10 +1,10 @@
-/** CPU time, system calls and memory of other processes, from `/proc` of Linux. */
+/** Reads other processes' CPU time, system calls and memory from Linux's `/proc`. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 
 /** Whether this computer reports the CPU time of each thread. */
 export const HAS_USAGE = existsSync('/proc/self/schedstat');
 
-/** Returns the text of a file, or nothing if its thread has ended meanwhile. */
+/** Returns a `/proc` file's contents, or an empty string if its thread has exited. */
 function read(path: string): string {
   try {
     return readFileSync(path, 'latin1');
@@ -14,8 +14,8 @@ function read(path: string): string {
 }
 
 /**
- * Starts to measure the CPU time of all threads of the processes. The result returns the milliseconds since then.
- * `schedstat` counts nanoseconds, whereas the totals of a process count ticks of 10 ms.
+ * Starts measuring CPU time across all threads of `pids`, and returns a function that gives the milliseconds
+ * used so far. Uses `schedstat`, which counts nanoseconds, because per-process totals count 10 ms ticks.
  */
 export function watchCpu(pids: readonly number[]): () => number | null {
   if (!HAS_USAGE) return () => null;
@@ -27,8 +27,8 @@ export function watchCpu(pids: readonly number[]): () => number | null {
 }
 
 /**
- * Starts to count the calls of `write` and `writev` in the processes: for sockets, for files, and to wake a thread. Linux
- * does not count `send` there. The result returns the calls since then, or null if this computer does not report them.
+ * Starts counting `write` and `writev` calls in `pids`, for sockets, files and thread wakeups. Linux does not
+ * include `send` in this counter. The returned function gives the count so far, or null if it is unavailable.
  */
 export function watchWriteCalls(pids: readonly number[]): () => number | null {
   const callsOf = (pid: number) => Number(/^syscw: (\d+)/m.exec(read(`/proc/${pid}/io`))?.[1]);

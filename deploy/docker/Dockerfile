@@ -1,4 +1,5 @@
-# The image of `holdfast serve`. The build context is the checkout. See "Docker" in docs/reference/deployment.md.
+# The `holdfast serve` image. The build context is the repository root.
+# See "Docker" in docs/reference/deployment.md.
 FROM rust:1.95-bookworm AS rust
 
 FROM node:22-bookworm AS build
@@ -8,17 +9,17 @@ COPY --from=rust /usr/local/cargo /usr/local/cargo
 WORKDIR /holdfast
 COPY . .
 RUN npm ci --ignore-scripts && npm run package
-# Only an archive in S3 needs the SDK.
+# The AWS SDK is needed only for an S3 archive.
 RUN npm install --prefix /opt/holdfast --ignore-scripts ./build/npm/*.tgz @aws-sdk/client-s3@3
 
 FROM node:22-bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
 COPY --from=build /opt/holdfast /opt/holdfast
-# A new Docker volume receives the owner of its directory.
+# A new Docker volume inherits its mount point's owner.
 RUN install -d -o 1000 -g 1000 /data /archive
 USER 1000:1000
 WORKDIR /data
-# The peer listens on all addresses, because its own DNS name may not exist yet.
+# Listen on all interfaces, because the peer's own DNS name may not resolve yet.
 ENV PATH=/opt/holdfast/node_modules/.bin:$PATH \
     HOLDFAST_LISTEN=0.0.0.0:7600 \
     HOLDFAST_OPEN_TIMEOUT_MS=900000 \
@@ -30,6 +31,6 @@ ENV PATH=/opt/holdfast/node_modules/.bin:$PATH \
 EXPOSE 6379 7600 9600
 HEALTHCHECK --interval=10s --start-period=1m \
     CMD ["node", "-e", "fetch('http://127.0.0.1:9600/readyz').then(({ ok }) => process.exit(ok ? 0 : 1))"]
-# No shell or npx, which would not pass SIGTERM on. As process 1, Node.js would miss a SIGTERM during its own startup.
+# Use tini: a shell or npx would not forward SIGTERM, and Node.js as PID 1 would ignore it during startup.
 ENTRYPOINT ["tini", "--", "holdfast"]
 CMD ["serve"]

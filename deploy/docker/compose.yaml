@@ -5,16 +5,16 @@ x-environment: &environment
   HOLDFAST_PEERS: a=a:7600,b=b:7600,c=c:7600
   HOLDFAST_SECRET_FILE: /run/secrets/secret
   HOLDFAST_RESP_PASSWORD_FILE: /run/secrets/password
-  # All peers must share the archive. A volume is lost with this machine, so use s3://bucket/prefix in production.
-  # The volume also shares its disk with the data, and keeps 7 days of writes: up to 235 GB at 1,000 small JSON writes per second.
-  # A full disk stops all writes. HOLDFAST_BACKUP_RETENTION_MS shortens that time.
+  # All peers must share the archive. Use s3://bucket/prefix in production: a volume is lost with the machine,
+  # and shares a disk with the data. The archive keeps 7 days of writes, or up to 235 GB at 1,000 small JSON
+  # writes per second, and a full disk stops all writes. Lower HOLDFAST_BACKUP_RETENTION_MS to keep less.
   HOLDFAST_BACKUP_ARCHIVE: /archive
   HOLDFAST_MAX_MEMORY: 1gb
-  # Sentinel and cluster clients are sent to the published ports. For clients in containers of this network,
-  # remove this variable and HOLDFAST_RESP_ANNOUNCE_PORT.
+  # Directs Sentinel and cluster clients to the published ports. If your clients run in containers on this
+  # network, remove this variable and HOLDFAST_RESP_ANNOUNCE_PORT.
   HOLDFAST_RESP_ANNOUNCE_HOST: 127.0.0.1
 
-# No `depends_on`: the first start needs all peers at the same time.
+# No `depends_on`: all peers must be running at the same time to bootstrap the cluster.
 x-peer: &peer
   image: holdfast:0.1.0
   restart: unless-stopped
@@ -42,7 +42,7 @@ services:
     volumes: ['data-c:/data', 'archive:/archive']
     ports: ['127.0.0.1:6383:6379', '127.0.0.1:9603:9600']
 
-# Compose would read a name of one letter as a drive of Windows.
+# Compose would mistake a single-letter volume name for a Windows drive.
 volumes:
   data-a: {}
   data-b: {}

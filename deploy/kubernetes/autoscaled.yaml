@@ -5,9 +5,9 @@ kind: Service
 metadata:
   name: holdfast-peers
 spec:
-  # The name must have the address of each pod, and not that of a load balancer.
+  # Headless, so that the name resolves to every pod's address rather than a load balancer's.
   clusterIP: None
-  # A pod that DNS does not list counts as dead. Without this, partitioned pods could form a second cluster.
+  # A pod missing from DNS is considered dead. Without this, partitioned pods could form a second cluster.
   publishNotReadyAddresses: true
   selector: { app: holdfast }
   ports:
@@ -24,8 +24,8 @@ spec:
   ports:
     - { name: redis, port: 6379 }
 ---
-# Only the peers may connect to port 7600, so add any replicas with other labels to `from`. The second rule keeps all other
-# ports open. Policies add up, so delete that rule if your namespace denies traffic by default.
+# Only peers may connect to port 7600, so add any replicas with other labels to `from`. The second rule keeps
+# all other ports open. Policies are additive, so delete that rule if your namespace is default-deny.
 # UNTESTED: no test has a network plugin that enforces this policy.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -61,10 +61,10 @@ metadata:
   name: holdfast
 spec:
   scaleTargetRef: { apiVersion: apps/v1, kind: Deployment, name: holdfast }
-  # At least HOLDFAST_VOTERS, because the first start waits for as many pods.
+  # At least HOLDFAST_VOTERS, because bootstrap waits for that many pods.
   minReplicas: 3
   maxReplicas: 10
-  # Each pod has all data, so more pods would not lower the use of memory.
+  # Scale on CPU only. Every pod holds all the data, so adding pods would not reduce memory usage.
   metrics:
     - type: Resource
       resource:
@@ -76,11 +76,11 @@ kind: Deployment
 metadata:
   name: holdfast
 spec:
-  # The autoscaler sets `replicas`. A value here would replace its number at each `kubectl apply`.
+  # Leave `replicas` to the autoscaler. A value here would override it on every `kubectl apply`.
   strategy:
-    # An old pod stops only when a new one has the data.
+    # Stop an old pod only once its replacement has the data.
     rollingUpdate: { maxSurge: 1, maxUnavailable: 0 }
-  # Longer than HOLDFAST_LIST_LAG_MS and HOLDFAST_OPEN_TIMEOUT_MS together.
+  # Must exceed HOLDFAST_LIST_LAG_MS plus HOLDFAST_OPEN_TIMEOUT_MS.
   progressDeadlineSeconds: 1200
   selector:
     matchLabels: { app: holdfast }
@@ -91,7 +91,7 @@ spec:
       # A Service such as "holdfast-http" would otherwise set HOLDFAST_HTTP_PORT to a URL.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      # Longer than the hook `preStop` and HOLDFAST_CLOSE_TIMEOUT_MS together.
+      # Must exceed the `preStop` delay plus HOLDFAST_CLOSE_TIMEOUT_MS.
       terminationGracePeriodSeconds: 180
       securityContext:
         runAsNonRoot: true
@@ -99,7 +99,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       affinity:
         podAntiAffinity:
-          # Only preferred, because a rollout and the autoscaler can need more pods than there are nodes.
+          # Preferred, not required: a rollout or the autoscaler may need more pods than there are nodes.
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
               podAffinityTerm:
@@ -110,7 +110,7 @@ spec:
         - name: holdfast
           image: holdfast:0.1.0
           args: [serve, --json]
-          # The archive: HOLDFAST_BACKUP_ARCHIVE and its credentials. The pods do not start until this Secret exists.
+          # Provides HOLDFAST_BACKUP_ARCHIVE and its credentials. Pods won't start until this Secret exists.
           envFrom:
             - secretRef: { name: holdfast-backup }
           env:
@@ -119,17 +119,18 @@ spec:
                 fieldRef: { fieldPath: metadata.namespace }
             - { name: HOLDFAST_PEERS, value: 'holdfast-peers.$(NAMESPACE).svc:7600' }
             - { name: HOLDFAST_VOTERS, value: '3' }
-            # It must cover all DNS caches. CoreDNS usually keeps an answer for 30 seconds.
+            # Must cover every layer of DNS caching. CoreDNS usually caches answers for 30 seconds.
             - { name: HOLDFAST_LIST_LAG_MS, value: 60s }
             - { name: HOLDFAST_OPEN_TIMEOUT_MS, value: 15m }
-            # If all pods are deleted at once, the last one holds the only copy of the data, and waits for a new pod. This
-            # allows 90 seconds to schedule and start that pod, plus HOLDFAST_LIST_LAG_MS until DNS lists it.
+            # If all pods are deleted together, the last one holds the only copy of the data and waits for a
+            # replacement. Allow 90 seconds to schedule and start the new pod, plus HOLDFAST_LIST_LAG_MS for it
+            # to appear in DNS.
             - { name: HOLDFAST_CLOSE_TIMEOUT_MS, value: 150s }
-            # The votes go to different zones where possible, so that they are not all on one node.
+            # Treat each node as a zone, so that voters are spread across nodes where possible.
             - name: HOLDFAST_ZONE
               valueFrom:
                 fieldRef: { fieldPath: spec.nodeName }
-            # This overrides the directory of the image.
+            # Clear the image's data directory setting, to run in memory.
             - { name: HOLDFAST_DIR, value: '' }
             - { name: HOLDFAST_SECRET_FILE, value: /etc/holdfast/secret }
             - { name: HOLDFAST_RESP_PASSWORD_FILE, value: /etc/holdfast/password }
@@ -138,8 +139,8 @@ spec:
             - { name: redis, containerPort: 6379 }
             - { name: peers, containerPort: 7600 }
             - { name: http, containerPort: 9600 }
-          # It also succeeds while the peer waits for HOLDFAST_LIST_LAG_MS. A probe that restarts pods which are not
-          # ready would destroy the last copies of the data during a recovery.
+          # This probe passes even while the peer waits out HOLDFAST_LIST_LAG_MS. A probe that restarted
+          # unready pods would destroy the last copies of the data while the cluster is healing.
           livenessProbe:
             httpGet: { path: /healthz, port: http }
             periodSeconds: 10

@@ -5,7 +5,7 @@ metadata:
   name: holdfast-peers
 spec:
   clusterIP: None
-  # A peer is ready only after it has reached the others, so their names must resolve before that.
+  # A pod becomes ready only after reaching its peers, so pod names must resolve before readiness.
   publishNotReadyAddresses: true
   selector: { app: holdfast }
   ports:
@@ -22,8 +22,8 @@ spec:
   ports:
     - { name: redis, port: 6379 }
 ---
-# Only the peers may connect to port 7600, so add any replicas with other labels to `from`. The second rule keeps all other
-# ports open. Policies add up, so delete that rule if your namespace denies traffic by default.
+# Only peers may connect to port 7600, so add any replicas with other labels to `from`. The second rule keeps
+# all other ports open. Policies are additive, so delete that rule if your namespace is default-deny.
 # UNTESTED: no test has a network plugin that enforces this policy.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -37,7 +37,7 @@ spec:
     - from:
         - podSelector:
             matchLabels: { app: holdfast }
-        # The Job in recover.yaml must be able to see that the old cluster still runs.
+        # The Job in recover.yaml must be able to detect whether the old cluster is still running.
         - podSelector:
             matchLabels: { job-name: holdfast-recover }
       ports:
@@ -63,7 +63,7 @@ metadata:
 spec:
   serviceName: holdfast-peers
   replicas: 3
-  # The default waits until the first pod is ready, and that pod waits for the others.
+  # The default would deadlock: it waits for the first pod to be ready, while that pod waits for its peers.
   podManagementPolicy: Parallel
   selector:
     matchLabels: { app: holdfast }
@@ -74,7 +74,7 @@ spec:
       # A Service such as "holdfast-http" would otherwise set HOLDFAST_HTTP_PORT to a URL.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      # 60 seconds for the hook `preStop`, and 30 for the peer.
+      # 60 seconds for the `preStop` hook, plus 30 for the peer to shut down.
       terminationGracePeriodSeconds: 90
       securityContext:
         runAsNonRoot: true
@@ -98,20 +98,20 @@ spec:
                 fieldRef: { fieldPath: metadata.namespace }
             - { name: HOLDFAST_STATEFUL_SET_NAME, value: holdfast }
             - { name: HOLDFAST_STATEFUL_SET_SERVICE, value: holdfast-peers.$(NAMESPACE).svc }
-            # It stays 3 when you scale the StatefulSet. Further pods are replicas.
+            # Leave this at 3 when you scale the StatefulSet. Extra pods are non-voting replicas.
             - { name: HOLDFAST_STATEFUL_SET_MEMBERS, value: '3' }
             - { name: HOLDFAST_SECRET_FILE, value: /etc/holdfast/secret }
             - { name: HOLDFAST_RESP_PASSWORD_FILE, value: /etc/holdfast/password }
             - { name: HOLDFAST_MAX_MEMORY, value: 1gb }
-            # Enable the archive before production: see docs/operations/recovery.md. The SDK takes its credentials from
-            # the role of the service account, or from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+            # Enable backups before going to production: see docs/operations/recovery.md. The AWS SDK gets
+            # credentials from the service account's role, or from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
             # - { name: HOLDFAST_BACKUP_ARCHIVE, value: 's3://holdfast-backups/$(NAMESPACE)' }
             # - { name: HOLDFAST_BACKUP_REGION, value: eu-west-1 }
           ports:
             - { name: redis, containerPort: 6379 }
             - { name: peers, containerPort: 7600 }
             - { name: http, containerPort: 9600 }
-          # It also succeeds while the peer waits for the others or loads its data.
+          # This probe passes even while the pod is waiting for its peers or loading data.
           livenessProbe:
             httpGet: { path: /healthz, port: http }
             periodSeconds: 10
@@ -122,7 +122,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
           lifecycle:
-            # An update ignores the disruption budget, so another pod can be down for another reason.
+            # Rollouts ignore the disruption budget, so wait in case another pod is already down.
             preStop:
               exec:
                 command: [holdfast, status, --peer, '127.0.0.1:7600', --wait-safe, '60']

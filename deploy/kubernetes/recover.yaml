@@ -1,5 +1,5 @@
-# Creates a new cluster from the volume of holdfast-0. The commands are under "Kubernetes" in docs/reference/deployment.md.
-# For another survivor, change the name in `args` and in `claimName`.
+# Recovers the cluster from holdfast-0's volume. See "Kubernetes" in docs/reference/deployment.md for the
+# commands. To use a different survivor, change the name in `args` and `claimName`.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -20,7 +20,7 @@ spec:
         - name: recover
           image: holdfast:0.1.0
           args: [recover, /data/store, --name, holdfast-0, --secret-file, /etc/holdfast/secret]
-          # With the archive of holdfast.yaml, the job refuses a survivor that is far behind it.
+          # Set the same archive as in holdfast.yaml, and the Job will reject a survivor that is far behind it.
           # env:
           #   - { name: HOLDFAST_BACKUP_ARCHIVE, value: 's3://holdfast-backups/NAMESPACE' }
           #   - { name: HOLDFAST_BACKUP_REGION, value: eu-west-1 }

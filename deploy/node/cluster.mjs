@@ -12,7 +12,7 @@ cluster.on('listening', ({ process }) => console.log(`worker ${process.pid} is r
 cluster.on('exit', () => isStopping || setTimeout(fork, RESTART_MS));
 for (let i = 0; i < WORKERS; i++) fork();
 
-// This process ends after its last worker.
+// The primary exits once its last worker has exited.
 for (const signal of ['SIGINT', 'SIGTERM']) {
   process.on(signal, () => {
     isStopping = true;

@@ -1,4 +1,4 @@
-/** The best score of each player, with one rate limit for all processes. */
+/** Tracks each player's best score, with a rate limit shared by all processes. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import express from 'express';
@@ -36,7 +36,7 @@ app.get('/players/:player', async ({ params }, response) => {
   response.json({ place: found.rank + 1, score: found.score });
 });
 
-// This read uses the memory of this process. It can lag, but never waits, even during a failover.
+// A local read may be stale, but it never waits, even during a failover.
 app.get('/top', (_, response) => {
   response.json(store.local.zrange('scores', 0, 9, { rev: true, withScores: true }));
 });

@@ -1,4 +1,4 @@
-/** The start and the end of a process, which all examples share. */
+/** Startup and shutdown code shared by all examples. */
 import { once } from 'node:events';
 import { open, optionsFromEnv } from 'holdfast';
 

@@ -34,7 +34,7 @@ async function deliver(user, id, text) {
 io.on('connection', async (socket) => {
   const { user } = socket.handshake.auth;
   try {
-    // In this order, each message is either in the inbox already, or will be sent to the room.
+    // Join before reading the inbox, so every message is either in the inbox or will be sent to the room.
     await socket.join(`user:${user}`);
     const inbox = await store.hgetall(`inbox:${user}`);
     await Promise.all(Object.entries(inbox).map(([id, text]) => deliver(user, id, text)));

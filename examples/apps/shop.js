@@ -14,11 +14,11 @@ const PRODUCTS = Object.keys(FIRST_STOCK);
 const DAY_MS = 24 * 3_600_000;
 
 const store = await openStore();
-// connect-redis needs a client of node-redis.
+// connect-redis requires a node-redis client.
 const client = createClient({ socket: socketOptions(store) }).on('error', console.error);
 await client.connect();
 
-// Every process runs this at every start. Only the first write of a key has an effect.
+// Every process runs this on startup, but only the first write to each key takes effect.
 for (const product of PRODUCTS) await store.compareAndSet(`stock:${product}`, null, FIRST_STOCK[product]);
 await store.compareAndSet('cookie-secret', null, randomUUID());
 
@@ -29,7 +29,7 @@ function checkout(customer, id) {
       tx.hget(`orders:${customer}`, id),
       tx.hgetall(`cart:${customer}`),
     ]);
-    // A customer repeats the request if its response was lost.
+    // The order already exists if the customer is retrying after a lost response.
     if (order !== null) return { items: JSON.parse(order) };
 
     const items = Object.entries(cart).map(([product, count]) => ({ product, count: Number(count) }));

@@ -1,19 +1,19 @@
-/** A period with regular acknowledgements of a shard's writes, in monotonic milliseconds. */
+/** A period during which a shard steadily acknowledged writes, in monotonic milliseconds. */
 export interface AckSpan {
   shard: number;
   fromMs: number;
   toMs: number;
 }
 
-/** Maximum time between two acknowledgements of a span. It is also the resolution of the measurement. */
+/** The largest gap between acknowledgements within a span, and therefore the measurement resolution. */
 export const STEADY_MS = 5;
 
-/** Returns the time in milliseconds of a clock that all processes of the machine share. */
+/** Reads the machine-wide monotonic clock, in milliseconds. Values are comparable across processes. */
 export function monotonicMs(): number {
   return Number(process.hrtime.bigint()) / 1e6;
 }
 
-/** Combines acknowledgements to spans. */
+/** Merges acknowledgements into spans. */
 export class AckRecorder {
   #spans: AckSpan[] = [];
   readonly #open = new Map<number, AckSpan>();

@@ -1,4 +1,4 @@
-// Compiles the demo into build/demo/, because Node.js 20 runs no TypeScript. `npm run build:ts` calls it.
+// Compiles the demo into build/demo/, because Node.js 20 can't run TypeScript. Called by `npm run build:ts`.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { build } from 'esbuild';
 import { BROWSERS } from '../../tools/bundle-page.mjs';
 import { mirror } from '../../tools/mirror.mjs';
 
-// A demo may be running from the target, and starts its peers from there. So the target changes only through `mirror`.
+// A running demo spawns peers from the output directory, so build elsewhere and update it with `mirror`.
 const dir = mkdtempSync(join(tmpdir(), 'holdfast-build-'));
 process.on('exit', () => rmSync(dir, { recursive: true, force: true }));
 const common = { absWorkingDir: import.meta.dirname, outbase: '.', outdir: dir, bundle: true, format: 'esm' };

@@ -1,2 +1,4 @@
-/** The folder into which `build.mjs` compiles the demo. The path is right from this source file, and from that folder. */
+/**
+ * The output directory of `build.mjs`. The relative path works from both the source and the compiled file.
+ */
 export const BUILT = new URL('../../build/demo/', import.meta.url);

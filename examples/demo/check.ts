@@ -9,7 +9,7 @@ import {
   type WorkloadKeys,
 } from './plan.js';
 
-/** The data of the workload on a peer. */
+/** The workload's data, as read from one peer. */
 export interface Trace {
   /** For each cart: ids and quantities. */
   carts: Map<string, Map<string, number>>;
@@ -36,7 +36,7 @@ export interface Verdict {
 }
 
 const EXAMPLES_MAX = 5;
-/** How often a write may have taken effect. */
+/** How many times a write with each outcome may have taken effect. */
 const ALLOWED: Record<Outcome, { min: number; max: number }> = {
   acknowledged: { min: 1, max: 1 },
   unknown: { min: 0, max: 1 },
@@ -73,7 +73,7 @@ class Examination {
     if (this.verdict.examples.length < EXAMPLES_MAX) this.verdict.examples.push(`${flaw}: ${text}`);
   }
 
-  /** Returns the write of an id, if it was issued, and belongs to this key. */
+  /** Returns the write with this id, provided that it was issued and belongs to this key. */
   #planned<K extends PlannedWrite['kind']>(id: string, kind: K, key: string) {
     const parsed = parseWriteId(id);
     if (parsed !== undefined && this.#ledger.outcome(parsed.writer, parsed.sequence) !== undefined) {
@@ -168,14 +168,14 @@ export function examine(ledger: LedgerView, trace: Trace, keys = WORKLOAD_KEYS):
   return new Examination(ledger, trace, keys).run();
 }
 
-/** The result of the check of a peer. */
+/** The result of checking one peer. */
 export interface PeerFindings {
   name: string;
   digest: string;
   verdict: Verdict;
 }
 
-/** Combines the results: the highest number of each kind of error. */
+/** Combines the peers' results, taking the highest count for each kind of error. */
 export function judge(peers: readonly PeerFindings[]): Verdict & { ok: boolean; digestsEqual: boolean } {
   const worst = (flaw: Flaw) => Math.max(0, ...peers.map(({ verdict }) => verdict[flaw]));
   const flaws = {

@@ -24,8 +24,7 @@ export interface PeerView {
   shards: ShardView[];
 }
 
-// Below the range for outgoing connections: otherwise, another peer could occupy the port of a peer that
-// restarts.
+// Stay below the ephemeral range, or an outgoing connection could take a restarting peer's port.
 const PORT_MIN = 20_000;
 const PORT_MAX = 30_000;
 const PORT_TRIES_MAX = 100;
@@ -79,7 +78,7 @@ export class DemoCluster {
     process.on('exit', this.#disposeAtExit);
   }
 
-  /** Returns the options of `open()` with which a process joins this cluster. */
+  /** Returns the `open()` options for joining this cluster. */
   async clusterOptions(): Promise<Pick<PeerOptions, 'peers' | 'secret' | 'shards'>> {
     this.#peers ??= freeAddresses();
     return { peers: await this.#peers, secret: this.#secret, shards: this.#shards };
@@ -106,7 +105,7 @@ export class DemoCluster {
       dir: join(this.dir, name),
       orphanedDir: this.#keep ? undefined : this.dir,
     });
-    // The peer can be killed while its reply is under way.
+    // The peer may have been killed while its reply was in flight.
     if (view.state !== 'killed') view.state = 'running';
   }
 
@@ -114,7 +113,7 @@ export class DemoCluster {
     await Promise.all(PEER_NAMES.map((name) => this.start(name)));
   }
 
-  /** Returns `given`, or else the path of an RDB file with the demo's own data, which it writes first. */
+  /** Returns `given` if set. Otherwise, writes the sample data to an RDB file and returns its path. */
   async rdbFile(given: string | undefined): Promise<string> {
     return given ?? saveDemoData(join(this.dir, DEMO_RDB));
   }
@@ -150,7 +149,7 @@ export class DemoCluster {
     return name === undefined || newest === undefined ? undefined : { name, term: newest.term };
   }
 
-  /** Kills a peer with SIGKILL, and waits until the process has ended. */
+  /** Kills a peer with SIGKILL and waits for it to exit. */
   async kill(name: PeerName): Promise<void> {
     this.view(name).state = 'killed';
     const peer = this.peer(name);
@@ -158,7 +157,7 @@ export class DemoCluster {
     await peer.ended();
   }
 
-  /** Ends all processes, and removes the directory. */
+  /** Kills all peers and removes the directory, unless `keep` is set. */
   async dispose(): Promise<void> {
     this.#disposed = true;
     for (const peer of this.#processes.values()) peer.kill();

@@ -1,14 +1,14 @@
-/** The demo's own data, as requests: a pure function of the seed below. */
+/** The demo's sample data, as commands generated deterministically from the seed below. */
 import { Keyspace } from 'holdfast';
 
-/** The words of one request. */
+/** A command name and its arguments. */
 export type DemoRequest = readonly string[];
 
-/** Keys by type. The fixture's test counts them again in the file. */
+/** Key counts by type. The fixture test checks them against the file. */
 export const DEMO_KEYS = { hash: 6_000, zset: 41, list: 4_000, set: 3_204, string: 9_000 } as const;
 /** Keys with a time to live. */
 export const DEMO_EXPIRING_KEYS = 5_000;
-/** No session ends before this instant (November 2042). */
+/** No session expires before this time (November 2042). */
 export const DEMO_FIRST_EXPIRY_MS = 2_300_000_000_000;
 
 const SEED = 0x5ea_51de;
@@ -148,7 +148,7 @@ function* leaderboards(random: Random): Iterable<DemoRequest> {
 
 function* feeds(random: Random): Iterable<DemoRequest> {
   for (let user = 0; user < DEMO_KEYS.list; user++) {
-    // A few harbour masters have talked enough for several nodes.
+    // A few feeds are long enough to span several quicklist nodes.
     const messages = user % 1_000 === 0 ? 600 : 1 + random.below(8);
     const argv = ['RPUSH', `feed:${user}`];
     for (let n = 0; n < messages; n++) {

@@ -2,13 +2,13 @@
 import { constants } from 'node:os';
 import { HoldfastError } from 'holdfast';
 
-/** Wrong flags. */
+/** Invalid command-line flags. */
 export class UsageError extends Error {
   readonly code = 'USAGE';
   readonly exitCode = 2;
 }
 
-/** A signal has ended the demo. */
+/** The demo was interrupted by a signal. */
 export class Interrupted extends Error {
   readonly code = 'INTERRUPTED';
   /** The exit code that shells expect after this signal. */
@@ -25,7 +25,7 @@ export function messageOf(thrown: unknown): string {
   return thrown instanceof Error ? thrown.message : String(thrown);
 }
 
-/** Returns the code of an error of holdfast or of the demo, and `INTERNAL` for all others. */
+/** Returns the code of a holdfast or demo error, or `INTERNAL` for anything else. */
 export function codeOf(thrown: unknown): string {
   const hasCode =
     thrown instanceof HoldfastError || thrown instanceof UsageError || thrown instanceof Interrupted;

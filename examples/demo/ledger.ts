@@ -5,17 +5,17 @@ export type Outcome = 'acknowledged' | 'refused' | 'unknown';
 
 interface Account {
   issued: number;
-  /** For each acknowledged sequence number: the number of acknowledgements that the ledger had before. */
+  /** Maps each acknowledged sequence number to its position in the ledger-wide acknowledgement order. */
   readonly acknowledged: Map<number, number>;
   readonly refused: Set<number>;
 }
 
-/** What the check reads of a {@link Ledger}. */
+/** The part of a {@link Ledger} that the checker reads. */
 export type LedgerView = Pick<Ledger, 'outcome' | 'writes'>;
 
 /**
- * Records all writes. Writers announce sequence numbers before they use them. Writes without a result are
- * therefore known, too, even if their writer was killed.
+ * Records every write. Writers announce sequence numbers before using them, so the ledger also knows about
+ * writes whose writer was killed before it could report a result.
  */
 export class Ledger {
   readonly #accounts = new Map<string, Account>();
@@ -71,8 +71,9 @@ export class Ledger {
   }
 
   /**
-   * Returns the ledger for a read that starts now, while the writes continue. Such a read must find each write that is
-   * acknowledged already. It may or may not find one that is acknowledged later, so that outcome stays `unknown`.
+   * Returns a view for checking a read that starts now, while writes continue. The read must see every write
+   * acknowledged so far. It may or may not see writes acknowledged later, so the view reports those as
+   * `unknown`.
    */
   forRead(): LedgerView {
     const counted = this.#acknowledged;

@@ -17,7 +17,7 @@ import { PlainView, silentView, type View } from './view.js';
 const SHARDS_MAX = 64;
 const SECONDS_MAX = 600;
 const IN_FLIGHT_MAX = 1_024;
-/** How long an interrupted demo waits until its output is read. */
+/** How long an interrupted demo waits for its output to flush. */
 const FLUSH_MS = 500;
 const EXAMPLES = `
 Examples:
@@ -33,7 +33,7 @@ interface Flags {
   inFlight: number;
   keep?: boolean;
   json?: boolean;
-  /** The port of the console, which makes the demo run until Ctrl-C. */
+  /** The console port. If set, the demo runs until Ctrl-C. */
   console?: number;
   /** Whether to open the console in a browser. */
   open: boolean;
@@ -70,7 +70,7 @@ async function runDemo(options: Flags): Promise<number> {
     else if (json) return;
     process.exit();
   });
-  // The data is also removed if a second Ctrl-C ends the process at once.
+  // The data is removed even if a second Ctrl-C forces an immediate exit.
   const signal = interruption();
   if (options.console !== undefined) {
     return liveCommand({ rdb, shards, inFlight, keep }, options.console, options.open, signal);
@@ -123,7 +123,7 @@ function fail(thrown: unknown): void {
   process.stderr.write(`${describeFailure(error)}\n`);
   if (process.argv.includes('--verbose')) process.stderr.write(`${inspect(error)}\n`);
   process.exitCode = exitCodeOf(error);
-  // Output may wait for a reader that never reads it.
+  // Don't hang on buffered output that nobody is reading.
   if (error instanceof Interrupted) setTimeout(() => process.exit(), FLUSH_MS).unref();
 }
 

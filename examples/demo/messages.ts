@@ -4,13 +4,13 @@ import type { OpenOptions, ShardStatus } from 'holdfast';
 import type { AckSpan } from './ack-spans.js';
 import type { Trace } from './check.js';
 
-/** What the demo needs of the status of a shard. */
+/** The shard status fields that the demo uses. */
 export type ShardView = Pick<ShardStatus, 'shard' | 'role' | 'leader' | 'term' | 'commit' | 'applied'>;
 
-/** The options of `open()` that the live demo changes. */
+/** The `open()` options that the live demo overrides. */
 export type PeerSettings = Pick<OpenOptions, 'openTimeoutMs' | 'snapshotLogBytes'>;
 
-/** The task of a writer. */
+/** Configures a writer. */
 export interface WriterOptions {
   writer: string;
   /** Number of concurrent writes. */
@@ -26,9 +26,9 @@ export interface PeerOptions {
   secret: string;
   shards: number;
   dir: string;
-  /** Further options of `open()`. */
+  /** Additional `open()` options. */
   settings: PeerSettings;
-  /** The peer removes this directory if the demo has ended without doing so. */
+  /** The peer removes this directory if the demo exits without cleaning up. */
   orphanedDir: string | undefined;
 }
 
@@ -46,11 +46,11 @@ export interface PeerCalls {
   subscribe: { params: null; answer: null };
   /** Stops the oldest writer after its pending writes, and returns the number of writes. */
   stop: { params: null; answer: { writer: string; issued: number } };
-  /** Returns the processor time that the process has used, in microseconds. */
+  /** Returns the CPU time that the process has used, in microseconds. */
   cpu: { params: null; answer: number };
   status: { params: null; answer: ShardView[] };
   digest: { params: null; answer: string };
-  /** Reads the keys of the workload, or those of a round of the live demo. */
+  /** Reads the workload's keys, or one round's keys in the live demo. */
   trace: { params: { round?: number }; answer: Trace };
 }
 

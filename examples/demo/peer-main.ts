@@ -15,12 +15,12 @@ const CLOSE_WITHIN_MS = 500;
 
 let opened: { store: Store; name: string; shards: number } | undefined;
 let orphanedDir: string | undefined;
-/** Two of them run while the live demo changes its round. */
+/** Two workloads overlap while the live demo switches rounds. */
 const workloads: Workload[] = [];
 
 function send(message: FromPeer): Promise<void> {
   return new Promise((resolve) => {
-    // Sending fails if the demo has ended. The event `disconnect` handles that.
+    // Sending fails if the demo has exited. The `disconnect` handler covers that case.
     process.send?.(message, undefined, undefined, () => resolve());
   });
 }
@@ -114,7 +114,7 @@ async function obey({ id, call, params }: ToPeer): Promise<void> {
   }
 }
 
-/** Closes the store and removes the data after the demo has ended unexpectedly. */
+/** Closes the store and removes the data after the demo exits unexpectedly. */
 async function leaveOrphaned(): Promise<void> {
   await Promise.race([opened?.store.close().catch(() => {}), sleep(CLOSE_WITHIN_MS)]);
   // Other peers may still write to the directory while it is removed.
@@ -122,7 +122,7 @@ async function leaveOrphaned(): Promise<void> {
   process.exit(1);
 }
 
-// Ctrl-C is sent to all processes of the terminal. Only the demo decides when a peer ends.
+// Ctrl-C reaches the whole process group. Ignore it, so that the demo decides when a peer exits.
 for (const signal of END_SIGNALS) process.on(signal, () => {});
 process.once('disconnect', () => void leaveOrphaned());
 process.on('message', (message: ToPeer) => void obey(message));

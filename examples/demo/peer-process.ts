@@ -15,7 +15,7 @@ const STDERR_CHARS_MAX = 4_096;
 export interface PeerListener {
   /** The peer has sent an event. */
   news(news: PeerEvent): void;
-  /** The process of the peer `name` ended unexpectedly. */
+  /** Peer `name` exited unexpectedly. */
   failed(error: HoldfastError, name: string): void;
 }
 
@@ -35,7 +35,7 @@ export class PeerProcess {
   #nextId = 1;
   #stderr = '';
   #killed = false;
-  /** While the peer is paused: the shell that continues it. */
+  /** While the peer is paused, the watchdog shell that resumes it if the demo dies. */
   #pause: ChildProcess | undefined;
   #failure: HoldfastError | undefined;
 
@@ -43,13 +43,13 @@ export class PeerProcess {
     this.name = name;
     this.#listener = listener;
     this.#child = fork(ENTRY, [], {
-      // A debugger or a preloaded agent would start once more in each peer, and fail because its port is in use.
+      // An inherited debugger or preloaded agent would start in every peer and fail on a port conflict.
       execArgv: [],
       env: { ...process.env, NODE_OPTIONS: '' },
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     });
-    // Messages can arrive after the process has ended, but not after `disconnect`.
+    // Messages can arrive after the process exits, but not after `disconnect`.
     const disconnected = once(this.#child, 'disconnect');
     this.#exited = Promise.all([once(this.#child, 'close'), disconnected]).catch(() => {});
     this.#child.stderr?.setEncoding('utf8').on('data', (text: string) => {
@@ -74,7 +74,7 @@ export class PeerProcess {
       }
       const id = this.#nextId++;
       this.#waiting.set(id, { resolve: (answer) => resolve(answer as PeerCalls[C]['answer']), reject });
-      // If sending fails, the process is ending, and `close` rejects the request.
+      // If sending fails, the process is exiting, and the `close` handler rejects the request.
       this.#child.send({ id, call, params }, () => {});
     });
   }
@@ -90,33 +90,34 @@ export class PeerProcess {
   }
 
   /**
-   * Stops the process with SIGSTOP, which resembles a frozen machine. A stopped peer cannot notice that the demo was
-   * killed, and would stay forever. So a shell waits for the end of a pipe from this process, and then continues the peer.
+   * Pauses the process with SIGSTOP to simulate a frozen machine. A stopped peer can't notice that the demo
+   * was killed and would linger forever, so a watchdog shell resumes the peer when its pipe from this process
+   * closes.
    */
   pause(): void {
     if (this.#killed || this.#failure !== undefined || !canSendSignals) return;
     this.#pause ??= spawn('/bin/sh', ['-c', `read line; kill -CONT ${this.pid}`], {
       stdio: ['pipe', 'ignore', 'ignore'],
-      // Otherwise, Ctrl-C or a closed terminal would end the shell first.
+      // Otherwise, Ctrl-C or closing the terminal would kill the watchdog first.
       detached: true,
     }).on('error', () => {});
     this.#child.kill('SIGSTOP');
   }
 
-  /** Ends a pause. */
+  /** Resumes a paused process. */
   resume(): void {
     this.#pause?.kill('SIGKILL');
     this.#pause = undefined;
     this.#child.kill('SIGCONT');
   }
 
-  /** Waits for `delayMs`. Rejects with `PEER_ENDED` as soon as the process ends. */
+  /** Waits for `delayMs`. Rejects with `PEER_ENDED` as soon as the process exits. */
   async idle(delayMs: number): Promise<void> {
     const { signal } = this.#ending;
     await sleep(delayMs, undefined, { signal }).catch(() => signal.throwIfAborted());
   }
 
-  /** Resolves when the process has ended. */
+  /** Resolves once the process has exited. */
   async ended(): Promise<void> {
     await this.#exited;
   }

@@ -7,7 +7,7 @@ export type WriteKind = 'cart' | 'score' | 'feed' | 'order';
 
 /** A write with effects that can be counted later. */
 export type PlannedWrite =
-  /** `HINCRBY` of a separate field. Its value is a multiple of `quantity`. */
+  /** `HINCRBY` on a field unique to this write, so the value is `quantity` times the number of executions. */
   | { kind: 'cart'; id: string; key: string; quantity: number }
   /** `ZINCRBY` by {@link POINTS}. */
   | { kind: 'score'; id: string; key: string; member: string }
@@ -42,7 +42,7 @@ export interface WorkloadKeys {
   readonly shops: readonly { readonly stockKey: string; readonly ordersKey: string }[];
 }
 
-/** Returns the keys of a round of the live demo. Without `round`, returns those of the demo that ends by itself. */
+/** Returns the keys for a live demo round or, without `round`, for the scripted demo. */
 export function workloadKeys(round?: number): WorkloadKeys {
   const prefix = round === undefined ? PREFIX : `${PREFIX}round-${round}:`;
   const keysOf = (name: string, count: number) =>
@@ -59,7 +59,7 @@ export function workloadKeys(round?: number): WorkloadKeys {
   };
 }
 
-/** The keys of the demo that ends by itself. */
+/** The keys for the scripted (non-interactive) demo. */
 export const WORKLOAD_KEYS = workloadKeys();
 
 /** Returns the id of a write. */
@@ -67,7 +67,7 @@ export function writeId(writer: string, sequence: number): string {
   return `${writer}-${sequence}`;
 }
 
-/** Returns a field or a message for the page of the live demo. The id makes it unique, and is all that the check reads. */
+/** Tags a field or message in the live demo with its write id, the only part that the checker reads. */
 export function withId(text: string, id: string): string {
   return `${text} #${id}`;
 }

@@ -17,13 +17,11 @@ export interface DemoResult {
   refused: number;
   /** Acknowledged writes per second, over the whole workload with its failover and restart. */
   writesPerSecond: number;
-  /** The same in the last phase, in which all three peers write. */
+  /** Acknowledged writes per second in the last phase, when all three peers are writing. */
   lastWritesPerSecond: number;
-  /** The processor time of the three peers together for each write of that phase, in microseconds. */
+  /** CPU time per write in the last phase, summed over the three peers, in microseconds. */
   cpuUsPerWrite: number;
-  /**
-   * Acknowledged writes that are missing on a peer. This and the next three are the highest number of a peer.
-   */
+  /** Acknowledged writes that are missing. This and the next three counts are the maximum across peers. */
   lost: number;
   duplicated: number;
   /** Writes that exist although they failed or were never issued. */
@@ -35,9 +33,9 @@ export interface DemoResult {
   term: number;
   /** The longest time without an acknowledged write after the leader was killed. */
   unavailableMs: number;
-  /** The time in which the killed peer's new process has loaded its code, started its threads and reached a peer. */
+  /** How long the restarted peer took to load its code, start its threads and reach another peer. */
   startMs: number;
-  /** The time after that until it had replayed its own log, and had applied the writes that it had missed. */
+  /** How long the restarted peer then took to replay its log and apply the writes that it had missed. */
   catchUpMs: number;
   digests: Record<PeerName, string>;
   digestsEqual: boolean;
@@ -72,7 +70,7 @@ export function resultTable(result: DemoResult): string {
   return tableOf(rows, { colAligns: ['left', 'right'] });
 }
 
-/** Explains what limits the rate of the demo, in lines for a terminal. */
+/** Explains what limits the demo's throughput, formatted for a terminal. */
 export function rateExplanation(result: DemoResult, inFlight: number, processors: number): string {
   const busy = (result.lastWritesPerSecond * result.cpuUsPerWrite) / 1_000_000;
   return [

@@ -52,14 +52,14 @@ export class Demo {
   #restore: Picture['restore'];
   #writing = false;
   #writingMs = 0;
-  /** When the newest peer process has reached its first peer. */
+  /** When the most recently started peer first reached another peer. */
   #peerStartedMs = 0;
 
   /** `signal` aborts the demo. `run` then rejects with its reason. */
   constructor(options: DemoOptions, view: View, signal: AbortSignal) {
     this.#options = options;
     this.#view = view;
-    // If a peer process ends unexpectedly, the demo ends.
+    // Abort the demo if a peer exits unexpectedly.
     const failure = new AbortController();
     this.#signal = AbortSignal.any([signal, failure.signal]);
     this.#cluster = new DemoCluster(options, {
@@ -72,7 +72,7 @@ export class Demo {
     return this.#cluster.dir;
   }
 
-  /** Runs all steps. Always ends the peer processes, and removes the data unless `keep` is set. */
+  /** Runs all steps. Always stops the peers, and removes the data unless `keep` is set. */
   async run(): Promise<DemoResult> {
     const painter = setInterval(() => this.#draw(), DRAW_EVERY_MS);
     try {
@@ -186,7 +186,7 @@ export class Demo {
     return { startMs, catchUpMs };
   }
 
-  /** Lets all peers write for `durationMs`, and returns their rate and its cost. */
+  /** Lets all peers write for `durationMs`, and returns the write rate and CPU cost. */
   async #measure(durationMs: number): Promise<Cost> {
     const sample = async () => {
       const asked = PEER_NAMES.map((name) => this.#cluster.peer(name).call('cpu', null));
@@ -252,8 +252,7 @@ export class Demo {
   }
 
   /**
-   * Returns the digest of each peer. Digests can differ briefly while a key expires, so the comparison is
-   * repeated.
+   * Returns each peer's digest. Retries on a mismatch, since digests can differ briefly while a key expires.
    */
   async #digests(): Promise<Record<PeerName, string>> {
     for (let tries = 1; ; tries++) {
@@ -296,7 +295,7 @@ export class Demo {
       else this.#signal.addEventListener('abort', interrupt);
     });
     try {
-      // The race also handles a later rejection of `promise`, which would otherwise end the process.
+      // The race also handles a late rejection of `promise`, which would otherwise crash the process.
       return await Promise.race([interrupted, promise]);
     } finally {
       this.#signal.removeEventListener('abort', interrupt);

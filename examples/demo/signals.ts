@@ -2,16 +2,16 @@
 import { once } from 'node:events';
 import { Interrupted } from './failure.js';
 
-/** On Windows, `kill` ends a process at once, whatever the signal is. So a peer cannot be paused there. */
+/** On Windows, `kill` terminates the process regardless of the signal, so peers can't be paused. */
 export const canSendSignals = process.platform !== 'win32';
 
-/** The signals that ask a process to end. Windows reports Ctrl-Break as SIGBREAK, and a closed console as SIGHUP. */
+/** Termination signals. Windows reports Ctrl-Break as SIGBREAK, and a closed console as SIGHUP. */
 export const END_SIGNALS = ['SIGINT', canSendSignals ? 'SIGTERM' : 'SIGBREAK', 'SIGHUP'] as const;
 
 /** One Ctrl-C can arrive twice within this time: from the terminal, and forwarded by `npm`. */
 const DUPLICATE_MS = 500;
 
-/** Returns a signal that aborts at the first Ctrl-C, with an {@link Interrupted}. The second one ends the process at once. */
+/** Returns a signal that aborts with {@link Interrupted} on Ctrl-C. A second Ctrl-C exits immediately. */
 export function interruption(): AbortSignal {
   const controller = new AbortController();
   let firstAtMs: number | undefined;

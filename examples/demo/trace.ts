@@ -15,7 +15,7 @@ export async function prepareKeys(store: Store, keys: WorkloadKeys): Promise<voi
   await Promise.all(keys.shops.map((shop) => store.set(shop.stockKey, String(STOCK_AT_START))));
 }
 
-/** Waits for the value of each key. A key that the user of the console has overwritten with another type is left out. */
+/** Awaits each key's value, skipping keys that a console user has overwritten with another type. */
 async function mapOf<V>(reads: readonly (readonly [string, Promise<V>])[]): Promise<Map<string, V>> {
   const entries = reads.map(async ([key, read]) => {
     try {

@@ -18,7 +18,7 @@ export interface View {
   note(text: string): void;
   /** Displays the current state. Called several times a second. */
   draw(picture: Picture): void;
-  /** Ends the display. */
+  /** Closes the display. */
   close(): void;
 }
 
@@ -27,7 +27,7 @@ export const silentView: View = { note() {}, draw() {}, close() {} };
 
 const PLAIN_EVERY_MS = 1_000;
 
-/** Prints each event, and the current state once a second, for output that is no terminal. */
+/** For non-TTY output: prints each event, and the current state once a second. */
 export class PlainView implements View {
   readonly #print: (line: string) => void;
   readonly #startedMs = monotonicMs();
@@ -60,7 +60,7 @@ function statusLine({ restore, writing, acknowledged, writesPerSecond, peers }: 
   return `${number(acknowledged)} writes, ${number(writesPerSecond)}/s; ${roles.join(', ')}`;
 }
 
-/** Returns the completed part of a restore as a percentage. */
+/** Returns restore progress as a percentage. */
 export function percent({ keys, totalKeys }: { keys: number; totalKeys: number }): string {
   return `${totalKeys === 0 ? 100 : Math.floor((100 * keys) / totalKeys)}%`;
 }

@@ -21,13 +21,13 @@ import {
 /** Number of sequence numbers in an announcement. */
 const ANNOUNCE_BLOCK = 32;
 const SLOT_BITS = 14;
-/** The second of each block of this many writes is a message, and the page shows it. */
+/** The page shows one message per this many writes. The second write in each block is always a message. */
 const REPORTED_EVERY = 800;
-/** The user of the console can publish any text on the channels. */
+/** Messages are truncated, because a console user can publish anything on these channels. */
 const TEXT_CHARS_MAX = 100;
 const REPORT_EVERY_MS = 10;
 const AFTER_FAILURE_MS = 50;
-/** The live demo can run for hours on a laptop. So it pauses before each write, for a random time up to this one. */
+/** The maximum random delay before each write in the live demo, which may run for hours on a laptop. */
 const LIVE_PAUSE_MS_MAX = 100;
 
 /** Sends an event to the demo. Resolves when it has left this process. */
@@ -120,8 +120,8 @@ export class Workload {
 }
 
 /**
- * Subscribes to the messages of the live demo until the store closes. Only a few are reported, because all
- * of them would pass too quickly on the page.
+ * Subscribes to the live demo's messages until the store closes. Reports only a sample, because the full
+ * stream would scroll by too fast to read.
  */
 export async function receiveMessages(store: Store, by: string, tell: Tell): Promise<void> {
   const messages = await store.subscribe(CHANNELS);
@@ -132,7 +132,7 @@ export async function receiveMessages(store: Store, by: string, tell: Tell): Pro
         void tell({ type: 'received', text: message.slice(0, TEXT_CHARS_MAX), by });
     }
   };
-  // The subscription ends with an error if the store faults, which its process reports in another way.
+  // The subscription throws if the store faults, which the process reports separately.
   report().catch(() => {});
 }
 

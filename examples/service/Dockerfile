@@ -1,13 +1,13 @@
-# The image of the service. The build context is this directory. See docs/deploy/named-peers.md.
-# holdfast is not published yet, so its package comes from the stage `build` of deploy/docker/Dockerfile.
+# The service image. The build context is this directory. See docs/deploy/named-peers.md.
+# holdfast is not published yet, so its package comes from the `build` stage of deploy/docker/Dockerfile.
 FROM holdfast-build AS holdfast
 
 FROM node:22-bookworm-slim AS dependencies
 WORKDIR /app
 COPY --from=holdfast /holdfast/build/npm /packages
 COPY .npmrc package.json package-lock.json ./
-# The package replaces the link to the checkout. The other dependencies keep the versions of the lock file.
-# Only an archive in S3 needs the SDK.
+# The tarball replaces the link to the checkout. Other dependencies keep their locked versions.
+# The AWS SDK is needed only for an S3 archive.
 RUN npm install /packages/*.tgz @aws-sdk/client-s3@3
 
 FROM node:22-bookworm-slim
@@ -16,9 +16,10 @@ WORKDIR /app
 COPY --from=dependencies /app .
 COPY *.js ./
 USER 1000:1000
-# The path makes `holdfast status` available in the container.
+# Extend PATH so that `holdfast status` works in the container.
 ENV NODE_ENV=production PATH=/app/node_modules/.bin:$PATH
 EXPOSE 3000 7600
-# No shell or npm, which would not pass SIGTERM on. As process 1, Node.js would miss a SIGTERM until main.js has a handler.
+# Use tini: a shell or npm would not forward SIGTERM, and Node.js as PID 1 would ignore it until main.js
+# installs a handler.
 ENTRYPOINT ["tini", "--"]
 CMD ["node", "main.js"]

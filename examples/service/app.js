@@ -9,9 +9,9 @@ import { startOrders, totalOf } from './orders.js';
 
 const DAY_MS = 24 * 3_600_000;
 
-/** Returns the request listener of the application, and a function that ends its work before the store is closed. */
+/** Returns the request listener, and a `close` function to call before closing the store. */
 export async function createApp(store) {
-  // Every process runs this at every start. Only the first write has an effect, so all sign cookies with the same secret.
+  // Every process runs this on startup. The first write wins, so they all sign cookies with the same secret.
   await store.compareAndSet('cookie-secret', null, randomUUID());
   const redis = createClient({ socket: socketOptions(store) }).on('error', console.error);
   await redis.connect();
@@ -29,7 +29,8 @@ export async function createApp(store) {
   );
   app.post('/session', ({ session }, response, next) => {
     session.customer ??= randomUUID();
-    // express-session would send the cookie before it has saved the session, and the next request can reach another pod.
+    // Save before responding. Otherwise express-session sends the cookie first, and the next request could
+    // reach another pod before the session is stored.
     session.save((error) => (error ? next(error) : response.json({ customer: session.customer })));
   });
   app.use('/orders', requireSession, orderRoutes(orders));
@@ -49,7 +50,7 @@ function requireSession({ session }, response, next) {
 
 function orderRoutes(orders) {
   const routes = express.Router();
-  // The client chooses the id, so it can repeat a request after a lost response without ordering twice.
+  // The client chooses the id, so it can retry after a lost response without ordering twice.
   routes.put('/:id', async ({ session, params: { id }, body }, response) => {
     const cents = totalOf(body?.items);
     if (!/^[\w-]{1,64}$/.test(id)) return response.status(400).json({ error: 'invalid id' });
@@ -63,7 +64,7 @@ function orderRoutes(orders) {
   return routes;
 }
 
-/** Errors of Express, such as for invalid JSON, have a status. All others are failures of this service. */
+/** Client errors from Express, such as invalid JSON, carry a status. Anything else is a service failure. */
 function reportError(error, _request, response, _next) {
   if (error.expose) return response.status(error.status).json({ error: error.message });
   console.error(error);

@@ -1,4 +1,4 @@
-/** Each test has a store of its own in memory, so the tests need no server and no cleanup of keys. */
+/** Each test gets its own in-memory store, so there is no server to run and no keys to clean up. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';

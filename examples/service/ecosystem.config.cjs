@@ -1,4 +1,4 @@
-/** Four workers on one machine, which share the store in `data`. Start them with `pm2 start ecosystem.config.cjs`. */
+/** Four workers sharing the store in ~/service-data. Start them with `pm2 start ecosystem.config.cjs`. */
 module.exports = {
   apps: [
     {
@@ -6,9 +6,10 @@ module.exports = {
       script: 'main.js',
       exec_mode: 'cluster',
       instances: 4,
-      // A reload stops an old worker when the new one listens, or after this time. The new one copies the data first.
+      // On reload, PM2 stops the old worker once its replacement is listening, or after this timeout. The
+      // replacement has to copy the data first.
       listen_timeout: 60_000,
-      // Longer than the time limits in main.js together.
+      // Must exceed the sum of the shutdown timeouts in main.js.
       kill_timeout: 60_000,
       env: { HOLDFAST_DIR: `${require('node:os').homedir()}/service-data` },
     },

@@ -5,13 +5,13 @@ metadata:
   name: orders-peers
 spec:
   clusterIP: None
-  # A pod is ready only after it has reached the others, so their names must resolve before that.
+  # A pod becomes ready only after reaching its peers, so pod names must resolve before readiness.
   publishNotReadyAddresses: true
   selector: { app: orders }
   ports:
     - { name: peers, port: 7600 }
 ---
-# For the users of the application. It contains only the pods that are ready.
+# The client-facing Service, which routes only to ready pods.
 apiVersion: v1
 kind: Service
 metadata:
@@ -21,8 +21,8 @@ spec:
   ports:
     - { name: http, port: 80, targetPort: http }
 ---
-# Only the peers may connect to port 7600, so add any replicas with other labels to `from`. The second rule keeps all other
-# ports open. Policies add up, so delete that rule if your namespace denies traffic by default.
+# Only peers may connect to port 7600, so add any replicas with other labels to `from`. The second rule keeps
+# all other ports open. Policies are additive, so delete that rule if your namespace is default-deny.
 # UNTESTED: no test has a network plugin that enforces this policy.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -58,11 +58,11 @@ metadata:
   name: orders
 spec:
   serviceName: orders-peers
-  # At least HOLDFAST_STATEFUL_SET_MEMBERS. Further pods have the data but no vote, and can come and go.
+  # At least HOLDFAST_STATEFUL_SET_MEMBERS. Extra pods are non-voting replicas, and can come and go.
   replicas: 3
-  # The default waits until the first pod is ready, and that pod waits for the others.
+  # The default would deadlock: it waits for the first pod to be ready, while that pod waits for its peers.
   podManagementPolicy: Parallel
-  # A release that crashes at its first requests stops the rollout, before a second member is replaced.
+  # If a release crashes on its first requests, this halts the rollout before a second member is replaced.
   minReadySeconds: 10
   selector:
     matchLabels: { app: orders }
@@ -72,7 +72,7 @@ spec:
     spec:
       enableServiceLinks: false
       automountServiceAccountToken: false
-      # DRAIN_SECONDS, and the limits in main.js for running requests, for the other members and for `close()`.
+      # Covers DRAIN_SECONDS, the waits in main.js for in-flight requests and other members, and `close()`.
       terminationGracePeriodSeconds: 75
       securityContext:
         runAsNonRoot: true
@@ -91,7 +91,7 @@ spec:
           image: orders:1
           env:
             - { name: PORT, value: '3000' }
-            # Longer than the load balancers need to notice that a pod ends.
+            # Must exceed the time that load balancers take to notice a terminating pod.
             - { name: DRAIN_SECONDS, value: '5' }
             - name: NAMESPACE
               valueFrom:
@@ -99,20 +99,20 @@ spec:
             - { name: HOLDFAST_STATEFUL_SET_NAME, value: orders }
             - { name: HOLDFAST_STATEFUL_SET_SERVICE, value: orders-peers.$(NAMESPACE).svc }
             - { name: HOLDFAST_STATEFUL_SET_PORT, value: '7600' }
-            # It stays 3 when you scale the StatefulSet.
+            # Leave this at 3 when you scale the StatefulSet.
             - { name: HOLDFAST_STATEFUL_SET_MEMBERS, value: '3' }
             - { name: HOLDFAST_SECRET_FILE, value: /etc/orders/secret }
             - { name: HOLDFAST_DIR, value: /data/store }
             - { name: HOLDFAST_MAX_MEMORY, value: 512mb }
             - { name: HOLDFAST_OPEN_TIMEOUT_MS, value: 15m }
-            # Enable the archive before production: see docs/operations/recovery.md. The SDK takes its credentials from
-            # the role of the service account, or from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+            # Enable backups before going to production: see docs/operations/recovery.md. The AWS SDK gets
+            # credentials from the service account's role, or from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
             # - { name: HOLDFAST_BACKUP_ARCHIVE, value: 's3://orders-backups/$(NAMESPACE)' }
             # - { name: HOLDFAST_BACKUP_REGION, value: eu-west-1 }
           ports:
             - { name: http, containerPort: 3000 }
             - { name: peers, containerPort: 7600 }
-          # It also succeeds while the pod waits for the others or loads its data.
+          # This probe passes even while the pod is waiting for its peers or loading data.
           livenessProbe:
             httpGet: { path: /healthz, port: http }
             periodSeconds: 10

@@ -1,4 +1,4 @@
-/** The life of a process: probes first, then the store and the application, and after SIGTERM the reverse order. */
+/** Process lifecycle: starts the probes, then the store and the app, and shuts down gracefully on SIGTERM. */
 import cluster from 'node:cluster';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -7,7 +7,7 @@ import { Health, open, optionsFromEnv } from 'holdfast';
 import { createApp } from './app.js';
 
 const { PORT = '3000', DRAIN_SECONDS = '0' } = process.env;
-/** Together with DRAIN_SECONDS and `store.close()`, these limits fit into the grace period of the manifest. */
+/** These timeouts, plus DRAIN_SECONDS and `store.close()`, must fit the grace period in kubernetes.yaml. */
 const REQUESTS_MS = 10_000;
 const OTHER_MEMBERS_MS = 30_000;
 
@@ -22,25 +22,26 @@ const server = createServer((request, response) => {
     service ? service.app(request, response) : response.writeHead(503).end(),
   );
 });
-// In a pod, the port opens at once, because the liveness probe must succeed while `open()` waits for the other pods.
-// Workers of PM2 share their port, and each one gets requests as soon as it listens. So they listen last.
+// In a pod, listen immediately: the liveness probe must pass while `open()` waits for the other pods.
+// PM2 workers share a port and receive requests as soon as they listen, so they listen only once ready.
 if (cluster.isPrimary) server.listen(Number(PORT));
 
-/** One line for each event. `console` itself would print each field on a line of its own. */
+/** Logs one line per event. Passing `console` directly would print each field on its own line. */
 const logger = {};
 for (const level of ['info', 'warn', 'error'])
   logger[level] = ({ store, event, ...fields }, title) =>
     console[level](`${store} ${title} ${JSON.stringify(fields)}`);
 
-// Without any variable, the store is in the memory of this process. It has one shard, because the keys have no hash tags.
+// With no HOLDFAST_* variables, this is a local in-memory store.
+// Use one shard, because the keys have no hash tags.
 const options = optionsFromEnv({ health, logger, signal: stopping.signal });
 const store = await open({ ...options, shards: 1 }).catch((error) => {
-  // A process that is stopped while it waits for the other pods has had no requests.
+  // Stopped while waiting for the other pods, so there are no requests to drain.
   if (error === stopping.signal.reason) process.exit(0);
   throw error;
 });
 
-// PM2 has no liveness probe, and only replaces a worker that ends.
+// PM2 has no liveness probe, and only replaces a worker that exits.
 if (cluster.isWorker) store.on('fault', () => process.exit(1));
 
 try {
@@ -54,7 +55,8 @@ try {
   setTimeout(() => server.closeAllConnections(), REQUESTS_MS).unref();
   await once(server.close(), 'close');
   await service.close();
-  // A rollout also stops this pod while another member is down. The third one then needs this vote until that one returns.
+  // A rollout may stop this pod while another member is down. The cluster then needs this pod's vote for a
+  // majority, so wait for the missing member to return.
   if (!(await store.safeToStop())) {
     process.on('SIGINT', () => process.exit(130));
     console.log(
@@ -66,7 +68,8 @@ try {
 } finally {
   await store.close();
 }
-// PM2 may have sent a connection before it learned that the server is closed, and now takes it back for another worker.
+// PM2 may have handed this worker a connection before learning that its server had closed. Disconnecting
+// cleanly lets PM2 reassign that connection to another worker.
 if (cluster.isWorker) {
   if (cluster.worker.isConnected()) await once(cluster.worker.disconnect(), 'disconnect');
   process.exit();

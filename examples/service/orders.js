@@ -21,8 +21,8 @@ export function totalOf(items) {
 }
 
 /**
- * Adds the next invoice number to an order. BullMQ runs a job again if its process was killed, so this function must
- * do nothing the second time. The transaction keeps the numbers free of gaps and duplicates.
+ * Assigns the next invoice number to an order. This must be idempotent, because BullMQ reruns a job whose
+ * process was killed. The transaction prevents gaps and duplicates in the numbering.
  */
 export function issueInvoice(store, key) {
   return store.transaction(async (tx) => {
@@ -53,11 +53,11 @@ export async function startOrders(store) {
     async place(customer, id, order) {
       const key = keyOf(customer, id);
       await store.hsetnx(key, 'content', JSON.stringify(order));
-      // A repeated request adds the job too, because the first one may have ended before this line.
+      // Enqueue on retries too, because the first attempt may have failed before reaching this line.
       await queue.add('invoice', { key });
       return find(customer, id);
     },
-    /** Waits for the running job. The other processes take the waiting ones. */
+    /** Waits for the active job to finish. Other processes pick up the queued jobs. */
     async close() {
       await worker.close();
       await queue.close();

@@ -5,7 +5,7 @@ import { type ContenderName, MAIN_PAIR, USUAL, USUAL_AND_VALKEY } from '../../sy
 import { available, type Turn, takeTurns } from './contenders.js';
 import { ApplicationFigures, COMMON_METHOD, type Plan, type Subject } from './measure-application.js';
 
-/** What a run of one size measures. */
+/** The parameters for one run size. */
 interface Extent extends Plan {
   readonly contenders: readonly ContenderName[];
   readonly rounds?: number;
@@ -50,7 +50,7 @@ function define({
   };
 }
 
-/** The application by which reads from memory on every peer are judged. It is measured longer than the others. */
+/** The main benchmark for local reads on every peer. It runs longer than the other applications. */
 export const typicalRequest = define({
   id: 'app-reads',
   title: 'How fast is a typical request in each process of my application?',
@@ -136,7 +136,7 @@ const jobQueue = define({
   seconds: { quick: 9, default: 27, full: 100 },
 });
 
-/** Five further applications. */
+/** The other five applications. */
 export const applications: readonly Question[] = [sessions, cart, leaderboard, push, jobQueue];
 
 const MIXES: readonly Subject[] = [
@@ -155,7 +155,7 @@ const MIX_EXTENTS: Readonly<Record<Size, Extent>> = {
   full: { contenders: USUAL_AND_VALKEY, seconds: 0.6, samples: 3 },
 };
 
-/** The mixes of YCSB. */
+/** The YCSB workloads. */
 export const ycsb: Question = {
   id: 'ycsb',
   title: 'How fast are the standard YCSB workloads?',

@@ -1,4 +1,4 @@
-/** The questions about faults: the pause of writes, and what is lost, duplicated or stale. */
+/** Fault benchmarks: how long writes pause, and what is lost, duplicated or stale. */
 import { Machines } from '../../../test/chaos/machines.js';
 import { STEP_MS } from '../../applications/probe.js';
 import type { Context, Question } from '../../harness/question.js';
@@ -18,9 +18,9 @@ const SYSTEMS: Readonly<Record<Size, readonly ContenderName[]>> = {
   full: USUAL_AND_VALKEY,
 };
 const FAULTS: Readonly<Record<Size, number>> = { tiny: 1, quick: 1, default: 5, full: 5 };
-/** A full run has this many kills and cuts of holdfast, because a rare long pause would hide among five. */
+/** A full run kills and partitions holdfast this many times, as five samples could miss a rare long pause. */
 const MANY_FAULTS = 100;
-/** Systems with such a heartbeat need seconds for a failover. */
+/** Systems with a heartbeat at least this slow take seconds to fail over. */
 const SLOW_HEARTBEAT_MS = 500;
 
 const METHOD =
@@ -85,7 +85,7 @@ function show(context: Context, results: ReadonlyMap<System, readonly Outcome[]>
   });
 }
 
-/** holdfast promises that none of this happens, so it is a failure of the run and not only a figure. */
+/** holdfast guarantees that none of these happen, so any occurrence fails the run. */
 function checkGuarantees({ lost, duplicated, stale }: Verdict): void {
   if (lost + duplicated + stale === 0) return;
   throw new Error(
@@ -94,8 +94,8 @@ function checkGuarantees({ lost, duplicated, stale }: Verdict): void {
 }
 
 /**
- * Returns the systems in groups that run at the same time. A failover of Redis or Valkey consists of seconds of waiting
- * for timers, which the light load of the others does not change. All shorter pauses are measured alone.
+ * Groups the systems into batches that run concurrently. A Redis or Valkey failover is seconds of waiting on
+ * timers, so light load from other systems does not affect it. Systems with shorter pauses run alone.
  */
 function batchesOf(contenders: readonly Contender[], fault: Fault): Contender[][] {
   const slow = contenders.filter(

@@ -1,4 +1,4 @@
-/** A process of the question `backup`. Each measurement gets a new one, as after a disaster. */
+/** A worker for the `backup` question. Each measurement gets a fresh process, as in disaster recovery. */
 import { randomBytes } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { open as openFile } from 'node:fs/promises';
@@ -11,9 +11,9 @@ import { fill } from '../../applications/data.js';
 
 const VALUE_BYTES = 1_000;
 const PATIENCE_MS = 600_000;
-/** The folder of the RDB file, beside the objects of the archive. */
+/** Where the RDB file is stored, alongside the archive's objects. */
 const FILE_FOLDER = 'file/';
-/** As many as a restore requests in advance. */
+/** Matches the number of objects that a restore prefetches. */
 const DOWNLOADS_AT_ONCE = 4;
 
 async function checkKeys(store: Store, keys: number): Promise<void> {
@@ -22,14 +22,16 @@ async function checkKeys(store: Store, keys: number): Promise<void> {
 }
 
 const functions = {
-  /** Writes the keys with the option `backup`, and stores them once more as the parts of an RDB file. Returns its size. */
+  /**
+   * Writes the keys with `backup` enabled, then uploads an RDB copy in parts. Returns the RDB file's size.
+   */
   async fill(location: StorageOptions, keys: number, file: string): Promise<number> {
     const store = await open({
       backup: location,
       closeTimeoutMs: PATIENCE_MS,
       on: { emptyArchive() {}, waiting() {} },
     });
-    // Random values do not shrink in a snapshot.
+    // Use random values so that snapshots can't be compressed.
     await fill(
       keys,
       (at) => [`item:${at}`, randomBytes(VALUE_BYTES / 2).toString('hex')],
@@ -57,7 +59,7 @@ const functions = {
     await checkKeys(store, keys);
     return { ms, bytes };
   },
-  /** Downloads the RDB file to `file`, and returns the milliseconds. */
+  /** Downloads the RDB file to `file`, and returns the elapsed milliseconds. */
   async download(location: StorageOptions, file: string): Promise<number> {
     const startMs = performance.now();
     const storage = await openStorage(location);
@@ -72,7 +74,7 @@ const functions = {
     await Promise.all(Array.from({ length: DOWNLOADS_AT_ONCE }, work)).finally(() => handle.close());
     return performance.now() - startMs;
   },
-  /** Returns the milliseconds of `open()` and `store.load`. */
+  /** Returns how long `open()` and `store.load` take, in milliseconds. */
   async load(file: string, keys: number): Promise<number> {
     const startMs = performance.now();
     const store = await open();

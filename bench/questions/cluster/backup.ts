@@ -1,4 +1,4 @@
-/** The question about the option `backup`: what the uploads cost, and how long a restore takes. */
+/** Benchmarks the `backup` option: what uploads cost, and how long a restore takes. */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasS3, S3_ENV, S3_MISSING, S3Server } from '../../../test/support/s3.js';
@@ -16,7 +16,7 @@ import { bars, cost, rate, table } from './figures.js';
 import { DURATIONS, MANY_CALLERS, writeCosts } from './measure-writes.js';
 import { totalRate, Workload } from './workload.js';
 
-/** What a run of one size measures. A sample of the writes is long enough to contain several uploads. */
+/** The parameters for one run size. Each write sample is long enough to span several uploads. */
 interface Extent {
   /** How often each system runs, and how often the data is restored. */
   readonly rounds: number;
@@ -32,7 +32,7 @@ const EXTENTS: Readonly<Record<Size, Extent>> = {
   full: { rounds: 3, writeSeconds: 20, keys: 1_000_000 },
 };
 
-/** A cluster whose uploads fail would look as fast as one without any. */
+/** Verifies that uploads work. If they failed, backups would appear to cost nothing. */
 async function checkUploads({ servers, site }: Deployment): Promise<void> {
   const connection = servers.connection(site.names[0] ?? '');
   const to = connection.kind === 'holdfast' ? connection.options.backup?.archive : undefined;
@@ -42,7 +42,9 @@ async function checkUploads({ servers, site }: Deployment): Promise<void> {
   );
 }
 
-/** Returns the rate with the option as a part of that without it, or undefined if a measurement has failed. */
+/**
+ * Returns the ratio of throughput with backups to throughput without, or undefined if a measurement failed.
+ */
 async function measureWrites(context: Context): Promise<number | undefined> {
   const { rounds, writeSeconds } = EXTENTS[context.size];
   const addRate = bars(context, {
@@ -77,7 +79,7 @@ async function inNewProcess<T>(work: (worker: Script<WorkerFunctions>) => Promis
   return await work(worker).finally(() => worker.stop());
 }
 
-/** Returns the time of a restore as a multiple of that of a download and `load`. */
+/** Returns the restore time relative to downloading an RDB file and calling `load`. */
 async function measureRestore(context: Context): Promise<number> {
   const { rounds, keys } = EXTENTS[context.size];
   await using s3 = hasS3() ? await S3Server.start() : undefined;

@@ -1,4 +1,4 @@
-/** Runs a measurement on each system that this computer has. */
+/** Runs a measurement on every installed system. */
 import type { Context } from '../../harness/question.js';
 import type { Contender } from '../../systems/contender.js';
 import { Deployment } from '../../systems/deployment.js';
@@ -8,7 +8,7 @@ import type { Needs } from '../../systems/site.js';
 /** Returns the name of a system in messages. */
 export const nameOf = (contender: Contender): string => contender.describe(3).name;
 
-/** Returns the systems that can run, and names the others as missing. */
+/** Returns the systems that can run, and reports the rest as missing. */
 export function available(
   context: Context,
   names: readonly ContenderName[],
@@ -34,8 +34,8 @@ export interface Turn {
 }
 
 /**
- * Runs the turns one after the other, because systems that ran together would share the processors. With several
- * `rounds` the systems alternate, so that a slow minute of the computer affects each of them.
+ * Runs the turns sequentially, so that systems don't compete for CPU. With several `rounds`, the systems are
+ * interleaved so that a temporary slowdown of the machine affects them all.
  */
 export async function takeTurns(context: Context, turns: readonly Turn[], rounds = 1): Promise<void> {
   const all = Array.from({ length: rounds }, () => turns).flat();

@@ -1,4 +1,4 @@
-/** The questions about the cost of `dir`. Each puts holdfast beside the same store in memory, or beside rivals that sync as often. */
+/** Benchmarks the cost of `dir`, against in-memory holdfast or against rivals that sync as often. */
 import type { Context, Question } from '../../harness/question.js';
 import type { Persistence, Quantity, Size } from '../../harness/result.js';
 import type { Deployment } from '../../systems/deployment.js';
@@ -12,10 +12,10 @@ import { cpuPerRequestMs, type Phase, totalRate, Workload } from './workload.js'
 const CALLERS = 16;
 /** The rate of all processes together under light load. */
 const LIGHT_PER_SECOND = 100;
-/** Arrivals are random, so a light load is planned this much longer than its samples, which must not outlast it. */
+/** Arrivals are random, so schedule the light load this much longer to make it outlast the sampling. */
 const LIGHT_MARGIN = 1.2;
 
-/** The samples of the CPU time without load and under light load. Each covers a whole period of the timers of a second. */
+/** CPU sampling when idle and under light load. Each sample spans a full period of the one-second timers. */
 const WATCHES: Readonly<Record<Size, { seconds: number; samples: number }>> = {
   tiny: { seconds: 0.1, samples: 1 },
   quick: { seconds: 1, samples: 3 },
@@ -23,7 +23,7 @@ const WATCHES: Readonly<Record<Size, { seconds: number; samples: number }>> = {
   full: { seconds: 2, samples: 5 },
 };
 
-/** A number of machines, and the systems that run on them with each persistence. */
+/** A machine count, and the systems to run in each persistence mode. */
 interface Lineup
   extends Readonly<
     Record<Persistence, readonly [holdfast: ContenderName, redis: ContenderName, ...others: ContenderName[]]>
@@ -45,7 +45,7 @@ const THREE_PROCESSES: Lineup = {
   always: ['holdfastOnDisk', 'redisOnDiskWithoutWait'],
 };
 
-/** How each persistence reads in the title of a question. */
+/** The wording for each persistence mode in question titles. */
 const CONDITIONS: Readonly<Record<Persistence, string>> = {
   memory: 'without dir',
   everysec: "with dir and fsync: 'everysec'",
@@ -65,7 +65,7 @@ function measureEach(
   return takeTurns(context, turns);
 }
 
-/** Returns a function that adds samples to a figure that is also part of the ratios at the end of a run. */
+/** Returns a function that adds samples to a figure, which also appears in the run's closing summary. */
 function summarized(context: Context, id: string, title: string, quantity: Quantity) {
   const add = bars(context, { id, title, quantity, summarize: true });
   return ({ system }: Deployment, samples: readonly number[]) => add(system, undefined, ...samples);
@@ -113,7 +113,7 @@ const cpuPerWrite: Question = {
   },
 };
 
-/** A load whose rate is measured with each persistence. */
+/** A load whose throughput is measured in each persistence mode. */
 interface Throughput extends Omit<Question, 'run'> {
   readonly lineup: Lineup;
   /** What the rate counts. */
@@ -123,7 +123,7 @@ interface Throughput extends Omit<Question, 'run'> {
   load(context: Context, deployment: Deployment): Promise<Phase[]>;
 }
 
-/** Returns a question for each persistence, so that one of them can be measured alone within seconds. */
+/** Returns one question per persistence mode, so that each can be run on its own in seconds. */
 function forEachPersistence({ lineup, things, withMemory, load, ...question }: Throughput): Question[] {
   return (Object.keys(CONDITIONS) as Persistence[]).map((persistence) => ({
     ...question,
@@ -183,7 +183,7 @@ const THROUGHPUTS: readonly Throughput[] = [
   },
 ];
 
-/** Measures the CPU time of a machine. `watch` returns samples of the cores that all machines use together. */
+/** Measures CPU usage per machine. `watch` samples the total number of cores in use across all machines. */
 function measureFootprint(
   context: Context,
   lineup: Lineup,

@@ -15,10 +15,13 @@ import { judge, longestPause, type Verdict, writeRates, writtenKeys } from './ve
 const CALM_MS = 250;
 const TIMELINE_STEP_MS = 50;
 
-/** What happens to the machine of the leader. A rolling deployment affects each machine in turn. */
+/**
+ * What happens to the leader's machine. `cut` is a network partition. `deployment` is a rolling deploy, which
+ * affects each machine in turn.
+ */
 export type Fault = 'kill' | 'stop' | 'cut' | 'deployment';
 
-/** The effects of one fault. The times of `timeline` and `marks` count from its begin. */
+/** The effects of one fault. Times in `timeline` and `marks` are relative to the start of the fault. */
 export interface Outcome extends Verdict {
   readonly pauseMs: number;
   readonly timeline: readonly Point[];
@@ -28,7 +31,7 @@ export interface Outcome extends Verdict {
 /** The load of all processes around one fault. */
 class Episode {
   readonly deployment: Deployment;
-  /** Each process has a journal, so a machine has two after a deployment. */
+  /** There is one journal per process, so each machine has two after a rollout. */
   readonly journals: { readonly machine: string; readonly path: string }[] = [];
   readonly #directory: string;
 
@@ -64,7 +67,7 @@ class Episode {
   }
 }
 
-/** Begins a fault on `machine`. Returns a function that ends it, unless only a restart can. */
+/** Injects a fault on `machine`. Returns a function that undoes it, unless that takes a restart. */
 async function inject(deployment: Deployment, fault: Exclude<Fault, 'deployment'>, machine: string) {
   const processes = deployment.storeProcesses(machine);
   const signalAll = async (signal: NodeJS.Signals) => {
@@ -85,7 +88,7 @@ async function inject(deployment: Deployment, fault: Exclude<Fault, 'deployment'
   }
 }
 
-/** Replaces one application process after the other, as a platform does that stops the old process first. */
+/** Replaces the application processes one at a time, stopping each before starting its replacement. */
 async function deploy(episode: Episode): Promise<void> {
   const { deployment } = episode;
   for (const machine of deployment.site.names) {
@@ -99,7 +102,7 @@ async function deploy(episode: Episode): Promise<void> {
   }
 }
 
-/** Runs one fault. Returns its times, and the machines on which the application should have been able to continue. */
+/** Runs one fault. Returns its start and end times, and the machines that should have kept working. */
 async function disturb(episode: Episode, fault: Fault, leader: string) {
   const { names } = episode.deployment.site;
   const startMs = clockMs();
@@ -111,7 +114,7 @@ async function disturb(episode: Episode, fault: Fault, leader: string) {
   const end = await inject(episode.deployment, fault, leader);
   await episode.untilWriting(survivors);
   if (end === undefined) return { startMs, survivors };
-  // The old leader is now outdated. Meanwhile and after its return, it could serve stale reads or accept writes.
+  // The old leader has been replaced. Now and after it returns, it might serve stale reads or accept writes.
   await sleep(CALM_MS);
   await end();
   return { startMs, endMs: clockMs(), survivors };
@@ -123,7 +126,7 @@ export async function runFault(deployment: Deployment, fault: Fault): Promise<Ou
   using episode = new Episode(deployment);
   await Promise.all(names.map((name) => episode.startLoad(name)));
   await episode.untilWriting(names);
-  // The fault must meet the timers of the system in each of their phases. A deployment does not depend on them.
+  // Add jitter so that faults land at every phase of the heartbeat timer. Rollouts don't need it.
   await sleep(CALM_MS + (fault === 'deployment' ? 0 : randomInt(deployment.contender.heartbeatMs)));
   const machine = await deployment.leader();
   const { startMs, endMs, survivors } = await disturb(episode, fault, machine);
@@ -137,7 +140,8 @@ export async function runFault(deployment: Deployment, fault: Fault): Promise<Ou
   const countsByKey = new Map(keys.map((key, at) => [key, counts[at] ?? 0]));
   return {
     ...judge(all, countsByKey),
-    // The machine that was hit may fail its writes. With holdfast, a kill would not even leave it a process to send them.
+    // Count survivors only. Writes may fail on the targeted machine, and with holdfast a kill takes down the
+    // writing process too.
     failed: judge(ofSurvivors, countsByKey).failed,
     machine,
     pauseMs: longestPause(ofSurvivors, startMs).ms,

@@ -1,26 +1,26 @@
-/** Figures that grow with each measurement, so that an interrupted run keeps what it has. */
+/** Figures that are built incrementally, so that an interrupted run keeps its partial results. */
 import type { Context } from '../../harness/question.js';
 import type { Bars, Quantity, System, Table } from '../../harness/result.js';
 import { median } from '../../harness/statistics.js';
 
-/** Returns a latency in milliseconds. */
+/** Describes a latency in milliseconds. */
 export const latency = (name: string): Quantity => ({ name, unit: 'ms', better: 'lower', log: true });
 
-/** Returns a rate, for example of "requests". */
+/** Describes a rate, such as "requests" per second. */
 export const rate = (things: string): Quantity => ({
   name: 'throughput',
   unit: `${things}/s`,
   better: 'higher',
 });
 
-/** Returns a quantity of which less is better. */
+/** Describes a quantity for which lower is better. */
 export const cost = (name: string, unit = ''): Quantity => ({ name, unit, better: 'lower' });
 
 /** The rows of a figure. A row collects all values that are added for its system and group. */
 class Rows<Value> {
   readonly #rows: { system: System; group?: string; values: Value[] }[] = [];
 
-  /** Adds values, and returns all rows with those of a group together. */
+  /** Adds values and returns all rows, keeping each group's rows adjacent. */
   add(system: System, group: string | undefined, values: readonly Value[]) {
     const row = this.#rows.find((one) => one.system.name === system.name && one.group === group);
     if (row !== undefined) row.values.push(...values);

@@ -8,11 +8,11 @@ import { HAS_USAGE, residentMb } from '../../systems/usage.js';
 import { bars, cost, latency, rate, table } from './figures.js';
 import { cpuPerRequestMs, slowestMs, slowestRate, totalRate, Workload } from './workload.js';
 
-/** The requests that each process has at a time at full speed. */
+/** In-flight requests per process at full speed. */
 const IN_FLIGHT = 8;
-/** The rate of each step of a curve is this multiple of the one before. */
+/** Each step of a latency curve multiplies the arrival rate by this factor. */
 const STEP_FACTOR = 2.5;
-/** With a higher median, a system no longer keeps up with the arrivals. */
+/** A median latency above this means that the system is not keeping up. */
 const OVERLOAD_MS = 30;
 
 /** The part of the method that is the same for all applications. */
@@ -24,12 +24,12 @@ export const COMMON_METHOD =
 
 /** The durations of one measurement. */
 export interface Plan {
-  /** The seconds at full speed before the samples. Default: `seconds`. */
+  /** How long to run at full speed before sampling. Default: `seconds`. */
   readonly warmUpSeconds?: number;
-  /** The seconds of the cold load, and of each sample. */
+  /** The duration of the cold run, and of each sample. */
   readonly seconds: number;
   readonly samples: number;
-  /** The seconds of each step of the curve of latency against load. Without it, there is no curve. */
+  /** The duration of each step in the latency-versus-load curve. Omit it to skip the curve. */
   readonly stepSeconds?: number;
 }
 
@@ -117,7 +117,7 @@ export class ApplicationFigures {
     if (steps.length > 0) this.#showCurves(system, steps);
   }
 
-  /** Shows the curves of a system. Those of a later round replace them. */
+  /** Shows a system's curves, replacing any from an earlier round. */
   #showCurves(system: System, steps: readonly Step[]): void {
     const points = (y: 'medianMs' | 'p99Ms') => steps.map((step): Point => [step.perSecond, step[y]]);
     this.#curves.set(system.name, [
@@ -144,8 +144,8 @@ interface Step {
 }
 
 /**
- * Raises the arrival rate from `first` until the system is overloaded. Below half of the rate that it has `sustained` at
- * full speed, a high latency is a passing stall, so the curve continues.
+ * Raises the arrival rate from `first` until the system is overloaded. Below half the rate `sustained` at
+ * full speed, high latency is treated as a transient stall and the curve continues.
  */
 async function climb(
   workload: Workload,

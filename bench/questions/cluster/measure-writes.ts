@@ -1,4 +1,4 @@
-/** What the questions about writes share: their durations, the warm-up, and the table of costs. */
+/** Shared by the write benchmarks: durations, warm-up and the cost table. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { clockMs } from '../../applications/load.js';
 import type { Context } from '../../harness/question.js';
@@ -8,23 +8,23 @@ import { watchCpu } from '../../systems/usage.js';
 import { cost, table } from './figures.js';
 import { type Phase, perRequest, requestsIn, type Workload } from './workload.js';
 
-/** The writes that each process has at a time, where throughput is measured. */
+/** In-flight writes per process in throughput benchmarks. */
 export const MANY_CALLERS = 64;
-/** V8 has optimized the code that runs once for each log entry when each process has made this many single writes. */
+/** The sequential writes that each process needs before V8 has optimized the per-log-entry code. */
 const WARM_UP_WRITES = 10_000;
 
 /** How long a run of one size measures. */
 export interface Durations {
   /** The time for which a load runs before its samples. */
   readonly warmUpSeconds: number;
-  /** The time after which a slow system ends {@link warmUpEntries}. */
+  /** The time limit for {@link warmUpEntries} on slow systems. */
   readonly entriesSecondsMax: number;
   /** The duration of each sample. */
   readonly seconds: number;
   readonly samples: number;
 }
 
-/** A quick run saves time by fewer systems. With a shorter warm-up, it would measure the compiler of V8. */
+/** Quick runs save time by covering fewer systems. A shorter warm-up would end up measuring V8's JIT. */
 const SHORT: Durations = { warmUpSeconds: 3, entriesSecondsMax: 7, seconds: 0.4, samples: 3 };
 
 /** The durations for each size of a run. */
@@ -45,21 +45,21 @@ export async function warmSamples<T>(context: Context, run: (seconds: number) =>
 }
 
 /**
- * Prepares a measurement of single writes, and returns the number of writes that it has made. Each process has only one
- * caller, because many callers would share few log entries, and leave the code for an entry cold.
+ * Warms up for a single-write benchmark, and returns the number of writes made. Uses one caller per process,
+ * because concurrent writes would be batched into few log entries and leave the per-entry code cold.
  */
 export async function warmUpEntries(context: Context, workload: Workload): Promise<number> {
   const seconds = DURATIONS[context.size].entriesSecondsMax;
   return requestsIn([await workload.run({ inFlight: 1, requests: WARM_UP_WRITES, seconds })]);
 }
 
-/** Returns samples of the cores that all processes use. It skips the duration of one sample first. */
+/** Samples the total number of cores in use, after waiting one sample period. */
 export async function sampleCores(
   { pids }: Deployment,
   { seconds, samples }: Pick<Durations, 'seconds' | 'samples'>,
 ): Promise<number[]> {
   const cores: number[] = [];
-  // The compiler and the collector of V8 continue for a moment after a start or a load.
+  // V8's JIT and garbage collector stay busy for a moment after startup or load.
   await sleep(1_000 * seconds);
   while (cores.length < samples) {
     const [cpuMs, startMs] = [watchCpu(pids), clockMs()];

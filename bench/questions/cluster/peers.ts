@@ -9,10 +9,12 @@ import { bars, cost, latency, table } from './figures.js';
 import { cpuPerRequestMs, slowestMs, Workload } from './workload.js';
 
 const CLUSTER_SIZES = [3, 5, 7];
-/** The arrival rate of all processes together. It is the same for each size, because they share one computer. */
+/**
+ * The total arrival rate. It is the same for every cluster size, because all processes share one computer.
+ */
 const TOTAL_PER_SECOND = 420;
 
-/** What a run of one size measures. `seconds` is the duration of each sample. */
+/** The parameters for one run size. `seconds` is the duration of each sample. */
 interface Extent {
   readonly contenders: readonly ContenderName[];
   readonly warmUpSeconds: number;

@@ -1,4 +1,4 @@
-/** The questions about how writes and the reads of followers slow each other down, although they use different keys. */
+/** Benchmarks how writes and follower reads slow each other down, even on different keys. */
 import type { Question } from '../../harness/question.js';
 import { median } from '../../harness/statistics.js';
 import type { Deployment } from '../../systems/deployment.js';
@@ -8,7 +8,7 @@ import { bars, latency, rate, table } from './figures.js';
 import { MANY_CALLERS, warmSamples, writeCosts } from './measure-writes.js';
 import { type Phase, slowestMs, totalRate, Workload } from './workload.js';
 
-/** Enough reads for a follower to keep its read lease, and few enough to leave the processors to the writes. */
+/** Enough reads for a follower to keep its read lease, but few enough to leave the CPU to the writes. */
 const READS_PER_SECOND = 500;
 
 /** The latency and throughput of writes while the followers hold read leases. */
@@ -69,7 +69,7 @@ export const writesBesideReaders: Question = {
 
 const WRITERS = { 'during SETs': 'sets', 'during scripts': 'scripts' } as const;
 
-/** The reads of a follower beside scripts, which can write keys that they do not declare. */
+/** Follower reads while scripts are running. Scripts can write keys that they don't declare. */
 export const readsBesideScripts: Question = {
   id: 'write-scripts',
   title: 'Do scripts slow down reads of other keys?',

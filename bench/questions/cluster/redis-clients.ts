@@ -1,4 +1,4 @@
-/** The questions about programs that were written for Redis: its benchmark tool on the port, and BullMQ. */
+/** Benchmarks programs written for Redis: redis-benchmark against the RESP server, and BullMQ. */
 
 import { toolOf } from '../../../test/support/redis.js';
 import { JOBS_AT_A_TIME } from '../../applications/queue.js';
@@ -11,7 +11,7 @@ import { bars, rate } from './figures.js';
 
 const KEYS = 10_000;
 const PIPELINE = 16;
-/** The requests of the run that estimates the rate, for each request in a pipeline. */
+/** The request count for the calibration run, before multiplying by the pipeline depth. */
 const ESTIMATE_REQUESTS = 2_000;
 
 /** A test of redis-benchmark. `pipeline` is the number of requests that a connection sends at a time. */
@@ -69,7 +69,7 @@ async function benchmark(
   return perSecond;
 }
 
-/** The throughput of the port for Redis clients. */
+/** RESP server throughput. */
 export const port: Question = {
   id: 'port',
   title: 'How fast is the RESP server for clients in other languages?',
@@ -97,7 +97,7 @@ export const port: Question = {
         while (rates.length < samples) rates.push(await benchmark(deployment, machine, test, requests));
         return rates;
       };
-      // The keys are drawn at random, so several times their number are needed to write nearly all of them.
+      // Keys are picked at random, so it takes several writes per key to populate nearly all of them.
       await benchmark(deployment, leader, { test: 'set', pipeline: PIPELINE }, 5 * KEYS);
       for (const [heading, test] of Object.entries(PORT_TESTS)) {
         const onLeader = await sample(leader, test);

@@ -1,11 +1,11 @@
-/** A process of the question `shared-directory`. Its argument is the data directory. */
+/** A worker for the `shared-directory` question. Its argument is the data directory. */
 import { randomBytes } from 'node:crypto';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { open, type Store } from 'holdfast';
 import { serve } from '../../../test/support/script.js';
 import { fill } from '../../applications/data.js';
 
-/** The reads use only the first keys, so that each process has them in its processor's cache alike. */
+/** Read only the first keys, so that the working set fits the CPU cache equally well in every process. */
 const READ_KEYS = 1_000;
 const WRITE_EVERY_MS = 2;
 
@@ -32,14 +32,14 @@ const functions = {
     store = await open({ dir: process.argv[2], openTimeoutMs: 600_000, on: { directory } });
   },
   hasLock: () => hasLock,
-  /** Random values do not shrink in a snapshot. */
+  /** Uses random values so that snapshots can't be compressed. */
   fill: (keys: number, valueBytes: number) =>
     fill(
       keys,
       (at) => [`item:${at}`, randomBytes(valueBytes / 2).toString('hex')],
       (entries) => Promise.all(entries.map((entry) => store.set(...entry))),
     ),
-  /** Returns the linearizable reads in a second, one at a time. */
+  /** Returns the number of sequential linearizable reads per second. */
   async read(durationMs: number): Promise<number> {
     const keys = Array.from({ length: READ_KEYS }, (_, at) => `item:${at}`);
     const startMs = performance.now();

@@ -20,7 +20,7 @@ const KEYS: Readonly<Record<Size, number>> = {
   full: 1_000_000,
 };
 const READ_MS: Readonly<Record<Size, number>> = { tiny: 100, quick: 500, default: 2_000, full: 3_000 };
-/** Several heartbeats, because a process asks for its read lease in the reply to one. */
+/** Spans several heartbeats, because a process requests its read lease in a heartbeat reply. */
 const WARM_UP_MS = 1_000;
 /** How long the survivors write before and after a kill. */
 const AROUND_KILL_MS = 500;
@@ -37,7 +37,7 @@ async function withLock(workers: readonly Worker[]): Promise<Worker | undefined>
   return workers[locks.indexOf(true)];
 }
 
-/** Kills the worker with the lock, and removes it from `workers`. Returns the longest pause of the others' writes. */
+/** Kills the active process and removes it from `workers`. Returns the survivors' longest write pause. */
 async function killOnce(workers: Worker[]): Promise<number> {
   const [killed] = workers.splice(workers.indexOf((await withLock(workers)) as Worker), 1);
   await Promise.all(workers.map((worker) => worker.call('startWriting')));
@@ -48,7 +48,7 @@ async function killOnce(workers: Worker[]): Promise<number> {
   return Math.max(...(await Promise.all(workers.map((worker) => worker.call('stopWriting')))));
 }
 
-/** The reads of each worker, and the pause of the writes when the one with the lock is killed. */
+/** Read throughput per worker, and the write pause when the active process is killed. */
 export const sharedDirectory: Question = {
   id: 'shared-directory',
   title: 'What does it cost for workers on one machine to share a directory?',
@@ -79,7 +79,7 @@ export const sharedDirectory: Question = {
     };
     const measureReads = async (name: string, worker: Worker): Promise<void> => {
       context.progress(name);
-      // The first round compiles the loop, and gets the read lease.
+      // The first round warms up the JIT and acquires the read lease.
       await worker.call('read', WARM_UP_MS);
       reads(system(name), undefined, await worker.call('read', READ_MS[context.size]));
     };

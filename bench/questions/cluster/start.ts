@@ -1,4 +1,4 @@
-/** The question about the time until a new process can use its data. */
+/** Benchmarks startup: how long it takes before a new process can use its data. */
 import { execFile, spawn } from 'node:child_process';
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,11 +23,11 @@ const CHECKOUT = fileURLToPath(new URL('../../..', import.meta.url));
 const KEYS = 1_000;
 const SAMPLES: Readonly<Record<Size, number>> = { tiny: 1, quick: 2, default: 5, full: 10 };
 
-/** The times of one start. */
+/** The timings of one startup. */
 interface Start {
   readonly importMs?: number;
   readonly openMs: number;
-  /** The number of keys that it has found. */
+  /** The number of keys found after startup. */
   readonly keys: number;
 }
 
@@ -41,7 +41,9 @@ interface Starter {
   importMs?(): Promise<number>;
 }
 
-/** Both programs run in a new process without a loader of TypeScript, and print their part of a {@link Start}. */
+/**
+ * Both scripts run in a fresh process with no TypeScript loader, and print their fields of a {@link Start}.
+ */
 const START_HOLDFAST = `
   const startMs = performance.now();
   const { open } = await import('holdfast');
@@ -65,7 +67,7 @@ const entryOf = (at: number): Entry => [`item:${at}`, valueFor(`item:${at}`, 100
 const HOLDFAST: Starter = {
   contender: CONTENDERS.singleHoldfastOnDisk,
   async fill(dir) {
-    // The process of each question loads this file, and only this question needs the package itself.
+    // Import lazily: every question's process loads this file, but only this question needs the package.
     const { open } = await import('holdfast');
     await using store = await open({ dir });
     await fill(KEYS, entryOf, (entries) => Promise.all(entries.map((entry) => store.set(...entry))));

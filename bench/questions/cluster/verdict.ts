@@ -1,14 +1,14 @@
-/** What the journals of one fault show. These functions only compute, so that a test can feed them known histories. */
+/** Analyses the journals from one fault. The functions are pure, so tests can feed them known histories. */
 import type { JournalEntry } from '../../applications/journal.js';
 import type { Point } from '../../harness/result.js';
 
-/** The entries of one process, in the order in which it has written them. */
+/** One process's entries, in the order written. */
 export type Journal = readonly JournalEntry[];
 
-/** The counts of the calls around a fault, and of the promises that were broken. */
+/** Counts of the calls made around a fault, and of guarantee violations. */
 export interface Verdict {
   readonly acknowledged: number;
-  /** Writes that were rejected, or had no reply in the end. Each may have taken effect or not. */
+  /** Writes that were rejected or never answered. Each may or may not have taken effect. */
   readonly failed: number;
   /** Acknowledged writes that no longer exist. */
   readonly lost: number;
@@ -19,7 +19,7 @@ export interface Verdict {
   readonly stale: number;
 }
 
-/** A time without an acknowledged write in one process. */
+/** A period during which one process had no writes acknowledged. */
 export interface Pause {
   readonly fromMs: number;
   readonly ms: number;
@@ -33,7 +33,7 @@ function calls(journals: readonly Journal[], kind: JournalEntry['kind']): { key:
 export const writtenKeys = (journals: readonly Journal[]): string[] =>
   calls(journals, 'sent').map(({ key }) => key);
 
-/** Compares the journals with the final data. `counts` has for each key how often its write took effect. */
+/** Checks the journals against the final data. `counts` is how many times each key's write took effect. */
 export function judge(journals: readonly Journal[], counts: ReadonlyMap<string, number>): Verdict {
   const acknowledgedMs = new Map(calls(journals, 'acknowledged').map(({ key, atMs }) => [key, atMs]));
   const absent = calls(journals, 'absent');
@@ -48,8 +48,9 @@ export function judge(journals: readonly Journal[], counts: ReadonlyMap<string, 
 }
 
 /**
- * Returns the longest pause of any process that ends after `sinceMs`. The begin of a journal bounds a pause. So does its
- * end, unless a later acknowledgement follows: a process that never recovers must not count as one without a pause.
+ * Returns the longest pause, in any process, that ends after `sinceMs`. A journal's start bounds a pause. So
+ * does its end, unless a later acknowledgement follows: a process that never recovers must still show a
+ * pause.
  */
 export function longestPause(journals: readonly Journal[], sinceMs: number): Pause {
   let longest: Pause = { fromMs: sinceMs, ms: 0 };
@@ -69,7 +70,7 @@ export function longestPause(journals: readonly Journal[], sinceMs: number): Pau
 /** Returns the acknowledged writes per second in steps of `stepMs`, against the seconds since `zeroMs`. */
 export function writeRates(journals: readonly Journal[], zeroMs: number, stepMs: number): Point[] {
   const steps = calls(journals, 'acknowledged').map(({ atMs }) => Math.floor((atMs - zeroMs) / stepMs));
-  // The load covers only a part of the first and of the last step.
+  // Drop the first and last steps, which the load only partly covers.
   const [first, last] = [Math.min(...steps) + 1, Math.max(...steps) - 1];
   return Array.from({ length: Math.max(0, last - first + 1) }, (_, at): Point => {
     const writes = steps.filter((step) => step === first + at).length;

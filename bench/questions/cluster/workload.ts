@@ -9,7 +9,10 @@ import type { ApplicationProcess, Deployment } from '../../systems/deployment.js
 import { watchCpu, watchWriteCalls } from '../../systems/usage.js';
 
 const DELIVERY_POLL_MS = 5;
-/** From these loads on, dozens of calls are pending in a process. With eight, ioredis is still faster without pipelining. */
+/**
+ * At or above these loads, a process has dozens of calls in flight. With only eight in flight, ioredis is
+ * still faster without pipelining.
+ */
 const [BUSY_PER_SECOND, BUSY_IN_FLIGHT] = [4_000, 32];
 
 /** What one process did under a load. */
@@ -33,10 +36,10 @@ export interface Phase {
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 
-/** Returns the quantile `p` of the latencies in the process in which it is highest, over all `phases` together. */
+/** Returns the highest per-process latency quantile `p`, pooling all `phases`. */
 export function slowestMs(phases: readonly Phase[], p: number): number {
   const latenciesOf = (at: number) => phases.flatMap(({ shares }) => [...(shares[at]?.latenciesMs ?? [])]);
-  // The workers of a queue take jobs as they come, so one of them may have had none.
+  // Queue workers take jobs as they come, so a worker may have no samples.
   const processes = (phases[0]?.shares ?? []).map((_, at) => latenciesOf(at)).filter((all) => all.length > 0);
   return Math.max(...processes.map((latenciesMs) => quantile(latenciesMs, p)));
 }
@@ -52,7 +55,7 @@ export const totalRate = ({ shares }: Phase): number => sum(shares.map(({ perSec
 export const requestsIn = (phases: readonly Phase[]): number =>
   sum(phases.flatMap(({ shares }) => shares.map((share) => share.requests)));
 
-/** Returns a cost of all processes for each request, or null if it was not measured. */
+/** Returns a per-request cost summed over all processes, or null if it was not measured. */
 export function perRequest(
   phases: readonly Phase[],
   cost: 'cpuMs' | 'writeCalls' | 'entries',
@@ -61,14 +64,14 @@ export function perRequest(
   return sum(phases.map((phase) => phase[cost] ?? 0)) / requestsIn(phases);
 }
 
-/** Returns the CPU time of all processes for each request, in milliseconds. */
+/** Returns the CPU time per request, summed over all processes, in milliseconds. */
 export const cpuPerRequestMs = (phases: readonly Phase[]): number | null => perRequest(phases, 'cpuMs');
 
 /** A started application. */
 export class Workload {
   readonly #deployment: Deployment;
   readonly #name: ApplicationName;
-  /** The processes that create the requests, by machine: the application processes, or their visitors. */
+  /** The processes that generate requests, by machine: the application processes or their HTTP clients. */
   readonly #callers: readonly ApplicationProcess[];
 
   private constructor(deployment: Deployment, name: ApplicationName, callers: readonly ApplicationProcess[]) {
@@ -92,7 +95,7 @@ export class Workload {
     return new Workload(deployment, name, await Promise.all(callers));
   }
 
-  /** Runs `load` in each process at the same time, or only in that of `machine`. */
+  /** Runs `load` in all processes concurrently, or only on `machine`. */
   async run(load: Load, machine?: string): Promise<Phase> {
     const { names } = this.#deployment.site;
     const callers = this.#callers.filter((_, at) => machine === undefined || names[at] === machine);
@@ -125,8 +128,8 @@ export class Workload {
   }
 
   /**
-   * Runs `load` on `machines` as the background of another application, which chooses the settings of the clients and is
-   * charged with the costs. Returns the requests per second of these processes together.
+   * Runs `load` on `machines` in the background. The foreground workload determines the client settings, and
+   * its costs include this load. Returns the total background requests per second.
    */
   async runInBackground(load: Load, machines: readonly string[]): Promise<number> {
     const runs = await Promise.all(

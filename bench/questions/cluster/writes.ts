@@ -130,7 +130,7 @@ export const syncedWrites: Question = {
   run: (context) => measureMixes(context, ['holdfastOnDisk', 'redisOnDiskWithoutWait']),
 };
 
-/** The price of the option `secret`. */
+/** The cost of the `secret` option, which encrypts peer connections. */
 export const encryptedWrites: Question = {
   id: 'write-encrypted',
   title: 'What is the write throughput with encrypted peer connections?',

@@ -27,7 +27,7 @@ const functions = {
     const entryAt = (at: number): Entry => [keyAt(at), valueAt(at)];
     await fill(keys, entryAt, (entries) => store.mset(Object.fromEntries(entries)));
     await addLargeValues(store, valueBytes);
-    // Otherwise the garbage of the filling would count as a delay by the console.
+    // Collect now, or garbage from filling the store would show up as a delay caused by the console.
     globalThis.gc?.();
     return (await serveConsole(store)).url;
   },

@@ -8,7 +8,7 @@ export interface Sizes {
   readonly valueBytes: number;
 }
 
-/** Returns the name of a string. One half is in a single folder, and the other half has a folder for each key. */
+/** Returns a string key's name. Half the keys share one folder, and the rest get a folder each. */
 export const keyAt = (at: number): string => (at % 2 === 0 ? `session:${at}` : `user:${at}:profile`);
 
 /** The keys with large values, by their type. */

@@ -42,7 +42,7 @@ const DEV: System = {
   acknowledged: 'in a log, synced within a second',
 };
 
-/** Returns what a user does in the console, by its name in the figures. Each action throws if its result is wrong. */
+/** Returns the console actions to measure, keyed by label. Each action throws if its result is wrong. */
 function actionsOf(page: Client, { keys, valueBytes }: Sizes): Record<string, () => Promise<void>> {
   const openFolder = async (prefix: string, expected: number) => {
     const folder = await page.folder({ prefix });
@@ -77,7 +77,7 @@ async function measureKeys(context: Context, application: Script<ApplicationFunc
     note: 'Stalls are detected with a 1 ms timer, which sets the floor for these values.',
     quantity: cost('longest stall', 'ms'),
   });
-  // The process of each question loads this file, and only this question needs the package itself.
+  // Import lazily: every question's process loads this file, but only this question needs the package.
   const { Client } = await import('../../../test/console/support.js');
   context.progress('filling the store');
   const page = new Client(await application.call('open', plan));
@@ -115,7 +115,9 @@ const keys: Question = {
   },
 };
 
-/** Returns the time until `holdfast dev` has acknowledged a write and served its page. It is the `start`th one in `dir`. */
+/**
+ * Times `holdfast dev` until it acknowledges a write and serves its page. `start` counts launches in `dir`.
+ */
 async function measureDev(dir: string, start: number): Promise<number> {
   const startMs = performance.now();
   const flags = ['dev', '--resp-port', '0', '--console', '0', '--dir', dir];

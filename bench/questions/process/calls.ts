@@ -1,4 +1,4 @@
-/** The time of single calls in one process. */
+/** Benchmarks the latency of individual in-process calls. */
 import type { Question } from '../../harness/question.js';
 import { buildFloor } from './floor.js';
 import { availableStores, counted, Samples, withStore } from './measuring.js';

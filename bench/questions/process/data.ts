@@ -20,7 +20,7 @@ function seeded(seed: number): () => number {
   };
 }
 
-/** Returns `count` random indices below `keys`. They are drawn before a measurement, so they take none of its time. */
+/** Returns `count` random indices below `keys`. They are generated up front, outside the timed section. */
 export function drawIndices(keys: number, count: number, seed: number): Uint32Array {
   const random = seeded(seed);
   return new Uint32Array(count).map(() => Math.floor(random() * keys));
@@ -36,8 +36,8 @@ function digitsOf(number: number): string {
 }
 
 /**
- * Returns a new string without a cached hash, like a key that is built from a request. `String(index)` would fill the
- * cache of V8 for the text of numbers. That cache keeps thousands of young strings, which each garbage collection moves.
+ * Returns a new string with no cached hash, like a key built from a request. `String(index)` would fill V8's
+ * number-to-string cache, which keeps thousands of young strings alive for every GC to move.
  */
 export const keyAt = (index: number): string => `session:${digitsOf(index)}`;
 

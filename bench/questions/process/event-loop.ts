@@ -1,4 +1,4 @@
-/** The delays that a large store causes in the HTTP server of its process. */
+/** Benchmarks how much a large store stalls an HTTP server in the same process. */
 import { Agent, get } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Script } from '../../../test/support/script.js';
@@ -31,8 +31,8 @@ interface Request {
 }
 
 /**
- * Sends requests at a fixed rate until `end` has settled. Latency counts from the planned start of a request. A stop of
- * the server therefore delays all requests that arrive during it, and not just one for each connection.
+ * Sends requests at a fixed rate until `end` settles. Latency is measured from each request's scheduled
+ * start, so a server stall counts against every request due during it, not just one per connection.
  */
 async function load(port: number, agent: Agent, end: Promise<unknown>): Promise<Request[]> {
   const indices = drawIndices(2 ** 31, 2 ** 18, 4);

@@ -43,13 +43,13 @@ class Files {
     });
   }
 
-  /** The time of the load is from the log of the server, so it excludes the start of the process. */
+  /** The load time comes from the server log, so it excludes process startup. */
   async measureServer(server: Server, path: string): Promise<void> {
     await withServer(server, path, async (client, log) => {
       const found = await client.dbsize();
       if (found !== this.#keys) throw new Error(`the server loaded ${found} keys instead of ${this.#keys}`);
       const loadSeconds = Number(/DB loaded from disk: ([\d.]+) seconds/.exec(log)?.[1]);
-      // Without the old file, the server does not pay for its removal. The other stores also write a new file.
+      // Move the old file aside so that deleting it isn't timed. The other stores also write a new file.
       const original = `${path}.original`;
       await rename(path, original);
       try {
@@ -58,7 +58,7 @@ class Files {
         this.#durations.add(server.system, 'save', performance.now() - startMs);
         this.#durations.add(server.system, 'load', loadSeconds * 1_000);
       } finally {
-        // The next server may not read the RDB version of this one.
+        // Put the original back, because the next server might not support this server's RDB version.
         await rename(original, path);
       }
     });

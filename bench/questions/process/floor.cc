@@ -1,5 +1,5 @@
-// An addon that stores nothing. Its `get` and `set` only move strings between JavaScript and native code, so their
-// time is the part of a call that is spent on entering native code.
+// An addon that stores nothing. Its `get` and `set` only pass strings between JavaScript and native code, so
+// they measure the overhead of a native call.
 #include <napi.h>
 
 #include <string>

@@ -1,4 +1,4 @@
-/** Compiles `floor.cc`, the addon that shows the time of entering native code. */
+/** Compiles `floor.cc`, the addon that measures native call overhead. */
 import { spawnSync } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
@@ -17,13 +17,13 @@ const FLAGS = [
   '-DNODE_ADDON_API_DISABLE_CPP_EXCEPTIONS',
   `-I${require('node-api-headers').include_dir}`,
   `-I${dirname(require.resolve('node-addon-api/package.json'))}`,
-  // The functions of Node-API are in the `node` program, so the linker cannot find them.
+  // Node-API symbols live in the `node` executable, so they can't be resolved at link time.
   ...(process.platform === 'darwin' ? ['-undefined', 'dynamic_lookup'] : []),
 ];
 
 /**
- * Compiles the addon into the scratch directory. Returns false if there is no C++ compiler, and names the addon as
- * missing.
+ * Compiles the addon into the scratch directory. Without a C++ compiler, reports the addon as missing and
+ * returns false.
  *
  * @throws Error if the compiler fails.
  */

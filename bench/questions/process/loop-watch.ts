@@ -1,4 +1,4 @@
-/** Records when and for how long the event loop of this thread did not run. */
+/** Records when, and for how long, this thread's event loop was blocked. */
 import { PerformanceObserver } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Point } from '../../harness/result.js';
@@ -11,14 +11,14 @@ const WINDOW_MS = 250;
 export interface LoopRecord {
   /** For each window with a tick: its start in seconds, and the longest time between two ticks in milliseconds. */
   readonly delays: readonly Point[];
-  /** The total time for which the garbage collector stopped this thread, and its longest stop. */
+  /** This thread's total GC pause time, and its longest single pause. */
   readonly collectorMs: number;
   readonly longestCollectionMs: number;
 }
 
 /**
- * A timer that should fire each millisecond, so no delay is below that. `monitorEventLoopDelay` measures the same,
- * but it keeps only a histogram without the times.
+ * Measures delays with a 1 ms timer, so 1 ms is the floor. `monitorEventLoopDelay` measures the same thing,
+ * but keeps only a histogram with no timestamps.
  */
 export class LoopWatch {
   readonly #startMs = performance.now();
@@ -38,7 +38,7 @@ export class LoopWatch {
     this.#observer.observe({ type: 'gc' });
   }
 
-  /** Ends the watch. It waits for another tick, because only that tick notices a delay that has just ended. */
+  /** Stops recording after one more tick, which captures any delay that has only just ended. */
   async stop(): Promise<LoopRecord> {
     await sleep(2 * TICK_MS);
     clearInterval(this.#timer);

@@ -1,4 +1,4 @@
-/** What the questions about one process share: fresh processes for stores, Redis beside them, and rows of samples. */
+/** Shared by the single-process benchmarks: fresh store processes, Redis servers and sample collection. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { totalmem } from 'node:os';
 import { basename, dirname, join } from 'node:path';
@@ -20,7 +20,7 @@ const BYTES_PER_KEY = 500;
 /** Returns a number with separators, for titles. */
 export const counted = (count: number): string => count.toLocaleString('en');
 
-/** Returns whether the machine has the memory for `keys` keys. If not, the measurement is named as missing. */
+/** Returns whether `keys` keys fit in memory. If not, reports the measurement as missing. */
 export function fits(context: Context, keys: number): boolean {
   const needed = keys * BYTES_PER_KEY;
   if (needed < Math.min(totalmem(), process.constrainedMemory() || totalmem())) return true;
@@ -28,7 +28,7 @@ export function fits(context: Context, keys: number): boolean {
   return false;
 }
 
-/** Returns those of `names` that can run here. lmdb has a native part, which does not exist for each platform. */
+/** Returns the stores in `names` that can run here. lmdb's native addon isn't available on every platform. */
 export async function availableStores(context: Context, names: readonly StoreName[]): Promise<StoreName[]> {
   try {
     await import('lmdb');
@@ -73,7 +73,7 @@ export interface Server {
   readonly system: System;
 }
 
-/** Returns the newest installed Redis, and Valkey. Those that are not installed are named as missing. */
+/** Returns the newest installed Redis and Valkey servers, and reports any that are missing. */
 export function availableServers(context: Context): Server[] {
   return (['Redis', 'Valkey'] as const).flatMap((product) => {
     const server = serverOf(product);

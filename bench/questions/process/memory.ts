@@ -1,4 +1,4 @@
-/** The memory that a key needs. */
+/** Benchmarks memory usage per key. */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
@@ -23,7 +23,7 @@ const PLANS = {
   full: { keys: 1_000_000, shapes: ['strings', 'records'], rounds: 1 },
 } as const;
 
-/** A growing `Map` makes V8 enlarge its young generation by some 30 MB. That fixed cost must not count for the keys. */
+/** A growing `Map` makes V8 expand its young generation by about 30 MB. Keep that out of the per-key cost. */
 const SMALL_YOUNG_GENERATION = '--max-semi-space-size=2';
 
 const GROUPS = { strings: '100-byte string', records: 'record with five 20-byte fields' };

@@ -2,7 +2,7 @@
 import { check, drawIndices, keyAt, recordAt, valueAt } from './data.js';
 import type { LocalStore } from './stores.js';
 
-/** The number of calls between two readings of the clock, and in a transaction of lmdb. */
+/** The number of calls between clock readings, and per lmdb transaction. */
 export const BLOCK = 1_000;
 
 const NS_PER_MS = 1e6;
@@ -13,7 +13,9 @@ export type Shape = 'strings' | 'records';
 /** `getHot` reads 1,000 keys through the same string objects, so a `Map` finds their hashes cached. */
 export type Operation = 'get' | 'set' | 'getHot' | 'getRecord';
 
-/** Makes the calls for `indices`. Only the returned function is timed, so values are created beforehand. */
+/**
+ * Prepares the calls for `indices`. Only the returned function is timed, so values are created beforehand.
+ */
 type Block = (store: LocalStore, indices: Uint32Array) => () => unknown;
 
 function writes<Value>(
@@ -77,7 +79,7 @@ export async function fill(store: LocalStore, shape: Shape, from: number, to: nu
   }
 }
 
-/** Returns the mean nanoseconds of `calls` calls on random keys, after a third as many calls that warm the code up. */
+/** Returns the mean nanoseconds over `calls` calls on random keys, after a third as many warm-up calls. */
 export async function time(
   store: LocalStore,
   operation: Operation,

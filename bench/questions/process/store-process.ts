@@ -11,7 +11,7 @@ import { LoopWatch } from './loop-watch.js';
 import { BLOCK, fill, type Operation, type Shape, time } from './operations.js';
 import { type LocalStore, STORES, type StoreName } from './stores.js';
 
-/** V8 returns the pages of a collection to the system in the background. */
+/** After a GC, V8 releases freed pages to the OS in the background. */
 const RELEASE_MS = 100;
 
 const [name, capacity, directory = ''] = process.argv.slice(2);
@@ -54,7 +54,7 @@ async function grow(keys: number, perSecond: number): Promise<void> {
 const functions = {
   /** Opens a new store, and returns the resident memory from before it reserved space for `capacity` keys. */
   async open(measuresMemory: boolean): Promise<number> {
-    // A first, small store loads the code of the library, which would otherwise count as memory of the keys.
+    // Open a small store first to load the library's code, which would otherwise count as key memory.
     if (measuresMemory) await fill(await driver.open(BLOCK, newDirectory()), 'strings', 0, BLOCK);
     const bytes = measuresMemory ? await residentBytes() : 0;
     store = await driver.open(Number(capacity), newDirectory());

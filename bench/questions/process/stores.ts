@@ -11,7 +11,7 @@ type Eventually<T> = T | Promise<T>;
 /** An open store. Its functions return promises only if `isAsync` is set. */
 export interface LocalStore {
   readonly isAsync?: boolean;
-  /** Set if the store keeps nothing, and returns the value of this index for each key. */
+  /** Set for a stub that stores nothing and returns this index's value for every key. */
   readonly fixedIndex?: number;
   get(key: string): Eventually<string | null | undefined>;
   set(key: string, value: string): unknown;
@@ -29,7 +29,7 @@ interface Driver {
   open(capacity: number, directory: string): Promise<LocalStore>;
 }
 
-/** A `Map` and its relatives keep a record as the object itself, without a copy. */
+/** `Map`-like stores hold records by reference, without copying. */
 function overMap(map: {
   get(key: string): unknown;
   set(key: string, value: string | Fields): unknown;

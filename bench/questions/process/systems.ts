@@ -1,4 +1,4 @@
-/** How the report describes the stores of one process. */
+/** How the report describes the in-process stores. */
 import { holdfastVersion, packageVersion } from '../../harness/machine.js';
 import type { System } from '../../harness/result.js';
 import type { StoreName } from './stores.js';

@@ -1,4 +1,4 @@
-/** What the question `resharding` needs from a system that can grow and shrink. */
+/** What the `resharding` question needs from a system that can grow and shrink. */
 
 import { Script } from '../../../test/support/script.js';
 import { until } from '../../../test/support/until.js';
@@ -49,7 +49,7 @@ export class Processes implements AsyncDisposable {
     return [this.#scripts.get(machine)?.process.pid ?? []].flat();
   }
 
-  /** Closes the connection, and ends the process. */
+  /** Closes the connection and stops the process. */
   async close(machine: string): Promise<void> {
     const script = this.on(machine);
     await script.call('close');
@@ -64,19 +64,24 @@ export class Processes implements AsyncDisposable {
 
 /** A running cluster. */
 export interface Cluster {
-  /** Starts the processes of {@link JOINING}, which receive no shard yet. */
+  /** Starts the processes on the {@link JOINING} machines, without assigning them shards yet. */
   join(): Promise<void>;
-  /** Resolves when the new machines have their part of the data with all its copies, and the others have dropped it. */
+  /**
+   * Resolves once the new machines hold every copy of their share of the data, and the original machines
+   * have dropped theirs.
+   */
   grow(): Promise<void>;
   /** Moves the data back. */
   shrink(): Promise<void>;
-  /** Ends the processes of {@link JOINING}. */
+  /** Stops the processes on the {@link JOINING} machines. */
   leave(): Promise<void>;
   /** Returns the ids of the processes that hold the data of a machine. */
   pids(machine: string): number[];
-  /** Returns the part of all data that is on a machine, from 0 to 1. */
+  /** Returns the fraction of the data stored on a machine, from 0 to 1. */
   shareOf(machine: string): Promise<number>;
-  /** Returns a test for whether the application on `machine` has a hash tag in its own memory. Clients of Redis never do. */
+  /**
+   * Returns a predicate for whether the application on `machine` hosts a hash tag. Redis clients never do.
+   */
   holds?(machine: string): Promise<(tag: string) => boolean>;
 }
 

@@ -12,7 +12,7 @@ const GROUPS_IN_FLIGHT = 8;
 /** Values are cut from this text. Repeated letters would shrink to almost nothing in a compressed snapshot. */
 const NOISE = createHash('shake256', { outputLength: 750_000 }).update('noise').digest('base64');
 
-/** Returns the hash tag of a group of the process with the index `owner`. */
+/** Returns the hash tag for one of process `owner`'s key groups. */
 export const tagOf = (owner: number, group: number): string => `{${owner}.${group}}`;
 
 /** Keys by number, with the version of each one's last write. */
@@ -20,7 +20,7 @@ export class OwnKeys {
   readonly groups: number;
   readonly #owner: number;
   readonly #versions: Uint32Array;
-  /** A write that has failed may take effect at any time. So its key can also have the next version. */
+  /** Keys that may already hold their next version, because a failed write can still take effect later. */
   readonly #doubtful = new Set<number>();
 
   constructor({ index }: Place, groups: number) {

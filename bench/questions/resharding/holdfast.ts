@@ -29,11 +29,11 @@ async function start(site: Site, processes: Processes): Promise<Cluster> {
   const isSettled = async () => {
     const { placement } = await processes.on('a').call('status');
     if (placement?.moves.length) return false;
-    // Shard 0 is on each process. More copies of the others show that a process has not yet dropped one.
+    // Every process hosts shard 0. Extra copies of any other shard mean that a process has yet to drop it.
     const held = await Promise.all(site.names.map(heldOn));
     return held.flat().filter((shard) => shard !== 0).length === COPIES * (SHARDS - 1);
   };
-  // All three change at once, because a shard could otherwise move to one member and then on to the next.
+  // Change all three members together, or a shard could move to one member and then on to the next.
   const change = async (method: 'add' | 'remove') => {
     const call = (name: string) => processes.on('a').call('changeMember', method, name);
     await Promise.all(JOINING.map((name) => untilStepEnds(`members.${method} resolves`, () => call(name))));
@@ -52,7 +52,7 @@ async function start(site: Site, processes: Processes): Promise<Cluster> {
     pids: (machine) => processes.pids(machine),
     shareOf: async (machine) => (await heldOn(machine)).length / SHARDS,
     async holds(machine) {
-      // The process of each question loads this file, and most of them need no addon.
+      // Import lazily: every question's process loads this file, and most don't need the addon.
       const { native } = await import('../../../src/native/addon.js');
       const { shardOfSlot } = await import('../../../src/engine/router.js');
       const held = await heldOn(machine);

@@ -16,10 +16,10 @@ import { ARRIVALS_PER_SECOND, CALLERS } from './traffic.js';
 
 const MACHINES = [...STAYING, ...JOINING];
 const MEMORY_POLL_MS = 100;
-/** The memory that a run needs for each byte of data: its copies, each twice while the sources have not yet freed them. */
+/** Memory needed per byte of data. Every copy exists twice until the source of a move frees it. */
 const MEMORY_FACTOR = 2 * COPIES;
 
-/** What a run of one size measures. `seconds` is the duration of the load between two steps. */
+/** The parameters for one run size. `seconds` is how long the load runs between steps. */
 interface Extent {
   readonly megabytes: number;
   readonly seconds: number;
@@ -78,9 +78,9 @@ class Measurement {
   readonly #cluster: Cluster;
   readonly #processes: Processes;
   readonly #extent: Extent;
-  /** The groups of keys of each application process. */
+  /** The number of key groups per application process. */
   readonly #groups: number;
-  /** The highest memory of each machine since the last rows of the table. */
+  /** Each machine's peak memory since the table was last updated. */
   readonly #peaksMb = new Map<string, number>();
   readonly #errors: string[] = [];
 
@@ -136,7 +136,7 @@ class Measurement {
     await this.#withoutLoad('verifying all keys', () => this.#applications.map((one) => one.call('verify')));
   }
 
-  /** Returns the seconds of `work`. */
+  /** Returns how long `work` takes, in seconds. */
   async #time(step: string, work: () => Promise<unknown>): Promise<number> {
     this.#context.progress(`${this.#system.name}, ${step}`);
     const startMs = clockMs();
@@ -149,7 +149,7 @@ class Measurement {
     this.#figures.calls(this.#system, step, [seconds, null, null, null, null]);
   }
 
-  /** Returns the seconds of `work`. */
+  /** Returns how long `work` takes, in seconds. */
   async #underLoad(step: string, work: () => Promise<unknown>): Promise<number> {
     await Promise.all(this.#applications.map((one) => one.call('startTraffic')));
     const seconds = await this.#time(step, work);
@@ -173,7 +173,7 @@ class Measurement {
     }
   }
 
-  /** A machine that has left has only a peak. */
+  /** For a machine that has left the cluster, only peak memory is shown. */
   async #showMemory(state: string): Promise<void> {
     this.#sampleMemory();
     for (const machine of MACHINES) {
@@ -230,7 +230,7 @@ export const resharding: Question = {
         await using processes = new Processes(context.scratch);
         const cluster = await contender.start(site, processes);
         const errors = await new Measurement(context, figures, { system, cluster, processes }).run();
-        // holdfast promises that a move fails no call, so this is a failure of the run and not only a figure.
+        // holdfast guarantees that moving shards never fails a call, so any error fails the run.
         if (contender === holdfast && errors.length > 0)
           throw new Error(`calls failed: ${errors.slice(0, 3).join('; ')}`);
       });

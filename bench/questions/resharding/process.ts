@@ -1,4 +1,4 @@
-/** An application process of the question `resharding`. With holdfast it is also a peer. */
+/** An application process for the `resharding` question. With holdfast, it is also a peer. */
 import type { SeededRandom } from '../../../test/support/random.js';
 import { serve } from '../../../test/support/script.js';
 import type { Place } from '../../applications/application.js';
@@ -46,7 +46,7 @@ const functions = {
     state.traffic = new Traffic(need(state.client), need(state.keys), need(state.random));
   },
   stopTraffic: () => need(state.traffic).stop(),
-  /** Returns the median milliseconds of one call at a time, on random keys of `groups`. */
+  /** Returns the median latency of sequential calls on random keys in `groups`, in milliseconds. */
   async timeCalls(kind: 'read' | 'write', groups: readonly number[], seconds: number): Promise<number> {
     const [client, keys, random] = [need(state.client), need(state.keys), need(state.random)];
     const latenciesMs = await atFullSpeed({ inFlight: 1, seconds }, async () => {

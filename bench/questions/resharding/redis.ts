@@ -31,7 +31,7 @@ const SETTINGS = [
   // The default. With a shorter time, the load on this computer could cause a failover.
   'cluster-node-timeout 15000',
   'cluster-allow-replica-migration no',
-  // An import arrives faster than the replicas take it. At the default limit, they would start again with a full copy.
+  // Slot imports outpace the replicas. At the default limit, that would trigger a full resync.
   'client-output-buffer-limit replica 0 0 0',
 ];
 
@@ -85,7 +85,7 @@ async function start(site: Site, processes: Processes): Promise<Cluster> {
   await Promise.all(STAYING.map((machine) => processes.start(machine, connection)));
   let joined: Shard[] = [];
   const nodesOn = (machine: string) => nodes.filter((node) => node.machine === machine);
-  /** A step ends as for holdfast: all copies have the keys, and the sources have dropped them. */
+  /** As with holdfast, a step is done when every copy has the keys and the sources have dropped them. */
   const move = async (targets: readonly Shard[], keys: number) => {
     await migrate(targets);
     await untilStepEnds('every key is fully replicated', async () => {

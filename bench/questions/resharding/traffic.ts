@@ -1,21 +1,21 @@
-/** The load of one process, which lasts for as long as a step takes. Unlike other loads, it continues after a failed call. */
+/** One process's load for the duration of a step. Unlike other loads, it continues after a failed call. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { SeededRandom } from '../../../test/support/random.js';
 import { clockMs, follow } from '../../applications/load.js';
 import type { Client } from '../../systems/clients/client.js';
 import { GROUP_KEYS, type OwnKeys } from './data.js';
 
-/** The callers of each process that run at full speed. They show the throughput. */
+/** Full-speed callers per process, which measure throughput. */
 export const CALLERS = 4;
-/** Further calls arrive at this rate in each process, also during a pause. They show the latency that users would see. */
+/** Extra calls arrive at this rate per process, even during a stall, to measure user-visible latency. */
 export const ARRIVALS_PER_SECOND = 200;
 
 /** What a process has seen under the load. */
 export interface Observed {
   readonly perSecond: number;
-  /** Of the calls at the fixed rate, from their planned arrival. */
+  /** Latencies of the fixed-rate calls, measured from their scheduled arrival. */
   readonly latenciesMs: Float64Array;
-  /** Of all calls. */
+  /** The highest latency of any call. */
   readonly longestMs: number;
   /** The message of each failed call. */
   readonly errors: readonly string[];
@@ -46,7 +46,7 @@ export class Traffic {
     this.#finished = Promise.all([follow(this.#arrivals(), arrive), ...callers]);
   }
 
-  /** Ends the load and waits for its calls. Rejects if a read has returned a wrong value. */
+  /** Stops the load and waits for pending calls. Rejects if any read returned a wrong value. */
   async stop(): Promise<Observed> {
     this.#isStopped = true;
     await this.#finished;
@@ -68,7 +68,7 @@ export class Traffic {
   async #callAtFullSpeed(): Promise<void> {
     while (!this.#isStopped) {
       await this.#call(clockMs());
-      // Without this, reads from memory would keep the timers of the arrivals from running.
+      // Yield, or in-memory reads would starve the arrival timers.
       await nextTurn();
     }
   }
@@ -77,7 +77,7 @@ export class Traffic {
   async #call(arrivalMs: number): Promise<number> {
     const at = this.#random.below(this.#keys.groups * GROUP_KEYS);
     const isWrite = this.#random.once(2);
-    // The calls of one key take turns, so that each read has exactly one correct result.
+    // Serialize calls per key, so that each read has exactly one correct result.
     const call = Promise.resolve(this.#pending.get(at))
       .then(() => (isWrite ? this.#keys.write(at, this.#client.set) : this.#read(at)))
       .catch((error: Error) => this.#errors.push(error.message));

@@ -20,7 +20,7 @@ export interface ServerConnection {
   readonly address: Address;
 }
 
-/** How a process opens a database of SQLite. */
+/** How a process opens a SQLite database. */
 export interface SqliteConnection {
   readonly kind: 'sqlite';
   readonly path: string;
@@ -34,7 +34,7 @@ export interface ClusterConnection {
   readonly needs: Needs;
 }
 
-/** How a process reaches the member of etcd on its machine. */
+/** How a process reaches its local etcd member. */
 export interface EtcdConnection {
   readonly kind: 'etcd';
   readonly url: string;
@@ -76,7 +76,7 @@ export interface SharedCommands {
   multi(): Multi;
 }
 
-/** What only the systems with the data model of Redis can do. */
+/** Operations that require the Redis data model. */
 export interface DataTypes {
   readonly commands: SharedCommands;
   /** Adds members with the score 0 to a sorted set. */
@@ -85,9 +85,9 @@ export interface DataTypes {
   top(key: string, count: number): Promise<{ member: string; score: number }[]>;
   /** Returns a function that runs a Lua script by its digest. Each call must pass `numberOfKeys` keys. */
   script(lua: string, numberOfKeys: number): Promise<(keys: string[], args: string[]) => Promise<unknown>>;
-  /** Resolves when `receive` will get each later message of the channel. */
+  /** Resolves once `receive` is sure to get every subsequent message on the channel. */
   subscribe(channel: string, receive: (message: string) => void): Promise<void>;
-  /** Returns the option `connection` of BullMQ. */
+  /** Returns BullMQ's `connection` option. */
   queueConnection(): Promise<ConnectionOptions>;
 }
 
@@ -96,7 +96,7 @@ export interface Client {
   readonly dataTypes?: DataTypes;
   /** Only for holdfast, which is administered from the application process. */
   readonly peer?: Pick<Store, 'members' | 'status'>;
-  /** Selects the best settings of the client library for dozens of concurrent calls, or else for a few. */
+  /** Tunes the client library for dozens of concurrent calls if `isBusy`, or for just a few otherwise. */
   tuneFor?(isBusy: boolean): void;
   get(key: string): Promise<string | null>;
   set(key: string, value: string, ttlSeconds?: number): Promise<unknown>;
@@ -110,12 +110,12 @@ export interface Client {
   /** Writes a key in such a way that {@link countOf} shows how often the write took effect. */
   count(key: string): Promise<unknown>;
   countOf(key: string): Promise<number>;
-  /** Returns whether the leader is on this machine. Clients of Redis lack it, because `Servers.primary` knows. */
+  /** Returns whether the leader is on this machine. Redis clients omit this and rely on `Servers.primary`. */
   leads?(): Promise<boolean>;
   /** Returns whether this process can use the store, and knows of no peer that is still catching up. */
   isSettled(): Promise<boolean>;
   close(): Promise<void>;
 }
 
-/** The sorted set in which systems without ordered keys keep the order, as the Redis binding of YCSB does. */
+/** The sorted set that indexes keys for systems with no key ordering, as in YCSB's Redis binding. */
 export const ORDER_KEY = 'order';

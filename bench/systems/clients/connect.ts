@@ -1,7 +1,9 @@
 /** Selects the client of a system. */
 import type { Client, Connection } from './client.js';
 
-/** Connects to a store. It loads only the package of that system, so that the others add nothing to the memory. */
+/**
+ * Connects to a store. Loads only that system's package, so that other clients don't inflate memory usage.
+ */
 export async function connect(connection: Connection): Promise<Client> {
   switch (connection.kind) {
     case 'holdfast':

@@ -8,7 +8,9 @@ const RECONNECT_MS = 100;
 
 type Policy = NonNullable<NonNullable<IOptions['faultHandling']>['global']>;
 
-/** By default, etcd3 refuses all calls for 5 s after three errors, which would be most of the pause of a failover. */
+/**
+ * By default, etcd3 rejects all calls for 5 s after three errors, which would dominate the failover pause.
+ */
 const callOnce = { execute: (call: () => unknown) => call() } as unknown as Policy;
 
 /** Connects to one member. */
@@ -41,11 +43,11 @@ export function connectToMember({ url, needs }: EtcdConnection): Client {
     setMany,
     insertOrdered: setMany,
     async scan(from, limit) {
-      // The range end of one zero byte stands for all later keys.
+      // A `range_end` of a single zero byte means "all keys from here on".
       const { kvs } = await etcd.kv.range({ key: Buffer.from(from), range_end: Buffer.of(0), limit });
       return kvs.map(({ value }) => value.toString());
     },
-    // The version of a key is the number of its writes.
+    // A key's version counts how many times it has been written.
     count: (key) => etcd.kv.put(put([key, ''])),
     countOf: async (key) => Number((await read(key))?.version ?? 0),
     async leads() {

@@ -13,7 +13,7 @@ function dataTypesOf(store: Store): DataTypes {
     },
     async subscribe(channel, receive) {
       const messages = await store.subscribe(channel);
-      // An error of the feed ends the process, which fails the measurement.
+      // A feed error crashes the process, which fails the measurement.
       void (async () => {
         for await (const { message } of messages) receive(message);
       })();
@@ -24,7 +24,7 @@ function dataTypesOf(store: Store): DataTypes {
 
 /** Opens a peer. */
 export async function openPeer(options: OpenOptions): Promise<Client> {
-  // Each measurement with the option `backup` begins a new archive on purpose.
+  // An empty archive is expected: every measurement with `backup` starts a new one.
   const store = await open({ ...options, on: { emptyArchive() {}, ...options.on } });
   const dataTypes = dataTypesOf(store);
   const setMany = (entries: readonly Entry[]) => store.mset(Object.fromEntries(entries));

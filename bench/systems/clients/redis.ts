@@ -10,14 +10,16 @@ import {
   type ServerConnection,
 } from './client.js';
 
-/** A client tries again after this delay, for as long as a failover takes. */
+/** The retry delay. Clients keep retrying for as long as a failover takes. */
 const RETRY_MS = 20;
 /** During faults, a client waits this long for a silent Sentinel or node, and then asks the next one. */
 const SILENCE_MS = 200;
-/** During faults, a cluster client asks this often for the masters. A master that hangs never replies with MOVED. */
+/**
+ * How often a cluster client refreshes its slot map during faults. A hung master never replies with MOVED.
+ */
 const SLOTS_REFRESH_MS = 200;
 
-/** The events of a lost connection need a listener. The client connects again, and commands report their own errors. */
+/** Swallows connection errors. The client reconnects, and commands report their own errors. */
 function quiet<C extends Redis | Cluster>(client: C): C {
   client.on('error', () => {});
   return client;
@@ -31,13 +33,14 @@ function hideErrorsOfSentinels(): void {
 }
 
 /**
- * Avoids a race in ioredis. After a kill of the primary, the client keeps asking the Sentinels for the new one, while its
- * failover detector still listens to them. If the announcement arrives during such a request, the detector aborts it,
- * and the client never connects again. A client without a connection needs no detector, and creates a new one later.
+ * Works around an ioredis race. After the primary is killed, the client polls the Sentinels for the new one
+ * while its failover detector is still subscribed to them. If the announcement arrives mid-request, the
+ * detector aborts the request and the client never reconnects. A disconnected client doesn't need the
+ * detector, and creates a new one later.
  */
 function stopDetectorOnClose(redis: Redis): void {
   const stop = () => Reflect.get(redis, 'connector').failoverDetector?.cleanup();
-  // Each failed attempt to connect also emits `close`, and each further cleanup would leave a listener on a socket.
+  // Failed connection attempts also emit `close`, and each extra cleanup would leak a socket listener.
   redis.on('connect', () => redis.once('close', stop));
 }
 
@@ -87,7 +90,7 @@ function clientOf(redis: Redis | Cluster, another: () => Redis | Cluster): Clien
     setMany,
     async insertOrdered(entries) {
       const keys = entries.map(([key]) => key);
-      // One connection keeps the order. With several masters, a scan could find a key before its value exists.
+      // A single connection preserves order. With several masters, a scan could see a key before its value.
       const values = setMany(entries);
       if (redis.isCluster) await values;
       await Promise.all([values, dataTypes.addMembers(ORDER_KEY, keys)]);
@@ -121,7 +124,7 @@ export function connectToPrimary(connection: SentinelConnection): Client {
         maxRetriesPerRequest: null,
         retryStrategy: () => RETRY_MS,
         sentinelRetryStrategy: () => RETRY_MS,
-        // Without these two, the client stays with a primary that hangs until its TCP connection times out.
+        // Without these two options, the client sticks with a hung primary until TCP times out.
         failoverDetector: true,
         disconnectTimeout: 1,
         ...(needs.faults && { connectTimeout: SILENCE_MS, sentinelCommandTimeout: SILENCE_MS }),

@@ -1,4 +1,4 @@
-/** Three processes of an application, and a load balancer for them. */
+/** Runs three application processes and load-balances requests across them. */
 import { spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
@@ -24,7 +24,7 @@ export async function eventually(attempt) {
   }
 }
 
-/** Returns a value for `HOLDFAST_PEERS`. The ports are below those of outgoing connections, so they stay free for a restart. */
+/** Returns a `HOLDFAST_PEERS` value. Ports below the ephemeral range stay free across a restart. */
 async function freePeers() {
   const listen = async () => {
     const server = createServer().listen(randomInt(30_000, 32_768), '127.0.0.1');
@@ -53,7 +53,7 @@ export class Cluster {
     });
   }
 
-  /** Starts the processes that do not run. */
+  /** Starts any processes that are not running. */
   async start() {
     await Promise.all(NAMES.filter((name) => !this.#urls.has(name)).map((name) => this.#spawn(name)));
   }
@@ -84,7 +84,7 @@ export class Cluster {
     return this.urls[this.#turn++ % this.#urls.size];
   }
 
-  /** Sends a request. It is repeated only if the connection fails, so errors of the application stay visible. */
+  /** Sends a request, retrying only on connection failures so that application errors stay visible. */
   async request(method, path, { json, cookie = '', url } = {}) {
     const headers = { cookie, 'content-type': 'application/json' };
     const [response, text] = await eventually(async () => {

@@ -1,6 +1,6 @@
 /**
- * Runs an example as a cluster, kills the leader while users work, and checks the result.
- * Each scenario exports `createUser`, whose users have a method `act`, and `check`.
+ * Runs an example as a cluster, kills the leader under load, and checks the result.
+ * Each scenario exports `check` and `createUser`, which returns a simulated user with an `act` method.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';

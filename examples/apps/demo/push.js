@@ -1,4 +1,4 @@
-/** Each user starts on another process, and receives messages that are sent to all processes in turn. */
+/** Each user starts on a different process, while messages are posted to all processes round-robin. */
 import assert from 'node:assert/strict';
 import { io } from 'socket.io-client';
 import { eventually } from './cluster.js';

@@ -1,4 +1,4 @@
-/** Opens the page of the demo in the browser of the user. */
+/** Opens the demo page in the user's browser. */
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -8,7 +8,9 @@ import type { AddressInfo } from 'node:net';
 /** The time that a browser may take to start. */
 const REDIRECT_WITHIN_MS = 60_000;
 
-/** Returns the program and the first arguments that open a URL, or nothing if no person sits at this machine. */
+/**
+ * Returns the command that opens a URL, or an empty array if no browser should open, as in CI or over SSH.
+ */
 function browserCommand(): string[] {
   const { BROWSER, CI, SSH_CONNECTION, DISPLAY, WAYLAND_DISPLAY, SystemRoot = 'C:\\Windows' } = process.env;
   const isCi = !/^(no|false|off|0|)$/i.test(CI ?? '');
@@ -22,8 +24,8 @@ function browserCommand(): string[] {
 }
 
 /**
- * Returns an address that redirects its first request to `url`. All users of the machine can read the arguments of the
- * browser while it runs, so they must not contain the token.
+ * Returns a single-use URL that redirects to `url`. This keeps the token off the browser's command line,
+ * which every user on the machine can read.
  */
 async function redirectOnce(url: string): Promise<string> {
   const path = `/${randomUUID()}`;
@@ -39,11 +41,11 @@ async function redirectOnce(url: string): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`;
 }
 
-/** Starts the program in `BROWSER`, or else that of the system. A failure is ignored, because the caller has printed `url`. */
+/** Launches `BROWSER` or the default browser. Failures are ignored, since the caller has printed `url`. */
 export async function openInBrowser(url: string): Promise<void> {
   const [program, ...args] = browserCommand();
   if (program === undefined) return;
-  // In the process group of the terminal, Ctrl-C would also end the browser.
+  // Detach from the terminal's process group, or Ctrl-C would kill the browser too.
   spawn(program, [...args, await redirectOnce(url)], { stdio: 'ignore', detached: true })
     .on('error', () => {})
     .unref();

@@ -1,4 +1,4 @@
-/** `npm start -- --console`: the demo runs until Ctrl-C, and its user causes the faults. */
+/** `npm start -- --console`: the demo runs until Ctrl-C, and the user injects the faults. */
 import { Interrupted } from '../failure.js';
 import { printLine } from '../output.js';
 import { number } from '../result.js';

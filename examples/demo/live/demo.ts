@@ -25,9 +25,9 @@ const SAMPLE_EVERY_MS = 250;
 /** The name of the replica in this process. */
 const OWN_NAME = 'console';
 const SETTINGS: PeerSettings = {
-  // A restarted peer waits for a majority until the user restarts another one.
+  // A restarted peer may have no majority until the user restarts another peer, however long that takes.
   openTimeoutMs: '24d',
-  // A short log bounds the disk space, and the time of a restart.
+  // A short log limits disk usage and restart time.
   snapshotLogBytes: '8mb',
 };
 const DONE: Record<DemoAction['action'], string> = {
@@ -38,11 +38,11 @@ const DONE: Record<DemoAction['action'], string> = {
 };
 
 /**
- * Three peer processes that write until the demo ends, and a replica in this process. The console uses the replica, which
- * has all data but no vote. So the console survives the loss of any peer, and does not help the others to a majority.
+ * Three peer processes that write continuously, plus a non-voting replica in this process. The console runs
+ * on the replica, so it survives the loss of any peer without counting toward the majority.
  */
 export class LiveDemo implements AsyncDisposable {
-  /** The option `health` of the replica, through which the console finds it. */
+  /** The replica's `health` option, which gives the console access to the replica. */
   readonly health = new Health();
   /** Aborts when the demo is interrupted or has failed. */
   readonly signal: AbortSignal;
@@ -56,7 +56,7 @@ export class LiveDemo implements AsyncDisposable {
   readonly #tell = async (news: PeerEvent): Promise<void> => this.#receive(news);
   #store: Store | undefined;
   #sampler: NodeJS.Timeout | undefined;
-  /** The start, and then the work of the replica. Neither rejects. */
+  /** Tracks startup, and then the replica's background work. Never rejects. */
   #work: Promise<unknown> | undefined;
 
   /** `note` receives a line for each action and each failure of a peer. */
@@ -115,7 +115,7 @@ export class LiveDemo implements AsyncDisposable {
     return this.#rounds.findings();
   }
 
-  /** Begins an action. Returns false if the state of the peer does not allow it. */
+  /** Starts an action. Returns false if the peer's state does not allow it. */
   act({ peer, action }: DemoAction): boolean {
     const stopped = action === 'resume' ? [] : this.#shardsThatNeed(peer);
     if (this.signal.aborted || !this.#peers.find(({ name }) => name === peer)?.act(action)) return false;
@@ -124,12 +124,12 @@ export class LiveDemo implements AsyncDisposable {
     return true;
   }
 
-  /** Ends all processes, and removes the data unless `keep` is set. */
+  /** Stops all processes and removes the data, unless `keep` is set. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#ending.abort(new HoldfastError('CLOSED', 'the demo has stopped'));
     clearInterval(this.#sampler);
     process.off('SIGCONT', this.#pauseAgain);
-    // The replica waits for its pending writes, which is quick only while the peers run.
+    // Closing the replica waits for its pending writes, so resume any paused peers first.
     for (const peer of this.#peers) peer.act('resume');
     await this.#store?.close();
     await this.#cluster.dispose();
@@ -140,7 +140,7 @@ export class LiveDemo implements AsyncDisposable {
     return this.#peers.map((peer) => peer.state()).filter(({ state }) => state === 'running');
   }
 
-  /** Returns the shards that would lose their leader or their majority with this peer. */
+  /** Returns the shards that would lose their leader or their majority if this peer stopped. */
   #shardsThatNeed(name: string): readonly number[] {
     const running = this.#running();
     const peer = running.find((one) => one.name === name);
@@ -164,7 +164,7 @@ export class LiveDemo implements AsyncDisposable {
     const on = {
       fault: (error: Error) => this.#ending.abort(error),
       failover: ({ shard, leader }: { shard: number; leader: string }) => {
-        // One mark for each of many shards would cover the plot.
+        // Marking every shard's election would clutter the plot.
         if (shard === 0) this.#history.mark(`${leader} elected`);
       },
     };
@@ -175,8 +175,8 @@ export class LiveDemo implements AsyncDisposable {
   }
 
   /**
-   * Begins and removes the rounds. This process does that, because a peer could be paused in the middle of it, and reset
-   * the keys much later. The replica also writes, so that the console has activity of its own store to show.
+   * Starts and deletes rounds from the replica. A peer can't do this safely: it could be paused midway
+   * and reset the keys much later. The replica also writes, so that the console has local activity to show.
    */
   async #runRounds(store: Store): Promise<never> {
     const { shards, roundWrites = ROUND_WRITES } = this.#options;
@@ -198,7 +198,7 @@ export class LiveDemo implements AsyncDisposable {
     }
   }
 
-  /** Repeats `write` until a majority has accepted it. */
+  /** Retries `write` until a majority accepts it. */
   async #persist(write: () => Promise<void>): Promise<void> {
     for (;;) {
       try {
@@ -212,7 +212,7 @@ export class LiveDemo implements AsyncDisposable {
 
   #addWriter(name: string): WriterOptions {
     const { inFlight, roundWrites = ROUND_WRITES } = this.#options;
-    // Without a majority, no new round begins. The limit then keeps failed writes from filling the ledger.
+    // No new round can start without a majority, so cap the writes to keep failures from filling the ledger.
     const round = { number: this.#rounds.current.number, writesMax: roundWrites };
     return { writer: this.#rounds.addWriter(name), inFlight, round };
   }
@@ -223,7 +223,9 @@ export class LiveDemo implements AsyncDisposable {
     if (news.type === 'received') this.#history.received(news.text, news.by);
   }
 
-  /** After Ctrl-Z and `fg`, the shell continues all processes of the demo, including the paused ones. */
+  /**
+   * After Ctrl-Z and `fg`, the shell resumes every demo process, including peers that the user had paused.
+   */
   readonly #pauseAgain = (): void => {
     for (const peer of this.#peers)
       if (peer.state().state === 'paused') this.#cluster.peer(peer.name).pause();

@@ -1,4 +1,4 @@
-/** What the page shows of the live demo, apart from the peers and the check. */
+/** The data shown on the live demo page, other than peer states and check results. */
 
 import type { Store } from 'holdfast';
 import { Availability, monotonicMs } from '../ack-spans.js';
@@ -7,24 +7,24 @@ import type { DemoState } from './protocol.js';
 
 /** The period that the plot shows. */
 const PLOT_MS = 60_000;
-/** A point is the mean of this number of samples. A single one mostly shows whether a check or a snapshot was running. */
+/** Samples averaged per point. A single sample mostly reflects whether a check or snapshot was running. */
 const SMOOTHED_SAMPLES = 8;
-/** How long a pause is measured after its shards have leaders. Among many shards, some have no key of the workload. */
+/** How long to keep timing a pause once its shards have leaders. Some shards may have no workload keys. */
 const FIRST_WRITE_MS_MAX = 10_000;
 const MARKS_MAX = 100;
-/** After this time, any process can report the next message, because the receivers of the last one may be gone. */
+/** After this much silence, any process may add a message, since the last message's receivers may be dead. */
 const SILENCE_MS = 3_000;
 /** The number of rows of the cart, the leaderboard and the messages. */
 const ROWS = 8;
 
 type Message = DemoState['messages'][number] & { receivedBy: string[] };
 
-/** An action that has stopped the writes of `shards`, while they have not continued. The times are monotonic. */
+/** An ongoing write outage on `shards`, caused by a user action. Times are monotonic. */
 interface Pause {
   readonly mark: { readonly atMs: number; readonly text: string; pauseMs?: number };
   readonly shards: readonly number[];
   readonly fromMs: number;
-  /** When all shards had a leader again. Earlier acknowledgements can be the last ones of the former leader. */
+  /** When all shards had a leader again. Earlier acknowledgements may have come from the old leader. */
   ledMs?: number | undefined;
 }
 
@@ -52,7 +52,7 @@ export class History {
     this.#marks = this.#marks.filter(isRecent);
   }
 
-  /** Adds an event to the plot. If the event stops the writes of `shards`, this starts to measure their pause. */
+  /** Adds an event to the plot. If the event stops writes to `shards`, starts timing the pause. */
   mark(text: string, shards: readonly number[] = []): void {
     const mark = { atMs: Date.now(), text };
     this.#marks = [...this.#marks, mark].slice(-MARKS_MAX);
@@ -61,7 +61,9 @@ export class History {
     this.#pause.ledMs = undefined;
   }
 
-  /** If the writes have continued after a pause, adds its length in milliseconds to its mark, and returns that length. */
+  /**
+   * Once writes have resumed, records the pause duration on its plot mark and returns it, in milliseconds.
+   */
   measurePause(shardCount: number, hasLeader: (shard: number) => boolean): number | undefined {
     const nowMs = monotonicMs();
     if (this.#pause === undefined) return void this.availability.forget(nowMs);
@@ -78,7 +80,10 @@ export class History {
     return mark.pauseMs;
   }
 
-  /** A pause is often shorter than a sample, which then also counts the writes around it. So the measured gap replaces those points. */
+  /**
+   * Plots the measured gap in place of the sampled points. A pause is often shorter than the sampling
+   * interval, so the writes on either side would otherwise hide it.
+   */
   #plotGap(fromMs: number, toMs: number): void {
     this.#writes = [
       ...this.#writes.filter(({ atMs }) => atMs < fromMs),
@@ -88,8 +93,9 @@ export class History {
   }
 
   /**
-   * Records that the process `by` has received a message. A peer that continues after a pause first receives old
-   * messages, which are no longer listed. So only a process that has received the newest message can add another one.
+   * Records that process `by` received a message. A resumed peer first receives a backlog of messages that
+   * have already dropped off the list. To keep those out, a process normally has to have received the newest
+   * listed message before it can add another.
    */
   received(text: string, by: string): void {
     const known = this.#messages.find((message) => message.text === text);

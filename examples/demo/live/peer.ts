@@ -7,13 +7,13 @@ import { canSendSignals } from '../signals.js';
 import type { DemoAction, DemoState } from './protocol.js';
 import type { Round, Rounds } from './rounds.js';
 
-/** The pause after a check grows with its size, so that the checks take a small part of the processor time. */
+/** The delay after a check scales with the writes checked, so that checking uses a small share of the CPU. */
 const CHECK_PAUSE_MS = 200;
 const CHECKED_PER_PAUSE_MS = 15;
 
 type PeerState = DemoState['peers'][number];
 
-/** A pause needs SIGSTOP. */
+/** Pausing a peer requires SIGSTOP. */
 const PAUSE = canSendSignals ? (['pause'] as const) : [];
 const ACTIONS: Record<PeerState['state'], PeerState['actions']> = {
   starting: [],
@@ -28,19 +28,19 @@ export interface PeerDependencies {
   readonly cluster: DemoCluster;
   readonly rounds: Rounds;
   readonly signal: AbortSignal;
-  /** Adds a writer of the process `name` to the current round. */
+  /** Adds a writer for process `name` to the current round. */
   addWriter(name: string): WriterOptions;
-  /** Reports an error that has ended the work of a peer. */
+  /** Reports an error that stopped a peer's work. */
   failed(name: PeerName, error: unknown): void;
 }
 
-/** One of the three peers, through all of its processes. While it has a process, it writes and is checked. */
+/** One of the three peers, tracked across restarts. While running, it writes and has its data checked. */
 export class LivePeer {
   readonly name: PeerName;
   readonly #dependencies: PeerDependencies;
-  /** Resolves when the newest process has ended. It is not set before the demo has started. */
+  /** Resolves when the peer's latest process exits. Undefined until the demo has started. */
   #life: Promise<void> | undefined;
-  /** Whether a restart waits for the end of the killed process, which still has the directory and the port. */
+  /** Whether a restart is waiting for the killed process to exit and release its directory and port. */
   #isRestarting = false;
 
   constructor(name: PeerName, dependencies: PeerDependencies) {
@@ -48,7 +48,7 @@ export class LivePeer {
     this.#dependencies = dependencies;
   }
 
-  /** Starts the work of the first process, which has opened its store. */
+  /** Starts the workload on the initial process, whose store is already open. */
   begin(): void {
     this.#life = this.#run(Promise.resolve());
   }
@@ -65,7 +65,7 @@ export class LivePeer {
     return { name, pid, state, leads: led.map(({ shard }) => shard), actions: ACTIONS[state] };
   }
 
-  /** Begins an action. Returns false if the state does not allow it, as after a double click. */
+  /** Starts an action. Returns false if the peer's state does not allow it, such as after a double click. */
   act(action: DemoAction['action']): boolean {
     if (!this.state().actions.includes(action)) return false;
     const { cluster } = this.#dependencies;
@@ -84,7 +84,7 @@ export class LivePeer {
     await this.#run(opened);
   }
 
-  /** Lets the newest process work until it ends. Never rejects. */
+  /** Drives the peer's latest process until it exits. Never rejects. */
   async #run(opened: Promise<void>): Promise<void> {
     const { cluster, signal } = this.#dependencies;
     const peer = cluster.peer(this.name);
@@ -96,11 +96,11 @@ export class LivePeer {
       if (codeOf(error) !== 'PEER_ENDED' && !signal.aborted) this.#dependencies.failed(this.name, error);
     }
     await cluster.kill(this.name);
-    // Only now have all results of the process arrived. Its other writes keep the outcome `unknown`.
+    // Only now have all of the process's results arrived. Any unreported writes stay `unknown`.
     for (const { round, writer } of writers) round.writers.delete(writer);
   }
 
-  /** Rejects when the process has ended. While the process is paused, it waits for a reply. */
+  /** Writes and checks in a loop. Stalls while the process is paused, and rejects when it exits. */
   async #work(peer: PeerProcess, writers: { round: Round; writer: string }[]): Promise<never> {
     const { rounds } = this.#dependencies;
     await peer.call('subscribe', null);
@@ -110,7 +110,7 @@ export class LivePeer {
         writers.push({ round: rounds.current, writer: options.writer });
         await peer.call('write', options);
       }
-      // The previous writer stops after the start of the next one, so that the plot shows no gap.
+      // Stop the previous writer only after starting the next, so that the plot shows no gap.
       if (writers.length > 1) {
         const { writer } = await peer.call('stop', null);
         writers.shift()?.round.writers.delete(writer);
@@ -118,7 +118,8 @@ export class LivePeer {
       const checked = await rounds
         .check(({ number }) => peer.call('trace', { round: number }))
         .catch((error) => {
-          // A read fails without a majority. `INTERNAL` and other exceptions are defects, which must not pass for a clean check.
+          // Reads are expected to fail without a majority. `INTERNAL` and non-holdfast errors are bugs, and
+          // must not be mistaken for a clean check.
           if (!(error instanceof HoldfastError) || error.code === 'INTERNAL') throw error;
           return 0;
         });

@@ -1,12 +1,12 @@
 /**
- * What the page of the demo and its server send each other. `POST demo/state` returns a {@link DemoState}, and
- * `POST demo/<action>/<peer>` begins a {@link DemoAction}. Both need the token of the console.
+ * The protocol between the demo page and its server. `POST demo/state` returns a {@link DemoState}, and
+ * `POST demo/<action>/<peer>` starts a {@link DemoAction}. Both require the console token.
  */
 
-/** The header with the token. It is the one that the page sends with the requests of the console. */
+/** The token header, which is the same one that console requests use. */
 export const TOKEN_HEADER = 'x-holdfast-token';
 
-/** A click on a button of a peer. */
+/** A click on one of a peer's buttons. */
 export interface DemoAction {
   readonly peer: string;
   readonly action: 'kill' | 'pause' | 'resume' | 'restart';
@@ -26,8 +26,8 @@ export interface DemoState {
   /** The rate of acknowledged writes in the last minute or so, with the oldest first. */
   readonly writes: readonly { readonly atMs: number; readonly perSecond: number }[];
   /**
-   * Actions and failovers in the same period, such as `killed a`. If an action has stopped the writes of a shard, it gets
-   * `pauseMs` when they continue: the longest time in which that shard has acknowledged none.
+   * Actions and failovers in the same period, such as `killed a`. If an action stopped a shard's writes,
+   * `pauseMs` is set once they resume, to the longest gap between that shard's acknowledgements.
    */
   readonly marks: readonly { readonly atMs: number; readonly text: string; readonly pauseMs?: number }[];
   readonly acknowledged: number;
@@ -43,7 +43,7 @@ export interface DemoState {
   };
   /** The best players first. */
   readonly leaderboard: readonly { readonly player: string; readonly score: number }[];
-  /** The newest messages first, each with the peer that has sent it and the peers that have received it. */
+  /** Messages with their sender and receivers, newest first. */
   readonly messages: readonly {
     readonly atMs: number;
     readonly text: string;

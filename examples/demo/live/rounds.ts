@@ -1,7 +1,7 @@
 /**
- * The live demo can run for hours, and each write leaves an id in the ledger and in the data. So the writes are divided
- * into rounds, each with keys and a ledger of its own. The newest rounds are checked again and again. An older one is
- * removed after its last check, and only its totals remain.
+ * The live demo can run for hours, and every write leaves an id in both the ledger and the data. To bound
+ * that growth, writes are grouped into rounds, each with its own keys and ledger. Recent rounds are checked
+ * repeatedly. Older rounds are deleted after a final check, and only their totals are kept.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { examine, type Trace, type Verdict } from '../check.js';
@@ -9,12 +9,12 @@ import { Ledger } from '../ledger.js';
 import type { WriterEvent } from '../messages.js';
 import { type WorkloadKeys, workloadKeys } from '../plan.js';
 
-/** A loss is only noticed while its round exists. With the default rate, these rounds last almost a minute. */
+/** A lost write is detectable only while its round is kept: almost a minute at the default rate. */
 const ROUNDS_KEPT = 4;
 
 /** What the checks have found. Each number is the highest of any check, so a later check cannot hide a loss. */
 export interface Findings extends Omit<Verdict, 'examples'> {
-  /** Acknowledged writes that were searched in the data. */
+  /** The number of acknowledged writes checked against the data. */
   checked: number;
 }
 
@@ -27,7 +27,7 @@ export class Round {
   readonly keys: WorkloadKeys;
   readonly ledger = new Ledger();
   readonly findings: Findings = { ...NONE };
-  /** The writers that can still write or report a result. That of a paused peer keeps its round until it continues. */
+  /** Writers that may still write or report results. A paused peer's writer keeps its round alive. */
   readonly writers = new Set<string>();
 
   constructor(number: number) {
@@ -41,14 +41,14 @@ export class Round {
   }
 }
 
-/** The rounds that still have their keys, and the totals of the others. */
+/** The retained rounds, plus totals for the deleted ones. */
 export class Rounds {
   /** The round that writers should use. */
   current = new Round(1);
   acknowledged = 0;
-  /** When the last check has ended, as Unix time in milliseconds. */
+  /** When the last check finished, as Unix time in milliseconds. */
   checkedAtMs: number | undefined;
-  /** The round that has waited longest for a check is the first. */
+  /** Ordered from least to most recently checked. */
   readonly #rounds = new Set([this.current]);
   readonly #removed: Findings = { ...NONE };
   #writers = 0;
@@ -59,7 +59,7 @@ export class Rounds {
     this.#rounds.add(round);
   }
 
-  /** Adds a writer of the process `name` to the current round. Returns its name, which is never used again. */
+  /** Adds a writer for process `name` to the current round, and returns a unique writer name. */
   addWriter(name: string): string {
     const writer = `${name}${++this.#writers}`;
     this.current.writers.add(writer);
@@ -81,14 +81,14 @@ export class Rounds {
     this.#rounds.add(round);
     const [ledger, checked] = [round.ledger.forRead(), round.ledger.acknowledged];
     const trace = await read(round);
-    // The data can contain a write of another peer, while its announcement still waits in the pipe of that peer.
-    // The first turn ends the current poll of the event loop. Only the second one includes a poll of all pipes.
+    // The data may include another peer's write whose announcement is still unread in that peer's IPC pipe.
+    // Yield twice: once to finish the event loop's current poll phase, and again to poll every pipe.
     await nextTurn();
     await nextTurn();
-    // A peer that was paused during its read may have seen the deletion of the keys.
+    // If the peer was paused mid-read, the round's keys may have been deleted in the meantime.
     if (!this.#rounds.has(round)) return 0;
     const found = { ...examine(ledger, trace, round.keys), checked };
-    // A score of `inf`, which the user of the console can set, would otherwise count as infinitely many writes.
+    // Cap the counts: a console user can set a score to `inf`, which would count as infinitely many writes.
     const { issued } = round.ledger;
     for (const name of FINDINGS)
       round.findings[name] = Math.max(round.findings[name], Math.min(found[name], issued));

@@ -1,4 +1,4 @@
-/** The HTTP server of the live demo. It mounts the console as an application would, and adds the routes of the demo. */
+/** The live demo's HTTP server. It mounts the console as an application would, and adds the demo routes. */
 import { randomBytes, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
@@ -11,7 +11,7 @@ import { messageOf } from '../failure.js';
 import type { LiveDemo } from './demo.js';
 import { type DemoAction, TOKEN_HEADER } from './protocol.js';
 
-/** The files that replace those of the console, because they also contain the screen "Demo". */
+/** Replacements for the console's bundles that add the "Demo" screen. */
 const PAGE_FILES = [
   ['main.js', 'text/javascript'],
   ['main.css', 'text/css'],
@@ -34,7 +34,7 @@ function replyTo(path: string, demo: Served): [status: number, body: unknown] {
   return [400, { code: 'BAD_REQUEST', message: `cannot ${action} this peer in its current state` }];
 }
 
-/** Serves the page on `port` of this machine, or on a free one for 0. The URL contains a random token. */
+/** Serves the page locally on `port` (0 picks a free port). The URL contains a random token. */
 export async function servePage(demo: Served, port: number): Promise<{ url: string } & AsyncDisposable> {
   const token = randomBytes(24).toString('base64url');
   const hasToken = ({ headers }: IncomingMessage): boolean => {
@@ -44,7 +44,7 @@ export async function servePage(demo: Served, port: number): Promise<{ url: stri
   const files = new Map<string, { type: string; content: Buffer }>();
   for (const [name, type] of PAGE_FILES)
     files.set(`/${name}`, { type, content: await readFile(new URL(`page/${name}`, BUILT)) });
-  // A browser loads the files of the page without the token. The console returns data only for POST.
+  // Browsers load page assets without the token. This is safe because the console returns data only for POST.
   const authorize = (request: IncomingMessage) => request.method === 'GET' || hasToken(request);
   const handler = consoleHandler(demo.health, { writable: true, authorize });
   const server = createServer((request, response) => {

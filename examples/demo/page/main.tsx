@@ -1,4 +1,4 @@
-/** The page of the demo is that of the console, built from its sources with one more screen. */
+/** The demo page is the console, built from source with one extra screen. */
 import { render } from 'preact';
 import { App, SCREENS } from '../../../src/console/page/shell/app.js';
 import { stayConnected } from '../../../src/console/page/state/connection.js';

@@ -1,4 +1,4 @@
-/** The actions and failovers in the plot of the demo. */
+/** Draws actions and failovers on the demo's plot. */
 import UPlot from 'uplot';
 import { colourOf, FONT_PX, type Overlay } from '../../../src/console/page/parts/plot.js';
 
@@ -6,13 +6,13 @@ import { colourOf, FONT_PX, type Overlay } from '../../../src/console/page/parts
 export interface Mark {
   readonly atMs: number;
   readonly label: string;
-  /** The length of an outage that began with the event. The plot shades it, and stresses the label. */
+  /** The duration of the outage that this event started. The plot shades it and highlights the label. */
   readonly lengthMs?: number | undefined;
 }
 
 function drawMarks({ root, ctx, bbox, valToPos }: UPlot, marks: readonly Mark[]): void {
   const colours = { plain: colourOf(root, 'muted'), outage: colourOf(root, 'bad') };
-  // uPlot gives its own element another font than that of the page.
+  // Take the font from the body, because uPlot sets a different one on its own element.
   const font = getComputedStyle(document.body).fontFamily;
   const ratio = UPlot.pxRatio;
   ctx.save();
@@ -32,7 +32,7 @@ function drawMarks({ root, ctx, bbox, valToPos }: UPlot, marks: readonly Mark[])
     ctx.moveTo(x, bbox.top);
     ctx.lineTo(x, bbox.top + bbox.height);
     ctx.stroke();
-    // The labels take turns on both sides and on three lines, so that those of close events do not cover each other.
+    // Stagger labels across both sides and three rows, so that nearby events don't overlap.
     const { width } = ctx.measureText(label);
     const isAfter = (i % 2 === 1 || x - width < bbox.left) && x + width < bbox.left + bbox.width;
     ctx.textAlign = isAfter ? 'left' : 'right';

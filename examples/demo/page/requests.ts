@@ -1,4 +1,4 @@
-/** The requests of the screen "Demo" to `live/server.ts`. */
+/** Requests from the "Demo" screen to `live/server.ts`. */
 import { useEffect, useState } from 'preact/hooks';
 import { FailureError } from '../../../src/console/page/state/api.js';
 import { token } from '../../../src/console/page/state/token.js';
@@ -13,10 +13,10 @@ async function post(path: string): Promise<unknown> {
   return body;
 }
 
-/** Resolves when the action has begun. */
+/** Resolves once the action has started. */
 export const requestAction = ({ action, peer }: DemoAction): Promise<unknown> => post(`${action}/${peer}`);
 
-/** Returns the newest state. It stays while the server does not reply, which the frame of the page reports. */
+/** Returns the last known state, even if the server stops responding. The page shell reports the outage. */
 export function useDemoState(): DemoState | undefined {
   const [state, setState] = useState<DemoState>();
   useEffect(() => {

@@ -1,4 +1,4 @@
-/** The screen "Demo": the user breaks peers, and watches that no acknowledged write is lost. */
+/** The "Demo" screen, where the user breaks peers and sees that no acknowledged write is lost. */
 import type { ComponentChild } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Tone } from '../../../src/console/page/parts/controls.js';
