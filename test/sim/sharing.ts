@@ -101,16 +101,19 @@ export class Sharing {
       if (this.#world.isCalm) return;
       this.#watch(member);
       const waiting = this.#waitingFor(member);
-      if (member.isAlive && waiting.length < this.#swarm.waiting) {
-        const peer = this.#addWaiting(member);
-        this.#world.start(peer);
-        this.#world.network.started(peer.id);
-      } else if (!member.isAlive && waiting.length > 0) {
+      if (member.isAlive && waiting.length < this.#swarm.waiting) this.#launch(this.#addWaiting(member));
+      else if (!member.isAlive && waiting.length > 0) {
         const peer = random.pick(waiting);
         peer.process?.enter('timers', () => this.#tryLock(peer, member));
       } else if (random.chance(this.#swarm.noticeMs / HAND_OVER_EVERY_MS))
         member.process?.enter('timers', () => this.#handOver(member));
     });
+  }
+
+  #launch(peer: Peer): void {
+    if (peer.isAlive) return;
+    this.#world.start(peer);
+    this.#world.network.started(peer.id);
   }
 
   #addWaiting(member: Peer): Peer {
@@ -136,6 +139,9 @@ export class Sharing {
       this.handOvers++;
       this.handingOver.delete(member);
       member.detach();
+      // A slow sync can delay the handover until the faults have stopped. By then `heal` has already restarted the
+      // dead members, and `#watch` promotes nobody, so the directory would stay unused.
+      if (this.#world.isCalm) this.#world.scheduler.after(0, () => this.#launch(member));
       return this.#addWaiting(member);
     });
     switched.catch((error) => this.#world.failed(error));
