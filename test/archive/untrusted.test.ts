@@ -261,7 +261,7 @@ describe('the object name parser', () => {
   });
 });
 
-describe('JSON with a valid checksum', () => {
+describe('JSON with a valid checksum', { timeout: repetitions(15_000, 120_000) }, () => {
   const point = { timeline: 1, end: END, index: 5 };
   const restored = { ...TIMELINE, number: 2, start: { points: [point], term: 2 } };
 

@@ -337,25 +337,27 @@ describe('after losing the majority', () => {
       using archive = new TestArchive();
       const { backup = { archive: '' } } = archive.options();
       using temporary = temporaryDirectory();
-      const peers = Object.values(await freePeers(['member', 'replica']));
+      const peers = Object.values(await freePeers(['first', 'second', 'replica']));
       const start = (at: number, options: OpenOptions) => {
         const peer = new PeerProcess(temporary.path);
         onTestFinished(() => peer.kill());
         return {
           peer,
-          opened: peer.ask('open', { peers, listen: peers[at], voters: 1, listLagMs: 0, ...options }),
+          opened: peer.ask('open', { peers, listen: peers[at], voters: 2, listLagMs: 0, ...options }),
         };
       };
-      const [lost, replica] = [start(0, { backup }), start(1, { replica: true })];
-      await Promise.all([lost.opened, replica.opened]);
-      await lost.peer.ask('call', 'SET', 'k', 'archived');
-      await archived({ status: () => lost.peer.ask('status') });
-      await lost.peer.kill();
-      const member = start(0, { backup });
+      // A roll call needs at least two members (rule I9).
+      const startMembers = () => [start(0, { backup }), start(1, { backup })] as const;
+      const [lost, replica] = [startMembers(), start(2, { replica: true })];
+      await Promise.all([...lost, replica].map(({ opened }) => opened));
+      await lost[0].peer.ask('call', 'SET', 'k', 'archived');
+      for (const { peer } of lost) await archived({ status: () => peer.ask('status') });
+      await Promise.all(lost.map(({ peer }) => peer.kill()));
+      const members = startMembers();
       await expect.poll(() => replica.peer.ask('fault'), PATIENT).toMatchObject({ code: 'ARCHIVE' });
       await replica.peer.kill();
-      await Promise.all([member.opened, start(1, { replica: true }).opened]);
-      expect(await member.peer.ask('call', 'GET', 'k')).toBe('archived');
+      await Promise.all([...members, start(2, { replica: true })].map(({ opened }) => opened));
+      expect(await members[0].peer.ask('call', 'GET', 'k')).toBe('archived');
     },
   );
 
