@@ -60,7 +60,7 @@ try {
   if (!(await store.safeToStop())) {
     process.on('SIGINT', () => process.exit(130));
     console.log(
-      `process ${process.pid} waits up to ${OTHER_MEMBERS_MS / 1_000} s for another one to start, because the cluster needs its vote. Ctrl-C (SIGINT) ends it now`,
+      `process ${process.pid} is waiting up to ${OTHER_MEMBERS_MS / 1_000} s for a replacement, because the cluster needs its vote. Ctrl-C (SIGINT) stops it now`,
     );
   }
   const deadline = Date.now() + OTHER_MEMBERS_MS;

@@ -49,6 +49,6 @@ test('a process that the cluster needs says why it waits, and ends at a second S
   const [first, second] = all;
   expect(await first?.signal('SIGINT')).toBe(0);
   void second?.signal('SIGINT');
-  await expect.poll(() => second?.output, WAIT).toContain('waits up to 30 s for another one to start');
+  await expect.poll(() => second?.output, WAIT).toContain('is waiting up to 30 s for a replacement');
   expect(await second?.signal('SIGINT')).toBe(130);
 });
