@@ -1,10 +1,11 @@
 /** A store without a log. */
 
-import { HoldfastError, storeClosed } from '../base/errors.js';
+import { storeClosed } from '../base/errors.js';
 import { BlockedClients } from '../commands/blocking/blocked-clients.js';
 import { addressedArgv, type EncodedExecutor, type Executor, type Request } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
 import { type NativeHandle, native, type ReplyValue } from '../native/addon.js';
+import { answered } from '../native/answered.js';
 import { attachPlain, KeyspaceClock } from '../native/keyspace-clock.js';
 import type { CheckedOptions } from '../options/open.js';
 import { Jobs } from '../rdb/native-jobs.js';
@@ -87,12 +88,6 @@ export function memoryEncodedExecutor(handle: NativeHandle, blockedClients: Bloc
   };
 }
 
-/** Handles with the mode `plain` always return a reply. */
-function answered<T>(reply: T | undefined): T {
-  if (reply === undefined) throw new HoldfastError('INTERNAL', 'the keyspace returned no reply');
-  return reply;
-}
-
 /** Runs commands synchronously, and returns promises. */
 class MemoryExecutor implements Executor {
   readonly blockedClients: BlockedClients;
@@ -104,13 +99,13 @@ class MemoryExecutor implements Executor {
   }
 
   async execute(request: Request): Promise<ReplyValue> {
-    const reply = this.reads.call(request.argv) ?? null;
+    const reply = answered(this.reads.call(request.argv));
     if (request.command.write) this.blockedClients.follow([request]);
     return reply;
   }
 
   async transaction(requests: readonly Request[]): Promise<ReplyValue[]> {
-    const replies = this.reads.transaction(requests.map(({ argv }) => argv)) ?? [];
+    const replies = answered(this.reads.transaction(requests.map(({ argv }) => argv)));
     this.blockedClients.follow(requests);
     return replies;
   }

@@ -74,7 +74,8 @@ export type Encoded = string | Buffer;
 /**
  * What a handle may do.
  *
- * - `plain`: reads and writes a keyspace without a log.
+ * - `plain`: reads and writes a keyspace without a log. Its functions return `undefined` only while the thread is being
+ *   terminated: see `answered`.
  * - `local`: reads a state machine that may be out of date. Its functions return `undefined` until the machine is
  *   ready.
  * - `leased`: reads a state machine on the leader. Its functions return `undefined` without a valid lease.
@@ -95,34 +96,34 @@ export type WaiterKind = 'list' | 'zset' | 'stream' | 'group';
  */
 export interface NativeHandle<B extends string | Buffer = string | Buffer> extends PipelineFunctions {
   get(key: Bytes): B | null | undefined;
-  set(key: Bytes, value: Argument): void;
-  del(key: Bytes): number;
+  set(key: Bytes, value: Argument): true | undefined;
+  del(key: Bytes): number | undefined;
   exists(key: Bytes): number | undefined;
   strlen(key: Bytes): number | undefined;
   /** Above 2^53 a bigint. */
-  incrby(key: Bytes, by: number): number | bigint;
-  pexpire(key: Bytes, ms: number): number;
+  incrby(key: Bytes, by: number): number | bigint | undefined;
+  pexpire(key: Bytes, ms: number): number | undefined;
   pttl(key: Bytes): number | undefined;
-  hset(key: Bytes, field: Bytes, value: Argument): number;
+  hset(key: Bytes, field: Bytes, value: Argument): number | undefined;
   hget(key: Bytes, field: Bytes): B | null | undefined;
-  hdel(key: Bytes, field: Bytes): number;
+  hdel(key: Bytes, field: Bytes): number | undefined;
   hexists(key: Bytes, field: Bytes): number | undefined;
   hlen(key: Bytes): number | undefined;
-  lpush(key: Bytes, value: Argument): number;
-  rpush(key: Bytes, value: Argument): number;
-  lpop(key: Bytes): B | null;
-  rpop(key: Bytes): B | null;
+  lpush(key: Bytes, value: Argument): number | undefined;
+  rpush(key: Bytes, value: Argument): number | undefined;
+  lpop(key: Bytes): B | null | undefined;
+  rpop(key: Bytes): B | null | undefined;
   llen(key: Bytes): number | undefined;
-  sadd(key: Bytes, member: Argument): number;
-  srem(key: Bytes, member: Argument): number;
+  sadd(key: Bytes, member: Argument): number | undefined;
+  srem(key: Bytes, member: Argument): number | undefined;
   sismember(key: Bytes, member: Argument): number | undefined;
   scard(key: Bytes): number | undefined;
-  zadd(key: Bytes, score: number, member: Bytes): number;
-  zincrby(key: Bytes, by: number, member: Bytes): number;
+  zadd(key: Bytes, score: number, member: Bytes): number | undefined;
+  zincrby(key: Bytes, by: number, member: Bytes): number | undefined;
   zscore(key: Bytes, member: Bytes): number | null | undefined;
   zrank(key: Bytes, member: Bytes): number | null | undefined;
   zcard(key: Bytes): number | undefined;
-  zrem(key: Bytes, member: Bytes): number;
+  zrem(key: Bytes, member: Bytes): number | undefined;
   /** Alternating fields and values, or a Map if the handle returns Buffers. */
   hgetall(key: Bytes): string[] | Joined | Map<Buffer, Buffer> | undefined;
   smembers(key: Bytes): B[] | Joined | undefined;

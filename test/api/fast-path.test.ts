@@ -103,10 +103,10 @@ function argvOf(name: string, args: readonly Argument[]): Argument[] {
   return [name.toUpperCase(), ...args];
 }
 
-/** A reply or refusal in one form: collections flat, `OK` as nothing. A record has an order of its own. */
+/** A reply or refusal in one form: collections flat, `OK` as true. A record has an order of its own. */
 function plain(reply: unknown): unknown {
   if (reply instanceof Error) return { refused: reply.message };
-  if (reply === 'OK' || reply === undefined) return null;
+  if (reply === 'OK') return true;
   if (typeof reply === 'number' || typeof reply === 'bigint') return String(reply);
   if (Buffer.isBuffer(reply)) return reply.toString('latin1');
   if (reply instanceof Map) return [...reply].map((pair) => pair.map(plain).join('=')).toSorted();

@@ -23,7 +23,11 @@ function open(): Keyspace {
   return keyspace;
 }
 
-function hammer(keyspace: Keyspace, seed: number, data: { seconds?: number } = {}): Worker {
+function hammer(
+  keyspace: Keyspace,
+  seed: number,
+  data: { seconds?: number; terminating?: Uint8Array } = {},
+): Worker {
   const workerData = { id: keyspace.id, seed, accounts: ACCOUNTS, total: TOTAL, ...data };
   return new Worker(new URL('./workers/hammer.mjs', import.meta.url), { workerData });
 }
@@ -73,7 +77,8 @@ describe('threads that do everything at once', { timeout: 60_000 + seconds * 20_
     const random = new SeededRandom(7);
     const failures: unknown[] = [];
     for (let round = 0; round < terminations; round++) {
-      const workers = [0, 1].map((n) => hammer(keyspace, round * 2 + n));
+      const terminating = new Uint8Array(new SharedArrayBuffer(1));
+      const workers = [0, 1].map((n) => hammer(keyspace, round * 2 + n, { terminating }));
       for (const worker of workers) {
         worker.on('message', (message: unknown) => {
           if (message !== 'working') failures.push(message);
@@ -82,11 +87,27 @@ describe('threads that do everything at once', { timeout: 60_000 + seconds * 20_
       // Also one that has not come to its first call.
       await Promise.all(workers.slice(random.below(2)).map((worker) => once(worker, 'message')));
       await sleep(random.below(12));
+      Atomics.store(terminating, 0, 1);
       await Promise.all(workers.map((worker) => worker.terminate()));
       keyspace.set('after', String(round));
     }
     expect(failures).toEqual([]);
     await checkUsable(keyspace);
+  });
+
+  test('never get a made-up reply from a call that termination interrupts', async () => {
+    using keyspace = new Keyspace();
+    keyspace.rpush('list', [...Array(100_000).keys()]);
+    const madeUp = new Uint8Array(new SharedArrayBuffer(1));
+    for (let round = 0; round < 3; round++) {
+      const workerData = { id: keyspace.id, madeUp };
+      const worker = new Worker(new URL('./workers/interrupted.mjs', import.meta.url), { workerData });
+      await once(worker, 'message');
+      // Lets the worker enter its next call.
+      await sleep(5);
+      await worker.terminate();
+    }
+    expect(madeUp[0]).toBe(0);
   });
 });
 

@@ -65,6 +65,7 @@ describe.each<[string, () => Promise<Store>]>([
     expect(local.bytes.mget(['{config}:a', 'b:{config}'])).toEqual([Buffer.from('1'), Buffer.from('2')]);
     expect(local.call('SORT_RO', '{flags}', 'BY', '{flags}:*')).toEqual(['1', '2']);
     expect(local.call('EVAL_RO', 'return redis.call("GET", KEYS[1])', 1, '{config}:a')).toBe('1');
+    expect(local.call('GET', '{config}:missing')).toBeNull();
     expect(local.call('PING')).toBe('PONG');
     expect(local.staleness()).toBeLessThan(Number.POSITIVE_INFINITY);
   });

@@ -2,7 +2,7 @@
 //!
 //! The leader of a shard checks the memory limit for all copies. With full copies it can compare the memory of its
 //! whole process, because that is the same on every peer. With partial replication the result would depend on which process
-//! leads, and a shard that moves in would evict the keys of others. So each shard has a fixed part of the limit.
+//! leads, and a shard that moves in would evict the keys of others. So each shard has a fixed share of the limit.
 
 use super::{Db, Keyspace};
 use crate::status::Status;

@@ -9,6 +9,7 @@
 import { HoldfastError } from '../../base/errors.js';
 import { isBytes } from '../../base/kinds.js';
 import type { Argument, Bytes, NativeHandle } from '../../native/addon.js';
+import { answered } from '../../native/answered.js';
 import { listed, recorded, scored } from '../../native/elements.js';
 import type { ReadHandle } from '../../native/read-handle.js';
 import * as check from '../arguments.js';
@@ -171,62 +172,71 @@ export const fastWrites = {
     // The addon refuses an object, too, but without the advice to use JSON.
     if (options !== undefined || (typeof value === 'object' && !isBytes(value)))
       return this[RUN](stringWrites.set, [key, value, options]);
-    this[HANDLE].set(key, value);
-    return true;
+    return answered(this[HANDLE].set(key, value));
   },
   incr(key) {
-    return Number(this[HANDLE].incrby(key, 1));
+    return Number(answered(this[HANDLE].incrby(key, 1)));
   },
   decr(key) {
-    return Number(this[HANDLE].incrby(key, -1));
+    return Number(answered(this[HANDLE].incrby(key, -1)));
   },
   incrby(key, by) {
     if (!Number.isSafeInteger(by)) return this[RUN](stringWrites.incrby, [key, by]);
-    return Number(this[HANDLE].incrby(key, Number(by)));
+    return Number(answered(this[HANDLE].incrby(key, Number(by))));
   },
   decrby(key, by) {
     if (!Number.isSafeInteger(by)) return this[RUN](stringWrites.decrby, [key, by]);
-    return Number(this[HANDLE].incrby(key, -Number(by)));
+    return Number(answered(this[HANDLE].incrby(key, -Number(by))));
   },
   del(keys) {
-    return isBytes(keys) ? this[HANDLE].del(keys) : this[RUN](keyWrites.del, [keys]);
+    return isBytes(keys) ? answered(this[HANDLE].del(keys)) : this[RUN](keyWrites.del, [keys]);
   },
   expire(key, seconds, condition) {
     if (condition !== undefined || !isMillisecondsExact(seconds)) {
       return this[RUN](keyWrites.expire, [key, seconds, condition]);
     }
-    return this[HANDLE].pexpire(key, seconds * 1000) === 1;
+    return answered(this[HANDLE].pexpire(key, seconds * 1000)) === 1;
   },
   pexpire(key, milliseconds, condition) {
     if (condition !== undefined || !Number.isSafeInteger(milliseconds)) {
       return this[RUN](keyWrites.pexpire, [key, milliseconds, condition]);
     }
-    return this[HANDLE].pexpire(key, milliseconds) === 1;
+    return answered(this[HANDLE].pexpire(key, milliseconds)) === 1;
   },
   hset(key, first, value?) {
     if (value === undefined || !isBytes(first)) return this[RUN](hashWrites.hset, [key, first, value]);
-    return this[HANDLE].hset(key, first, value);
+    return answered(this[HANDLE].hset(key, first, value));
   },
   hdel(key, fields) {
-    return isBytes(fields) ? this[HANDLE].hdel(key, fields) : this[RUN](hashWrites.hdel, [key, fields]);
+    return isBytes(fields)
+      ? answered(this[HANDLE].hdel(key, fields))
+      : this[RUN](hashWrites.hdel, [key, fields]);
   },
   lpush(key, values) {
-    return isArgument(values) ? this[HANDLE].lpush(key, values) : this[RUN](listWrites.lpush, [key, values]);
+    return isArgument(values)
+      ? answered(this[HANDLE].lpush(key, values))
+      : this[RUN](listWrites.lpush, [key, values]);
   },
   rpush(key, values) {
-    return isArgument(values) ? this[HANDLE].rpush(key, values) : this[RUN](listWrites.rpush, [key, values]);
+    return isArgument(values)
+      ? answered(this[HANDLE].rpush(key, values))
+      : this[RUN](listWrites.rpush, [key, values]);
   },
   lpop(key, count) {
-    return count === undefined ? this[HANDLE].lpop(key) : this[RUN](listWrites.lpop, [key, count]);
+    return count === undefined ? answered(this[HANDLE].lpop(key)) : this[RUN](listWrites.lpop, [key, count]);
   },
   rpop(key, count) {
-    return count === undefined ? this[HANDLE].rpop(key) : this[RUN](listWrites.rpop, [key, count]);
+    return count === undefined ? answered(this[HANDLE].rpop(key)) : this[RUN](listWrites.rpop, [key, count]);
   },
   sadd(key, members) {
-    return isArgument(members) ? this[HANDLE].sadd(key, members) : this[RUN](setWrites.sadd, [key, members]);
+    return isArgument(members)
+      ? answered(this[HANDLE].sadd(key, members))
+      : this[RUN](setWrites.sadd, [key, members]);
   },
   srem(key, members) {
-    return isArgument(members) ? this[HANDLE].srem(key, members) : this[RUN](setWrites.srem, [key, members]);
+    return isArgument(members)
+      ? answered(this[HANDLE].srem(key, members))
+      : this[RUN](setWrites.srem, [key, members]);
   },
   zadd(key, first, second?) {
     if (typeof first === 'number' && isBytes(second)) return addScored(this, key, first, second);
@@ -238,18 +248,18 @@ export const fastWrites = {
   zincrby(key, by, member, options) {
     if (options !== undefined) return this[RUN](sortedSetWrites.zincrby, [key, by, member, options]);
     check.score(by, 'by');
-    return this[HANDLE].zincrby(key, by, member);
+    return answered(this[HANDLE].zincrby(key, by, member));
   },
   zrem(key, members) {
     return isBytes(members)
-      ? this[HANDLE].zrem(key, members)
+      ? answered(this[HANDLE].zrem(key, members))
       : this[RUN](sortedSetWrites.zrem, [key, members]);
   },
 } satisfies FastPaths<WriteCommands<Sync<Bulk>>>;
 
 function addScored(api: FastPathApi, key: Bytes, score: number, member: Bytes): number {
   check.score(score, 'score');
-  return api[HANDLE].zadd(key, score, member);
+  return answered(api[HANDLE].zadd(key, score, member));
 }
 
 /** What fast paths need from the client API with promises. */

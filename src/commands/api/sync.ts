@@ -2,6 +2,7 @@
 
 import type { HoldfastError } from '../../base/errors.js';
 import type { Argument, Bytes, NativeHandle, ReplyValue } from '../../native/addon.js';
+import { answered } from '../../native/answered.js';
 import type { ReadHandle } from '../../native/read-handle.js';
 import { bytes } from '../arguments.js';
 import { type BlockedClients, valueRunner } from '../blocking/blocked-clients.js';
@@ -77,7 +78,8 @@ export class ReadOnlyCommands<B extends Bulk> {
   call(name: Bytes, ...argv: Argument[]): ReplyValue {
     const request = requestOf(argvOf(name, argv));
     if (request.command.write) throw new TypeError(`${String(name)} writes, but this object is read-only`);
-    return this[HANDLE].call(request.argv) ?? this[REFUSE](argv[0]);
+    const reply = this[HANDLE].call(request.argv);
+    return reply === undefined ? this[REFUSE](argv[0]) : reply;
   }
 
   /**
@@ -171,7 +173,7 @@ export class SyncCommands<B extends Bulk> extends ReadOnlyCommands<B> {
   readonly #bytes: boolean;
   readonly #blockedClients: BlockedClients;
   readonly #runner: RequestRunner = {
-    execute: async ({ argv }) => this[HANDLE].call(argv) ?? null,
+    execute: async ({ argv }) => answered(this[HANDLE].call(argv)),
     transaction: async (requests) => this.#runTogether(requests),
   };
 
@@ -191,7 +193,7 @@ export class SyncCommands<B extends Bulk> extends ReadOnlyCommands<B> {
    * const encoding = keyspace.call('OBJECT', 'ENCODING', 'cart:42');
    */
   override call(name: Bytes, ...argv: Argument[]): ReplyValue {
-    return this[HANDLE].call([bytes(name, 'name'), ...argv]) ?? null;
+    return answered(this[HANDLE].call([bytes(name, 'name'), ...argv]));
   }
 
   /**
@@ -235,13 +237,13 @@ export class SyncCommands<B extends Bulk> extends ReadOnlyCommands<B> {
   }
 
   #runTogether(requests: readonly Request[]): ReplyValue[] {
-    return this[HANDLE].transaction(requests.map(({ argv }) => argv)) ?? this[REFUSE](undefined);
+    return answered(this[HANDLE].transaction(requests.map(({ argv }) => argv)));
   }
 
   /** @internal */
   [WAIT]<A extends readonly unknown[], R>(definition: BlockingDefinition<A, R>, args: A): Promise<R | null> {
     const request = encodeRequest(definition, args);
-    const runner = valueRunner(this[HANDLE], this.#bytes, ({ argv }) => this[HANDLE].call(argv) ?? null);
+    const runner = valueRunner(this[HANDLE], this.#bytes, ({ argv }) => answered(this[HANDLE].call(argv)));
     const reply = this.#blockedClients.wait(request, runner, definition.waits(...args));
     return reply.then((value) => definition.shape(value, args, this.#bytes));
   }

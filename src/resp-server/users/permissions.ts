@@ -5,6 +5,7 @@ import { factOf } from '../../commands/facts.js';
 import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.js';
 import { native } from '../../native/addon.js';
 import type { Denial } from '../../native/addon-activity.js';
+import { answered } from '../../native/answered.js';
 import { excerpt, nameOf } from '../../resp/codec/arguments.js';
 import { COMMAND_LIST, type Description } from '../reference/catalog.js';
 import { carriedRequest, descriptionOf } from '../reference/requests.js';
@@ -123,7 +124,7 @@ export class Permissions {
     // JavaScript has more spellings of a name than native code: the upper case of `ß` is `SS`.
     const names = command.name.split('|').map((name) => Buffer.from(name));
     this.#forClients ??= encodeSelectors(this.#selectors, COMMAND_LIST);
-    const denial = native.denialOf(this.#forClients, [...names, ...argv.slice(names.length)]);
+    const denial = answered(native.denialOf(this.#forClients, [...names, ...argv.slice(names.length)]));
     return denial?.[0] === 'command' ? ['command', command.name] : (denial ?? undefined);
   }
 
@@ -152,7 +153,7 @@ export class Permissions {
       this.#selectors.map((selector) => ({ ...selector, commands: ['+@all'] })),
       COMMAND_LIST,
     );
-    return !native.denialOf(this.#forPatterns, [Buffer.from(command), name]);
+    return !answered(native.denialOf(this.#forPatterns, [Buffer.from(command), name]));
   }
 
   /** Adds the permissions to a request that runs a script, so that all peers deny the same commands. */

@@ -3,6 +3,7 @@ import { isMap, isSet, isUint8Array } from 'node:util/types';
 import { record } from '../../base/option-checks.js';
 import { HANDLE } from '../../commands/api/fast-path.js';
 import { type Argument, native } from '../../native/addon.js';
+import { answered } from '../../native/answered.js';
 import type { Keyspace } from '../../store/keyspace.js';
 
 /**
@@ -91,5 +92,5 @@ export function replaceContent(keys: Keyspace, writes: readonly Write[]): void {
 /** Runs the result of {@link writesOf} or {@link contentOf}. */
 export function runWrites(keys: Keyspace, writes: readonly Write[]): void {
   // A long list has more items than a function can have arguments.
-  for (const write of writes) keys[HANDLE].call(write);
+  for (const write of writes) answered(keys[HANDLE].call(write));
 }

@@ -1,8 +1,9 @@
 // Hammers a shared keyspace from a worker thread until its time is over, or it is terminated.
+import assert from 'node:assert';
 import { parentPort, workerData } from 'node:worker_threads';
 import { Keyspace } from 'holdfast';
 
-const { id, seed, seconds = Number.POSITIVE_INFINITY, accounts, total } = workerData;
+const { id, seed, seconds = Number.POSITIVE_INFINITY, accounts, total, terminating } = workerData;
 const keyspace = Keyspace.attach(id);
 const BATCH = 50;
 
@@ -60,9 +61,9 @@ function check() {
   const sum = keyspace
     .mget(Array.from({ length: accounts }, (_, i) => account(i)))
     .reduce((all, value) => all + Number(value), 0);
-  if (sum !== total) throw new Error(`the accounts hold ${sum}, not ${total}`);
+  if (sum !== total) assert.fail(`the accounts hold ${sum}, not ${total}`);
   const [coins, debts] = keyspace.multi().hget('purse', 'coins').zscore('debts', 'ann').exec();
-  if (Number(coins ?? 0) + (debts ?? 0) !== 0) throw new Error(`${coins} coins for ${debts} of debts`);
+  if (Number(coins ?? 0) + (debts ?? 0) !== 0) assert.fail(`${coins} coins for ${debts} of debts`);
 }
 
 function attempt(call) {
@@ -84,5 +85,7 @@ try {
   }
   parentPort.postMessage({ done });
 } catch (error) {
-  parentPort.postMessage({ failed: `${error.code}: ${error.message}` });
+  // Once termination has started, Node-API stops working, so any call may throw. A wrong sum is still a failure.
+  const isInterrupted = terminating?.[0] === 1 && error.code !== 'ERR_ASSERTION';
+  if (!isInterrupted) parentPort.postMessage({ failed: `${error.code}: ${error.message}` });
 }

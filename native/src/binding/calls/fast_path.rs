@@ -162,7 +162,7 @@ fn set(call: &Call<'_, 2>) -> Outcome {
         db.propagate(&[b"SET", key, bytes]);
         Ok(())
     })?;
-    js::undefined(call.env)
+    js::boolean(call.env, true)
 }
 
 fn incrby(call: &Call<'_, 2>) -> Outcome {
