@@ -90,7 +90,9 @@ function memoryScope({ keyspaces }: ServerContext, { shards }: StoreStatus): Mem
   if (largest === undefined) return { info, stats, doctor };
   const { usedBytes, budgetBytes } = largest;
   const isNear = usedBytes > budgetBytes * ALMOST_FULL;
-  const nearLimit = isNear ? `A shard is near or at ${human(budgetBytes)}, its share of the limit` : undefined;
+  const nearLimit = isNear
+    ? `A shard is near or at ${human(budgetBytes)}, its share of the limit`
+    : undefined;
   const sizes = {
     ...size('maxmemory_per_shard', budgetBytes),
     ...size('used_memory_largest_shard', usedBytes),
