@@ -1,7 +1,9 @@
 /** `close()` finishes the commands that Redis clients in this process have already been given. */
 import { execFile } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { open, type Store } from 'holdfast';
 import { createRedis, redisOptions } from 'holdfast/ioredis';
@@ -11,7 +13,7 @@ import { Redis } from 'ioredis';
 import { Redis as Redis5 } from 'ioredis-5';
 import { createClient } from 'redis';
 import { createClient as createClient4 } from 'redis-4';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { limits } from '../../dist/base/limits.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { redisVersion, startRedis } from '../support/redis.js';
@@ -113,6 +115,17 @@ async function ready(redis: Redis): Promise<Redis> {
   return redis;
 }
 
+/** Makes ioredis 5 take 200 ms to read its `package.json` in every handshake. Normally, the result is cached. */
+function delayPackageRead(): void {
+  const utils = createRequire(import.meta.url)('ioredis-5/built/utils');
+  const read = vi.spyOn(utils, 'getPackageMeta').mockImplementation(() => sleep(200, { version: '5.0.0' }));
+  onTestFinished(() => {
+    const reads = read.mock.calls.length;
+    read.mockRestore();
+    expect(reads).toBeGreaterThan(0);
+  });
+}
+
 for (const [name, start] of Object.entries(TARGETS)) {
   describe.skipIf(name === 'a store on Redis' && redisVersion() === undefined)(name, () => {
     test('finishes the offline queues of clients that are still connecting', async () => {
@@ -121,6 +134,25 @@ for (const [name, start] of Object.entries(TARGETS)) {
       const clients = [redis, disconnecting(redis.duplicate()), target.ioredis5()];
       const replies = Promise.all(clients.map((client, at) => client.incr(`n${at}`)));
       expect(await Promise.all([replies, target.close()])).toEqual([[1, 1, 1], undefined]);
+    });
+
+    test('finishes the offline queue of ioredis 5 while it reads its package.json', async () => {
+      const target = await start();
+      delayPackageRead();
+      expect(await Promise.all([target.ioredis5().incr('n'), target.close()])).toEqual([1, undefined]);
+    });
+
+    test('finishes the offline queue of node-redis while it awaits its credentials', async () => {
+      const target = await start();
+      const credentialsProvider = {
+        type: 'async-credentials-provider',
+        credentials: () => sleep(200, {}),
+      } as const;
+      const client = createClient({ ...target.nodeRedis, credentialsProvider });
+      onTestFinished(() => client.disconnect());
+      const connected = client.connect();
+      const [count] = await Promise.all([client.incr('n'), connected, target.close()]);
+      expect(count).toBe(1);
     });
 
     test('finishes the commands, pipelines and transactions of ioredis', async () => {
@@ -190,6 +222,16 @@ test('finishes the offline queue of a client that waits to reconnect', async () 
   redis.disconnect(true);
   await new Promise((resolve) => redis.once('reconnecting', resolve));
   expect(await Promise.all([redis.incr('n'), store.close()])).toEqual([1, undefined]);
+});
+
+test('a connection that never sends a handshake does not use up the time limit of close()', async () => {
+  const store = await open();
+  const client = createClient4({ socket: socketOptions(store), disableClientInfo: true } as object);
+  onTestFinished(() => client.disconnect());
+  await client.connect();
+  const startMs = performance.now();
+  await store.close();
+  expect(performance.now() - startMs).toBeLessThan(limits.respCloseMs);
 });
 
 test('a test store is freed although its client was closed first', async () => {

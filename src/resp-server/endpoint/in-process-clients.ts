@@ -14,6 +14,7 @@ import { limits } from '../../base/limits.js';
 import { nextTurn, setTimeout, sleep } from '../../base/timers.js';
 import { within } from '../../base/wait.js';
 import { native } from '../../native/addon.js';
+import { watchHandshake } from './handshake.js';
 import type { MemorySocket } from './memory-socket.js';
 
 /** Enough for a handshake of three round trips, the offline queue, and a script that is sent again after `NOSCRIPT`. */
@@ -24,6 +25,7 @@ const BACKLOG_PIECE_BYTES = 16 * 1024;
 /** The client ends of the in-memory connections to one store. */
 export class InProcessClients {
   readonly #sockets = new Set<MemorySocket>();
+  readonly #isHandshakePaused = new WeakMap<MemorySocket, () => boolean>();
   #connecting = 0;
   #isDraining = false;
 
@@ -35,6 +37,7 @@ export class InProcessClients {
   /** Registers a connection until it closes. */
   add(socket: MemorySocket): MemorySocket {
     this.#sockets.add(socket.once('close', () => this.#sockets.delete(socket)));
+    this.#isHandshakePaused.set(socket, watchHandshake(socket));
     if (this.#isDraining) socket.holdWrites();
     return socket;
   }
@@ -80,7 +83,9 @@ export class InProcessClients {
 
   /** Waits briefly, and starts the next round of each connection that has finished one. Returns false if all are drained. */
   async #advance(rounds: Map<MemorySocket, number>): Promise<boolean> {
-    const idle = [...this.#sockets].filter(({ server }) => !server?.isWorking);
+    const idle = [...this.#sockets].filter(
+      (socket) => !socket.server?.isWorking && !this.#isHandshakePaused.get(socket)?.(),
+    );
     const idleBytes = new Map(idle.map((socket) => [socket, socket.unsentBytes]));
     let isActive = this.#connecting > 0 || idle.length < this.#sockets.size;
     if (isActive) await sleep(1);

@@ -16,6 +16,8 @@ export interface SocketServer {
 export class MemorySocket extends Duplex {
   /** Set on the end of a client. */
   server: SocketServer | undefined;
+  /** Called with each piece that is written to this end. */
+  onWrite: ((piece: Buffer) => void) | undefined;
   readonly #defer: (work: () => void) => void;
   #other: MemorySocket = this;
   /** Written pieces that the other end has not received. */
@@ -43,6 +45,7 @@ export class MemorySocket extends Duplex {
   }
 
   override _write(piece: Buffer, _: BufferEncoding, done: () => void): void {
+    this.onWrite?.(piece);
     if (this.#unsent.push(piece) === 1) this.#defer(() => this.#isHolding || this.flush());
     this.#unsentBytes += piece.length;
     this.#onCapacity = done;
