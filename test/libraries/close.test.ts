@@ -1,7 +1,9 @@
 /** `close()` finishes the commands that Redis clients in this process have already been given. */
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
@@ -115,7 +117,7 @@ async function ready(redis: Redis): Promise<Redis> {
   return redis;
 }
 
-/** Makes ioredis 5 take 200 ms to read its `package.json` in every handshake. Normally, the result is cached. */
+/** Makes ioredis 5 take 200 ms to read its `package.json` in every handshake. Otherwise only the first one would pause. */
 function delayPackageRead(): void {
   const utils = createRequire(import.meta.url)('ioredis-5/built/utils');
   const read = vi.spyOn(utils, 'getPackageMeta').mockImplementation(() => sleep(200, { version: '5.0.0' }));
@@ -225,12 +227,12 @@ test('finishes the offline queue of a client that waits to reconnect', async () 
 });
 
 test('a connection that never sends a handshake does not use up the time limit of close()', async () => {
-  const store = await open();
-  const client = createClient4({ socket: socketOptions(store), disableClientInfo: true } as object);
-  onTestFinished(() => client.disconnect());
-  await client.connect();
+  const redis = closing(await testRedis());
+  const socket = connect(redis.port, redis.host);
+  onTestFinished(() => void socket.destroy());
+  await once(socket, 'connect');
   const startMs = performance.now();
-  await store.close();
+  await redis.close();
   expect(performance.now() - startMs).toBeLessThan(limits.respCloseMs);
 });
 

@@ -1,8 +1,11 @@
-/** Tells a Redis client that has paused its handshake from one that is idle. */
+/** Distinguishes a Redis client that has paused its handshake from one that is idle. */
 import { native } from '../../native/addon.js';
 import type { MemorySocket } from './memory-socket.js';
 
-/** After this long, a new connection counts as idle, because some clients never send or complete a handshake. */
+/**
+ * How long after connecting a client may still be in its handshake. Some clients never send or complete one, so this must
+ * stay below `limits.respCloseMs`.
+ */
 const HANDSHAKE_MS_MAX = 1_000;
 
 /**
@@ -21,6 +24,7 @@ export function watchHandshake(socket: MemorySocket): () => boolean {
   let isReadingVersion = false;
   socket.onWrite = (piece) => {
     hasWritten = true;
+    // ioredis 6 sends `LIB-VER` first. Stop watching here, or its `LIB-NAME` would look like a pause.
     if (isExpired() || piece.includes('LIB-VER')) {
       isReadingVersion = false;
       socket.onWrite = undefined;
