@@ -136,7 +136,12 @@ export async function runFault(deployment: Deployment, fault: Fault): Promise<Ou
   const all = episode.journals.map(({ path }) => readJournal(path));
   const ofSurvivors = all.filter((_, at) => survivors.includes(episode.journals[at]?.machine ?? ''));
   const keys = writtenKeys(all);
-  const counts = await deployment.application(survivors[0] ?? '').call('countsOf', keys);
+  const reader = deployment.application(survivors[0] ?? '');
+  // After a leader change, etcd 3.4.16 can stall reads for longer than the client's deadline, although writes succeed.
+  await deployment.site.until('a survivor serves reads', () =>
+    reader.call('countsOf', keys.slice(0, 1)).then(() => true),
+  );
+  const counts = await reader.call('countsOf', keys);
   const countsByKey = new Map(keys.map((key, at) => [key, counts[at] ?? 0]));
   return {
     ...judge(all, countsByKey),
