@@ -5,7 +5,15 @@
 // `--addons DIR` is where to find the addons (default: build).
 // `--out DIR` is where to write the tarballs (default: build/npm).
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { cp } from 'node:fs/promises';
 import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -19,7 +27,7 @@ const { values: flags } = parseArgs({
 const ROOT = resolve(import.meta.dirname, '..');
 const ADDONS = resolve(flags.addons ?? join(ROOT, 'build'));
 /** The staging directory for packages. `--out` can be any directory, so nothing is ever deleted there. */
-const STAGE = join(ROOT, 'build', flags.out === undefined ? 'npm' : 'npm-stage');
+const STAGE = flags.out === undefined ? join(ROOT, 'build', 'npm') : temporaryStage();
 const OUT = resolve(flags.out ?? STAGE);
 const MAIN = join(STAGE, 'holdfast');
 /** The full build. Only a subset goes into the package. */
@@ -34,6 +42,19 @@ const node = (...args) =>
 const pack = async (folder) =>
   console.log(await npm(['pack', folder, '--ignore-scripts', '--pack-destination', OUT], ROOT));
 const addonOf = (platform) => `holdfast.${platform}.node`;
+
+/**
+ * Gives each run with `--out` its own staging directory, so that concurrent runs cannot delete each other's files.
+ * The directory is in `build`, because the napi CLI refuses to write outside the project.
+ */
+function temporaryStage() {
+  mkdirSync(join(ROOT, 'build'), { recursive: true });
+  const dir = mkdtempSync(join(ROOT, 'build', 'npm-stage-'));
+  process.on('exit', () => rmSync(dir, { recursive: true, force: true }));
+  process.on('SIGINT', () => process.exit(130));
+  process.on('SIGTERM', () => process.exit(143));
+  return dir;
+}
 
 /** The entry for CommonJS: the same module, and types that TypeScript accepts for `require()` with `--module node16`. */
 function required({ types, require, default: code }) {
@@ -101,7 +122,7 @@ const addons = existsSync(ADDONS)
   : [];
 if (addons.length === 0) throw new Error(`${ADDONS} contains no addon: npm run package builds one`);
 
-rmSync(STAGE, { recursive: true, force: true });
+if (flags.out === undefined) rmSync(STAGE, { recursive: true, force: true });
 mkdirSync(OUT, { recursive: true });
 await copyReachable();
 if (flags.split) {

@@ -19,6 +19,7 @@ import { type OpenOptions, open } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { grantIdOf } from '../../dist/cluster/archive/one-writer.js';
 import { openStorage } from '../../dist/cluster/archive/storage/index.js';
+import { copyAddon } from '../support/cargo.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { PeerProcess } from '../support/processes.js';
 import { SOON } from './workers.js';
@@ -47,10 +48,9 @@ describe.runIf(process.getuid?.() === 0)('another user (needs root)', () => {
   // The checkout may be in a home directory that other users cannot enter.
   const release = temporaryDirectory();
   beforeAll(() => {
-    const parts = ['package.json', 'dist', 'test/support/peer-process.mjs', 'test/chaos'];
-    const addons = namesIn(join(ROOT, 'build')).filter((name) => /^[^/]*\.node$/.test(name));
-    for (const part of [...parts, ...addons.map((name) => join('build', name))])
+    for (const part of ['package.json', 'dist', 'test/support/peer-process.mjs', 'test/chaos'])
       cpSync(join(ROOT, part), join(release.path, part), { recursive: true });
+    copyAddon(release.path);
     execFileSync('chmod', ['-R', 'a+rX', release.path]);
   }, 60_000);
   afterAll(() => release.remove());
