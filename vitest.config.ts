@@ -4,11 +4,13 @@ import { DurationRecorder, LongestFirst } from './test/support/durations.js';
 import { IS_LONG } from './test/support/effort.js';
 import { IS_RECORDING, LIBRARIES, testFiles, tierOf } from './test/support/tiers.js';
 
-/**
- * These files run after all others. They saturate the processors by themselves, and expect that the default timers cause no
- * election meanwhile. Beside other tests, a leader can wait for a processor so long that its followers rightly replace it.
- */
-const ALONE = ['test/failover/long-value.test.ts'];
+/** These files run one at a time, after all others, because the load from other tests would make them fail. */
+const ALONE = [
+  // Saturates the CPUs and expects no election. With more load, followers would rightly replace a starved leader.
+  'test/failover/long-value.test.ts',
+  // Compares CPU times, which can double when other processes compete for the same cores and caches.
+  'test/scripts/costs.test.ts',
+];
 
 const FILES = testFiles().filter((path) => IS_LONG || tierOf(path) !== 'long');
 

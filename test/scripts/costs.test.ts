@@ -124,7 +124,7 @@ function prepare(words: readonly string[]): void {
   keyspace.eval("redis.call('select', 3) redis.call('copy', 'list', 'nodes', 'db', 0, 'replace')");
 }
 
-/** Returns the processor time of a loop until the limit. Unlike the elapsed time, it does not depend on other processes. */
+/** Returns the CPU time that a loop takes to reach the step limit. CPU time is less sensitive to load than wall-clock time. */
 function cpuMsOf(loop: string): number {
   prepare(commandsOf(loop).flat());
   const toLua = (word: string) =>
