@@ -131,6 +131,15 @@ describe.each([1, 3])('three peers with %i shards', (shards) => {
     }
   });
 
+  test('staleness is known as soon as open() resolves', async () => {
+    await using restarted = await TestCluster.open({ shards, durable: true });
+    const [{ name }] = (await restarted.followers()) as [Store];
+    await restarted.stop(name);
+    const beforeMs = performance.now();
+    const store = await restarted.start(name);
+    expect(store.local.staleness()).toBeLessThan(performance.now() - beforeMs + 1_000);
+  });
+
   test("keys expire by the log's clock on every peer", async () => {
     const [a] = cluster.stores as [Store];
     await a.set('{e}k', 'v', { px: 100_000 });

@@ -22,7 +22,8 @@ test('the survivor is saved with --stale, and continues as a new cluster without
   const [address, path] = [cluster.address('a'), join(dir.path, 'data.rdb')];
   const save = ['rdb', 'save', path, '--from', await cluster.respAddress('a')];
   expect((await run(save)).stderr).toMatch(/NO_QUORUM.*--stale/s);
-  expect((await run([...save, '--stale'])).stdout).toMatch(/maximum age\W+\d+\.\d s/);
+  const { stdout, stderr } = await run([...save, '--stale']);
+  expect(stdout, stderr).toMatch(/maximum age\W+\d+\.\d s/);
   using keyspace = new Keyspace();
   await keyspace.load(path);
   expect(keyspace.get('k')).toBe('kept');

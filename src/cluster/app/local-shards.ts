@@ -15,8 +15,9 @@ export class LocalShards {
   readonly freshness: Float64Array;
   /** The leader of each shard, or 0 while none is known. */
   readonly leaders: MemberId[];
-  /** The shards in which this process has caught up. */
+  /** The shards in which this process has caught up, and with `copies` also those that it does not host. */
   readonly ready = new Set<ShardId>();
+  readonly #createdAtMs = native.boottimeMs();
 
   constructor(options: CheckedOptions) {
     const { shards: count, memoryLimit, limits } = options;
@@ -34,10 +35,22 @@ export class LocalShards {
     return this.ready.size === this.keyspaces.length;
   }
 
-  /** Returns an upper bound on the staleness of `shards` in milliseconds, or Infinity if it is unknown. */
+  /**
+   * Returns an upper bound on the staleness of `shards` in milliseconds, or Infinity if it is unknown. The result is
+   * meaningless for a shard that this process does not host.
+   */
   staleness(shards: readonly ShardId[]): number {
-    const freshMs = Math.min(...shards.map((shard) => this.freshness[shard] ?? 0));
+    const freshMs = Math.min(...shards.map((shard) => this.#freshAtMs(shard)));
     return stalenessOf(freshMs, native.boottimeMs()) ?? Number.POSITIVE_INFINITY;
+  }
+
+  /**
+   * Returns the time before which every acknowledged write to `shard` is applied locally, or 0 if it is unknown.
+   * A follower can catch up on its first heartbeat, but `freshness` stays 0 until a later heartbeat echoes the
+   * follower's timestamp. Meanwhile, being ready proves that it has every write acknowledged before `open()` was called.
+   */
+  #freshAtMs(shard: ShardId): number {
+    return Math.max(this.freshness[shard] ?? 0, this.ready.has(shard) ? this.#createdAtMs : 0);
   }
 
   /** Blocks all further local and leased reads. A crashed worker may not have revoked its leases itself. */
