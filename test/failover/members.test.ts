@@ -84,7 +84,7 @@ describe('a replica', () => {
     }
     expect(await cluster.store('b').get('n')).toBe('2');
     expect(await namesOf(cluster.store('c'))).toEqual(['a', 'b', 'c']);
-    expect(await cluster.store('a').members.list()).toHaveLength(5);
+    await expect.poll(() => cluster.store('a').members.list()).toHaveLength(5);
   });
 });
 
@@ -97,7 +97,8 @@ describe('store.members', () => {
     const d = await join(cluster, { name: 'd', peers, dir: cluster.dir('d') });
     expect(await namesOf(a)).toEqual(['a', 'b', 'c']);
     await b.members.add('d');
-    expect(await namesOf(a)).toEqual(['a', 'b', 'c', 'd']);
+    expect(await namesOf(b)).toEqual(['a', 'b', 'c', 'd']);
+    await expect.poll(() => namesOf(a)).toEqual(['a', 'b', 'c', 'd']);
     const e = await join(cluster, { name: 'e', peers, dir: cluster.dir('e') });
     await e.members.replace('c', 'e');
     await a.members.remove('b');

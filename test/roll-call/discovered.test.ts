@@ -119,7 +119,9 @@ test('open() waits until the process is listed, even beyond listLagMs', async ()
   platform.listed.add(listen);
   const heir = await late;
   await bootstrapper.close();
-  expect(await votersOf(heir)).toEqual([heir.name]);
+  // `close()` waits for the handover to commit, but the heir updates its member list a moment later.
+  await expect.poll(() => votersOf(heir), SOON).toEqual([heir.name]);
+  expect(warnings.filter((message) => message.includes(`${bootstrapper.name} closes`))).toEqual([]);
 });
 
 describe('the last voter without a directory', () => {

@@ -56,6 +56,7 @@ test('a member whose list omits a voter does not open', async () => {
   const peers = await freePeers(NAMES);
   const [a, , c] = await startAll(NAMES, () => ({ peers }));
   await c.close();
+  await expect.poll(() => votersOf(a), SOON).toEqual(['a', 'b']);
   const { b: _, ...shorter } = peers;
   await expect(start({ name: 'c', peers: shorter })).rejects.toThrow(
     `the peers option of c is missing ${peers.b}, the address of b, which has a vote. To shrink`,

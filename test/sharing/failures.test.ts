@@ -144,7 +144,7 @@ describe.skipIf(!canMount)('on a full disk (needs unshare)', () => {
 test("a directory's last process passes the vote to a successor if all close at about the same time", async () => {
   await using cluster = await threeMembers();
   const { a, b, c, options, peers } = cluster;
-  const [first, other] = await Promise.all([a.start(), b.start(), c.start()]);
+  const [first, ofB, ofC] = await Promise.all([a.start(), b.start(), c.start()]);
   const second = await a.start();
   const address = `127.0.0.1:${await freePort()}`;
   await using next = new Workers({ ...options, name: 'a', peers: { ...peers, a: address } });
@@ -158,8 +158,13 @@ test("a directory's last process passes the vote to a successor if all close at 
   await Promise.race([closed[1], sleep(1_000)]);
   first.signal('SIGCONT');
   await Promise.all(closed);
-  const voters = (await other.ask<StoreStatus>('status')).peers.filter(({ hasVote }) => hasVote);
-  expect(voters.map((voter) => voter.address).sort()).toEqual([address, peers.b, peers.c].sort());
+  // b may learn of the handover a moment later. Kill c before waiting for that: otherwise b and c could move the vote
+  // themselves, and the test would pass even if `close()` had not moved it.
+  await ofC.kill();
+  await vi.waitFor(async () => {
+    const voters = (await ofB.ask<StoreStatus>('status')).peers.filter(({ hasVote }) => hasVote);
+    expect(voters.map((voter) => voter.address).sort()).toEqual([address, peers.b, peers.c].sort());
+  }, SOON);
   expect(await second.ask('unsafeCloses')).toEqual([]);
   expect(existsSync(mark)).toBe(false);
 });
