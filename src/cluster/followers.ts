@@ -77,7 +77,7 @@ export function readiestOf(raft: View, ids: readonly MemberId[]): MemberId | und
 }
 
 /** Picks the target of a leadership transfer: the voter that could serve soonest. The longest log breaks ties. */
-export function heirOf(raft: View, isEligible = (_: MemberId) => true): MemberId | undefined {
+export function transfereeOf(raft: View, isEligible = (_: MemberId) => true): MemberId | undefined {
   const voters = votersOf(raft.members.configuration).filter(isEligible);
   const candidates = raft
     .followers()

@@ -255,6 +255,6 @@ function diagnoseLeaderless(shards: readonly AwaitedShard[], peers: readonly Pee
 export interface PendingMoves extends Pick<MoveProgress, 'sentBytes' | 'lag'> {
   /** The number of moves, including the running one. Missing before they are planned, while a new member copies shard 0. */
   readonly left?: number;
-  /** Identifies the transfer of a snapshot that is under way. Each repetition has another id. */
+  /** Identifies the snapshot transfer in flight. Each retry gets a new id. */
   readonly transfer?: string | undefined;
 }

@@ -23,14 +23,14 @@ async function survivor(to: string, recoveries = 0) {
   const storage = await openStorage(options);
   const archive = new Archive(storage, options);
   const bootstrap = bootstrapOf([], { shards: 1, timers: TIMERS, limits: {}, version: 1, isDurable: false });
-  const { archiveId } = await archive.look();
+  const { archiveId } = await archive.readState();
   const owner = { clusterId: bootstrap.clusterId, name: 'a', runId: 'run', intervalMs: options.intervalMs };
   await archive.begin(archiveId, { ...bootstrap, number: 1, owner, start: 'empty' });
   const facts = { from: NO_ENTRY, end: { index: 5, term: 1 }, wallMs: 1, endCrc: 0, sizeBytes: 0 };
   await archive.put(archiveId, names.log({ timeline: 1, shard: 0 }, facts), new Uint8Array());
   const seen = { nowMs: 0, failure: '', outage: undefined as (() => Promise<never>) | undefined };
-  const look = archive.look.bind(archive);
-  archive.look = (clusterId) => seen.outage?.() ?? look(clusterId);
+  const readState = archive.readState.bind(archive);
+  archive.readState = (clusterId) => seen.outage?.() ?? readState(clusterId);
   let present = bootstrap;
   for (let i = 0; i < recoveries; i++) present = recoveredBootstrap(present, []);
   const clock = { now: () => seen.nowMs };
@@ -46,7 +46,7 @@ async function survivor(to: string, recoveries = 0) {
     ownership: {
       archiveId,
       failure: undefined,
-      look: await archive.look(),
+      state: await archive.readState(),
       verdict: { kind: 'restore' },
       watch: new WriterWatch(clock),
       invalidate() {},

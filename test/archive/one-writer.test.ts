@@ -38,7 +38,7 @@ async function ownedArchive() {
   };
   const storage = await openStorage(options);
   const archive = new Archive(storage, options);
-  const { archiveId } = await archive.look();
+  const { archiveId } = await archive.readState();
   await archive.begin(archiveId, timelineOf(1));
   const renew = (manifest: Partial<NewManifest> = {}) => {
     const shards = [{ applied: NO_ENTRY, archived: NO_ENTRY }];
@@ -51,8 +51,8 @@ async function ownedArchive() {
   };
   const verdictFor = async (claimant: Partial<Claimant>) => {
     const usual = { directoryId: 'elsewhere', knowsRun: () => false, descendsFrom: () => true };
-    const look = await archive.look(claimant.bootstrap?.clusterId);
-    return judge(look, { ...usual, bootstrap: undefined, silentMs: 0, renewals: 0, ...claimant });
+    const state = await archive.readState(claimant.bootstrap?.clusterId);
+    return judge(state, { ...usual, bootstrap: undefined, silentMs: 0, renewals: 0, ...claimant });
   };
   return { archive, archiveId, storage, options, renew, verdictFor };
 }
@@ -100,7 +100,7 @@ it('a stale copy needs a grant, and rerunning the command does not renew it', as
   await renew(CLOSED);
   const copy = { bootstrap: PRODUCTION, descendsFrom: () => false };
   expect(await verdictFor(copy)).toEqual({ kind: 'foreign', why: 'copy' });
-  const id = grantIdOf(await archive.look(), PRODUCTION.clusterId);
+  const id = grantIdOf(await archive.readState(), PRODUCTION.clusterId);
   const takeOver = async () => (await Timelines.read(await archive.open())).grant(id);
   await takeOver();
   expect((await verdictFor(copy)).kind).toBe('begin');
@@ -138,7 +138,7 @@ it('a timeline without any upload is restored, but not one whose objects are gon
 it('a full bucket can be restored with readOnly, and the error says so', async () => {
   const { archive, storage } = await ownedArchive();
   vi.spyOn(storage, 'put').mockRejectedValue(new HoldfastError('IO', 'quota exceeded'));
-  await expect(archive.plan(await archive.look())).rejects.toThrow(/quota exceeded.*backup.readOnly/);
+  await expect(archive.plan(await archive.readState())).rejects.toThrow(/quota exceeded.*backup.readOnly/);
   expect(await archive.plan()).toBeDefined();
 });
 
@@ -159,8 +159,8 @@ it('a process waiting for the writer polls once per interval, and writes one pro
     onEmpty() {},
     onChange: () => ended(),
   });
-  const read = archive.look.bind(archive);
-  const look = vi.spyOn(archive, 'look').mockImplementation(() => {
+  const read = archive.readState.bind(archive);
+  const readState = vi.spyOn(archive, 'readState').mockImplementation(() => {
     running = new Promise<void>((resolve) => {
       ended = resolve;
     });
@@ -175,7 +175,7 @@ it('a process waiting for the writer polls once per interval, and writes one pro
     }
   };
   await runUntil(30 * INTERVAL_MS, true);
-  expect(look.mock.calls.length).toBeLessThanOrEqual(35);
+  expect(readState.mock.calls.length).toBeLessThanOrEqual(35);
   expect(put.mock.calls.filter(([name]) => name.startsWith(folders.probes))).toHaveLength(2);
   expect([ownership.verdict?.kind, ownership.watch.isWriterAlive]).toEqual(['wait', true]);
   await runUntil(33 * INTERVAL_MS, false);

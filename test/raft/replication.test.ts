@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { heirOf, votersStatus } from '../../src/cluster/followers.js';
+import { transfereeOf, votersStatus } from '../../src/cluster/followers.js';
 import { LIMITS, TIMERS } from '../../src/raft/limits.js';
 import type { Entry } from '../../src/raft/types.js';
 import type { FullAppend, FullMessage } from '../support/log-messages.js';
@@ -375,12 +375,12 @@ it('a follower with the whole log is the last choice for leader until it has app
   const replaying = () => votersStatus(leader).replaying;
   cluster.member(2).autoApply = false;
   write(LIMITS.replayBytesMax / 2);
-  expect([replaying(), heirOf(leader)]).toEqual([[], 2]);
+  expect([replaying(), transfereeOf(leader)]).toEqual([[], 2]);
   write(LIMITS.replayBytesMax / 2);
-  expect([replaying(), heirOf(leader)]).toEqual([[2], 3]);
+  expect([replaying(), transfereeOf(leader)]).toEqual([[2], 3]);
   cluster.apply(2);
   cluster.run(2 * TIMERS.heartbeatMs);
-  expect([replaying(), heirOf(leader)]).toEqual([[], 2]);
+  expect([replaying(), transfereeOf(leader)]).toEqual([[], 2]);
 });
 
 it('a replaying follower is a better choice for leader than one missing much of the log (G9)', () => {
@@ -394,5 +394,5 @@ it('a replaying follower is a better choice for leader than one missing much of 
     { isReplaying: true },
     { state: 'replicate', isReplaying: false },
   ]);
-  expect(heirOf(leader)).toBe(2);
+  expect(transfereeOf(leader)).toBe(2);
 });

@@ -1,4 +1,4 @@
-/** No reader accepts a file and drops a part of it without a word. */
+/** No reader accepts a file and silently drops part of it. */
 import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';

@@ -62,7 +62,7 @@ export async function cutter(to: string, direction: 'up' | 'down', bytes: number
   };
 }
 
-/** Passes connections on, and ends each without a word when this text comes up it: what a server does that wants none of it. */
+/** Proxies connections, and silently closes each one when its client sends this string, as a server might to refuse it. */
 export function refuser(to: string, text: string) {
   return between(to, () => {
     let last = '';

@@ -28,7 +28,7 @@ const none = {
 
 let temporary: Temporary;
 let sample: Sample;
-/** More than is under way at a time. */
+/** More than can be in flight at once. */
 let large: Sample;
 let cluster: TestCluster;
 beforeAll(async () => {

@@ -1,4 +1,4 @@
-/** Which way the requests of one connection go while others of it are under way, and what failures look like to a client. */
+/** How a connection's requests are routed while earlier ones are in flight, and what failures look like to a client. */
 
 import { describe, expect, test } from 'vitest';
 import { HoldfastError } from '../../src/base/errors.js';

@@ -117,10 +117,10 @@ test('open() waits until the process is listed, even beyond listLagMs', async ()
   // The initial member has just started, so its address could be a leftover until it lists the late process (rule I5).
   expect(events).toEqual([]);
   platform.listed.add(listen);
-  const heir = await late;
+  const successor = await late;
   await bootstrapper.close();
-  // `close()` waits for the handover to commit, but the heir updates its member list a moment later.
-  await expect.poll(() => votersOf(heir), SOON).toEqual([heir.name]);
+  // `close()` waits for the handover to commit, but the successor updates its member list a moment later.
+  await expect.poll(() => votersOf(successor), SOON).toEqual([successor.name]);
   expect(warnings.filter((message) => message.includes(`${bootstrapper.name} closes`))).toEqual([]);
 });
 

@@ -252,7 +252,7 @@ test('a read in a transaction does not change the random numbers of a later writ
   expect(popped(1000)).toEqual(popped(0));
 });
 
-test('entries under way share the free memory, also on a peer that has loaded a snapshot', TIMEOUT, () => {
+test('entries in flight share the free memory, also on a peer that has loaded a snapshot', TIMEOUT, () => {
   const time = { groupMs: 1, wallMs: 1, trustedMs: 1, addedMs: 0, outagePending: false };
   const [replica, restored] = [native.machineCreate(), native.machineCreate()];
   onTestFinished(() => {

@@ -62,7 +62,7 @@ export class Faults {
     heal: () => this.#world.network.heal(),
     slowDisk: (peer) => {
       const syncMs = this.#world.swarm.disk.syncMs * this.#random.pick([1, 1, 30, 300]);
-      // A sync that is under way at the end of the faults delays the leader that must exist then.
+      // A sync that is in flight at the end of the faults delays the leader that must exist then.
       peer.disk.syncMs = Math.min(3_000, syncMs);
     },
     transfer: (peer) => this.#transfer(peer, this.#random.pick(this.#world.ids)),

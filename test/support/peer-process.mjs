@@ -119,7 +119,7 @@ const answers = {
   changeMembers: (method, ...names) => store.members[method](...names),
   follow: (url) => store.upstream.follow(url),
   close: () => store.close(),
-  // Increments `key` and pushes what was acknowledged on `list`, with `width` calls under way, until `stopHammer`.
+  // Increments `key` and pushes what was acknowledged on `list`, with `width` calls in flight, until `stopHammer`.
   startHammer({ key, list, width, tag, pauseMs }) {
     hammer = {
       stopped: false,

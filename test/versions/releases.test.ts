@@ -100,7 +100,7 @@ describe('this release and the next one', { timeout: 90_000 }, () => {
     expect(filesOf(dir.path)).toEqual(files);
   });
 
-  it('found a new store with the newest version', async () => {
+  it('bootstrap a new store with the newest version', async () => {
     using dir = temporaryDirectory();
     await using store = await next.open({ dir: dir.path });
     expect(await store.call('NEXTSET', 'new', '1')).toBe('OK');

@@ -34,7 +34,7 @@ function storageOptionsOf(archive: string | undefined, { endpoint, region }: Arc
   };
 }
 
-/** Runs a command on an archive that must exist. A signal also ends the requests that are under way. */
+/** Runs a command on an archive that must exist. A signal also aborts in-flight requests. */
 export async function withArchive<T>(
   verb: string,
   archive: string | undefined,

@@ -36,13 +36,13 @@ export function survivorCheck(flags: SurvivorArchiveFlags): RecoverOptions['chec
 
 /** B5: the recovered peer would refuse to start, so the operator has to learn that before the directory changes. */
 function refuseSuperseded({ objects, present }: Timelines, bootstrap: BootstrapRecord): void {
-  const look = {
+  const state = {
     archiveId: objects.id,
     newest: present.timeline,
     manifest: present.manifest,
     isGranted: false,
   };
-  const verdict = judge(look, {
+  const verdict = judge(state, {
     bootstrap,
     directoryId: undefined,
     knowsRun: () => false,
@@ -51,7 +51,7 @@ function refuseSuperseded({ objects, present }: Timelines, bootstrap: BootstrapR
     renewals: 0,
   });
   if (verdict.kind !== 'foreign' || verdict.why !== 'successor') return;
-  const text = `${objects.location} no longer continues the data in this directory, because ${whoHasContinued(look, 'successor')}`;
+  const text = `${objects.location} no longer continues the data in this directory, because ${whoHasContinued(state, 'successor')}`;
   const remedy = 'To continue with the data in the archive, start all peers with empty directories';
   throw new HoldfastError('ARCHIVE', `${text}. See \`holdfast backups list\`. ${remedy}`);
 }

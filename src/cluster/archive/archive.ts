@@ -25,7 +25,7 @@ import {
   type Timeline,
 } from './layout.js';
 import { archiveError, Objects, PUT_BACK_OR_REWIND, unlessDamaged } from './objects.js';
-import { grantIdOf, type Look } from './one-writer.js';
+import { type ArchiveState, grantIdOf } from './one-writer.js';
 import { newestState } from './restore-plan.js';
 import { prune, storageTime } from './retention.js';
 import { ARCHIVE_IDENTITY } from './shapes.js';
@@ -167,7 +167,7 @@ export class Archive {
    * Reads which process holds the archive's write lease, and whether `holdfast backups take-over` was run for
    * `clusterId`. Writes nothing to an existing archive.
    */
-  async look(clusterId?: string): Promise<Look> {
+  async readState(clusterId?: string): Promise<ArchiveState> {
     const objects = await this.open();
     const found = await objects.newestTimeline();
     if (found === undefined) return { archiveId: objects.id, newest: undefined, isGranted: false };
@@ -200,7 +200,7 @@ export class Archive {
    * @param judged - What the caller had read from the archive when it decided to restore. If the lease was renewed or
    *   taken since, or the archive was rewound, the result is undefined. Omitted with `backup.readOnly`.
    */
-  async plan(judged?: Pick<Look, 'newest' | 'manifest'>): Promise<Plan | undefined> {
+  async plan(judged?: Pick<ArchiveState, 'newest' | 'manifest'>): Promise<Plan | undefined> {
     const objects = await this.open();
     if (judged !== undefined) await this.now().catch(adviseReadOnly);
     const { timeline } = (await objects.newestTimeline()) ?? {};

@@ -19,7 +19,7 @@ const SILENT_INTERVALS_OWN = SILENT_INTERVALS - 1;
 const CLOCK_STEP_MS = 1_000;
 
 /** The result of reading an archive to find out which cluster may upload to it. */
-export interface Look {
+export interface ArchiveState {
   readonly archiveId: string;
   /** Describes the newest backup history, and names the cluster that uploads it. Undefined if the archive is empty. */
   readonly newest: Timeline | undefined;
@@ -94,37 +94,41 @@ export type Verdict =
   | { readonly kind: 'wait'; readonly leftMs: number }
   | { readonly kind: 'foreign'; readonly why: Foreign };
 
-/** Decides from the archive's state (`look`) whether a process may upload, may restore, must wait, or is refused. */
-export function judge(look: Look, claimant: Claimant): Verdict {
+/** Decides from the archive's state whether a process may upload, may restore, must wait, or is refused. */
+export function judge(state: ArchiveState, claimant: Claimant): Verdict {
   const { bootstrap } = claimant;
-  const owner = look.newest?.owner;
-  if (bootstrap === undefined) return afterWriter(look, claimant, SILENT_INTERVALS, { kind: 'restore' });
+  const owner = state.newest?.owner;
+  if (bootstrap === undefined) return afterWriter(state, claimant, SILENT_INTERVALS, { kind: 'restore' });
   const verdict =
     owner?.clusterId === bootstrap.clusterId
-      ? judgeOwn(look, claimant)
-      : judgeOther(look, claimant, bootstrap);
+      ? judgeOwn(state, claimant)
+      : judgeOther(state, claimant, bootstrap);
   const isRefused = verdict.kind === 'wait' || verdict.kind === 'foreign';
-  return isRefused && look.isGranted ? { kind: 'begin', start: 'snapshots', isForced: true } : verdict;
+  return isRefused && state.isGranted ? { kind: 'begin', start: 'snapshots', isForced: true } : verdict;
 }
 
 /**
  * Decides whether a process may write to an archive whose newest backups carry its own cluster id. The id alone proves
  * nothing, since a store started from a copied data directory has it too.
  */
-function judgeOwn(look: Look, claimant: Claimant): Verdict {
-  const { manifest, damage } = look;
-  const writer = writerOf(look);
+function judgeOwn(state: ArchiveState, claimant: Claimant): Verdict {
+  const { manifest, damage } = state;
+  const writer = writerOf(state);
   if (writer !== undefined && claimant.knowsRun(writer.runId)) return { kind: 'write' };
-  if (damage !== undefined && !hasStopped(look, claimant)) return { kind: 'foreign', why: 'damaged' };
+  if (damage !== undefined && !hasStopped(state, claimant)) return { kind: 'foreign', why: 'damaged' };
   const descends = manifest === undefined || claimant.descendsFrom(manifest.shards, manifest.isClosed);
   if (descends === false) return { kind: 'foreign', why: 'copy' };
-  return afterWriter(look, claimant, SILENT_INTERVALS_OWN, descends ? { kind: 'resume' } : NOT_READY);
+  return afterWriter(state, claimant, SILENT_INTERVALS_OWN, descends ? { kind: 'resume' } : NOT_READY);
 }
 
 const NOT_READY: Verdict = { kind: 'wait', leftMs: 0 };
 
-function judgeOther(look: Look, claimant: Claimant, bootstrap: NonNullable<Claimant['bootstrap']>): Verdict {
-  const { archiveId, newest, manifest } = look;
+function judgeOther(
+  state: ArchiveState,
+  claimant: Claimant,
+  bootstrap: NonNullable<Claimant['bootstrap']>,
+): Verdict {
+  const { archiveId, newest, manifest } = state;
   const { origin, ancestors = [], clusterId } = bootstrap;
   const claim = origin?.archiveId === archiveId ? origin.claim : undefined;
   const next = (newest?.number ?? 0) + 1;
@@ -142,7 +146,7 @@ function judgeOther(look: Look, claimant: Claimant, bootstrap: NonNullable<Claim
     // directory, which must not take the archive while the original restarts. Forcing `renewals` above 0 makes this
     // cluster wait for the original's write lease to expire even after a clean close.
     const patient = { ...claimant, renewals: Math.max(1, claimant.renewals) };
-    return manifest?.runId === clusterId ? begin : afterWriter(look, patient, SILENT_INTERVALS, begin);
+    return manifest?.runId === clusterId ? begin : afterWriter(state, patient, SILENT_INTERVALS, begin);
   }
   // Tell whether the archive's newest backups supersede this store's data. A restore, a rewind and `holdfast recover`
   // all keep `hashSecret`, so an equal secret means related data. A store restored with `backup.readOnly` never wrote
@@ -157,18 +161,18 @@ function judgeOther(look: Look, claimant: Claimant, bootstrap: NonNullable<Claim
  * Returns `verdict` if the process that holds the archive's write lease has stopped, or has not renewed it for
  * `intervals` upload intervals. Otherwise the caller must wait, or is refused as a copy.
  */
-function afterWriter(look: Look, claimant: Claimant, intervals: number, verdict: Verdict): Verdict {
-  if (hasStopped(look, claimant)) return verdict;
+function afterWriter(state: ArchiveState, claimant: Claimant, intervals: number, verdict: Verdict): Verdict {
+  if (hasStopped(state, claimant)) return verdict;
   // A store with data that has watched another store renew the archive's write lease is a copy, and must not take over
   // when the original has an outage. One observed renewal is not proof, because a crashed predecessor's last request
   // can take effect late.
   if (claimant.bootstrap !== undefined && claimant.renewals > 1) return { kind: 'foreign', why: 'rival' };
-  const leftMs = silenceLeftMs(look, claimant.silentMs, intervals);
+  const leftMs = silenceLeftMs(state, claimant.silentMs, intervals);
   return leftMs > 0 ? { kind: 'wait', leftMs } : verdict;
 }
 
-function hasStopped(look: Look, { bootstrap, directoryId, knowsRun, renewals }: Claimant): boolean {
-  const [{ manifest }, writer] = [look, writerOf(look)];
+function hasStopped(state: ArchiveState, { bootstrap, directoryId, knowsRun, renewals }: Claimant): boolean {
+  const [{ manifest }, writer] = [state, writerOf(state)];
   if (writer === undefined || (hasClosed(manifest) && renewals === 0)) return true;
   // The lease holder reports that it has long had no Raft leader for shard 0, so it is in a minority. The rest
   // of its cluster, or a cluster that `holdfast recover` made from it, need not wait for the lease to expire.
@@ -191,16 +195,19 @@ export function hasClosed(manifest: StoredManifest | undefined): manifest is Sto
 
 /** Returns the time left until the archive's write lease expires, given that it was last renewed `silentMs` ago. */
 export function silenceLeftMs(
-  look: Pick<Look, 'newest' | 'manifest'>,
+  state: Pick<ArchiveState, 'newest' | 'manifest'>,
   silentMs: number,
   intervals = SILENT_INTERVALS,
 ): number {
-  const writer = writerOf(look);
+  const writer = writerOf(state);
   return writer === undefined ? 0 : Math.max(0, intervals * writer.intervalMs + CLOCK_STEP_MS - silentMs);
 }
 
 /** Returns the process that last acquired or renewed the write lease. Undefined if the archive is empty or rewound. */
-export function writerOf({ newest, manifest }: Pick<Look, 'newest' | 'manifest'>): Writer | undefined {
+export function writerOf({
+  newest,
+  manifest,
+}: Pick<ArchiveState, 'newest' | 'manifest'>): Writer | undefined {
   return newest?.owner && (manifest ?? newest.owner);
 }
 
@@ -227,9 +234,9 @@ function endsAt(manifest: StoredManifest | undefined, start: Timeline['start']):
  * `newest.number`, which increases with every restore, rewind or takeover. Re-running an old command then cannot
  * authorize a later copy. The archive has no list of valid clusters, so check digits catch typos.
  */
-export function grantIdOf(look: Pick<Look, 'newest'>, clusterId: string): string {
-  if (look.newest?.owner?.clusterId !== clusterId) return withCheckDigits(clusterId);
-  return withCheckDigits(sha256(`${clusterId}/${look.newest.number}`));
+export function grantIdOf(state: Pick<ArchiveState, 'newest'>, clusterId: string): string {
+  if (state.newest?.owner?.clusterId !== clusterId) return withCheckDigits(clusterId);
+  return withCheckDigits(sha256(`${clusterId}/${state.newest.number}`));
 }
 
 /** Whether `id` has valid check digits, as every result of {@link grantIdOf} does. */

@@ -11,7 +11,7 @@ import { electorateOf } from '../../raft/configuration.js';
 import type { Milliseconds } from '../../raft/types.js';
 import type { ArchiveCalls } from '../archive/archive.js';
 import { compareEntryIds } from '../archive/layout.js';
-import { type Look, requiredEntryId } from '../archive/one-writer.js';
+import { type ArchiveState, requiredEntryId } from '../archive/one-writer.js';
 import type { Clock } from '../clock.js';
 import { timeOf } from '../entry-payload.js';
 import type { ArchiveWait, Bootstrapped } from '../protocol.js';
@@ -87,8 +87,8 @@ export class Admission {
 
   #decideClaim(): Decision | undefined {
     const { ownership, bootstrapped } = this.#deps;
-    const { look, verdict } = ownership;
-    if (look?.newest?.owner?.clusterId === bootstrapped.bootstrap.clusterId) return 'serve';
+    const { state, verdict } = ownership;
+    if (state?.newest?.owner?.clusterId === bootstrapped.bootstrap.clusterId) return 'serve';
     // If the archive was emptied meanwhile, or an operator allowed this cluster to take it over, the backup must start
     // with a snapshot of every shard. Only running shards can take those, so let them start now: waiting would
     // deadlock.
@@ -98,18 +98,18 @@ export class Admission {
 
   #decideRestart(): Decision | undefined {
     const { ownership, clock } = this.#deps;
-    const { look, verdict, failure } = ownership;
-    if (look === undefined || verdict === undefined)
+    const { state, verdict, failure } = ownership;
+    if (state === undefined || verdict === undefined)
       return failure !== undefined || clock.now() - this.#loadedAtMs >= PROMPT_MS ? 'serve' : undefined;
     if (verdict.kind === 'foreign' && verdict.why === 'successor') return 'successor';
-    return verdict.kind === 'wait' && this.#isOldCopy(look) ? 'copy' : 'serve';
+    return verdict.kind === 'wait' && this.#isOldCopy(state) ? 'copy' : 'serve';
   }
 
   /**
    * Whether this directory is missing writes that the archive's manifest requires. Only a single-voter store can tell
    * before its election, because a member of a larger cluster may simply be lagging.
    */
-  #isOldCopy({ newest, manifest }: Look): boolean {
+  #isOldCopy({ newest, manifest }: ArchiveState): boolean {
     const { bootstrapped, shards } = this.#deps;
     if (
       !this.#isAlone ||
@@ -143,16 +143,16 @@ export class Admission {
   /** Returns the error message for a decision other than `serve`. Never rejects. */
   async explain(decision: Exclude<Decision, 'serve'>): Promise<string> {
     const { archive, options, ownership, bootstrapped, shards } = this.#deps;
-    const { look } = ownership;
-    if (decision === 'lost' || look?.newest === undefined)
+    const { state } = ownership;
+    if (decision === 'lost' || state?.newest === undefined)
       return `another cluster has just started using ${options.archive}, so this one has accepted no write. Start it again with an empty directory, and it will wait for that cluster`;
-    const { archiveId, newest } = look;
+    const { archiveId, newest } = state;
     const ownMs = Math.max(...shards.map(lastWriteOf));
     const chains = Array.from({ length: newest.shards }, (_, shard) =>
       archive.chain(archiveId, { timeline: newest.number, shard }).catch(() => undefined),
     );
     const archivedMs = Math.max(...(await Promise.all(chains)).map((chain) => chain?.untilMs ?? 0));
-    return whyNotStarted(options, look, bootstrapped.bootstrap.clusterId, decision, { ownMs, archivedMs });
+    return whyNotStarted(options, state, bootstrapped.bootstrap.clusterId, decision, { ownMs, archivedMs });
   }
 }
 

@@ -14,7 +14,7 @@ import type { EntryId, MemberId, Milliseconds } from '../../raft/types.js';
 import type { ArchiveCalls, Plan } from '../archive/archive.js';
 import { compareEntryIds, newestEntryId, type Timeline } from '../archive/layout.js';
 import { archiveError } from '../archive/objects.js';
-import { hasClosed, type Look, writerOf } from '../archive/one-writer.js';
+import { type ArchiveState, hasClosed, writerOf } from '../archive/one-writer.js';
 import type { Clock } from '../clock.js';
 import type { ArchiveWait, Failure } from '../protocol.js';
 import type { RollCallArchive } from '../roll-call/roll-call.js';
@@ -51,7 +51,7 @@ export interface BootstrapCheckDeps {
   readonly clock: Pick<Clock, 'now'>;
   readonly network: Pick<Network, 'bootstrap'>;
   readonly peers: BackupPeers;
-  readonly ownership: Pick<Ownership, 'archiveId' | 'failure' | 'look' | 'verdict' | 'watch' | 'invalidate'>;
+  readonly ownership: Pick<Ownership, 'archiveId' | 'failure' | 'state' | 'verdict' | 'watch' | 'invalidate'>;
   readonly onChange: () => void;
   /** Faults the store. With `isOutdated`, a process that is still opening discards its cluster and starts again. */
   readonly fail: (failure: Failure, isOutdated?: boolean) => void;
@@ -91,22 +91,24 @@ export class BootstrapCheck implements RollCallArchive {
         reason: `a new cluster must read its archive first, but ${failure.message}`,
         endsByItself: false,
       };
-    const { look, verdict, watch } = ownership;
-    if (look === undefined || verdict?.kind !== 'wait' || options.readOnly)
+    const { state, verdict, watch } = ownership;
+    if (state === undefined || verdict?.kind !== 'wait' || options.readOnly)
       return {
         reason: `the new cluster starts when all its peers have read the archive ${options.archive}`,
         // Every request has a timeout, so a running `plan` call that has not failed is making progress.
         endsByItself: this.#planning.isRunning,
       };
-    const text = `${options.archive} belongs to the cluster of peer ${writerOf(look)?.name}`;
+    const text = `${options.archive} belongs to the cluster of peer ${writerOf(state)?.name}`;
     if (watch.isWriterAlive)
       return {
         reason: `${text}, which is still running. Stop that cluster, use another archive, or set backup.readOnly`,
         endsByItself: false,
       };
-    const state = hasClosed(look.manifest) ? 'has just closed, and may start again' : 'may still be running';
+    const status = hasClosed(state.manifest)
+      ? 'has just closed, and may start again'
+      : 'may still be running';
     return {
-      reason: `${text}, which ${state}. The restore begins in ${Math.ceil(verdict.leftMs / 1000)} s unless that cluster uploads again`,
+      reason: `${text}, which ${status}. The restore begins in ${Math.ceil(verdict.leftMs / 1000)} s unless that cluster uploads again`,
       endsByItself: true,
     };
   }
@@ -130,21 +132,21 @@ export class BootstrapCheck implements RollCallArchive {
     this.#askedAtMs = clock.now();
     if (!this.agrees(initialMembers)) return false;
     if (this.#planning.failure?.code === 'ARCHIVE') fail(this.#planning.failure);
-    const { look, verdict } = ownership;
-    const difference = look?.newest && this.#settingsError(look.newest);
+    const { state, verdict } = ownership;
+    const difference = state?.newest && this.#settingsError(state.newest);
     if (difference !== undefined) fail(difference);
     // If the manifest (the uploader's lease and progress record) is damaged, don't wait for the lease to expire. Go on
     // to plan the restore, which fails with an error that describes the damage.
-    const mayRestore = options.readOnly || verdict?.kind === 'restore' || look?.damage !== undefined;
-    if (look === undefined || difference !== undefined || !mayRestore) return false;
+    const mayRestore = options.readOnly || verdict?.kind === 'restore' || state?.damage !== undefined;
+    if (state === undefined || difference !== undefined || !mayRestore) return false;
     const plan = this.#plan;
     if (plan !== undefined && clock.now() - plan.atMs < FRESH_MS)
-      return plan.origin.archiveId === look.archiveId;
-    this.#planning.start(() => this.#readPlan(verdict?.kind === 'restore' ? look : NOTHING_JUDGED));
+      return plan.origin.archiveId === state.archiveId;
+    this.#planning.start(() => this.#readPlan(verdict?.kind === 'restore' ? state : NOTHING_JUDGED));
     return false;
   }
 
-  async #readPlan(judged: Pick<Look, 'newest' | 'manifest'>): Promise<void> {
+  async #readPlan(judged: Pick<ArchiveState, 'newest' | 'manifest'>): Promise<void> {
     const { archive, options, ownership, clock } = this.#deps;
     const plan = await archive.plan(options.readOnly ? undefined : judged);
     const difference = plan?.timeline && this.#settingsError(plan.timeline);
@@ -257,7 +259,7 @@ export class BootstrapCheck implements RollCallArchive {
     const { archive, network } = this.#deps;
     const { clusterId, ancestors = [], origin } = network.bootstrap ?? {};
     const start = origin?.restored && { index: 0, term: origin.restored.term };
-    const { archiveId, newest, manifest, damage } = await archive.look();
+    const { archiveId, newest, manifest, damage } = await archive.readState();
     // `holdfast recover` gives the cluster a new id, but it only starts backing up under that id once all shards work.
     // Until then, its backups carry one of its former ids (`ancestors`), so accept those too.
     const isOwn = [clusterId, ...ancestors].includes(newest?.owner?.clusterId ?? '');

@@ -1,7 +1,7 @@
 /** Tells an operator why a store does not write to its archive, and what to do (rules B1, B4 and B5). */
 
 import { archiveArguments, type CheckedBackupOptions } from '../../options/backup.js';
-import { type Foreign, grantIdOf, type Look, writerOf } from '../archive/one-writer.js';
+import { type ArchiveState, type Foreign, grantIdOf, writerOf } from '../archive/one-writer.js';
 import { type BackupPeers, SAME_ARCHIVE } from './peers.js';
 
 /**
@@ -31,17 +31,17 @@ export function whyNotShared({ archive }: CheckedBackupOptions, peer: string): s
 /** Returns the message that explains why a running store may not write to its archive. */
 export function whyNotWriter(
   options: CheckedBackupOptions,
-  look: Look,
+  state: ArchiveState,
   clusterId: string,
   why: Foreign,
 ): string {
   const text = `nothing is uploaded to ${options.archive}, because`;
-  const takeOver = takeOverCommand(options, look, clusterId);
-  const { name } = writerOf(look) ?? {};
+  const takeOver = takeOverCommand(options, state, clusterId);
+  const { name } = writerOf(state) ?? {};
   if (why === 'successor' || why === 'copy')
-    return `${text} ${whoHasContinued(look, why)}. ${choice(takeOver)}`;
+    return `${text} ${whoHasContinued(state, why)}. ${choice(takeOver)}`;
   if (why === 'damaged')
-    return `${text} its last writer is unknown: ${look.damage}. If no copy of this store runs, ${takeOver}`;
+    return `${text} its last writer is unknown: ${state.damage}. If no copy of this store runs, ${takeOver}`;
   if (why === 'stranger') {
     const owner =
       name === undefined ? 'another store, and was rewound' : `another cluster, which includes peer ${name}`;
@@ -56,7 +56,7 @@ export function whyNotWriter(
  */
 export function whyNotStarted(
   options: CheckedBackupOptions,
-  look: Look,
+  state: ArchiveState,
   clusterId: string,
   why: 'successor' | 'copy',
   lastWrites: { readonly ownMs: number | undefined; readonly archivedMs: number | undefined },
@@ -65,13 +65,13 @@ export function whyNotStarted(
     ms ? new Date(ms).toISOString() : 'an unknown time',
   );
   const times = `The last write in this directory is from ${own}, and the last one in the archive from ${archived}`;
-  const advice = choice(takeOverCommand(options, look, clusterId));
-  return `this store does not start with ${options.archive}, because ${whoHasContinued(look, why)}. ${times}. ${advice}. If this is a copy for a test, give it another archive, or backup.readOnly`;
+  const advice = choice(takeOverCommand(options, state, clusterId));
+  return `this store does not start with ${options.archive}, because ${whoHasContinued(state, why)}. ${times}. ${advice}. If this is a copy for a test, give it another archive, or backup.readOnly`;
 }
 
 /** Returns the clause of a message that says what has superseded this store's data in the archive. */
-export function whoHasContinued(look: Look, why: 'successor' | 'copy'): string {
-  const { name } = writerOf(look) ?? {};
+export function whoHasContinued(state: ArchiveState, why: 'successor' | 'copy'): string {
+  const { name } = writerOf(state) ?? {};
   if (name === undefined) return 'it was rewound';
   return why === 'copy'
     ? `it has newer writes than this store, from peer ${name} with another copy of this directory`
@@ -81,6 +81,6 @@ export function whoHasContinued(look: Look, why: 'successor' | 'copy'): string {
 const choice = (takeOver: string): string =>
   `To continue with the data in the archive, stop all peers, move their directories aside, and start them again. To replace the backup with the data of this store, stop the other one if it runs, and ${takeOver}`;
 
-function takeOverCommand(options: CheckedBackupOptions, look: Look, clusterId: string): string {
-  return `run \`holdfast backups take-over ${archiveArguments(options)} --cluster ${grantIdOf(look, clusterId)}\``;
+function takeOverCommand(options: CheckedBackupOptions, state: ArchiveState, clusterId: string): string {
+  return `run \`holdfast backups take-over ${archiveArguments(options)} --cluster ${grantIdOf(state, clusterId)}\``;
 }

@@ -9,10 +9,10 @@ import type { ArchiveCalls, Target } from '../archive/archive.js';
 import { MANIFEST_INTERVALS, names, type Timeline, type Writer } from '../archive/layout.js';
 import { unlessDamaged } from '../archive/objects.js';
 import {
+  type ArchiveState,
   type Claimant,
   grantIdOf,
   judge,
-  type Look,
   SILENT_INTERVALS,
   type Verdict,
   writerOf,
@@ -73,10 +73,10 @@ export class Ownership {
   readonly watch: WriterWatch;
   readonly #deps: OwnershipDeps;
   readonly #task: Task;
-  #look: Look | undefined;
+  #state: ArchiveState | undefined;
   /** This process's cluster id when it last read the archive. A takeover permission found then is only for that id. */
-  #lookedFor: string | undefined;
-  #lookedAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
+  #readFor: string | undefined;
+  #readAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
   #pauseMs: Milliseconds = FIRST_PAUSE_MS;
   /** When this process last tried to acquire the archive's write lease. */
   #triedAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
@@ -93,12 +93,12 @@ export class Ownership {
     this.watch = new WriterWatch(deps.clock);
   }
 
-  get look(): Look | undefined {
-    return this.#look;
+  get state(): ArchiveState | undefined {
+    return this.#state;
   }
 
   get archiveId(): string | undefined {
-    return this.#look?.archiveId;
+    return this.#state?.archiveId;
   }
 
   /**
@@ -106,7 +106,7 @@ export class Ownership {
    * read for the process's current cluster.
    */
   get verdict(): Verdict | undefined {
-    return this.#lookedFor === this.#deps.network.bootstrap?.clusterId ? this.#verdict : undefined;
+    return this.#readFor === this.#deps.network.bootstrap?.clusterId ? this.#verdict : undefined;
   }
 
   /**
@@ -122,12 +122,12 @@ export class Ownership {
    * be restored until every shard has uploaded a snapshot.
    */
   get beginsWithSnapshots(): boolean {
-    return this.#look?.newest?.start === 'snapshots';
+    return this.#state?.newest?.start === 'snapshots';
   }
 
   /** The number of the newest manifest in {@link target}. Undefined if that manifest is damaged. */
   get manifestNumber(): number | undefined {
-    const { manifest, damage } = this.#look ?? {};
+    const { manifest, damage } = this.#state ?? {};
     return this.target === undefined || damage !== undefined ? undefined : (manifest?.number ?? 0);
   }
 
@@ -145,7 +145,7 @@ export class Ownership {
    */
   get isInDoubt(): boolean {
     const { clock, options } = this.#deps;
-    return clock.now() - this.#lookedAtMs > Math.max(DOUBT_MS_MIN, SILENT_INTERVALS * options.intervalMs);
+    return clock.now() - this.#readAtMs > Math.max(DOUBT_MS_MIN, SILENT_INTERVALS * options.intervalMs);
   }
 
   /** Why the archive cannot be read. */
@@ -162,9 +162,9 @@ export class Ownership {
   /** What an operator has to do before this cluster uploads. Undefined if it uploads, or only has to wait. */
   get refusal(): string | undefined {
     const { options, network, peers } = this.#deps;
-    const [look, verdict, bootstrap] = [this.#look, this.verdict, network.bootstrap];
-    if (look === undefined || verdict === undefined || bootstrap === undefined) return undefined;
-    if (look.newest === undefined) return whyNotBegun(options, peers, look.archiveId);
+    const [state, verdict, bootstrap] = [this.#state, this.verdict, network.bootstrap];
+    if (state === undefined || verdict === undefined || bootstrap === undefined) return undefined;
+    if (state.newest === undefined) return whyNotBegun(options, peers, state.archiveId);
     const ahead = this.#hasMissedManifest && peers.aheadOf(this.target, this.manifestNumber);
     if (ahead) return whyNotShared(options, ahead.name);
     const isWaiting = verdict.kind === 'wait' && this.watch.isWriterAlive;
@@ -174,7 +174,7 @@ export class Ownership {
     // own cluster.
     return !why || (why === 'rival' && !this.#isCurrent)
       ? undefined
-      : whyNotWriter(options, look, bootstrap.clusterId, why);
+      : whyNotWriter(options, state, bootstrap.clusterId, why);
   }
 
   get #isCurrent(): boolean {
@@ -183,7 +183,7 @@ export class Ownership {
 
   /** Makes the next tick re-read the archive. Called when another request has shown that the last read is stale. */
   invalidate(): void {
-    this.#lookedAtMs = Number.NEGATIVE_INFINITY;
+    this.#readAtMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Acquires the archive's write lease as soon as this process may, and re-reads the archive when a poll is due. */
@@ -200,14 +200,14 @@ export class Ownership {
         // has acquired the write lease.
         await step().finally(() => this.#read());
       });
-    else if (clock.now() - this.#lookedAtMs >= this.#readAfterMs) this.#task.start(() => this.#read());
+    else if (clock.now() - this.#readAtMs >= this.#readAfterMs) this.#task.start(() => this.#read());
   }
 
   get #readAfterMs(): Milliseconds {
     const { options, peers } = this.#deps;
     const { verdict } = this;
     if (verdict === undefined) return 0;
-    const own = this.target?.timeline ?? (this.#look?.newest?.number ?? 1) - 1;
+    const own = this.target?.timeline ?? (this.#state?.newest?.number ?? 1) - 1;
     const isOutdated = peers.find(
       ({ archiveId, timeline = 0 }) => archiveId === this.archiveId && timeline > own,
     );
@@ -222,17 +222,17 @@ export class Ownership {
     const beganAtMs = clock.now();
     const { target, manifestNumber: before = 0 } = this;
     const { manifestNumber: seenByPeer = 0 } = peers.aheadOf(target, this.manifestNumber) ?? {};
-    const look = await this.#lookOrRepair(clusterId).catch((error) => {
+    const state = await this.#readOrRepair(clusterId).catch((error) => {
       this.watch.interrupt();
       throw error;
     });
-    const writer = writerOf(look);
-    this.watch.observe(look, beganAtMs, writer !== undefined && this.#knowsRun(writer.runId));
+    const writer = writerOf(state);
+    this.watch.observe(state, beganAtMs, writer !== undefined && this.#knowsRun(writer.runId));
     this.#pauseMs = Math.min(
-      clusterId === this.#lookedFor ? 2 * this.#pauseMs : FIRST_PAUSE_MS,
+      clusterId === this.#readFor ? 2 * this.#pauseMs : FIRST_PAUSE_MS,
       options.intervalMs,
     );
-    [this.#look, this.#lookedFor, this.#lookedAtMs] = [look, clusterId, beganAtMs];
+    [this.#state, this.#readFor, this.#readAtMs] = [state, clusterId, beganAtMs];
     this.#judge();
     // B1: a copy of an archive has the same id, so only the manifest numbers reveal that two peers use different
     // locations. Without this check, each leader would upload its shards to its own copy, and no copy could be
@@ -252,11 +252,11 @@ export class Ownership {
    * this cluster's backups (`timelines/N`) from memory. Rejects even after a successful repair, so that the damage is
    * reported. The next read shows whether it is fixed.
    */
-  async #lookOrRepair(clusterId: string | undefined): Promise<Look> {
+  async #readOrRepair(clusterId: string | undefined): Promise<ArchiveState> {
     // A repair deletes the damaged `timelines/N` record, then stores it again. If that put failed, finish the repair
-    // first: a new read would replace the cached one (`#look`), which holds the record's only intact copy.
+    // first: a new read would replace the cached one (`#state`), which holds the record's only intact copy.
     if (this.#isRepairing) await this.#repairTimeline();
-    return this.#deps.archive.look(clusterId).catch(async (error) => {
+    return this.#deps.archive.readState(clusterId).catch(async (error) => {
       if (codeOf(error) === 'ARCHIVE') await this.#repairTimeline().catch(() => {});
       throw error;
     });
@@ -264,7 +264,7 @@ export class Ownership {
 
   async #repairTimeline(): Promise<void> {
     const { archive, writer } = this.#deps;
-    const [target, timeline] = [this.target, this.#look?.newest];
+    const [target, timeline] = [this.target, this.#state?.newest];
     this.#isRepairing = true;
     if (target !== undefined && timeline !== undefined)
       await archive.repairTimeline(target.archiveId, timeline, writer.runId).catch(unlessDamaged);
@@ -277,14 +277,14 @@ export class Ownership {
 
   #judge(): void {
     const { network, writer, shards, peers } = this.#deps;
-    const look = this.#look;
-    if (look === undefined || this.#lookedFor !== network.bootstrap?.clusterId) return;
-    const { archiveId, newest, damage } = look;
+    const state = this.#state;
+    if (state === undefined || this.#readFor !== network.bootstrap?.clusterId) return;
+    const { archiveId, newest, damage } = state;
     const isSame = this.#target?.archiveId === archiveId && this.#target.timeline === newest?.number;
     // This cluster held the archive's write lease at the previous check. Keep uploading even though the manifest (the
     // lease record) is damaged, because the next renewal replaces it.
     if (damage !== undefined && isSame && this.#verdict?.kind === 'write') return;
-    this.#verdict = this.judge(look, {
+    this.#verdict = this.judge(state, {
       bootstrap: network.bootstrap,
       directoryId: writer.directoryId,
       knowsRun: (runId) => this.#knowsRun(runId),
@@ -294,32 +294,35 @@ export class Ownership {
     });
     if (!isSame) this.#target = newest && { archiveId, timeline: newest.number };
     const isWriter = this.#verdict.kind === 'write';
-    peers.writer = isWriter ? writerOf(look)?.runId : undefined;
+    peers.writer = isWriter ? writerOf(state)?.runId : undefined;
     // This cluster holds the archive's write lease. So any renewals that were counted as another store's came from its
     // own members, while this process was partitioned from them.
     if (isWriter) this.watch.renewals = 0;
   }
 
   /** Decides what this process may do with the archive. A method so that the simulator can inject a bug. */
-  judge(look: Look, claimant: Claimant): Verdict {
-    return judge(look, claimant);
+  judge(state: ArchiveState, claimant: Claimant): Verdict {
+    return judge(state, claimant);
   }
 
   #nextStep(): (() => Promise<unknown>) | undefined {
-    const [look, verdict, target] = [this.#look, this.verdict, this.#target];
+    const [state, verdict, target] = [this.#state, this.verdict, this.#target];
     const [{ bootstrap }, shards] = [this.#deps.network, this.#deps.shards()];
-    if (look === undefined || bootstrap === undefined || !shards?.areLoaded) return undefined;
+    if (state === undefined || bootstrap === undefined || !shards?.areLoaded) return undefined;
     if (verdict?.kind === 'resume' && target !== undefined)
-      return () => shards.resume(target, look.manifest?.number ?? 0);
+      return () => shards.resume(target, state.manifest?.number ?? 0);
     // This cluster already holds the write lease, so delete its unused `holdfast backups take-over` permission.
     // Otherwise a store on a copy of its directory could use that weeks later.
-    if (verdict?.kind === 'write' && look.isGranted && target !== undefined) {
-      const grant = names.grant(target.timeline + 1, grantIdOf(look, bootstrap.clusterId));
+    if (verdict?.kind === 'write' && state.isGranted && target !== undefined) {
+      const grant = names.grant(target.timeline + 1, grantIdOf(state, bootstrap.clusterId));
       return () => this.#deps.archive.discard([grant]);
     }
     if (verdict?.kind !== 'begin') return undefined;
-    const isReady = shards.haveBeenLed && (look.newest !== undefined || this.#doVotersAgree(look.archiveId));
-    return verdict.start !== 'snapshots' || isReady ? () => this.#begin(look, verdict, bootstrap) : undefined;
+    const isReady =
+      shards.haveBeenLed && (state.newest !== undefined || this.#doVotersAgree(state.archiveId));
+    return verdict.start !== 'snapshots' || isReady
+      ? () => this.#begin(state, verdict, bootstrap)
+      : undefined;
   }
 
   /** B1: a running cluster starts backing up to an empty archive only if all voters report that archive's id. */
@@ -330,7 +333,7 @@ export class Ownership {
   }
 
   async #begin(
-    look: Look,
+    state: ArchiveState,
     { start, isForced }: Verdict & { kind: 'begin' },
     bootstrap: BootstrapRecord,
   ): Promise<void> {
@@ -338,7 +341,7 @@ export class Ownership {
     const { members } = network;
     const { clusterId, shards, limits, hashSecret, logId } = bootstrap;
     const timeline: Timeline = {
-      number: (look.newest?.number ?? 0) + 1,
+      number: (state.newest?.number ?? 0) + 1,
       owner: { ...writer, clusterId },
       start,
       ...(start === 'snapshots' && { term: this.#deps.shards()?.term }),
@@ -348,12 +351,12 @@ export class Ownership {
       hashSecret,
       logId,
     };
-    const hasWriter = !isForced && writerOf(look) !== undefined;
+    const hasWriter = !isForced && writerOf(state) !== undefined;
     const hasBegun = await archive.begin(
-      look.archiveId,
+      state.archiveId,
       timeline,
-      hasWriter ? (look.manifest?.number ?? 0) : undefined,
+      hasWriter ? (state.manifest?.number ?? 0) : undefined,
     );
-    if (hasBegun && look.newest === undefined && start === 'snapshots') this.#deps.onEmpty();
+    if (hasBegun && state.newest === undefined && start === 'snapshots') this.#deps.onEmpty();
   }
 }

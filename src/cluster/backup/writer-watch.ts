@@ -1,6 +1,6 @@
 import type { Milliseconds } from '../../raft/types.js';
 import { MANIFEST_INTERVALS } from '../archive/layout.js';
-import { hasClosed, type Look, writerOf } from '../archive/one-writer.js';
+import { type ArchiveState, hasClosed, writerOf } from '../archive/one-writer.js';
 import type { Clock } from '../clock.js';
 
 /**
@@ -14,7 +14,7 @@ export class WriterWatch {
   /** A lower bound on how long the manifest in the last read has gone without renewal. */
   silentMs: Milliseconds = 0;
   readonly #clock: Pick<Clock, 'now'>;
-  #look: Look | undefined;
+  #state: ArchiveState | undefined;
   /** The newest manifest already existed at this local time. */
   #renewedAtMs: Milliseconds = 0;
   #isRenewalSeen = false;
@@ -34,7 +34,7 @@ export class WriterWatch {
 
   /** Whether a process outside this cluster was seen to renew the archive's lease, and its next renewal is not late. */
   get isWriterAlive(): boolean {
-    const { intervalMs = 0 } = (this.#look && writerOf(this.#look)) ?? {};
+    const { intervalMs = 0 } = (this.#state && writerOf(this.#state)) ?? {};
     return this.#isRenewalSeen && this.silentMs <= (MANIFEST_INTERVALS + 1) * intervalMs;
   }
 
@@ -42,13 +42,13 @@ export class WriterWatch {
    * Records a read of the archive that started at `beganAtMs`. `isOwn`: whether the process that holds the write lease
    * belongs to this process's cluster.
    */
-  observe(look: Look, beganAtMs: Milliseconds, isOwn: boolean): void {
-    const previous = this.#look;
-    this.#look = look;
-    if (previous === undefined || keyOf(previous) !== keyOf(look)) {
+  observe(state: ArchiveState, beganAtMs: Milliseconds, isOwn: boolean): void {
+    const previous = this.#state;
+    this.#state = state;
+    if (previous === undefined || keyOf(previous) !== keyOf(state)) {
       this.#renewedAtMs = this.#clock.now();
-      this.#isRenewalSeen = previous !== undefined && !isOwn && !hasClosed(look.manifest);
-      if (this.#isRenewalSeen && !look.manifest?.leaderlessMs) this.renewals++;
+      this.#isRenewalSeen = previous !== undefined && !isOwn && !hasClosed(state.manifest);
+      if (this.#isRenewalSeen && !state.manifest?.leaderlessMs) this.renewals++;
     }
     this.silentMs = Math.max(0, beganAtMs - this.#renewedAtMs);
   }
@@ -68,12 +68,12 @@ export class WriterWatch {
    */
   setClock(storageMs: number | undefined): void {
     this.#hasAskedClock = true;
-    const storedAtMs = this.#look?.renewedAtMs;
+    const storedAtMs = this.#state?.renewedAtMs;
     if (storageMs === undefined || storedAtMs === undefined) return;
     this.silentMs = Math.max(this.silentMs, storageMs - storedAtMs);
     this.#renewedAtMs = Math.min(this.#renewedAtMs, this.#clock.now() - this.silentMs);
   }
 }
 
-const keyOf = ({ archiveId, newest, manifest }: Look): string =>
+const keyOf = ({ archiveId, newest, manifest }: ArchiveState): string =>
   `${archiveId}/${newest?.number}/${manifest?.number}`;

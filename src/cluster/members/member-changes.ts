@@ -294,11 +294,11 @@ export class MemberChanges {
     return this.remove(configuration, member);
   }
 
-  /** Starts removing `member`. If `heir` is given, that process replaces it in the same change. */
-  protected remove(configuration: Configuration, member: Member, heir?: Member): MemberReply {
+  /** Starts removing `member`. If `successor` is given, that process replaces it in the same change. */
+  protected remove(configuration: Configuration, member: Member, successor?: Member): MemberReply {
     return this.startWhenConnected(
       configuration,
-      configuration.members.flatMap((other) => (other === member ? (heir ?? []) : other)),
+      configuration.members.flatMap((other) => (other === member ? (successor ?? []) : other)),
     );
   }
 
@@ -345,12 +345,12 @@ export class MemberChanges {
     { name, by }: Extract<MemberRequest, { action: 'replace' }>,
     member: Member | undefined,
   ): MemberReply {
-    const heir = configuration.members.find((other) => other.name === by);
+    const successor = configuration.members.find((other) => other.name === by);
     // The caller retries until the reply is `done`. If `name` is gone and `by` is a voter, an earlier attempt has
     // already made the change.
-    if (member === undefined && heir !== undefined && heir.id !== 0) return DONE;
+    if (member === undefined && successor !== undefined && successor.id !== 0) return DONE;
     if (member === undefined) throw new HoldfastError('NOT_FOUND', `${name} is not a member`);
-    if (heir !== undefined) throw refused(`${by} is already a member`);
+    if (successor !== undefined) throw refused(`${by} is already a member`);
     const process = this.processOf(by);
     if (process === undefined) return waiting(this.#whyMissing(by));
     if (!isCurrent(this.#deps.driver.raft, process.id)) return waiting(`${by} is copying the data`);
@@ -492,9 +492,9 @@ export class MemberChanges {
   protected change(current: Configuration, next: Configuration): void {
     const { driver, network, self } = this.#deps;
     const staying = votersOf(next);
-    const heirs = votersOf(current).filter((id) => staying.includes(id) && network.isUp(id));
-    const heir = readiestOf(driver.raft, heirs) ?? heirs[0];
-    if (!staying.includes(self.id) && heir !== undefined) driver.transfer(heir);
+    const candidates = votersOf(current).filter((id) => staying.includes(id) && network.isUp(id));
+    const transferee = readiestOf(driver.raft, candidates) ?? candidates[0];
+    if (!staying.includes(self.id) && transferee !== undefined) driver.transfer(transferee);
     else if (staying.includes(self.id) || next.outgoing.length > 0) driver.change(next);
   }
 

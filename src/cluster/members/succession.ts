@@ -233,8 +233,8 @@ export class Succession {
    */
   #withoutDeparted(members: readonly Member[]): readonly Member[] {
     const leaves = (id: MemberId) => this.departureOf(id)?.isDurable === false;
-    const hasHeir = votersOf({ members }).some((id) => this.isRunning(id) && !leaves(id));
-    const leaving = members.filter(({ id }) => leaves(id) && (hasHeir || id !== this.#situation.self.id));
+    const anyStays = votersOf({ members }).some((id) => this.isRunning(id) && !leaves(id));
+    const leaving = members.filter(({ id }) => leaves(id) && (anyStays || id !== this.#situation.self.id));
     if (leaving.length === 0) return members;
     const staying = members.filter((member) => member.id !== 0 && !leaving.includes(member));
     const absent = staying.filter(({ id }) => !this.isRunning(id));

@@ -18,7 +18,7 @@ import type {
 import type { Clock } from '../clock.js';
 import type { DigestReport } from '../comparison.js';
 import type { SessionId } from '../entry-payload.js';
-import { heirOf, votersStatus, withoutReplicas } from '../followers.js';
+import { transfereeOf, votersStatus, withoutReplicas } from '../followers.js';
 import { limitFreshness } from '../freshness.js';
 import type { CallerId, DriverStatus, PostFromShard } from '../protocol.js';
 import type { ShardTransport } from '../transport.js';
@@ -227,7 +227,7 @@ export class ShardDriver {
    * started.
    */
   transfer(to: MemberId | undefined): boolean {
-    const target = to ?? heirOf(this.raft);
+    const target = to ?? transfereeOf(this.raft);
     const begun = target !== undefined && this.raft.transfer(this.#clock.now(), target);
     this.flush();
     return begun;

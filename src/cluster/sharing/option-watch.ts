@@ -36,7 +36,7 @@ const HAND_OVER_PAUSES = { minMs: 2_000, maxMs: 60_000 } as const;
 /**
  * How long a process must have been open before the directory lock is handed to it. Most scripts have exited by then.
  */
-const HEIR_AGE_MS = 2_000;
+const CANDIDATE_AGE_MS = 2_000;
 
 /** What a process publishes to the other processes of its directory. */
 interface Published {
@@ -85,7 +85,7 @@ export class OptionWatch {
   /** The process that had the directory lock before, if it set options that this process does not set. */
   #predecessor: Published | undefined;
   /** The process that should hold the lock instead, and when it was first seen. */
-  #heir: { readonly process: string; readonly sinceMs: number } | undefined;
+  #candidate: { readonly process: string; readonly sinceMs: number } | undefined;
   #hasFile = false;
   #differences: readonly string[] = [];
   /**
@@ -234,17 +234,23 @@ export class OptionWatch {
    * @param isServing - Whether this process is running the store, so that a hand-over costs a failover.
    */
   beginHandOver({ isServing }: { isServing: boolean }): boolean {
-    const [heir, nowMs] = [this.betterCandidate(), native.boottimeMs()];
-    if (heir?.process !== this.#heir?.process) this.#heir = heir && { process: heir.process, sinceMs: nowMs };
-    if (heir === undefined || (isServing && nowMs < (this.#heir?.sinceMs ?? 0) + HEIR_AGE_MS)) return false;
+    const [candidate, nowMs] = [this.betterCandidate(), native.boottimeMs()];
+    if (candidate?.process !== this.#candidate?.process)
+      this.#candidate = candidate && { process: candidate.process, sinceMs: nowMs };
+    if (candidate === undefined || (isServing && nowMs < (this.#candidate?.sinceMs ?? 0) + CANDIDATE_AGE_MS))
+      return false;
     const last = this.#lastHandOver;
     const isRepeated =
       last !== undefined &&
-      isDeepStrictEqual(last.to, heir.options) &&
+      isDeepStrictEqual(last.to, candidate.options) &&
       nowMs < last.retryAtMs + HAND_OVER_PAUSES.maxMs;
     if (isRepeated && nowMs < last.retryAtMs) return false;
     const count = isRepeated ? last.count + 1 : 0;
-    this.#lastHandOver = { to: heir.options, count, retryAtMs: nowMs + backoffMs(count, HAND_OVER_PAUSES) };
+    this.#lastHandOver = {
+      to: candidate.options,
+      count,
+      retryAtMs: nowMs + backoffMs(count, HAND_OVER_PAUSES),
+    };
     return true;
   }
 

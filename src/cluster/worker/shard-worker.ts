@@ -18,7 +18,7 @@ import type { MemberId, Message } from '../../raft/types.js';
 import { Backups } from '../backup/backups.js';
 import { decodeDigestReport } from '../comparison.js';
 import { failureOf } from '../failure.js';
-import { heirOf } from '../followers.js';
+import { transfereeOf } from '../followers.js';
 import { LeaderReports } from '../leader-reports.js';
 import { firstLedBy } from '../members/bootstrap.js';
 import { diagnoseSilentActive } from '../members/remedy.js';
@@ -410,13 +410,13 @@ export class ShardWorker {
     const drivers = [...this.#shards.values()].map(({ driver }) => driver);
     const over = () => this.#faulted || this.#stopping;
     const isBusy = ({ driver }: OpenedShard) =>
-      driver.hasPending || driver.hooks.hasPending || this.#heirOf(driver) !== undefined;
+      driver.hasPending || driver.hooks.hasPending || this.#transfereeOf(driver) !== undefined;
     const busy = () => !over() && [...this.#shards.values()].some(isBusy);
     this.#try(() => this.logDriver.takeRequests());
     this.backups.beginClose();
     this.endReadLeases();
     while (busy()) {
-      for (const driver of drivers) this.#transferToHeir(driver);
+      for (const driver of drivers) this.#transferLeadership(driver);
       await delay(this.#platform.clock, DRAIN_POLL_MS);
     }
   }
@@ -426,9 +426,9 @@ export class ShardWorker {
     const { clock } = this.#platform;
     const deadlineMs = clock.now() + timeoutMs;
     while (!this.#faulted && clock.now() < deadlineMs) {
-      const led = [...this.#shards.values()].filter(({ driver }) => this.#heirOf(driver) !== undefined);
+      const led = [...this.#shards.values()].filter(({ driver }) => this.#transfereeOf(driver) !== undefined);
       if (led.length === 0) return;
-      for (const { driver } of led) this.#transferToHeir(driver);
+      for (const { driver } of led) this.#transferLeadership(driver);
       await delay(clock, DRAIN_POLL_MS);
     }
   }
@@ -438,15 +438,15 @@ export class ShardWorker {
    * would hand the shard straight back. Peers that all get SIGTERM together would then hold hundreds of elections until
    * their timeouts expire.
    */
-  #heirOf(driver: ShardDriver): MemberId | undefined {
+  #transfereeOf(driver: ShardDriver): MemberId | undefined {
     return driver.leads
-      ? heirOf(driver.raft, (id) => !this.#network.connected.get(id)?.isClosing)
+      ? transfereeOf(driver.raft, (id) => !this.#network.connected.get(id)?.isClosing)
       : undefined;
   }
 
-  #transferToHeir(driver: ShardDriver): void {
-    const heir = this.#heirOf(driver);
-    if (heir !== undefined) this.#try(() => driver.transfer(heir));
+  #transferLeadership(driver: ShardDriver): void {
+    const transferee = this.#transfereeOf(driver);
+    if (transferee !== undefined) this.#try(() => driver.transfer(transferee));
   }
 
   /**

@@ -492,7 +492,7 @@ export class Dispatcher {
 
   /**
    * Whether the next read waits for the pending ones, so that it can use the read lease afterwards. Suppose that a busy
-   * client sends a read while each barrier is under way. If each of these reads began another barrier, one would always
+   * client sends a read while each barrier is in flight. If each of these reads began another barrier, one would always
    * be pending, and the client would never read from memory again.
    */
   protected get awaitsReadLease(): boolean {

@@ -1,4 +1,4 @@
-/** Warns if each process of an application would get a store of its own without a word. */
+/** Warns if each process of an application would silently get its own store. */
 import cluster from 'node:cluster';
 import type { CheckedOptions, OpenOptions } from '../../options/open.js';
 

@@ -187,7 +187,7 @@ export function describeBlocking(open: Open): void {
       expect(await on.db.llen('q')).toBe(1);
     });
 
-    test('an attempt under way is not given up', async () => {
+    test('an in-flight attempt is not abandoned', async () => {
       for (let round = 0; round < 20; round++) {
         const controller = new AbortController();
         await on.db.rpush('q', 'a');

@@ -71,7 +71,7 @@ export class DiscoveredCluster {
   /** Set from the loss of a majority until {@link recover}. Meanwhile a rollout makes no step, and a close may be unsafe. */
   hasLostMajority = false;
   readonly #free = [...POOL];
-  /** The starts and closes that are under way. */
+  /** The starts and closes in progress. */
   readonly #changes = new Set<Promise<unknown>>();
 
   constructor(site: Site) {
@@ -189,7 +189,7 @@ export class DiscoveredCluster {
     );
   }
 
-  /** Starts processes until {@link size} of them stay, and resolves when no start or close is under way. */
+  /** Starts processes until {@link size} of them stay, and resolves when no start or close is in progress. */
   async replenish(): Promise<void> {
     const staying = this.running.filter(({ state }) => state !== 'closing');
     await Promise.all([this.startMany(Math.max(0, this.size - staying.length)), ...this.#changes]);

@@ -58,7 +58,7 @@ function prunesAll(isAffected: (timeline: number, owned: number) => boolean) {
 
 /** Plans a restore of whatever is left of the only shard. */
 async function planOfRest(archive: Archive): Promise<Plan | undefined> {
-  const { archiveId, newest: timeline, manifest } = await archive.look();
+  const { archiveId, newest: timeline, manifest } = await archive.readState();
   const point =
     timeline && (await new ShardHistory(await archive.open(), 0).newestRestorable(timeline.number));
   if (timeline === undefined || point === undefined) return undefined;
@@ -103,9 +103,9 @@ export const ARCHIVE_DEFECTS = {
     symptom: /living owner|own it first/,
     install: () =>
       replace(Ownership.prototype, 'judge', (original) => {
-        return function (this: Ownership, look, claimant) {
-          const isGranted = look.newest?.owner?.clusterId !== claimant.bootstrap?.clusterId;
-          return original.call(this, { ...look, isGranted }, claimant);
+        return function (this: Ownership, state, claimant) {
+          const isGranted = state.newest?.owner?.clusterId !== claimant.bootstrap?.clusterId;
+          return original.call(this, { ...state, isGranted }, claimant);
         };
       }),
     swarm: RIVALS,
@@ -115,10 +115,10 @@ export const ARCHIVE_DEFECTS = {
     symptom: /living owner/,
     install: () =>
       replace(Ownership.prototype, 'judge', (original) => {
-        return function (this: Ownership, look, claimant) {
-          const isNext = claimant.bootstrap?.origin?.claim?.timeline === (look.newest?.number ?? 0) + 1;
+        return function (this: Ownership, state, claimant) {
+          const isNext = claimant.bootstrap?.origin?.claim?.timeline === (state.newest?.number ?? 0) + 1;
           const start = claimant.bootstrap?.origin?.restored ?? 'empty';
-          return isNext ? { kind: 'begin', start, isForced: true } : original.call(this, look, claimant);
+          return isNext ? { kind: 'begin', start, isForced: true } : original.call(this, state, claimant);
         };
       }),
     // The restore has to take long enough for the owner to return.
@@ -129,9 +129,9 @@ export const ARCHIVE_DEFECTS = {
     symptom: /living owner/,
     install: () =>
       replace(Ownership.prototype, 'judge', (original) => {
-        return function (this: Ownership, look, claimant) {
-          const verdict = original.call(this, look, claimant);
-          const isOwn = look.newest?.owner?.clusterId === claimant.bootstrap?.clusterId;
+        return function (this: Ownership, state, claimant) {
+          const verdict = original.call(this, state, claimant);
+          const isOwn = state.newest?.owner?.clusterId === claimant.bootstrap?.clusterId;
           return isOwn && verdict.kind === 'wait' && claimant.descendsFrom([], false)
             ? { kind: 'resume' }
             : verdict;

@@ -194,7 +194,7 @@ export class ArchiveWatch {
     });
     if (result !== undefined) this.#checkPromise(peer, result, findings[seen]);
     const isTaken = result !== undefined && presentOf(result) === findings[seen]?.timeline.number;
-    const text = () => `${peer.id} may found a cluster, while ${owner?.id} has the archive`;
+    const text = () => `${peer.id} may bootstrap a cluster, while ${owner?.id} has the archive`;
     this.#check(owner === undefined || owner !== this.#livingOwner || !isTaken, 'living owner', text);
     return result;
   }

@@ -203,7 +203,7 @@ export const LIST_SCENARIOS = {
     },
     SILENT_DEATHS,
   ),
-  /** One process receives the record of a dead initial member while its last answer to the next initial member is under way. */
+  /** One process receives the record of a dead initial member while its last answer to the next initial member is in flight. */
   recordAfterAnswer: scenario(
     {
       processes: 4,
@@ -215,7 +215,7 @@ export const LIST_SCENARIOS = {
         names.onQuestion = (peer) => {
           const { addresses = [] } = peer.process?.listed?.sockets.listed.list.answer ?? {};
           if (peer !== candidate || addresses.length > 3) return;
-          // The round that is under way still has the previous list, and must end first.
+          // The current round still has the previous list, and must end first.
           names.latencyMs = 50;
           script.world.scheduler.after(25, () => script.stall(told, [candidate], 2_500));
           names.onQuestion = () => {};
@@ -328,7 +328,7 @@ export const LIST_SCENARIOS = {
       script.crash(...voters);
     },
   }),
-  /** All voters start again and found a cluster, while a replica still has fresh reports of the dead leader. */
+  /** All voters start again and bootstrap a cluster, while a replica still has fresh reports of the dead leader. */
   trustingReplica: scenario(
     {
       isFixed: true,
@@ -374,7 +374,7 @@ export const LIST_SCENARIOS = {
     isFaultless: true,
     play: ROLLOUTS.allAtOnce,
   }),
-  /** All listed processes die, and new ones found a cluster. A replica still has the data of the old one. */
+  /** All listed processes die, and new ones bootstrap a cluster. A replica still has the data of the old one. */
   replicaLeftBehind: scenario({
     replicas: 1,
     play: async (script) => {

@@ -108,7 +108,7 @@ export class Troubles {
   }
 
   /**
-   * Whether a further empty process may start. With directories, enough empty processes would rightly found a second cluster
+   * Whether a further empty process may start. With directories, enough empty processes would rightly bootstrap a second cluster
    * while the others are stopped. That is the stated exception, and no checker could say anything afterwards.
    */
   get #mayAdd(): boolean {
@@ -137,7 +137,7 @@ export class Troubles {
     }
   }
 
-  /** The voters commit entries that `survivor` lacks, and then die. Their last messages can still be under way. */
+  /** The voters commit entries that `survivor` lacks, and then die. Their last messages can still be in flight. */
   #crashAhead(survivor: Peer): void {
     const { random, network } = this.#world;
     const others = this.#voters.filter((peer) => peer !== survivor);

@@ -191,11 +191,11 @@ export class PartialModeMembers extends MemberChanges {
   }
 
   /** Only marks the member as leaving. Its shards then move away, after which {@link Moves} removes it (H5). */
-  protected override remove(configuration: Configuration, member: Member, heir?: Member): MemberReply {
+  protected override remove(configuration: Configuration, member: Member, successor?: Member): MemberReply {
     const marked = configuration.members.map(
       (other): Member => (other === member ? { ...member, isLeaving: true } : other),
     );
-    const target = heir === undefined ? marked : [...marked, heir];
+    const target = successor === undefined ? marked : [...marked, successor];
     if (target.every((other) => other.isLeaving || other.id === 0))
       throw refused(`no other member with a vote could take the shards of ${member.name}`);
     const reply = this.startWhenConnected(configuration, target);

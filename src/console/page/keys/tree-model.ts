@@ -94,7 +94,7 @@ export class TreeModel {
     this.#publish();
   }
 
-  /** Requests the next page of a folder, unless a request is under way. */
+  /** Requests the next page of a folder, unless a request is in flight. */
   loadMore(listing: Listing): void {
     if (listing.progress === undefined)
       this.#enqueue(listing, (signal) => this.#extend(listing, listing.pages, signal));
