@@ -14,7 +14,8 @@ import { freePort } from '../support/ports.js';
 import type { PeerProcess } from '../support/processes.js';
 import { expectEachWriteOnce, SOON, startWriting, threeMembers, untilAllWrite, Workers } from './workers.js';
 
-vi.setConfig({ testTimeout: 60_000 });
+// The first test starts six processes, two of them under constant writes. That takes minutes if the CPUs are busy.
+vi.setConfig({ testTimeout: 180_000 });
 
 const warningsOf = (worker: PeerProcess) => worker.ask<StoreEvents['optionsDiffer'][0][]>('optionWarnings');
 const problemsOf = async (worker: PeerProcess) =>
