@@ -430,7 +430,7 @@ describe('status client', () => {
 });
 
 describe('close', () => {
-  it('is idempotent, aborts in-flight work, and prevents a restart', async () => {
+  it('is idempotent, disconnects its peers, and prevents a restart', async () => {
     const cluster = await makeCluster(3);
     const [a, b, c] = cluster as [Peer, Peer, Peer];
     const closing = a.link.close();

@@ -1,4 +1,4 @@
-//! Shares the free memory among the log entries that are under way at the same time.
+//! Shares the free memory among the log entries that are in flight at the same time.
 //!
 //! The leader measures its free memory when it appends an entry. Earlier entries may not be applied yet, and each
 //! of them was given the same memory. If four scripts in four entries could each fill it, the peers would need
@@ -9,7 +9,7 @@ use crate::keyspace::ROOM_BYTES_MIN;
 use std::collections::VecDeque;
 
 /// The number of entries that are remembered. It exceeds the number of entries with requests that a leader
-/// has under way.
+/// has in flight.
 const ENTRIES_MAX: usize = 8;
 
 /// What the decoder expects if a number is missing.

@@ -93,6 +93,7 @@ export class Ownership {
     this.watch = new WriterWatch(deps.clock);
   }
 
+  /** The archive's state at the last successful read. */
   get state(): ArchiveState | undefined {
     return this.#state;
   }

@@ -137,7 +137,7 @@ export class Troubles {
     }
   }
 
-  /** The voters commit entries that `survivor` lacks, and then die. Their last messages can still be in flight. */
+  /** The voters commit entries that `survivor` is missing, and then die. Their last messages can still be in flight. */
   #crashAhead(survivor: Peer): void {
     const { random, network } = this.#world;
     const others = this.#voters.filter((peer) => peer !== survivor);
