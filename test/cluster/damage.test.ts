@@ -113,9 +113,10 @@ describe.each(['crashed', 'closed'] as const)('the directory of a store that %s'
   });
   afterAll(() => rmSync(dir, { recursive: true }));
 
-  async function expectNothingLost(damage: string): Promise<void> {
+  async function expectNothingLost(damage: string, diagnosis = 'offset'): Promise<void> {
     const outcome = await read(dir).catch((error) => error);
-    if (outcome !== whole) expect(outcome, damage).toMatchObject({ code: 'CORRUPT', message: /offset/ });
+    if (outcome !== whole)
+      expect(outcome, damage).toMatchObject({ code: 'CORRUPT', message: expect.stringContaining(diagnosis) });
     restore(dir, files);
   }
 
@@ -151,7 +152,7 @@ describe.each(['crashed', 'closed'] as const)('the directory of a store that %s'
         await expectNothingLost(`${path}, cut at ${length}`);
       }
       rmSync(path);
-      await expectNothingLost(`${path}, missing`);
+      await expectNothingLost(`${path}, missing`, 'is missing');
     }
   }, 120_000);
 });

@@ -14,7 +14,8 @@ import { freePort } from '../support/ports.js';
 import type { PeerProcess } from '../support/processes.js';
 import { expectEachWriteOnce, SOON, startWriting, threeMembers, untilAllWrite, Workers } from './workers.js';
 
-// The first test starts six processes, two of them under constant writes. That takes minutes if the CPUs are busy.
+// The lock handover test starts six processes, and restarts the application twice while two workers write constantly.
+// That can take minutes if the CPUs are busy.
 vi.setConfig({ testTimeout: 180_000 });
 
 const warningsOf = (worker: PeerProcess) => worker.ask<StoreEvents['optionsDiffer'][0][]>('optionWarnings');
@@ -221,7 +222,10 @@ test('with copies, a process waiting in open() warns even without a listener', a
   await expect(open({ dir: workers.dir, shards: 2, copies: 1, openTimeoutMs: 200 })).rejects.toThrow(
     'in use',
   );
-  expect(await warned).toMatchObject({ code: 'HOLDFAST_OPTIONS_DIFFER', message: /sets maxMemory/ });
+  expect(await warned).toMatchObject({
+    code: 'HOLDFAST_OPTIONS_DIFFER',
+    message: expect.stringContaining('sets maxMemory'),
+  });
 });
 
 test('equivalent spellings of an option do not count as a difference', () => {
