@@ -7,6 +7,7 @@
 //! - [`command`]: the commands; [`state_machine`]: applies the entries of a replicated log.
 //! - [`log`]: replicates and commits these entries; [`disk`]: stores them in files.
 //! - [`script`]: runs scripts in Lua.
+//! - [`nonblocking`]: keeps reads from blocking an event loop.
 //! - [`rdb`], [`resp`]: formats of files and messages.
 //! - [`platform`]: what differs between operating systems.
 //! - `heap`: the global allocator; `binding`: the functions for Node.js.
@@ -25,6 +26,7 @@ mod heap;
 pub mod keyspace;
 mod lazy_free;
 pub mod log;
+pub mod nonblocking;
 pub mod number;
 pub mod platform;
 pub mod queue;

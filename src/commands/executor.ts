@@ -38,7 +38,7 @@ export interface Request {
   readonly database?: number | undefined;
   /** The id of a subscriber in this process that receives no invalidations for this request. */
   readonly origin?: number | undefined;
-  /** The shards that run a write of a Redis client on all keys, and with partial replication also a read. Default: all. */
+  /** The shards that run a request of a Redis client on all keys. Default: all. */
   readonly shards?: readonly number[] | undefined;
   /** Set if the caller may cancel the request. */
   readonly attempt?: Attempt | undefined;
@@ -115,6 +115,11 @@ export interface Executor extends RequestRunner {
    * Missing if the data is in another process.
    */
   readonly reads?: NativeHandle<Bulk> | undefined;
+  /**
+   * Whether a loop of reads yields to the event loop (see `timeSlice`). A store without a log does not, so that the
+   * order of promises in a test never depends on the speed of the machine.
+   */
+  readonly yields?: boolean;
   /** The callers that are blocked by commands such as `BLPOP`. */
   readonly blockedClients: BlockingExecutor;
 }
@@ -139,6 +144,12 @@ export interface RequestBatch {
   failure(error: unknown): Encoded;
 }
 
+/** Runs the reads of a pipeline after their read barrier. */
+export interface PipelineReader extends Pick<NativeHandle, 'runPipeline'> {
+  /** Runs the reads that `runPipeline` has refused on another thread, and resolves to all their replies. */
+  deferPipeline(input: Buffer, state: Int32Array, client: string): Promise<Encoded>;
+}
+
 /** Runs requests for Redis clients. Replies are encoded in RESP, and so are the errors of commands. */
 export interface EncodedExecutor {
   /** A handle of all keyspaces of the store. Its reads are linearizable. */
@@ -156,8 +167,8 @@ export interface EncodedExecutor {
   execute(request: Request, encoding: ReplyEncoding, strategy: ReadStrategy): Encoded | Promise<Encoded>;
   /** With a log: sends requests, and resolves to their replies. Returns `undefined` if the shard refuses requests. */
   batch?(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined;
-  /** With a log: calls `read` after a read barrier, with a handle that needs no lease. */
-  afterBarrier?<R>(shard: number, read: (handle: NativeHandle) => R): Promise<R>;
+  /** With a log: calls `read` after a read barrier, with a reader that needs no lease. */
+  afterBarrier?<R>(shard: number, read: (reader: PipelineReader) => R | Promise<R>): Promise<R>;
   /** Runs the commands atomically. The reply is an array with their replies. */
   transaction(
     requests: readonly Request[],

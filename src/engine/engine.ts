@@ -67,6 +67,8 @@ export interface Attachment {
   readonly keyspaces: readonly number[];
   /** The port to the shard worker. Undefined for a store without a log. */
   readonly shardPort: MessagePort | undefined;
+  /** The option `timeoutMs`. Only a store with a log uses it. */
+  readonly timeoutMs: number;
   /** The status at the start. Without a log, it never changes. */
   readonly status: StoreStatus;
 }
@@ -129,6 +131,8 @@ export interface Cluster {
   readonly unavailableShards: readonly number[];
   /** The port to the shard worker, for the worker of the Redis clients. Undefined without the option `resp`. */
   readonly shardPort: MessagePort | undefined;
+  /** The option `timeoutMs`. */
+  readonly timeoutMs: number;
   /** What a status client needs to connect to the other peers. */
   credentials(): PeerCredentials;
   /** Returns what `open()` waits for, and what to do. */

@@ -115,8 +115,6 @@ export interface NativeActivity {
   reloadValues(id: number): string | null;
   /** Sets whether the cron thread removes the expired keys of a shard. */
   setActiveExpire(id: number, isOn: boolean): void;
-  /** Returns hexadecimal digits, or `0` if the shard does not have the key. */
-  valueDigest(id: number, database: number, key: Buffer): string;
   /** Whether a text matches a pattern as in `KEYS`, or `null` if the pattern needs too many steps. */
   matchesGlob(pattern: string, text: string): boolean | null;
   /** Evicts keys if the memory limit is exceeded. With a log it does nothing, because the leader evicts. */

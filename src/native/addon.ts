@@ -12,6 +12,7 @@ import type { NativeBrowse } from './addon-browse.js';
 import type { CommandFact, KeyFlag } from './addon-commands.js';
 import type { NativeLogFiles } from './addon-disk.js';
 import type { NativeReplicatedLog } from './addon-log.js';
+import type { NativeNonblocking } from './addon-nonblocking.js';
 import type { NativePartialMode } from './addon-partial.js';
 import type {
   NativeRdbCheck,
@@ -340,6 +341,7 @@ export interface Native
   extends NativeActivity,
     NativeBacklog,
     NativeBrowse,
+    NativeNonblocking,
     NativeReadLease,
     NativeLogFiles,
     NativeReplicatedLog,
@@ -366,6 +368,7 @@ export interface Native
   keyspaceClose(id: number): void;
   /** Throws `FAULTED` after a panic in a command of this keyspace. */
   checkNotFaulted(id: number): void;
+  /** While a slow command runs in a store with a log, returns a recent sample instead of waiting. */
   statistics(id: number): NativeStatistics;
   /** The settings of a keyspace that `CONFIG SET` can change, with the names of Redis. */
   settings(id: number): [name: string, value: string][];
@@ -589,11 +592,12 @@ const addon = loadAddon();
 /**
  * The addon for this platform.
  *
- * `attach` copies the object that native code returns. V8 stores objects with properties set by native code
+ * `attach` and `attachAsync` copy the object that native code returns. V8 stores objects with properties set by native code
  * as dictionaries, and calls of their functions are ten times as slow.
  */
 export const native: Native = {
   ...addon,
   attach: ((...args: Parameters<Native['attach']>) => ({ ...addon.attach(...args) })) as Native['attach'],
+  attachAsync: (...args) => ({ ...addon.attachAsync(...args) }),
 };
 native.register(HoldfastError, makers, isMainThread);

@@ -3,6 +3,7 @@
 import { resolve } from 'node:path';
 import { codeOf, messageOf } from '../base/kinds.js';
 import { type NativeSnapshot, type NativeSnapshotOptions, native } from '../native/addon.js';
+import { inspect } from '../native/inspection.js';
 import { checkSavePath } from '../platform/ownership.js';
 import { pause, resultOf, translated, whenFree } from './native-jobs.js';
 import { threadsMax } from './pool.js';
@@ -70,7 +71,7 @@ export function saveFile(
   checkVersion(nativeOptions.version);
   const absolutePath = resolve(path);
   const take = () => {
-    const snapshot = takeSnapshot(keyspaces, nativeOptions);
+    const snapshot = inspect(() => takeSnapshot(keyspaces, nativeOptions));
     return snapshot && { snapshot, path: absolutePath };
   };
   return saveSnapshot(keyspaces, take, options);

@@ -1,9 +1,8 @@
 import type { ReadStream } from 'node:fs';
 import type { Reader } from '../commands/feeds/local-sources.js';
-import type { Encoded } from '../native/addon.js';
 import type { StoreStatus } from '../status/status.js';
 import type { Client, ServerContext } from './client.js';
-import type { ClientRequest, Run } from './command.js';
+import type { Run } from './command.js';
 import type { Node, Topology, Votes } from './nodes.js';
 import type { Field } from './statistics.js';
 
@@ -55,8 +54,6 @@ export interface MemoryScope {
 
 /** The steps of commands that depend on whether this process has all shards. `server/server.ts` chooses the implementation. */
 export interface Distribution {
-  /** Returns the digest of a value for `DEBUG DIGEST-VALUE`. */
-  valueDigest(key: Buffer, database: number, server: ServerContext): string | Promise<string>;
   /** Returns the section `Keyspace` of `INFO`, or `undefined` to omit it. `wanted`: the arguments of `INFO` in lower case. */
   keyspaceFields(
     server: ServerContext,
@@ -70,13 +67,6 @@ export interface Distribution {
   changesReader(client: Client, server: ServerContext): Reader;
   /** Whether the keys of a command are tracked before it runs. */
   isTrackedRead(name: string): boolean;
-  /** Runs a read of all keys on some shards, for a client of a Redis Cluster. */
-  readShards(
-    request: ClientRequest,
-    shards: readonly number[],
-    client: Client,
-    server: ServerContext,
-  ): Promise<Encoded>;
 
   /** Returns the status with the shards for which `WAIT` and `WAITAOF` of this client wait. */
   awaitedStatus(client: Client, server: ServerContext): Promise<StoreStatus>;

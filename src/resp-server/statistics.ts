@@ -4,6 +4,7 @@ import { eventLoopUsage } from '../base/timers.js';
 import { native } from '../native/addon.js';
 import type { CommandStatistics, KeyspaceCounters } from '../native/addon-activity.js';
 import { Topic } from '../native/addon-subscriber.js';
+import { inspectWhenUnlocked } from '../native/inspection.js';
 import { OK } from '../resp/codec/encode.js';
 import type { ServerContext } from './client.js';
 
@@ -117,13 +118,13 @@ export function latencyFields(server: ServerContext): Field[] {
 }
 
 /** Runs `CONFIG RESETSTAT`. */
-export function resetStatistics({ keyspaces, counters }: ServerContext): string {
-  for (const id of keyspaces) native.resetActivity(id, 'counts');
+export async function resetStatistics({ keyspaces, counters }: ServerContext): Promise<string> {
   counters.set('connectionsReceived', 0);
   counters.set('connectionsRejected', 0);
   counters.set('inputDisconnections', 0);
   counters.set('outputDisconnections', 0);
   for (const name of ['fullSyncs', 'partialSyncs', 'refusedPartialSyncs', 'replicationBytes'] as const)
     counters.set(name, 0);
+  await Promise.all(keyspaces.map((id) => inspectWhenUnlocked(() => native.resetActivity(id, 'counts'))));
   return OK;
 }

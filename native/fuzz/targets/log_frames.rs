@@ -33,6 +33,7 @@ impl Machine for State {
     fn apply(
         &mut self,
         index: Index,
+        _: Index,
         payload: Option<&Arc<[u8]>>,
         own: SessionId,
     ) -> Result<Option<Outcomes>, Fault> {

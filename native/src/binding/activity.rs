@@ -1,6 +1,6 @@
 //! The statistics of Redis clients. `src/native/addon-activity.ts` describes the functions.
 
-use super::runtime::guard::Refused;
+use super::runtime::guard::{Refused, guarded};
 use crate::activity::{CommandCounts, Counts, Thresholds, Traffic};
 use crate::keyspace::NO_TOUCH;
 use crate::keyspace::registry::{self, Registered};
@@ -245,7 +245,10 @@ pub fn reset_activity(id: u32, part: String) -> Result<(), Refused> {
         _ => {
             recorded.counts = Counts::default();
             drop(recorded);
-            found.keyspace.reset_counters();
+            guarded(|| {
+                found.keyspace.reset_counters();
+                Ok(())
+            })?;
         }
     }
     Ok(())
@@ -255,14 +258,14 @@ pub fn reset_activity(id: u32, part: String) -> Result<(), Refused> {
 #[napi(catch_unwind)]
 pub fn keyspace_counters(id: u32) -> Result<KeyspaceCounters, Refused> {
     let keyspace = &find(id)?.keyspace;
-    let (counters, catalog) = (keyspace.counters(), keyspace.scripts().catalog());
+    let (counters, catalog) = (keyspace.recent_statistics(), keyspace.scripts().catalog());
     let cron = *keyspace.cron_counters.lock();
     let exceeded = cron.exceeded_since.map(|at| at.elapsed()).unwrap_or_default();
     Ok(KeyspaceCounters {
-        hits: counters.hits.get() as f64,
-        misses: counters.misses.get() as f64,
-        changes: counters.changes.get() as f64,
-        peak_bytes: keyspace.sample_peak() as f64,
+        hits: counters.hits as f64,
+        misses: counters.misses as f64,
+        changes: counters.changes as f64,
+        peak_bytes: keyspace.peak_bytes() as f64,
         scripts: catalog.scripts().len() as u32,
         libraries: catalog.libraries.iter().len() as u32,
         functions: catalog.libraries.iter().flat_map(|it| &it.functions).count() as f64,

@@ -3,7 +3,7 @@
 use super::calls::blocked_clients::socket_by_id;
 use super::files::rdb::{closed, keyspace_of};
 use super::files::snapshot::{RdbSnapshot, take};
-use super::runtime::guard::{Refused, finalize, panicked};
+use super::runtime::guard::{Refused, finalize, guarded, panicked};
 use crate::keyspace::Keyspace;
 use crate::keyspace::changes::backlog::Backlog;
 use crate::keyspace::changes::broker::Inbox;
@@ -172,10 +172,12 @@ pub fn backlog_incomplete_hash(id: u32) -> Result<Option<Buffer>, Refused> {
     if backlog_of(id)?.has_field_expiries() {
         return Ok(None);
     }
-    Ok(keyspace_of(id)?
-        .keyspace
-        .key_with_expiring_field()
-        .map(Buffer::from))
+    guarded(|| {
+        Ok(keyspace_of(id)?
+            .keyspace
+            .key_with_expiring_field()
+            .map(Buffer::from))
+    })
 }
 
 /// Returns an RDB file without keys.

@@ -3,8 +3,6 @@
 use super::activity::find;
 use super::runtime::guard::Refused;
 use crate::command::{self, CommandResult};
-use crate::keyspace::DATABASES;
-use napi::bindgen_prelude::BufferSlice;
 use napi_derive::napi;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -38,11 +36,4 @@ pub fn reload_values(id: u32) -> Result<Option<String>, Refused> {
 pub fn set_active_expire(id: u32, is_on: bool) -> Result<(), Refused> {
     find(id)?.keyspace.keeps_expired.store(!is_on, Relaxed);
     Ok(())
-}
-
-/// `DEBUG DIGEST-VALUE`.
-#[napi(catch_unwind)]
-pub fn value_digest(id: u32, database: u8, key: BufferSlice<'_>) -> Result<String, Refused> {
-    let digest = find(id)?.keyspace.value_digest(database % DATABASES, &key);
-    Ok(format!("{digest:x}"))
 }

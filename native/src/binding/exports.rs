@@ -1,5 +1,6 @@
 //! The addon's exports.
 
+use super::calls::deferred;
 use super::calls::handle::{Handle, Mode, registered};
 use super::calls::partial::KeyFilter;
 use super::command_table::{command_table, key_flags};
@@ -70,6 +71,34 @@ fn in_use(env: napi_env, id: napi_value) -> Result<Arc<Registered>, Failure> {
 }
 
 fn attach(env: napi_env, [ids, mode, as_buffer, slots]: [napi_value; 4]) -> Outcome {
+    functions_of(
+        env,
+        new_handle(env, [ids, mode, as_buffer], KeyFilter::read(env, slots)?)?,
+    )
+}
+
+fn attach_async(env: napi_env, [ids, mode, as_buffer, caller, timeout_ms]: [napi_value; 5]) -> Outcome {
+    let (mut handle, mut machines) = (
+        new_handle(env, [ids, mode, as_buffer], KeyFilter::default())?,
+        Vec::new(),
+    );
+    each_element(env, ids, "ids", |id| {
+        machines.push(argument::integer(env, id, "id")? as u32);
+        Ok(())
+    })?;
+    handle.deferred = Some(deferred::Target {
+        machines,
+        caller: argument::integer(env, caller, "caller")? as usize,
+        timeout_ns: (argument::number(env, timeout_ms, "timeoutMs")? * 1e6) as u64,
+    });
+    functions_of(env, handle)
+}
+
+fn new_handle(
+    env: napi_env,
+    [ids, mode, as_buffer]: [napi_value; 3],
+    key_filter: KeyFilter,
+) -> Result<Handle, Failure> {
     let mut shards = Vec::new();
     each_element(env, ids, "ids", |id| {
         shards.push(registered(env, id)?);
@@ -88,8 +117,14 @@ fn attach(env: napi_env, [ids, mode, as_buffer, slots]: [napi_value; 4]) -> Outc
         _ => return Err(Failure::Type("mode must be the name of a mode of handles".into())),
     };
     let buffers = flag(env, as_buffer, "bytes")?;
-    let handle = Rc::new(Handle::new(shards, mode, buffers, KeyFilter::read(env, slots)?));
-    let functions = object(env, &[])?;
+    Ok(Handle::new(shards, mode, buffers, key_filter))
+}
+
+fn functions_of(env: napi_env, handle: Handle) -> Outcome {
+    let (handle, functions) = (Rc::new(handle), object(env, &[])?);
+    if handle.deferred.is_some() {
+        deferred::add_all(env, functions, &handle)?;
+    }
     fast_path::add_all(env, functions, &handle)?;
     fast_collections::add_all(env, functions, &handle)?;
     generic::add_all(env, functions, &handle)?;
@@ -115,7 +150,7 @@ fn check_not_faulted(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
 
 fn statistics(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
     let registered = in_use(env, id)?;
-    let statistics = registered.keyspace.statistics();
+    let statistics = registered.keyspace.recent_statistics();
     let memory = statistics.memory();
     let Statistics {
         keys,
@@ -166,7 +201,7 @@ fn limit_of(env: napi_env, keyspace: &Keyspace) -> Result<(napi_value, napi_valu
 
 /// The number of keys, and the number of keys with an expiry, for each database.
 fn database_sizes(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
-    let sizes = in_use(env, id)?.keyspace.statistics().databases;
+    let sizes = in_use(env, id)?.keyspace.recent_statistics().databases;
     array(env, &sizes, |&(keys, expires)| {
         array(env, &[keys, expires], |&n| number(env, n as f64))
     })
@@ -269,6 +304,7 @@ pub fn add_all(env: napi_env, exports: napi_value) -> Result<(), Failure> {
     add! {
         c"register" register;
         c"attach" attach;
+        c"attachAsync" attach_async;
         c"keyspaceClose" keyspace_close;
         c"checkNotFaulted" check_not_faulted;
         c"statistics" statistics;

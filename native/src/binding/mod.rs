@@ -16,6 +16,7 @@ mod exports;
 mod files;
 mod log;
 mod memory_limit;
+mod nonblocking;
 mod partial;
 mod peer_socket;
 mod permissions;

@@ -20,7 +20,9 @@ use napi_derive::napi;
 use parking_lot::{Mutex, RwLock};
 use std::cell::RefCell;
 use std::collections::HashMap;
-use std::sync::{Arc, LazyLock};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::mpsc::{Receiver, channel};
+use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Duration;
 
 pub(super) const CLOSED: &str = "CLOSED";
@@ -38,6 +40,10 @@ const COPIED_BYTES_MAX: usize = 16 * 1024;
 pub(super) struct Shard {
     machine: Mutex<StateMachine>,
     background: Executor,
+    /// See [`Shard::reader`].
+    reader: OnceLock<Executor>,
+    /// The commit index at the last [`Shard::fence`]. The reads behind that fence were called after the writes up to here.
+    fenced_index: AtomicU64,
     pub partial: partial::Extension,
     /// The queues of the callers. A store uses that of its first shard for all shards.
     pub mailbox: Arc<Mailbox>,
@@ -64,8 +70,30 @@ pub(super) fn with_machine<T>(id: u32, work: impl FnOnce(&mut StateMachine) -> T
 }
 
 impl Shard {
+    /// Returns the apply thread, or with `is_read` the [`Shard::reader`].
     fn executor(&self, is_read: Option<bool>) -> &Executor {
-        self.partial.executor(is_read).unwrap_or(&self.background)
+        let reader = self.reader.get().filter(|_| is_read == Some(true));
+        reader.unwrap_or(&self.background)
+    }
+
+    /// The thread for deferred reads, and for the slow reads of non-hosts. It starts on first use.
+    pub fn reader(&self) -> Result<&Executor, Refused> {
+        if let Some(reader) = self.reader.get() {
+            return Ok(reader);
+        }
+        let started = Executor::new("holdfast-read").map_err(|error| Refused::new(IO, error.to_string()))?;
+        Ok(self.reader.get_or_init(|| started))
+    }
+
+    /// Returns a channel that closes when the deferred reads queued so far have finished, unless the entry at `index`
+    /// need not wait for them (rule G10).
+    fn fence(&self, machine: &StateMachine, index: u64) -> Option<Receiver<()>> {
+        if !machine.registered().machine.has_deferred_reads() || index <= self.fenced_index.load(Relaxed) {
+            return None;
+        }
+        let (sender, receiver) = channel();
+        self.reader.get()?.run(move || drop(sender));
+        Some(receiver)
     }
 
     /// Applies an entry, and returns the outcomes of the session `own`. Returns `None` if the apply thread needs longer
@@ -73,6 +101,7 @@ impl Shard {
     pub fn apply(
         self: Arc<Self>,
         index: u64,
+        commit: u64,
         payload: Option<&Arc<[u8]>>,
         own: SessionId,
         wait: Duration,
@@ -84,14 +113,29 @@ impl Shard {
             return skipped.map(|()| Some(outcomes)).map_err(|error| refused(&error));
         };
         let parsed = EntryPayload::parse(payload).map_err(|error| refused(&error))?;
-        let until_ns = boottime_ns() + INLINE_NS_MAX;
-        let stopped =
-            self.run(|machine| machine.apply_inline(index, &parsed, own, &mut outcomes, until_ns))?;
+        let mut fence = None;
+        let stopped = self.run(|machine| {
+            if parsed.batches.iter().any(|batch| batch.session == own) {
+                fence = self.fence(machine, index);
+            }
+            let until_ns = if fence.is_some() {
+                0
+            } else {
+                boottime_ns() + INLINE_NS_MAX
+            };
+            machine.apply_inline(index, &parsed, own, &mut outcomes, until_ns)
+        })?;
         let Some(position) = stopped.map_err(|error| refused(&error))? else {
             return Ok(Some(outcomes));
         };
+        if fence.is_some() {
+            self.fenced_index.store(commit, Relaxed);
+        }
         let (owner, payload) = (self.clone(), payload.clone());
         self.background.start(move || {
+            if let Some(fence) = fence {
+                let _closed = fence.recv();
+            }
             let parsed = EntryPayload::parse(&payload).map_err(|error| refused(&error))?;
             owner.run(|machine| machine.finish(&parsed, position, own, &mut outcomes))?;
             Ok(outcomes)
@@ -150,7 +194,9 @@ pub fn machine_create(
     let (id, registered) = registry::register(keyspace);
     let shard = Shard {
         machine: Mutex::new(StateMachine::new(registered)),
-        background: Background::new().map_err(|error| Refused::new(IO, error.to_string()))?,
+        background: Background::new("holdfast-apply").map_err(|error| Refused::new(IO, error.to_string()))?,
+        reader: OnceLock::new(),
+        fenced_index: AtomicU64::new(0),
         partial: partial::Extension::default(),
         mailbox: Arc::default(),
     };
@@ -248,7 +294,7 @@ pub fn machine_apply<'env>(
         Either::B(Null) => None,
     };
     let wait = Duration::from_millis(wait_ms.into());
-    match shard(id)?.apply(index as u64, payload.as_ref(), own as u64, wait)? {
+    match shard(id)?.apply(index as u64, index as u64, payload.as_ref(), own as u64, wait)? {
         Some(outcomes) => encoded(env, outcomes.into_bytes()).map(Either::A),
         None => Ok(Either::B(false)),
     }

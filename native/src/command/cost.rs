@@ -33,7 +33,11 @@ impl Spec {
     pub(super) fn call_handler(&self, db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         match self.cost {
             Cost::Builds | Cost::Script => self.call_with_memory(db, argv),
-            _ => (self.handler)(db, argv),
+            Cost::PerArgument(steps) => {
+                db.expect_work(|| steps * argv.len());
+                (self.handler)(db, argv)
+            }
+            Cost::Plain | Cost::Reports => (self.handler)(db, argv),
         }
     }
 

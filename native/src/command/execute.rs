@@ -255,9 +255,19 @@ fn run(
         db.select(database);
         db.hide_due_fields(&keys);
     }
-    if !spec.write {
-        db.announce_misses(&keys);
-        db.expect_reads(keys.len());
+    if spec.write {
+        return spec.run(&mut db, argv);
     }
-    spec.run(&mut db, argv)
+    // A script locks its keys on demand.
+    let keys = if spec.locks == Locks::OnDemand {
+        &[]
+    } else {
+        &keys[..]
+    };
+    db.expect_reads(keys.len());
+    let result = spec.run(&mut db, argv);
+    // Only now, because a read that gives up runs again, and would announce its misses twice.
+    db.expect_reads(0);
+    db.announce_misses(keys);
+    result
 }

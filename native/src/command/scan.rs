@@ -3,6 +3,7 @@
 use super::{CommandResult, args};
 use crate::glob::{self, Matcher};
 use crate::keyspace::{Db, ELEMENT_STEPS};
+use crate::nonblocking;
 use crate::reply::Reply;
 use crate::status::Status;
 
@@ -79,7 +80,8 @@ pub struct Filter<'a> {
 impl<'a> Filter<'a> {
     /// Creates a filter with the steps that the request has left. Without a pattern, all elements match.
     pub fn new(db: &Db<'_>, pattern: Option<&'a [u8]>) -> Self {
-        let steps = db.steps_to_limit();
+        let budget = nonblocking::steps_left().map_or(usize::MAX, |left| left + 1);
+        let steps = db.steps_to_limit().min(budget);
         Filter {
             matcher: pattern.map(Matcher::new),
             granted_steps: steps,
@@ -90,6 +92,10 @@ impl<'a> Filter<'a> {
     /// Whether `element` matches the pattern.
     pub fn wants(&mut self, element: &[u8]) -> bool {
         self.left_steps = self.left_steps.saturating_sub(ELEMENT_STEPS);
+        if self.left_steps == 0 {
+            // Gives up now instead of in `finish`, which follows only after the last element.
+            nonblocking::spend(self.granted_steps);
+        }
         self.matcher
             .as_mut()
             .is_none_or(|matcher| matcher.matches_within(element, &mut self.left_steps) == Some(true))

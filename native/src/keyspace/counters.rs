@@ -1,6 +1,7 @@
 //! The counters of a keyspace for `INFO`. They differ between peers.
 
-use super::{DATABASES, Db, Keyspace, LockedSegments, SEGMENTS, Stripe};
+use super::{DATABASES, Db, Keyspace, LockedSegments, SEGMENTS, Statistics, Stripe};
+use crate::nonblocking::Scope;
 use std::cell::Cell;
 use std::ops::Deref;
 use std::sync::atomic::Ordering::Relaxed;
@@ -94,16 +95,23 @@ impl Db<'_> {
 }
 
 impl Keyspace {
-    /// Returns the sums of all stripes.
-    pub fn counters(&self) -> Counters {
-        let sum = Counters::default();
-        for segment in 0..SEGMENTS {
-            let counters = &self.lock(segment).counters;
-            sum.hits.update(|count| count + counters.hits.get());
-            sum.misses.update(|count| count + counters.misses.get());
-            sum.changes.update(|count| count + counters.changes.get());
-        }
-        sum
+    /// Like [`Keyspace::statistics`], but does not wait for a slow log entry or read. It then returns the last sample,
+    /// which the cron thread refreshes within a second of each write.
+    pub fn recent_statistics(&self) -> Statistics {
+        let sampled = Scope::inspection().run(|| self.sample_statistics());
+        sampled.unwrap_or_else(|| *self.last_statistics.lock())
+    }
+
+    pub(super) fn sample_statistics(&self) -> Statistics {
+        let statistics = self.statistics();
+        self.peak_bytes.fetch_max(statistics.memory(), Relaxed);
+        *self.last_statistics.lock() = statistics;
+        statistics
+    }
+
+    /// The most memory that any sample of the statistics has shown.
+    pub fn peak_bytes(&self) -> usize {
+        self.peak_bytes.load(Relaxed)
     }
 
     /// Resets the numbers of hits, misses, expired keys and evicted keys.
@@ -118,16 +126,9 @@ impl Keyspace {
         }
     }
 
-    /// Measures the memory, without locked segments. Returns the largest result of all calls.
-    pub fn sample_peak(&self) -> usize {
-        let free = self.segments.iter().filter_map(|segment| segment.0.try_lock());
-        let bytes = self.fixed_bytes() + free.map(|stripe| stripe.used()).sum::<usize>();
-        self.peak_bytes.fetch_max(bytes, Relaxed).max(bytes)
-    }
-
-    /// Estimates the average milliseconds until an expiry for each database, from one key of each segment.
+    /// Estimates the average milliseconds until an expiry for each database, from one key of each unlocked segment.
     pub fn average_ttls(&self) -> [f64; DATABASES as usize] {
-        self.average_ttls_of((0..SEGMENTS).map(|number| self.lock(number)))
+        self.average_ttls_of(self.segments.iter().filter_map(|segment| segment.0.try_lock()))
     }
 
     fn average_ttls_of(

@@ -140,14 +140,14 @@ impl Keyspace {
     /// Removes expired keys, a few of each segment in turn. Returns whether some may be left. It visits the
     /// segments in descending order, because commands that lock all segments ascend. So both meet only once.
     fn reclaim_for(&self, slice: Duration) -> bool {
+        // Before the first segment is locked, so that a concurrent write sets it again.
+        self.is_written.store(false, Ordering::Relaxed);
+        self.sample_statistics();
         // Before the clock is read, so that the sweep covers the time of this entry.
         let applied = self.listeners.history.applied();
         let (now, started) = (self.now_ms(), Instant::now());
-        self.sample_peak();
         let first = self.cron_segment.load(Ordering::Relaxed);
         let (mut drained, mut expires, mut changed_keys) = (0, false, None);
-        // Before the first segment is locked, so that a concurrent write sets it again.
-        self.is_written.store(false, Ordering::Relaxed);
         for at in (0..=first).rev().chain((0..SEGMENTS).rev().cycle()) {
             let (reclaimed, others) = self.reclaim_in(at, now, KEYS_AT_ONCE, &mut changed_keys);
             expires |= others;

@@ -2,12 +2,13 @@
 
 use super::blocking::ChangedKeys;
 use super::changes::notify::Expired;
-use super::memory::meter::Meter;
+use super::memory::meter::{Meter, pass_steps};
 use super::strings::string_encoding;
 use super::{
     Class, Database, Entry, EntryView, Guard, Keyspace, LockedSegments, STRING_BYTES_MAX, Segment, Stripe,
     WallOffset, segment_of,
 };
+use crate::nonblocking;
 use crate::random::Rng;
 use crate::status::Status;
 use crate::value::{Collection, LimitsRef, Value};
@@ -69,7 +70,7 @@ impl Drop for Db<'_> {
         }
         if thread::panicking() {
             // Before the locks are released, because other commands must not see an incomplete change.
-            if self.writes > 0 {
+            if self.writes > 0 && !nonblocking::is_giving_up() {
                 self.keyspace.faulted.store(true, Ordering::Relaxed);
             }
             return;
@@ -79,7 +80,8 @@ impl Drop for Db<'_> {
             self.locked.report(budget);
         }
         self.end_request();
-        if let Some(snapshot) = self.locked.throttled_by() {
+        // A read can queue a pre-image when it hides expired fields. The next write waits in its place.
+        if let Some(snapshot) = self.locked.throttled_by().filter(|_| !nonblocking::is_active()) {
             self.locked = LockedSegments::None;
             snapshot.wait_for_encoders(self.keyspace.follows_log());
         }
@@ -168,6 +170,12 @@ impl<'k> Db<'k> {
         let (now_ms, notifier) = (self.now_ms(), self.notifier());
         for key in keys {
             let hash = self.hash_of(key);
+            self.expect_work(|| {
+                let entry = self.segment(hash).and_then(|segment| segment.find(hash, key));
+                entry
+                    .filter(|entry| !self.has_no_expired_fields(entry))
+                    .map_or(0, pass_steps)
+            });
             self.locked_mut(hash)
                 .hide_due_fields_of(hash, key, now_ms, notifier);
         }

@@ -3,7 +3,7 @@
 //! The hashes of keys, hash fields and set members are added, because they have no order. The hashes of list
 //! elements are chained. The function is not safe against deliberate collisions.
 
-use super::{Database, Db, EntryView, Keyspace, SEGMENTS};
+use super::{Db, EntryView, Keyspace, SEGMENTS};
 use crate::value::stream::{Group, StreamId};
 use crate::value::{Element, StreamValue, Value};
 use rapidhash::v3::{RapidSecrets, rapidhash_v3_seeded};
@@ -137,7 +137,7 @@ fn entry_hash(key: &[u8], view: EntryView<'_>, expire_at: Option<i64>, buffer: &
 }
 
 impl Db<'_> {
-    /// Like [`Keyspace::value_digest`], for a command that has locked the key.
+    /// Returns the digest of a value without its key and expiry, or 0 if the key does not exist.
     pub fn value_digest(&self, key: &[u8]) -> u128 {
         self.peek(key)
             .map_or(0, |entry| entry_hash(b"", entry.view(), None, &mut Vec::new()))
@@ -159,14 +159,6 @@ impl Keyspace {
             }
         }
         digest
-    }
-
-    /// Returns the digest of a value without its key and expiry, or 0 if the key does not exist.
-    pub fn value_digest(&self, database: Database, key: &[u8]) -> u128 {
-        let mut db = self.db_for(key);
-        db.select(database);
-        db.hide_due_fields(&[key]);
-        db.value_digest(key)
     }
 
     /// Returns the digest of all visible keys. It is only consistent if no other thread writes.

@@ -107,7 +107,6 @@ impl DirtyKeys {
         let hash = keyspace.hash_of(key);
         self.slot(hash).load(Acquire) <= applied
             && self.allow_prefixes(keyspace, applied, key)
-            && !is_held_by_script(keyspace, hash)
             && !expires_by(keyspace, hash, key, self.newest_ms.load(Acquire))
     }
 
@@ -122,12 +121,6 @@ impl DirtyKeys {
     fn slot(&self, hash: u64) -> &AtomicU64 {
         &self.slots[hash as usize % SLOTS]
     }
-}
-
-/// A script also locks the segments of keys that it does not mark. A read would block its thread until the script has
-/// ended, whereas it awaits a read barrier without blocking.
-fn is_held_by_script(keyspace: &Keyspace, hash: u64) -> bool {
-    keyspace.gate.is_locked() && keyspace.segments[segment_of(hash)].0.is_locked()
 }
 
 /// Whether a visible key with this name, or one of its fields, expires at `until_ms` or earlier.

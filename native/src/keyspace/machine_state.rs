@@ -36,6 +36,8 @@ pub struct MachineState {
     has_demand: AtomicBool,
     /// Only a process that has held a read lease needs their memory.
     dirty_keys: OnceLock<DirtyKeys>,
+    /// The number of reads that are queued or running on the reader thread.
+    deferred_reads: AtomicU64,
     reads: ReadCounts,
 }
 
@@ -107,6 +109,21 @@ impl MachineState {
     /// Whether a read has needed a read lease since the last call, with or without success (rule F7).
     pub fn take_demand(&self) -> bool {
         self.has_demand.swap(false, Ordering::Relaxed)
+    }
+
+    /// Records that a read was queued for the reader thread.
+    pub fn begin_deferred_read(&self) {
+        self.deferred_reads.fetch_add(1, Ordering::AcqRel);
+    }
+
+    /// Records that the reader thread has finished a read.
+    pub fn end_deferred_read(&self) {
+        self.deferred_reads.fetch_sub(1, Ordering::AcqRel);
+    }
+
+    /// Whether the reader thread has unfinished reads, which later calls must not overtake (rule G10).
+    pub fn has_deferred_reads(&self) -> bool {
+        self.deferred_reads.load(Ordering::Acquire) > 0
     }
 
     /// Counts a linearizable read for the metrics.

@@ -198,7 +198,9 @@ pub struct Keyspace {
     has_watched: AtomicBool,
     pool: Mutex<Pool>,
     evicted: AtomicU64,
-    /// See [`Keyspace::sample_peak`].
+    /// See [`Keyspace::recent_statistics`].
+    last_statistics: Mutex<Statistics>,
+    /// See [`Keyspace::peak_bytes`].
     peak_bytes: AtomicUsize,
     /// The segment with which the cron thread continues.
     cron_segment: AtomicUsize,
@@ -257,6 +259,7 @@ impl Keyspace {
             has_watched: AtomicBool::new(false),
             pool: Mutex::default(),
             evicted: AtomicU64::new(0),
+            last_statistics: Mutex::default(),
             peak_bytes: AtomicUsize::new(0),
             cron_segment: AtomicUsize::new(0),
             cron_skips: AtomicU32::new(0),
@@ -411,8 +414,9 @@ impl Keyspace {
         Db::of_one(self, self.lock_one(hash), key, hash)
     }
 
+    /// The only function that waits for a segment, so a [`crate::nonblocking`] scope covers all callers.
     fn lock(&self, segment: usize) -> Guard<'_> {
-        table::spin_lock::lock(&self.segments[segment].0)
+        table::spin_lock::lock(&self.segments[segment].0, || self.follows_log())
     }
 
     #[inline]

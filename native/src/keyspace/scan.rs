@@ -5,7 +5,7 @@
 //! is then no consistent state.
 
 use super::table::segment::{DEPTH_MAX, SEGMENT_BITS, Segment};
-use super::{Db, EntryView, SEGMENTS, segment_of};
+use super::{Db, ELEMENT_STEPS, EntryView, SEGMENTS, segment_of};
 use crate::random::Rng;
 use std::ops::ControlFlow;
 
@@ -54,6 +54,7 @@ impl Db<'_> {
             let number = segment_of(position);
             let stopped_at = self.in_segment(number, |segment| {
                 let (entries, next_page) = segment.page_from(position);
+                self.expect_work(|| entries.len() * ELEMENT_STEPS);
                 let mut last = None;
                 for (hash, entry) in entries {
                     let is_visible = entry.due_at().is_none_or(|at| at > now_ms);

@@ -1,6 +1,6 @@
 //! The state of a keyspace that belongs to scripts.
 
-use super::{Db, EntryView, Keyspace, LockedSegments, SEGMENTS, Scope, Statistics};
+use super::{Db, EntryView, Keyspace, LockedSegments, Scope, Statistics, table::spin_lock};
 use crate::activity::Activity;
 use crate::clock::boottime_ns;
 use crate::script::{Catalog, Engine, Script};
@@ -60,7 +60,7 @@ impl Scripts {
 
     /// The present scripts and libraries. Later changes do not affect the result.
     pub fn catalog(&self) -> Arc<Catalog> {
-        self.catalog.lock().clone()
+        spin_lock::lock(&self.catalog, || true).clone()
     }
 
     /// Finds a script without waiting, because a change of large libraries locks the catalog for long (rule G4).
@@ -87,15 +87,6 @@ impl Keyspace {
         let mut db = Db::new(self, locked, &[], now_ms, seed);
         (db.gate, db.version, db.is_full) = (Some(self.lock_gate()), version, is_full);
         db
-    }
-
-    /// Like [`Keyspace::statistics`], but returns `None` instead of waiting for a long script.
-    pub fn statistics_unless_busy(&self) -> Option<Statistics> {
-        let mut sum = self.empty_statistics();
-        for segment in 0..SEGMENTS {
-            sum.add(&*self.lock_unless_busy(segment)?);
-        }
-        Some(sum)
     }
 
     /// The limit with which [`Keyspace::limited_bytes`] is compared, or 0 if there is none.

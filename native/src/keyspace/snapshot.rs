@@ -51,6 +51,7 @@ use super::{
     Database, Entry, EntryView, Guard, Keyspace, SEGMENT_BITS, SEGMENTS, SettingTexts, WallOffset,
     drop_entry, duplicate, segment_of,
 };
+use crate::nonblocking;
 use crate::script::Catalog;
 use crate::structure::prefetch::Hint;
 use crate::value::{Frozen, LimitsRef, Value};
@@ -268,7 +269,7 @@ impl Drop for RemovedSegment {
 /// Why a snapshot cannot start.
 #[derive(Debug, PartialEq, Eq)]
 pub enum BeginError {
-    /// Another snapshot of the same keyspace is in progress.
+    /// Another snapshot of the same keyspace is in progress, or a [`nonblocking`] scope has met a lock.
     Busy,
     /// This key has fields that expire, and the [`Recorder`] does not support them.
     ExpiringField(Vec<u8>),
@@ -295,10 +296,11 @@ pub fn begin(
     // their addresses. Other code never locks two keyspaces at once.
     let mut order: Vec<usize> = (0..keyspaces.len()).collect();
     order.sort_by_key(|&number| std::ptr::from_ref(keyspaces[number]));
-    let mut locked: Vec<(usize, Vec<Guard<'_>>)> = order
-        .into_iter()
-        .map(|number| (number, keyspaces[number].lock_all()))
-        .collect();
+    let lock = |number: usize| (number, keyspaces[number].lock_all());
+    let Some(mut locked) = nonblocking::catch(|| Vec::from_iter(order.into_iter().map(lock))) else {
+        keyspaces.iter().for_each(|keyspace| keyspace.end_snapshot());
+        return Err(BeginError::Busy);
+    };
     locked.sort_by_key(|(number, _)| *number);
     let unsupported = locked
         .iter_mut()
@@ -319,7 +321,9 @@ pub fn begin(
         }
         snapshot
     };
-    Ok(locked.iter_mut().map(begin).collect())
+    // Giving up is no longer possible, because it would leave some segments in the snapshot.
+    let begun = nonblocking::Scope::Blocking.run(|| locked.iter_mut().map(begin).collect());
+    begun.ok_or(BeginError::Busy)
 }
 
 /// Returns a key with fields that expire, if the recorder does not support them.

@@ -20,11 +20,20 @@ pub struct Statistics {
     pub expired: u64,
     /// Number of keys that were evicted because of the memory limit.
     pub evicted: u64,
+    /// Keys that a read has found.
+    pub hits: u64,
+    /// Keys that a read has not found.
+    pub misses: u64,
+    /// Changes of keys.
+    pub changes: u64,
 }
 
 impl Statistics {
     pub(super) fn add(&mut self, stripe: &Stripe) {
         self.table_bytes += stripe.own_bytes();
+        self.hits += stripe.counters.hits.get();
+        self.misses += stripe.counters.misses.get();
+        self.changes += stripe.counters.changes.get();
         for (database, segment) in stripe.iter() {
             self.add_segment(database, segment);
         }

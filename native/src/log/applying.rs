@@ -66,7 +66,9 @@ impl<M: Machine> ShardLog<M> {
                 self.machine.begin_term(EntryId { index, term }, data)?;
             }
             let payload = self.entries.get(index).and_then(Entry::payload);
-            let outcomes = self.machine.apply(index, payload, session)?;
+            let outcomes = self
+                .machine
+                .apply(index, self.entries.commit(), payload, session)?;
             self.applying.state = State::Executing(session);
             if let Some(outcomes) = outcomes {
                 self.finish_entry(now, outcomes.into_bytes().into())?;

@@ -28,10 +28,11 @@ pub trait Machine {
 
     /// Applies the next entry, and returns the results of its requests from `own`, this process's client session.
     /// Without a payload, only the applied index advances. Returns `None` if execution continues on another thread; the
-    /// driver then calls [`ShardLog::finish_entry`](super::ShardLog::finish_entry).
+    /// driver then calls [`ShardLog::finish_entry`](super::ShardLog::finish_entry). `commit` is the commit index.
     fn apply(
         &mut self,
         index: Index,
+        commit: Index,
         payload: Option<&Arc<[u8]>>,
         own: SessionId,
     ) -> Result<Option<Outcomes>, Fault>;

@@ -41,7 +41,9 @@ pub use log_queue::LogQueue;
 pub use logs::{AT_ONCE, Logs};
 pub use machine::{Machine, Room};
 pub use raft::{ConfigurationChange, Entries, Entry, EntryId, EntryKind, Leader, Progress, Supply, Voters};
-pub use requests::{AbandonCode, Abandoned, CALLERS, Call, Mailbox, OutcomeSource, ReadWait, Submission};
+pub use requests::{
+    AbandonCode, Abandoned, CALLERS, Call, Mailbox, OutcomeSource, ReadWait, Replies, Submission,
+};
 pub use shard::{Options, ShardLog};
 pub use storing::{DiskQueue, DiskRequest, HardState, Record, StoredEntry};
 

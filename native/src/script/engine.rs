@@ -6,6 +6,7 @@ use super::meter::{Limits, Stop, steps_within};
 use super::outline::{OUTLINED_BYTES_MAX, Outline};
 use super::source::{Function, Script, line_of};
 use super::{convert, library};
+use crate::nonblocking;
 use crate::reply::Reply;
 use crate::status::Status;
 use parking_lot::Mutex;
@@ -15,6 +16,10 @@ use std::cell::RefCell;
 const GARBAGE_BYTES: usize = 256 << 10;
 /// The shared state is dropped if its compiled code exceeds this size.
 const CODE_BYTES_MAX: usize = 8 << 20;
+/// The same for the state of non-blocking calls, whose garbage an event loop has to collect.
+const NONBLOCKING_BYTES_MAX: usize = 1 << 20;
+/// A script with a smaller budget gives up before it starts, because stopping it would cost the Lua state.
+const BUDGET_STEPS_MIN: usize = 5_000;
 
 /// Runs the commands of a script.
 pub trait Host {
@@ -127,6 +132,9 @@ struct Shared {
 pub struct Engine {
     /// Created on first use. A thread takes it out for a run, so no thread waits for this lock.
     shared: Mutex<Option<Shared>>,
+    /// The same for scripts in a [`nonblocking`] scope. One that exceeds its budget loses its state, and the scripts of
+    /// the log should not have to be compiled again because of that.
+    nonblocking: Mutex<Option<Shared>>,
 }
 
 impl std::fmt::Debug for Engine {
@@ -188,19 +196,15 @@ impl Engine {
             host: host.map(|host| host as &mut dyn Host),
             ..Run::default()
         });
-        let taken = self.shared.lock().take();
-        let mut shared = match taken {
-            Some(shared) => shared,
-            None => Shared {
-                state: sandbox(Limits::SHARED)?,
-                live_bytes: 0,
-            },
-        };
+        if let Some(budget) = nonblocking::steps_left() {
+            return self.run_within(budget, &run, work);
+        }
+        let mut shared = Shared::take(&self.shared)?;
         // The shared state gets a tenth of the steps at most. A script that finishes within them is certain
         // to stay within the whole limit on a peer that needs a new state.
         match shared.state.limit_steps(steps / 10).run(Some(&run), &work) {
             Ok(result) => {
-                self.put_back(shared);
+                shared.put_back(&self.shared, CODE_BYTES_MAX);
                 return result;
             }
             // A stop can interrupt Lua in the middle of a change, so the state is never used again.
@@ -216,18 +220,51 @@ impl Engine {
             .map_err(|stop| stop.status(Limits::SCRIPT.with_steps(steps)))?
     }
 
-    /// Returns the shared state to the engine. Garbage is collected only here, between scripts, because a
+    /// Runs `work` in a [`nonblocking`] scope, and gives up if it needs more than `budget` steps.
+    fn run_within<T>(
+        &self,
+        budget: usize,
+        run: &RefCell<Run<'_>>,
+        work: impl Fn(Lua<'_>) -> Result<T, Status>,
+    ) -> Result<T, Status> {
+        if budget < BUDGET_STEPS_MIN {
+            nonblocking::give_up();
+        }
+        let mut shared = Shared::take(&self.nonblocking)?;
+        let outcome = shared
+            .state
+            .limit_steps(budget)
+            .run(Some(run), |lua| (work(lua), lua.steps()));
+        let (result, steps) = match outcome {
+            Ok(finished) => finished,
+            Err(Stop::Killed) => return Err(Stop::Killed.status(Limits::SCRIPT)),
+            Err(_) => nonblocking::give_up(),
+        };
+        shared.put_back(&self.nonblocking, NONBLOCKING_BYTES_MAX);
+        nonblocking::spend(steps.min(nonblocking::steps_left().unwrap_or(0)));
+        result
+    }
+}
+
+impl Shared {
+    fn take(slot: &Mutex<Option<Shared>>) -> Result<Shared, Status> {
+        let taken = slot.lock().take();
+        let create = || sandbox(Limits::SHARED).map(|state| Shared { state, live_bytes: 0 });
+        taken.map_or_else(create, Ok)
+    }
+
+    /// Returns the state to the engine. Garbage is collected only here, between scripts, because a
     /// collection during a script could change the order of `pairs`. A state with too much compiled code is
     /// dropped.
-    fn put_back(&self, mut shared: Shared) {
-        if shared.state.bytes() > 2 * shared.live_bytes + GARBAGE_BYTES {
-            let collected = shared.state.run(None, |lua| lua.collect_garbage());
-            shared.live_bytes = shared.state.bytes();
-            if collected.is_err() || shared.live_bytes > CODE_BYTES_MAX {
+    fn put_back(mut self, slot: &Mutex<Option<Shared>>, bytes_max: usize) {
+        if self.state.bytes() > 2 * self.live_bytes + GARBAGE_BYTES {
+            let collected = self.state.run(None, |lua| lua.collect_garbage());
+            self.live_bytes = self.state.bytes();
+            if collected.is_err() || self.live_bytes > bytes_max {
                 return;
             }
         }
-        *self.shared.lock() = Some(shared);
+        *slot.lock() = Some(self);
     }
 }
 

@@ -8,7 +8,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
-type Job<T> = Box<dyn FnOnce() -> T + Send>;
+type Job<T> = Box<dyn FnOnce() -> Option<T> + Send>;
 type Listener = Box<dyn FnOnce() + Send>;
 
 /// As on a main thread, for deep recursion in scripts.
@@ -34,7 +34,7 @@ impl<T: Send + 'static> Background<T> {
     ///
     /// # Errors
     /// If the system has no thread left.
-    pub fn new() -> io::Result<Background<T>> {
+    pub fn new(name: &str) -> io::Result<Background<T>> {
         let (jobs, given) = channel::<Job<T>>();
         let (finished, received) = channel();
         let listener = Arc::new(Mutex::new(None::<Listener>));
@@ -42,7 +42,7 @@ impl<T: Send + 'static> Background<T> {
         let execute = move || {
             reset_float_mode();
             for job in given {
-                let result = job();
+                let Some(result) = job() else { continue };
                 let mut listener = shared.lock();
                 // The send fails only if the caller has dropped everything, and no longer needs the result.
                 let _ = finished.send(result);
@@ -52,7 +52,7 @@ impl<T: Send + 'static> Background<T> {
             }
         };
         thread::Builder::new()
-            .name("holdfast-apply".into())
+            .name(name.into())
             .stack_size(STACK_BYTES)
             .spawn(execute)?;
         let results = Mutex::new(Results { received, next: None });
@@ -65,7 +65,19 @@ impl<T: Send + 'static> Background<T> {
 
     /// Executes a job after all earlier ones.
     pub fn start(&self, job: impl FnOnce() -> T + Send + 'static) {
-        let sent = self.jobs.send(Box::new(job));
+        self.send(Box::new(move || Some(job())));
+    }
+
+    /// Like [`Background::start`], for a job that delivers its result by itself.
+    pub fn run(&self, job: impl FnOnce() + Send + 'static) {
+        self.send(Box::new(move || {
+            job();
+            None
+        }));
+    }
+
+    fn send(&self, job: Job<T>) {
+        let sent = self.jobs.send(job);
         assert!(sent.is_ok(), "the background thread exited");
     }
 
@@ -106,7 +118,7 @@ mod tests {
 
     #[test]
     fn a_caller_returns_for_the_result_of_a_long_job() {
-        let background = Background::new().expect("there are threads left");
+        let background = Background::new("test").expect("there are threads left");
         let (finish, finished) = channel::<()>();
         background.start(move || finished.recv().is_ok());
         assert!(!background.wait(Duration::ZERO));
@@ -118,7 +130,7 @@ mod tests {
 
     #[test]
     fn a_listener_is_called_when_the_result_exists_and_not_before() {
-        let background = Background::new().expect("there are threads left");
+        let background = Background::new("test").expect("there are threads left");
         for number in 0..2_000 {
             let (wake, woken) = channel();
             background.start(move || number);

@@ -212,7 +212,7 @@ mod tests {
         leaseholder.apply_all();
         leaseholder.receive_argv(&["HOLDFAST.AS", "+* ~* &*", "", "", "evalsha", sha, "1", "a", "b"]);
         assert_eq!(leaseholder.marked(), marked);
-        (marked, leaseholder.registered.keyspace.value_digest(0, b"b") != 0)
+        (marked, leaseholder.registered.keyspace.db_for(b"b").exists(b"b"))
     }
 
     #[test]
@@ -257,15 +257,6 @@ mod tests {
             leaseholder.receive(at(1_000), "SET c 1");
             assert!(leaseholder.allows(Some(&[b"a:x"])));
         }
-    }
-
-    #[test]
-    fn a_key_that_a_script_has_locked_counts_as_marked() {
-        let mut leaseholder = Leaseholder::new(&[]);
-        leaseholder.receive(at(1_000), "SET a 1");
-        let keyspace = &leaseholder.registered.keyspace;
-        let _locks = (keyspace.try_gate(), keyspace.db_for(b"b"));
-        assert_eq!(leaseholder.marked(), "ab");
     }
 
     #[test]

@@ -42,13 +42,15 @@ class AttachedPeer implements AttachedEngine {
   readonly #link: WorkerLink;
   #isFaulted = false;
 
-  constructor({ keyspaces, status }: Attachment, port: MessagePort, readPath: ReadPath) {
+  constructor({ keyspaces, timeoutMs, status }: Attachment, port: MessagePort, readPath: ReadPath) {
     this.#own = { name: status.name, copies: status.placement?.copies, isDiscovered: status.isDiscovered };
-    this.#link = new WorkerLink(keyspaces, CallerId.respWorker, readPath.Client);
+    this.#link = new WorkerLink(keyspaces, CallerId.respWorker, timeoutMs, readPath.Client);
+    const { deferredReads } = this.#link;
     this.executor = new ReplicatedEncodedExecutor({
       clients: this.#link.mailbox.clients,
-      afterBarrier: native.attach(keyspaces, 'afterBarrier', false),
-      linearizable: native.attach(keyspaces, 'linearizable', false),
+      deferredReads,
+      afterBarrier: deferredReads.attach('afterBarrier', false),
+      linearizable: deferredReads.attach('linearizable', false),
       blockedClients: new BlockedClients(),
       readPath,
     });

@@ -38,7 +38,7 @@ export interface Pending {
 }
 
 /** A request and its promise. */
-class PendingRequest<T> implements Pending {
+export class PendingRequest<T> implements Pending {
   readonly sizeBytes: number;
   readonly #decode: Decode<T>;
   readonly #resolve: (value: T) => void;

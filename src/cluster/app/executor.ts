@@ -1,21 +1,23 @@
 /**
  * Runs the commands of a replicated store, for the client API and for Redis clients. Writes go through the log of their
  * shard. Reads are linearizable: they use the memory of this process if it holds the leader's lease or a read
- * lease, and otherwise after a read barrier.
+ * lease, and otherwise after a read barrier. A read that would block this thread is deferred to another (rule G10).
  */
 
 import { copyError, HoldfastError } from '../../base/errors.js';
+import { stopwatchMs } from '../../base/histogram.js';
 import type { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import {
   addressedArgv,
   copyArgv,
   type EncodedExecutor,
   type Executor,
+  type PipelineReader,
   type ReadStrategy,
   type Request,
   type RequestBatch,
 } from '../../commands/executor.js';
-import { checkArgumentBytes } from '../../commands/request-size.js';
+import { argumentBytes, checkArgumentBytes } from '../../commands/request-size.js';
 import { runsScript, withCaller } from '../../commands/script-caller.js';
 import type { Bulk } from '../../commands/variants.js';
 import { type Route, routeOf, routeOfAll } from '../../engine/router.js';
@@ -27,8 +29,11 @@ import {
   type ReplyEncoding,
   type ReplyValue,
 } from '../../native/addon.js';
+import type { AsyncHandle } from '../../native/addon-nonblocking.js';
 import { withSameTouch } from '../../native/no-touch.js';
+import { timeSlice } from '../../native/time-slice.js';
 import { type Decode, decodeBytes, decodeText, type ShardClient } from './client.js';
+import type { DeferredReads } from './deferred-reads.js';
 import { loadOnOtherShards } from './script-loads.js';
 
 /** Longer encoded replies are returned as Buffers, shorter ones as strings. */
@@ -40,9 +45,10 @@ const SHORT_REPLY_BYTES = 5;
 export interface ExecutorDeps {
   readonly clients: readonly ShardClient[];
   /** The handle for reads under a lease. It refuses the read if no lease covers it. */
-  readonly linearizable: NativeHandle<Bulk>;
+  readonly linearizable: AsyncHandle;
   /** The handle for reads after a read barrier. It does not check for a lease. */
-  readonly afterBarrier: NativeHandle<Bulk>;
+  readonly afterBarrier: AsyncHandle;
+  readonly deferredReads: DeferredReads;
   readonly blockedClients: BlockedClients;
   readonly readPath: ReadPath;
 }
@@ -60,12 +66,13 @@ export interface ReadPath {
 /** A request or a transaction. `R` is the type of its reply. */
 export interface Operation<R> {
   readonly requests: readonly Request[];
+  readonly isTransaction: boolean;
   readonly route: Route;
   /** Sends the requests through the log of a shard. */
   send(client: ShardClient): Promise<R>;
   /** Decodes a reply from the log's encoding. */
   readonly decode: Decode<R>;
-  /** Runs `requests` against the local copy. Returns `undefined` if the local copy may not be read right now. */
+  /** Runs `requests` against the local copy. Returns `undefined` if this thread may not read it right now. */
   read(handle: NativeHandle<Bulk>, requests: readonly Request[]): R | undefined;
 }
 
@@ -73,15 +80,45 @@ export interface Operation<R> {
 export const LOCAL_READS: ReadPath = {
   read(deps, operation, strategy) {
     if (strategy === 'log') return sendToLog(deps, operation, false);
-    const reply = strategy === 'quickest' ? operation.read(deps.linearizable, operation.requests) : undefined;
+    const reply = strategy === 'quickest' ? readLocally(deps, deps.linearizable, operation) : undefined;
     return reply === undefined ? readAfterBarrier(deps, operation, strategy === 'leader') : reply;
   },
 };
 
+/** Reads the local copy, on another thread if this one would block. Returns `undefined` if `handle` refuses the read. */
+function readLocally<R>(
+  deps: ExecutorDeps,
+  handle: AsyncHandle,
+  operation: Operation<R>,
+): R | Promise<R> | undefined {
+  // Only a deferred read can be narrowed to some shards.
+  const reply = operation.requests[0]?.shards ? undefined : operation.read(handle, operation.requests);
+  return reply === undefined ? defer(deps, handle, operation) : reply;
+}
+
+function defer<R>(
+  deps: ExecutorDeps,
+  handle: AsyncHandle,
+  { requests, isTransaction, decode }: Operation<R>,
+): Promise<R> | undefined {
+  const argvs = requests.map(addressedArgv);
+  const sizeBytes = argvs.reduce((sum, argv) => sum + argumentBytes(argv), 0);
+  return deps.deferredReads.start(sizeBytes, decode, (id) =>
+    isTransaction
+      ? handle.deferTransaction(argvs, id)
+      : handle.deferCall(argvs[0] ?? [], requests[0]?.shards ?? [], id),
+  );
+}
+
 /** Sends a write to the log, and a read to the read path. Not async, so that a write allocates only one promise. */
 function run<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrategy): R | Promise<R> {
   const writes = operation.requests.some(({ command }) => command.write);
-  return writes ? sendToLog(deps, operation, true) : deps.readPath.read(deps, operation, strategy);
+  if (writes) return sendToLog(deps, operation, true);
+  try {
+    return deps.readPath.read(deps, operation, strategy);
+  } finally {
+    timeSlice.note(stopwatchMs());
+  }
 }
 
 export function sendToLog<R>(deps: ExecutorDeps, operation: Operation<R>, writes: boolean): Promise<R> {
@@ -122,28 +159,26 @@ export async function afterAllShards(replies: readonly Promise<unknown>[], write
 async function afterBarrier<R>(
   deps: ExecutorDeps,
   route: Route,
-  read: (handle: NativeHandle<Bulk>) => R,
+  read: () => R | Promise<R>,
   asksLeader = false,
 ): Promise<R> {
   await Promise.all(clientsOf(deps, route).map((client) => client.barrier(asksLeader)));
-  return read(deps.afterBarrier);
+  timeSlice.note(stopwatchMs());
+  return read();
 }
 
-function readAfterBarrier<R>(
-  deps: ExecutorDeps,
-  { requests, route, read }: Operation<R>,
-  asksLeader: boolean,
-): Promise<R> {
+function readAfterBarrier<R>(deps: ExecutorDeps, operation: Operation<R>, asksLeader: boolean): Promise<R> {
   // The read runs after the barrier. By then the caller may have changed its Buffers, so the arguments are
   // copied now.
-  const copies = requests.map((request) => ({ ...request, argv: copyArgv(request.argv) }));
-  const readMemory = withSameTouch(() => read(deps.afterBarrier, copies));
-  const readOrThrow = (): R => {
-    const reply = readMemory();
-    if (reply === undefined) throw new HoldfastError('NOT_READY', 'this peer is not ready for reads');
-    return reply;
-  };
-  return afterBarrier(deps, route, readOrThrow, asksLeader);
+  const requests = operation.requests.map((request) => ({ ...request, argv: copyArgv(request.argv) }));
+  const read = withSameTouch(() => ifReady(readLocally(deps, deps.afterBarrier, { ...operation, requests })));
+  return afterBarrier(deps, operation.route, read, asksLeader);
+}
+
+/** Throws if a read after a barrier was refused. */
+function ifReady<R>(reply: R | undefined): R {
+  if (reply === undefined) throw new HoldfastError('NOT_READY', 'this peer is not ready for reads');
+  return reply;
 }
 
 /**
@@ -170,6 +205,7 @@ export function clientsOf(
 
 /** Runs the commands of a client API with promises. */
 export class ReplicatedExecutor implements Executor {
+  readonly yields = true;
   readonly #deps: ExecutorDeps;
   readonly #decode: Decode<ReplyValue>;
   #refusal: HoldfastError | undefined;
@@ -199,6 +235,7 @@ export class ReplicatedExecutor implements Executor {
       this.#check(argv);
       const operation: Operation<ReplyValue> = {
         requests: [request],
+        isTransaction: false,
         route: routeOf(argv, command, this.#deps.clients.length),
         send: (client) => client.request(logArgv(this.#deps, request), this.#decode, attempt),
         decode: this.#decode,
@@ -207,9 +244,9 @@ export class ReplicatedExecutor implements Executor {
       const reply = request.keepsOrder
         ? (operation.read(this.reads, operation.requests) ?? sendToLog(this.#deps, operation, false))
         : run(this.#deps, operation, 'quickest');
-      return reply instanceof Promise ? reply : Promise.resolve(reply);
+      return reply instanceof Promise ? reply : timeSlice.resolve(reply);
     } catch (error) {
-      return Promise.reject(error);
+      return timeSlice.reject(error);
     }
   }
 
@@ -217,6 +254,7 @@ export class ReplicatedExecutor implements Executor {
     this.#check(requests.flatMap(addressedArgv));
     const operation: Operation<ReplyValue> = {
       requests,
+      isTransaction: true,
       route: routeOfAll(requests, this.#deps.clients.length),
       send: (client) =>
         client.transaction(
@@ -226,7 +264,8 @@ export class ReplicatedExecutor implements Executor {
       decode: this.#decode,
       read: (handle, own) => handle.transaction(own.map(addressedArgv)),
     };
-    const replies = await run(this.#deps, operation, 'quickest');
+    const reply = run(this.#deps, operation, 'quickest');
+    const replies = await (reply instanceof Promise ? reply : timeSlice.resolve(reply));
     if (!Array.isArray(replies))
       throw new HoldfastError('PROTOCOL', 'the reply to a transaction is not an array');
     return replies;
@@ -261,8 +300,15 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
     return this.#deps.clients[shard]?.batch(batch, encodeReplyAs(encoding));
   }
 
-  afterBarrier<R>(shard: number, read: (handle: NativeHandle) => R): Promise<R> {
-    return afterBarrier(this.#deps, shard, read);
+  afterBarrier<R>(shard: number, read: (reader: PipelineReader) => R | Promise<R>): Promise<R> {
+    const { afterBarrier: handle, deferredReads } = this.#deps;
+    const deferPipeline: PipelineReader['deferPipeline'] = (input, state, client) => {
+      const replies = deferredReads.start(input.length, decodeBytes, (id) =>
+        handle.deferPipeline(input, state, client, id),
+      );
+      return ifReady(replies) as Promise<Buffer>;
+    };
+    return afterBarrier(this.#deps, shard, () => read({ runPipeline: handle.runPipeline, deferPipeline }));
   }
 
   execute(request: Request, encoding: ReplyEncoding, strategy: ReadStrategy): Encoded | Promise<Encoded> {
@@ -270,6 +316,7 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
     const decode = encodeReplyAs(encoding);
     const operation: Operation<Encoded> = {
       requests: [request],
+      isTransaction: false,
       route: routeOf(argv, command, this.#deps.clients.length),
       send: (client) => client.request(logArgv(this.#deps, request), decode, attempt),
       decode,
@@ -286,6 +333,7 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
     const decode = encodeReplyAs(encoding);
     const operation: Operation<Encoded> = {
       requests,
+      isTransaction: true,
       route: routeOfAll(requests, this.#deps.clients.length),
       send: (client) =>
         client.transaction(

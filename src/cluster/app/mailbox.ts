@@ -17,6 +17,8 @@ import type { CallerId } from '../protocol.js';
 import { type Channel, type Post, ShardClient } from './client.js';
 
 const BLOCK_HEADER_BYTES = 6;
+/** A block with this number instead of a shard contains the outcome of one deferred read. */
+const DEFERRED_READ = 0xffff;
 /** Scratch buffer that holds a batch of replies until they are decoded. */
 const REPLIES = Buffer.allocUnsafeSlow(64 * 1024);
 
@@ -25,6 +27,8 @@ export class Mailbox implements Channel {
   readonly clients: readonly ShardClient[];
   readonly caller: CallerId;
   readonly post: Post;
+  /** Receives the outcomes of deferred reads. */
+  deferredReads: { settle(replies: Buffer, start: number): void } | undefined;
   readonly #native: NativeLogCaller;
   #stopListening = (): void => {};
   #isWakeDeferred = false;
@@ -115,10 +119,11 @@ export class Mailbox implements Channel {
   #settle(blocks: Buffer, length: number): number {
     let count = 0;
     for (let at = 0; at < length; ) {
-      const client = this.clients[wordAt(blocks, at) & 0xffff];
+      const shard = wordAt(blocks, at) & 0xffff;
       const start = at + BLOCK_HEADER_BYTES;
       at = start + wordAt(blocks, at + 2);
-      count += client?.outcomes(blocks, start, at) ?? 0;
+      if (shard === DEFERRED_READ) this.deferredReads?.settle(blocks, start);
+      else count += this.clients[shard]?.outcomes(blocks, start, at) ?? 0;
     }
     return count;
   }

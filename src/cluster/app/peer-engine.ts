@@ -130,6 +130,10 @@ export class PeerEngine implements Engine, Cluster {
     return this.peer.threads.shardPort;
   }
 
+  get timeoutMs(): number {
+    return this.options.timeoutMs;
+  }
+
   executor(bytes: boolean): Executor {
     const executor = new ReplicatedExecutor(this.#executorDeps('application', bytes), bytes);
     this.#executors.push(executor);
@@ -141,14 +145,12 @@ export class PeerEngine implements Engine, Cluster {
    * the start of `close()` (`application`) or at the end (`lasting`).
    */
   #executorDeps(lifetime: 'application' | 'lasting', bytes: boolean): ExecutorDeps {
-    const attach = (mode: HandleMode): NativeHandle<Bulk> =>
-      bytes
-        ? native.attach(this.peer.shards.keyspaces, mode, true)
-        : native.attach(this.peer.shards.keyspaces, mode, false);
+    const { mailbox, deferredReads } = this.peer.worker;
     return {
-      clients: this.peer.worker.mailbox.clients,
-      afterBarrier: this.#held('lasting', attach('afterBarrier')),
-      linearizable: this.#held(lifetime, attach('linearizable')),
+      clients: mailbox.clients,
+      deferredReads,
+      afterBarrier: this.#held('lasting', deferredReads.attach('afterBarrier', bytes)),
+      linearizable: this.#held(lifetime, deferredReads.attach('linearizable', bytes)),
       blockedClients: this.#blockedClients,
       readPath: this.readPath,
     };

@@ -89,7 +89,12 @@ export class Peer {
         ? undefined
         : new DirectoryAccess(options.dir, options, this.#directoryUser());
     this.shards = new LocalShards(options);
-    this.worker = new WorkerLink(this.shards.keyspaces, CallerId.application, deps.Client);
+    this.worker = new WorkerLink(
+      this.shards.keyspaces,
+      CallerId.application,
+      deps.options.timeoutMs,
+      deps.Client,
+    );
     this.threads = new Threads(options, this.worker);
     if (options.tls !== undefined) options.tls.onChange = (tls) => this.worker.tell('setTls', tls);
   }
@@ -242,8 +247,10 @@ export class Peer {
     for (const client of this.worker.mailbox.clients) client.close(error);
     // Keep polling the directory lock during the drain: pending calls may get no leader unless this process acquires
     // it.
-    if (this.#failure === undefined && this.threads.hasWorker)
-      await within(this.worker.call('drain'), limits.closeDrainMs).catch(() => {});
+    if (this.#failure === undefined && this.threads.hasWorker) {
+      const drained = this.worker.call('drain').then(() => this.worker.deferredReads.drain());
+      await within(drained, limits.closeDrainMs).catch(() => {});
+    }
     const notPromoted = await this.#directory?.promoteForDueVote(this.#options.closeTimeoutMs);
     // If this process is acquiring or releasing the directory lock, stop retrying disk writes. Otherwise `close()`
     // would wait for that switch for as long as the disk stays full.

@@ -5,6 +5,7 @@ import { limits } from '../../base/limits.js';
 import { type LinkMessage, ThreadLink } from '../../native/thread-link.js';
 import type { ApplicationCalls, CallerId, FromWorker, PeerInfo, ToShard, WorkerCalls } from '../protocol.js';
 import type { ShardClient } from './client.js';
+import { DeferredReads } from './deferred-reads.js';
 import { Mailbox } from './mailbox.js';
 
 /** The calling side of the link, in the application thread or in the RESP worker. */
@@ -12,12 +13,18 @@ export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
   /** Answers metrics requests from the other processes that share the directory. Set by the store. */
   ownMetrics: ApplicationCalls['metrics'] = () => undefined;
   readonly mailbox: Mailbox;
+  readonly deferredReads: DeferredReads;
   /** The members and the connected replicas, as the worker has last reported them. */
   peers: readonly PeerInfo[] = [];
   #port: MessagePort | Worker | undefined;
 
   /** @param keyspaces - The native ids of all shards. */
-  constructor(keyspaces: readonly number[], caller: CallerId, Client?: typeof ShardClient) {
+  constructor(
+    keyspaces: readonly number[],
+    caller: CallerId,
+    timeoutMs: number,
+    Client?: typeof ShardClient,
+  ) {
     // Each pending `WAITAOF` requests the status, so allow as many pending calls here as the application may have.
     super(
       (message, transfer) => this.post(message, transfer),
@@ -25,6 +32,7 @@ export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
       limits.pendingCallsMax,
     );
     this.mailbox = new Mailbox(keyspaces, caller, this.post.bind(this), Client);
+    this.deferredReads = new DeferredReads(keyspaces, this.mailbox, timeoutMs);
   }
 
   /** Starts listening on the port. `onNotice` receives every message that is not a reply. */
@@ -53,6 +61,7 @@ export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
   /** Rejects all pending and future requests and calls. */
   override refuse(error: HoldfastError): void {
     this.mailbox.refuse(error);
+    this.deferredReads.refuse(error);
     super.refuse(error);
   }
 }

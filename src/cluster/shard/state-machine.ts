@@ -22,7 +22,7 @@ export type MachineState = NativeMachineState;
  * the id of its keyspace.
  *
  * Long-running entries execute on another thread. Until such an entry has finished, the driver must not call
- * `comparedDigest`, `save` or `restore`. `memoryBytes` blocks until it has finished.
+ * `comparedDigest`, `save` or `restore`.
  */
 export class StateMachine {
   readonly id: number;
@@ -124,7 +124,7 @@ export class StateMachine {
     return native.machineReceivedBytes(this.id);
   }
 
-  /** The memory used by the keys. Blocks while an entry is running on another thread. */
+  /** The memory used by the keys. While a slow command runs on another thread, this is an earlier sample. */
   get memoryBytes(): number {
     return native.statistics(this.id).memoryBytes;
   }

@@ -99,6 +99,6 @@ export function isEnding({ driver, self }: Pick<SnapshotsDeps, 'driver' | 'self'
 export function logExceedsData(deps: SnapshotsDeps, index: LogIndex): boolean {
   const { driver, machine, hasFeeds, replayBytesMin } = deps;
   const bytes = driver.raft.bytesAfter(index) - driver.raft.bytesAfter(machine.applied);
-  // A slow entry holds its keys' locks while it is applied, so reading `memoryBytes` then would block this thread.
+  // A slow entry holds its keys' locks while it is applied, so `memoryBytes` would be out of date.
   return bytes > replayBytesMin && !hasFeeds() && !driver.applying && bytes > machine.memoryBytes;
 }

@@ -7,6 +7,7 @@ import { retryDuringShortage } from '../../base/shortage.js';
 import { damaged, freeBytesOf } from '../../disk/durable-file.js';
 import { SnapshotFiles } from '../../disk/snapshot-files.js';
 import type { NativeSnapshot } from '../../native/addon.js';
+import { inspect } from '../../native/inspection.js';
 import { decodeJson } from '../../net/codec/json-body.js';
 import { CONFIGURATION } from '../../net/configuration-shapes.js';
 import type { Configuration } from '../../raft/configuration.js';
@@ -124,7 +125,8 @@ export class SnapshotStore {
       if (described === undefined) return undefined;
       const { entryId, state } = described;
       const draft = this.draftPath(entryId);
-      const snapshot = this.#take(keyspace, entryId, state);
+      // Waiting for the locks of a slow read would stop the heartbeats (rule G4).
+      const snapshot = inspect(() => this.#take(keyspace, entryId, state));
       if (snapshot === undefined) return undefined;
       saved = { entryId, draft, memoryBytes: snapshot.memoryBytes };
       return { snapshot, path: draft };

@@ -1,6 +1,8 @@
 /** The client API with promises. */
 
+import { stopwatchMs } from '../../base/histogram.js';
 import type { Argument, Bytes, NativeHandle, ReplyValue } from '../../native/addon.js';
+import { timeSlice } from '../../native/time-slice.js';
 import { valueRunner } from '../blocking/blocked-clients.js';
 import { failureOf } from '../call-error.js';
 import { argvOf, encodeRequest, install, RUN, requestOf } from '../client-api.js';
@@ -22,7 +24,7 @@ import type { Parsed, StandardSchema } from '../json/schema.js';
 import { JsonValues } from '../json/values.js';
 import { checkNames } from '../options.js';
 import type { Async, Bulk } from '../variants.js';
-import { type AsyncFastPathApi, fastAsyncReads, HANDLE } from './fast-path.js';
+import { type AsyncFastPathApi, fastAsyncReads, HANDLE, YIELDS } from './fast-path.js';
 import { Lock, type LockOptions } from './lock.js';
 import { METER, type Meter } from './meter.js';
 import { type TransactionBody, type TransactionOptions, transact } from './optimistic.js';
@@ -38,6 +40,8 @@ export class AsyncCommands<B extends Bulk> {
   /** @internal */
   readonly [HANDLE]: NativeHandle<Bulk> | undefined;
   /** @internal */
+  readonly [YIELDS]: boolean;
+  /** @internal */
   readonly [METER]: Meter;
   /** @internal */
   readonly [COMPUTATIONS]: Computations = new Computations(this);
@@ -52,6 +56,7 @@ export class AsyncCommands<B extends Bulk> {
   /** @internal */
   constructor(executor: Executor, bytes: boolean, meter: Meter) {
     this[HANDLE] = executor.reads;
+    this[YIELDS] = executor.yields ?? false;
     this[METER] = meter;
     this.#executor = meter.around(executor);
     this.#bytes = bytes;
@@ -181,7 +186,9 @@ export class AsyncCommands<B extends Bulk> {
     let cursor = FIRST_PAGE;
     do {
       const page = await this[RUN](pages, [cursor]);
-      yield* itemsOf(page);
+      // Even in a store without a log, because a full scan can take seconds.
+      if (cursor !== FIRST_PAGE) timeSlice.note(stopwatchMs());
+      yield* await timeSlice.resolve(itemsOf(page));
       cursor = page.cursor;
     } while (cursor !== FIRST_PAGE);
   }

@@ -12,6 +12,7 @@ import type { Argument, Bytes, NativeHandle } from '../../native/addon.js';
 import { answered } from '../../native/answered.js';
 import { listed, recorded, scored } from '../../native/elements.js';
 import type { ReadHandle } from '../../native/read-handle.js';
+import { timeSlice } from '../../native/time-slice.js';
 import * as check from '../arguments.js';
 import { failureOf } from '../call-error.js';
 import { encodeRequest, RUN } from '../client-api.js';
@@ -35,6 +36,8 @@ import { isTraced, METER, type Meter } from './meter.js';
 
 /** The native keyspace handle. A symbol, so that it is not part of the public API. */
 export const HANDLE = Symbol('handle');
+/** See `Executor.yields`. */
+export const YIELDS = Symbol('yields');
 /** The method that throws if this process may not read the key now. */
 export const REFUSE = Symbol('refuse');
 
@@ -265,6 +268,7 @@ function addScored(api: FastPathApi, key: Bytes, score: number, member: Bytes): 
 /** What fast paths need from the client API with promises. */
 export interface AsyncFastPathApi {
   readonly [METER]: Meter;
+  readonly [YIELDS]: boolean;
   /** Its functions return `undefined` if a read cannot run on the memory of this process now. Missing without such a memory. */
   readonly [HANDLE]: ReadHandle<Bulk> | undefined;
   [RUN]<A extends readonly unknown[], R>(definition: Definition<A, R>, args: A): Promise<R>;
@@ -281,18 +285,19 @@ function readAtOnce<A extends readonly unknown[], R>(
     if (handle === undefined || isTraced()) return this[RUN](definition, args);
     const counts = this[METER].of(command);
     const startedAtMs = counts.start();
+    if (startedAtMs !== 0 && this[YIELDS]) timeSlice.note(startedAtMs);
     try {
       const answer = read(handle, ...args);
       if (answer === undefined) return this[RUN](definition, args);
       counts.end(startedAtMs);
-      return Promise.resolve(answer);
+      return this[YIELDS] ? timeSlice.resolve(answer) : Promise.resolve(answer);
     } catch (error) {
       // Other errors report invalid arguments, and are thrown at once.
       if (!(error instanceof HoldfastError)) throw error;
       this[METER].fail(counts, error, startedAtMs);
       // Encoding throws for invalid arguments. A promise that was rejected before would then have no handler.
       const request = encodeRequest(definition, args);
-      return Promise.reject(error).catch(failureOf(request));
+      return (this[YIELDS] ? timeSlice.reject(error) : Promise.reject(error)).catch(failureOf(request));
     }
   };
 }

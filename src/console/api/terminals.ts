@@ -6,6 +6,7 @@ import { codeOf, messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
 import { clearTimeout, setTimeout } from '../../base/timers.js';
 import type { ReplyValue } from '../../native/addon.js';
+import { inspectWhenUnlocked } from '../../native/inspection.js';
 import { nameOf } from '../../resp/codec/arguments.js';
 import { splitInline } from '../../resp/codec/inline.js';
 import { errorOfLine } from '../../resp/codec/reply.js';
@@ -146,10 +147,14 @@ export class Terminals {
     });
     const permissions = await this.#access.permissions();
     const allowed = words instanceof HoldfastError ? words : await this.#askStore(words, name, db, signal);
-    // No `await` may follow before the terminal is taken, because it could lose its transaction meanwhile.
-    const argv = allowed instanceof HoldfastError ? allowed : this.#check(allowed, name, db, permissions);
-    if (argv instanceof HoldfastError) return yield { ...lineOf(argv, this.#idle.get(name)), db };
-    const terminal = this.#take(name) ?? new Terminal(await this.#access.open(signal));
+    const [argv, idle] = await inspectWhenUnlocked(() => {
+      // No `await` may follow before the terminal is taken, because it could lose its transaction meanwhile.
+      const checked =
+        allowed instanceof HoldfastError ? allowed : this.#check(allowed, name, db, permissions);
+      return [checked, checked instanceof HoldfastError ? this.#idle.get(name) : this.#take(name)] as const;
+    });
+    if (argv instanceof HoldfastError) return yield { ...lineOf(argv, idle), db };
+    const terminal = idle ?? new Terminal(await this.#access.open(signal));
     const close = () => terminal.connection.close();
     signal.addEventListener('abort', close);
     try {

@@ -1,9 +1,9 @@
 /**
  * Refuses reads of the command line that would stall the application.
  *
- * A command of an in-process client runs on the application's thread, and the limit of a reply applies only after it is
- * built. So `KEYS *` or `HGETALL` on a large value would block a production process for seconds, even from a read-only
- * console. Another thread would not help, because the application would wait for the locks of the keys instead.
+ * The reply to an in-process client is built on the application's thread, and its limit applies only afterwards. So
+ * `KEYS *` or `HGETALL` on a large value would block a production process for seconds, even from a read-only console.
+ * A slow read with a short reply moves to another thread, but still delays the application's writes.
  *
  * So the work is estimated first, from the sizes of the keys. A command that is not known to read only a part counts as
  * reading its whole value. The estimate assumes that the elements of a value have similar sizes.

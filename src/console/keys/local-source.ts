@@ -6,6 +6,7 @@ import { nextTurn } from '../../base/timers.js';
 import { shardOfSlot } from '../../engine/router.js';
 import { native } from '../../native/addon.js';
 import type { KeyBatch, KeyQuery, ValuePart, ValueWindow } from '../../native/addon-browse.js';
+import { inspectWhenUnlocked } from '../../native/inspection.js';
 import { type Database, KEY_TYPES, type KeyType, PAGE_ROWS } from '../protocol.js';
 import { entriesBackward, membersBackward, type PartReader } from './backward.js';
 import type { KeyRules } from './key-rules.js';
@@ -103,7 +104,8 @@ export class LocalSource implements KeySource {
       while (batch?.cursor !== 0) {
         const endMs = await nextSlice();
         do {
-          batch = native.browseKeys(id, batch?.cursor ?? 0, query);
+          const cursor: number = batch?.cursor ?? 0;
+          batch = await inspectWhenUnlocked(() => native.browseKeys(id, cursor, query));
           visitBatch(batch, query.types, visit);
         } while (batch.cursor !== 0 && stopwatchMs() < endMs);
         yield (shard + batch.done) / this.#keyspaces.length;
@@ -118,11 +120,16 @@ export class LocalSource implements KeySource {
   }
 
   async details(key: Key): ReturnType<KeySource['details']> {
-    const { typeName: type, memory: bytes, ttlMs, encoding, length } = this.#read(key, NO_ROWS);
+    const part = await inspectWhenUnlocked(() => this.#read(key, NO_ROWS));
+    const { typeName: type, memory: bytes, ttlMs, encoding, length } = part;
     return { type, bytes, ttlMs, encoding, length };
   }
 
-  async rows(key: Key, type: KeyType, { cursor, isReversed, row, offset, bytes }: RowWindow): Promise<Rows> {
+  rows(key: Key, type: KeyType, window: RowWindow): Promise<Rows> {
+    return inspectWhenUnlocked(() => this.#rows(key, type, window));
+  }
+
+  #rows(key: Key, type: KeyType, { cursor, isReversed, row, offset, bytes }: RowWindow): Rows {
     const read: PartReader = (window) => {
       const part = this.#read(key, { ...NO_ROWS, offset, cellBytes: bytes, ...window });
       if (part.typeName !== type) throw missingKey();

@@ -7,7 +7,7 @@ import { native } from '../../native/addon.js';
 import { wallMsOf } from '../../native/keyspace-clock.js';
 import { withoutTouch } from '../../native/no-touch.js';
 import * as encode from '../../resp/codec/encode.js';
-import { decodeReply } from '../../resp/codec/reply.js';
+import { decodeOrThrow, decodeReply } from '../../resp/codec/reply.js';
 import type { Client, ServerContext } from '../client.js';
 import {
   type CommandTable,
@@ -53,14 +53,12 @@ async function digestOfShards(_: readonly Buffer[], __: Client, { store }: Serve
   return encode.status(total.toString(16).padStart(DIGEST_DIGITS, '0'));
 }
 
-export function valueDigest(key: Buffer, database: number, { keyspaces }: ServerContext): string {
-  return keyspaces.map((id) => native.valueDigest(id, database, key)).find((hex) => hex !== '0') ?? '';
-}
-
-const digestsOfValues: Run = async ([, , ...keys], { database }, server) => {
-  const digests = await Promise.all(
-    keys.map((key) => server.distribution.valueDigest(key, database, server)),
-  );
+const digestsOfValues: Run = async ([, , ...keys], { database }, { executor }) => {
+  const digestOf = async (key: Buffer): Promise<string> => {
+    const request = { ...requestOf(['HOLDFAST.DIGESTVALUE', key]), database };
+    return String(decodeOrThrow(await executor.execute(request, 2, 'quickest')));
+  };
+  const digests = await Promise.all(keys.map(digestOf));
   return encode.array(digests.map((hex) => encode.status(hex.padStart(DIGEST_DIGITS, '0'))));
 };
 

@@ -4,11 +4,12 @@
  * The dispatcher runs all other requests one by one.
  */
 
-import { HoldfastError } from '../../base/errors.js';
+import { stopwatchMs } from '../../base/histogram.js';
 import { mayBlock } from '../../commands/blocking/blocking-request.js';
-import type { EncodedExecutor } from '../../commands/executor.js';
-import { type CommandFact, type Encoded, type NativeHandle, native } from '../../native/addon.js';
+import type { EncodedExecutor, PipelineReader } from '../../commands/executor.js';
+import { type CommandFact, type Encoded, native } from '../../native/addon.js';
 import { PipelineState } from '../../native/pipeline.js';
+import { timeSlice } from '../../native/time-slice.js';
 import * as encode from '../../resp/codec/encode.js';
 import type { Client } from '../client.js';
 import { descriptionOf } from '../reference/requests.js';
@@ -69,24 +70,30 @@ interface Reads extends Pick<Client, 'database' | 'protocol'> {
 const failures = (count: number, error: unknown): Encoded[] => new Array(count).fill(encode.failure(error));
 
 /** Returns the replies to all reads. One native call ends after a limited size of replies. */
-function runReads(handle: NativeHandle, { requests, count, database, protocol, label }: Reads): Encoded[] {
+function runReads(
+  reader: PipelineReader,
+  { requests, count, database, protocol, label }: Reads,
+): Encoded[] | Promise<Encoded[]> {
   const state = WITH_PUSHES;
   const replies: Encoded[] = [];
   let left = count;
+  const fail = (error: unknown) => [...replies, ...failures(left, error)];
   state[PipelineState.end] = 0;
   state[PipelineState.database] = database;
   state[PipelineState.protocol] = protocol;
   try {
     while (left > 0) {
       state[PipelineState.start] = state[PipelineState.end] ?? 0;
-      const ready = handle.runPipeline(requests, state, label);
-      if (ready === '') throw new HoldfastError('NOT_READY', 'this peer is not ready for reads');
+      const ready = reader.runPipeline(requests, state, label);
+      if (ready === '')
+        return reader.deferPipeline(requests, state, label).then((rest) => [...replies, rest], fail);
+      timeSlice.note(stopwatchMs());
       replies.push(ready);
       left -= state[PipelineState.count] ?? 0;
     }
     return replies;
   } catch (error) {
-    return [...replies, ...failures(left, error)];
+    return fail(error);
   }
 }
 
@@ -118,6 +125,7 @@ export class Pipelines {
     state[PipelineState.needsLeader] = Number(client.cluster.isEnabled && !client.cluster.readsAnyShard);
     const isIdle = pending.inLog + pending.atBarrier === 0;
     const ready = isIdle ? handle.runPipeline(input, state, client.info.label) : '';
+    if (this.executor.afterBarrier !== undefined) timeSlice.note(stopwatchMs());
     return ready === '' ? this.startWaiting(input, state, pending) : this.#started(state, ready, false);
   }
 
@@ -152,7 +160,7 @@ export class Pipelines {
     const { database, protocol, info } = this.client;
     const reads = { requests, count, database, protocol, label: info.label };
     return this.executor
-      .afterBarrier?.(shard, (handle) => runReads(handle, reads))
+      .afterBarrier?.(shard, (reader) => runReads(reader, reads))
       .catch((error) => failures(count, error));
   }
 

@@ -93,8 +93,8 @@ export class Endpoint {
     const { maxClients, maxInputBytes } = addresses;
     this.#clientSettings.update((settings) => ({ ...settings, maxClients, maxInputBytes }));
     const { keyspaces } = this.#shared;
-    const shardPort = this.#cluster?.shardPort;
-    const attachment = { keyspaces, shardPort, status: await this.#store.status() };
+    const { shardPort, timeoutMs = 0 } = this.#cluster ?? {};
+    const attachment = { keyspaces, shardPort, timeoutMs, status: await this.#store.status() };
     // The store can have been closed meanwhile. A later worker would never be stopped.
     if (this.#isClosed) throw storeClosed();
     const setup: RespWorkerSetup = {

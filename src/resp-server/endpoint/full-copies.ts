@@ -1,6 +1,5 @@
 import { Reader } from '../../commands/feeds/local-sources.js';
 import { SLOTS } from '../../engine/router.js';
-import { valueDigest } from '../commands/debug.js';
 import { keyspaceFields } from '../commands/keyspace-info.js';
 import { disksWith, followersWith } from '../commands/wait.js';
 import type { Distribution } from '../distribution.js';
@@ -8,18 +7,15 @@ import { startLink, waitForReplicas } from '../replication/commands.js';
 import { prepareSnapshot } from '../replication/link.js';
 import { saveSnapshotFile } from '../replication/snapshot-file.js';
 import { slotsReply } from '../topology/cluster.js';
-import { readLocalShards } from '../topology/per-node.js';
 import { confirms, votesOfMembers } from '../topology/view.js';
 import { isTrackedRead } from '../tracking.js';
 
 /** The steps of a process that has all shards. */
 export const FULL_COPIES: Distribution = {
-  valueDigest,
   keyspaceFields,
   memoryScope: () => ({ info: {}, stats: {}, doctor: [] }),
   changesReader: (_, { keyspaces }) => new Reader(keyspaces),
   isTrackedRead,
-  readShards: readLocalShards,
   awaitedStatus: (_, server) => server.status(),
   awaitedIndexes: (_, { shards }) => shards.map(({ applied }) => applied),
   followersWith,

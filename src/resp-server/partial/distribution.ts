@@ -3,14 +3,12 @@ import { createReadStream, openSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { LeaderPages, PartialModeReader } from '../../cluster/partial/app/leader-pages.js';
 import type { PartialModeSaveServices } from '../../cluster/partial/app/partial-saves.js';
-import { requestOf } from '../../commands/client-api.js';
 import type { LeaderReads } from '../../commands/partial-reads.js';
 import { RUNS_SCRIPT } from '../../commands/script-caller.js';
 import { largestShardOf } from '../../engine/partial/shard-memory.js';
 import { checkCopyIsComplete } from '../../engine/upstream-status.js';
 import { temporaryRdbPath } from '../../platform/temporary-files.js';
 import { error, integer } from '../../resp/codec/encode.js';
-import { decodeOrThrow } from '../../resp/codec/reply.js';
 import type { StoreStatus } from '../../status/status.js';
 import type { Client, ServerContext, StoreServices } from '../client.js';
 import { fieldsOf, type ShardSizes } from '../commands/keyspace-info.js';
@@ -34,10 +32,6 @@ export function partialModeDistribution(reads: LeaderReads, nodeSteps: typeof CL
   const recentSizes = sizesCache(reads);
   return {
     ...nodeSteps,
-    async valueDigest(key, database, { executor }) {
-      const request = { ...requestOf(['HOLDFAST.DIGESTVALUE', key]), database };
-      return String(decodeOrThrow(await executor.execute(request, 2, 'quickest')));
-    },
     // It counts the same keys as `DBSIZE` for this client. Clients send `INFO` when they connect, and a failed shard must not keep
     // them from the other shards. So the section is omitted if a leader does not reply in time. If the client has asked for it by
     // name, the command waits as a read does, and fails with the error of that shard.
@@ -60,8 +54,6 @@ export function partialModeDistribution(reads: LeaderReads, nodeSteps: typeof CL
     },
     // A script may run in another process, so its declared keys count too.
     isTrackedRead: (name) => RUNS_SCRIPT.test(name.toLowerCase()) || isTrackedRead(name),
-    readShards: async (request, shards, { protocol }, { executor }) =>
-      executor.execute({ ...request, shards }, protocol, 'barrier'),
     awaitedStatus,
     awaitedIndexes: (goal, status, signal) => awaitedIndexes(reads, goal, status, signal),
     followersWith,

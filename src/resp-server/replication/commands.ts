@@ -1,5 +1,6 @@
 import { limits } from '../../base/limits.js';
 import { native } from '../../native/addon.js';
+import { inspectWhenUnlocked } from '../../native/inspection.js';
 import { RDB_VERSIONS } from '../../rdb/save.js';
 import * as encode from '../../resp/codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
@@ -100,7 +101,8 @@ export const waitForReplicas: Run = async (argv, _, server, signal) => {
   const id = activityId(server);
   const end = native.backlogSend(id, ['REPLCONF', 'GETACK', '*']);
   const count = () => native.backlogState(id).replicas.filter(({ offset = -1 }) => offset >= end).length;
-  return countReply(await poll(count, goal, startMs, server, signal), server);
+  const reached = await poll(count, goal, startMs, server, signal);
+  return inspectWhenUnlocked(() => countReply(reached, server));
 };
 
 function countReply(count: number, { keyspaces }: ServerContext): string {

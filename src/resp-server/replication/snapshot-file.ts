@@ -1,10 +1,12 @@
 /** Snapshots for replicas. They pass through a temporary file, so that a slow replica does not delay writers. */
+
 import { closeSync, createReadStream, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { attempt } from '../../base/attempt.js';
 import { HoldfastError } from '../../base/errors.js';
 import { checkCopyIsComplete } from '../../engine/upstream-status.js';
 import { type NativeSnapshot, native } from '../../native/addon.js';
+import { inspect } from '../../native/inspection.js';
 import { openPrivateSync } from '../../platform/private-files.js';
 import { temporaryRdbPath } from '../../platform/temporary-files.js';
 import { saveSnapshot, takeSnapshot } from '../../rdb/save.js';
@@ -58,7 +60,7 @@ export async function saveSnapshotFile(
   const unlink = () => attempt(() => rmSync(path));
   signal.addEventListener('abort', unlink);
   try {
-    const { bytes } = await saveSnapshot(keyspaces, take, { signal });
+    const { bytes } = await saveSnapshot(keyspaces, () => inspect(take), { signal });
     return {
       offset,
       bytes,

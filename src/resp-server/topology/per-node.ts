@@ -5,10 +5,9 @@
  * `coverage.ts` explains which further shards are included after the masters have changed.
  */
 
-import { HoldfastError } from '../../base/errors.js';
 import { nextTurn } from '../../base/timers.js';
 import { requestOf } from '../../commands/client-api.js';
-import { addressedArgv, type ReadStrategy } from '../../commands/executor.js';
+import type { ReadStrategy } from '../../commands/executor.js';
 import { subcommandOf } from '../../commands/facts.js';
 import { shardOfSlot } from '../../engine/router.js';
 import { type Encoded, native } from '../../native/addon.js';
@@ -205,7 +204,7 @@ async function readShards(
   client: Client,
   server: ServerContext,
 ): Promise<Encoded> {
-  if (shards.length > 0) return server.distribution.readShards(request, shards, client, server);
+  if (shards.length > 0) return server.executor.execute({ ...request, shards }, client.protocol, 'barrier');
   const { name } = request.command;
   if (name === 'scan') return pageOf(FIRST_CURSOR);
   return name === 'keys'
@@ -213,29 +212,6 @@ async function readShards(
     : name === 'dbsize'
       ? encode.integer(0)
       : encode.nil(client.protocol);
-}
-
-/** Reads some shards from the memory of this process, after a read barrier. */
-export async function readLocalShards(
-  request: ClientRequest,
-  shards: readonly number[],
-  { protocol }: Client,
-  { executor, keyspaces }: ServerContext,
-): Promise<Encoded> {
-  const barrier = await executor.execute(requestOf(['DBSIZE']), protocol, 'barrier');
-  if (String(barrier).startsWith('-')) return barrier;
-  const handle = native.attach(
-    keyspaces.filter((_, shard) => shards.includes(shard)),
-    'local',
-    false,
-  );
-  try {
-    const reply = handle.callEncoded(addressedArgv(request), protocol);
-    if (reply === undefined) throw new HoldfastError('NOT_READY', 'this peer is not ready for reads');
-    return reply;
-  } finally {
-    handle.release();
-  }
 }
 
 /** Iterates over the keys of a slot. There is no index of slots, so it scans the shard in short steps. */

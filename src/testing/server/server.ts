@@ -122,7 +122,8 @@ export class TestServer {
     const server = this.#server.context();
     this.endFaults();
     this.commands.clear();
-    resetStatistics(server);
+    // Without a log, the reset is synchronous.
+    void resetStatistics(server);
     for (const part of ['slowLog', 'spikes'] as const) native.resetActivity(activityId(server), part);
     server.users.log.entries.length = 0;
     server.users.state.update(() => wanted?.users ?? this.#options.acl.initial);

@@ -40,9 +40,9 @@ pub(in crate::binding) fn read<const N: usize, R>(
     call.handle.key_filter.check_key(key)?;
     let shard = call.handle.shard(key)?;
     let ticket = shard.machine.partial.begin_read();
-    if !call.handle.mode.may_read(&shard, || Some([key])) {
+    let Some(_permit) = call.handle.mode.permit(&shard, || Some([key])) else {
         return Ok(None);
-    }
+    };
     let mut db = shard.keyspace.db_for(key);
     // The lock keeps the key in place after this check.
     if !shard.machine.partial.confirm_read(ticket) {

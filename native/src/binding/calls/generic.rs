@@ -1,38 +1,59 @@
 //! `call`, `transaction` and `release`: functions for any command.
 
-use crate::binding::calls::handle::{Call, Handle, add_function, keyspaces};
+use crate::binding::calls::handle::{Call, Handle, Permit, add_function, keyspaces};
 use crate::binding::calls::partial;
-use crate::binding::runtime::argument::{Requests, each_element};
+use crate::binding::runtime::argument::Requests;
 use crate::binding::runtime::env::make;
 use crate::binding::runtime::failure::{FAULTED, Failure, Outcome};
 use crate::binding::runtime::guard;
 use crate::binding::runtime::js::{self, check_system};
 use crate::command::route::{Route, execute_over, execute_transaction_over, route, route_transaction};
-use crate::command::{Args, KeyList, execute_resolved, resolve, split_database};
+use crate::command::{Args, KeyList, Spec, execute_resolved, resolve, split_database};
 use crate::keyspace::registry::Registered;
 use crate::reply::Reply;
 use crate::version::LOCAL;
 use napi_sys::{self as sys, napi_env, napi_value};
+use smallvec::SmallVec;
 use std::ffi::c_void;
+use std::ops::Range;
 use std::ptr;
 use std::rc::Rc;
 use std::sync::Arc;
 
-/// Returns an error if a shard is faulted, and false if the handle must not read one of them now. `keys` returns
+/// Returns an error if a shard is faulted, and `None` if the handle must not read one of them now. `keys` returns
 /// the keys of the read, or `None` if they are not all known.
-fn check_shards<'a>(
+#[inline]
+pub fn permits<'a, 's>(
     handle: &Handle,
-    shards: &[Arc<Registered>],
+    shards: &'s [Arc<Registered>],
     keys: impl Fn() -> Option<KeyList<'a>>,
-) -> Result<bool, Failure> {
-    let mut readable = true;
+) -> Result<Option<SmallVec<[Permit<'s>; 1]>>, Failure> {
+    let mut permits = SmallVec::new();
     for shard in shards {
         if shard.keyspace.is_faulted() {
             return Err(FAULTED);
         }
-        readable &= handle.mode.may_read(shard, &keys);
+        if let Some(permit) = handle.mode.permit(shard, &keys) {
+            permits.push(permit);
+        }
     }
-    Ok(readable)
+    if permits.len() < shards.len() {
+        // The read does not run, so no shard counts it.
+        permits.into_iter().for_each(std::mem::forget);
+        return Ok(None);
+    }
+    Ok(Some(permits))
+}
+
+/// Returns the numbers of the shards whose keys a request can read, out of `count`.
+pub fn shards_of(route: Route, spec: &Spec, argv: Args<'_>, count: usize) -> Range<usize> {
+    match route {
+        Route::One(shard) => shard..shard + 1,
+        // A script without declared keys runs on shard 0, and can read the keys of that shard.
+        Route::Any if spec.all_keys(argv).is_none() => 0..1,
+        Route::Any => 0..0,
+        Route::Every => 0..count,
+    }
 }
 
 /// Runs a command; see [`Requests::read_arguments`]. Returns `None` if the handle must not read now.
@@ -52,18 +73,13 @@ fn reply_to(handle: &Handle, request: Args<'_>) -> Result<Option<Reply>, Failure
     }
     let shards = handle.shards()?;
     let route = route(spec, argv, shards.len())?;
-    let used = match route {
-        Route::One(shard) => &shards[shard..=shard],
-        // A script without declared keys runs on shard 0, and can read the keys of that shard.
-        Route::Any if spec.all_keys(argv).is_none() => &shards[..1],
-        Route::Any => &[],
-        Route::Every => &shards,
-    };
+    let used = &shards[shards_of(route, spec, argv, shards.len())];
     partial::confirmed_read(used, || {
         let keys = || spec.all_keys(argv).filter(|_| matches!(route, Route::One(_)));
-        if !check_shards(handle, used, keys)? {
+        let Some(permits) = permits(handle, used, keys)? else {
             return Ok(None);
-        }
+        };
+        permits.iter().for_each(Permit::check_order);
         let reply = match route {
             Route::One(shard) => execute_resolved(spec, &shards[shard].keyspace, database, argv),
             _ => execute_over(&keyspaces(&shards), request),
@@ -81,10 +97,7 @@ pub fn transaction_reply_of(
     handle: &Handle,
     requests_value: napi_value,
 ) -> Result<Option<Reply>, Failure> {
-    let mut requests = Requests::default();
-    each_element(env, requests_value, "requests", |argv| {
-        requests.read(env, argv, "each request")
-    })?;
+    let requests = Requests::of_transaction(env, requests_value)?;
     let argv = requests.all_args();
     let requests: Vec<Args<'_>> = requests.split(&argv);
     let mut specs = requests
@@ -97,9 +110,10 @@ pub fn transaction_reply_of(
     let shards = handle.shards()?;
     let shard = route_transaction(&requests, shards.len())?;
     partial::confirmed_read(&shards[shard..=shard], || {
-        if !check_shards(handle, &shards[shard..=shard], || all_keys(&requests))? {
+        let Some(permits) = permits(handle, &shards[shard..=shard], || all_keys(&requests))? else {
             return Ok(None);
-        }
+        };
+        permits.iter().for_each(Permit::check_order);
         let reply = execute_transaction_over(&keyspaces(&shards), &requests)?;
         if !writes {
             check_system(reply.engine_bytes())?;
@@ -109,7 +123,7 @@ pub fn transaction_reply_of(
 }
 
 /// Returns the keys of a transaction, or `None` if they are not all known.
-fn all_keys<'a>(requests: &[Args<'a>]) -> Option<KeyList<'a>> {
+pub fn all_keys<'a>(requests: &[Args<'a>]) -> Option<KeyList<'a>> {
     let mut keys = KeyList::new();
     for request in requests {
         let (_, argv) = split_database(request);

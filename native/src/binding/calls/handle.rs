@@ -1,5 +1,6 @@
 //! Handles: functions bound to the keyspaces of a store.
 
+use super::deferred::Target;
 use super::partial::KeyFilter;
 use crate::binding::runtime::env::{check, make, throw};
 use crate::binding::runtime::failure::{CLOSED, FAULTED, Failure, Outcome};
@@ -9,6 +10,7 @@ use crate::clock;
 use crate::command::route::shard_of;
 use crate::keyspace::registry::{self, Registered};
 use crate::keyspace::{Keyspace, ReadProof};
+use crate::nonblocking::{self, Scope};
 use napi_sys::{self as sys, napi_callback_info, napi_env, napi_value};
 use std::cell::{Ref, RefCell};
 use std::ffi::{CStr, c_void};
@@ -37,32 +39,54 @@ pub enum Mode {
     AfterBarrier,
 }
 
-impl Mode {
-    /// Whether a read of the shard may run now, and counts it if it is linearizable. `keys` returns the keys of the
-    /// read, or `None` if they are not all known. Only a follower calls it.
+/// The permission to read a shard. Dropping it counts a linearizable read, unless the read gives up and will run again.
+pub struct Permit<'s>(&'s Registered, Option<ReadProof>);
+
+impl Drop for Permit<'_> {
     #[inline]
-    pub fn may_read<'a, K: AsRef<[&'a [u8]]>>(
+    fn drop(&mut self) {
+        if let Some(proof) = self.1.filter(|_| !std::thread::panicking()) {
+            self.0.machine.count_read(proof);
+        }
+    }
+}
+
+impl Permit<'_> {
+    /// Gives up if a read after a barrier would overtake deferred reads. A Redis client sends a read through a barrier
+    /// whenever it has earlier ones pending, and its later reply must not show an older state (rule G10).
+    #[inline]
+    pub fn check_order(&self) {
+        if self.1 == Some(ReadProof::Barrier) && self.0.machine.has_deferred_reads() {
+            nonblocking::defer();
+        }
+    }
+}
+
+impl Mode {
+    /// Returns `None` unless a read of the shard may run now. `keys` returns the keys of the read, or `None` if they
+    /// are not all known. Only a follower calls it.
+    #[inline]
+    pub fn permit<'a, K: AsRef<[&'a [u8]]>>(
         self,
         shard: &Registered,
         keys: impl FnOnce() -> Option<K>,
-    ) -> bool {
+    ) -> Option<Permit<'_>> {
         let Registered {
             machine, keyspace, ..
         } = shard;
         let proof = match self {
-            Mode::Plain => return true,
-            _ if !machine.is_ready() => return false,
-            Mode::Local => return true,
-            Mode::AfterBarrier => ReadProof::Barrier,
+            Mode::Plain => None,
+            _ if !machine.is_ready() => return None,
+            Mode::Local => None,
+            Mode::AfterBarrier => Some(ReadProof::Barrier),
             Mode::Leased | Mode::Linearizable => match clock::boottime_ns() {
-                now_ns if machine.lease_valid(now_ns) => ReadProof::LeaderLease,
-                _ if self == Mode::Leased => return false,
-                now_ns if machine.read_lease_allows(keyspace, now_ns, keys) => ReadProof::ReadLease,
-                _ => return false,
+                now_ns if machine.lease_valid(now_ns) => Some(ReadProof::LeaderLease),
+                _ if self == Mode::Leased => return None,
+                now_ns if machine.read_lease_allows(keyspace, now_ns, keys) => Some(ReadProof::ReadLease),
+                _ => return None,
             },
         };
-        machine.count_read(proof);
-        true
+        Some(Permit(shard, proof))
     }
 }
 
@@ -79,6 +103,9 @@ pub struct Handle {
     pub as_buffer: bool,
     /// The keys that the functions may read: all, unless `partial.rs` restricts them.
     pub key_filter: KeyFilter,
+    /// Set for an asynchronous handle. All its functions run in a [`nonblocking`] scope, and return `undefined` if they
+    /// give up.
+    pub deferred: Option<Target>,
 }
 
 impl Handle {
@@ -89,6 +116,7 @@ impl Handle {
             mode,
             as_buffer,
             key_filter,
+            deferred: None,
         }
     }
 
@@ -191,9 +219,13 @@ unsafe fn run<const N: usize>(
         args,
         count,
     };
-    match caught(|| body(&call)) {
+    let outer = handle.deferred.as_ref().map(|_| Scope::call().enter());
+    let result = caught(|| body(&call));
+    outer.map(Scope::enter);
+    match result {
         Ok(Ok(value)) => value,
         Ok(Err(failure)) => throw(env, failure),
+        Err(Unwound::GaveUp) => js::undefined(env).unwrap_or_else(|failure| throw(env, failure)),
         // If data had been half changed, the keyspace would be faulted.
         Err(Unwound::OutOfMemory) if !handle.is_faulted() => throw(env, Unwound::OutOfMemory.into()),
         Err(_) => {

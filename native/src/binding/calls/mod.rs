@@ -1,6 +1,7 @@
 //! The functions that run commands on a keyspace, from the fast paths to whole pipelines of RESP.
 
 pub(super) mod blocked_clients;
+pub(super) mod deferred;
 pub(super) mod fast_collections;
 pub(super) mod fast_path;
 pub(super) mod generic;

@@ -24,7 +24,7 @@ const ANY_KEY: Status = Status::Text(
 );
 
 /// The keys that a handle may read. Only the handle of `store.local` with the option `copies` refuses any.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct KeyFilter(Option<HeldSlots>);
 
 impl KeyFilter {

@@ -3,6 +3,7 @@
 //! A pipeline ends before the first request that is incomplete, invalid or not allowed. TypeScript handles
 //! that request, so all errors of the protocol come from one parser.
 
+use crate::binding::calls::deferred;
 use crate::binding::calls::handle::{Call, Handle, Mode, add_function};
 use crate::binding::calls::resp_reply::{bytes, protocol_of};
 use crate::binding::runtime::argument::{Accept, Requests, append, each_element, number};
@@ -17,9 +18,9 @@ use crate::command::{
 };
 use crate::keyspace::registry::Registered;
 use crate::keyspace::{DATABASE_PREFIX, DATABASES, Database, NO_MEMORY};
+use crate::nonblocking;
 use crate::reply::Reply;
 use crate::resp::{Argv, Progress, Protocol, encode_reply, encode_request, parse_request};
-use crate::status::Status;
 use crate::version::LOCAL;
 use napi_sys::{self as sys, TypedarrayType, napi_env, napi_value};
 use std::cell::Cell;
@@ -35,6 +36,8 @@ const ENCODED_BYTES_MAX: usize = 2 * BYTES_MAX;
 const REQUESTS_MAX: usize = 256;
 /// Reads of larger values end a pipeline for the log: `respPendingBytesMax / respPendingMax`.
 const VALUE_BYTES_MAX: usize = 16 * 1024;
+/// The assumed size of a locked value, which allows a client about 32 pending reads of such values.
+const LOCKED_VALUE_BYTES: usize = 32 * VALUE_BYTES_MAX;
 /// Initial capacity for the output of a pipeline.
 const OUTPUT_BYTES: usize = 1024;
 
@@ -183,17 +186,18 @@ fn record<const N: usize>(
 fn execute(
     shard: &Registered,
     database: Database,
-    request: &Request<'_>,
+    spec: &Spec,
+    argv: Args<'_>,
     protocol: Protocol,
     out: &mut Vec<u8>,
 ) {
     let start = out.len();
     let result = caught(|| {
-        let reply = match wrap_for_client(request.spec, &request.argv, b"") {
+        let reply = match wrap_for_client(spec, argv, b"") {
             Some((wrapper, argv)) => execute_resolved(wrapper, &shard.keyspace, database, &argv),
-            None => execute_resolved(request.spec, &shard.keyspace, database, &request.argv),
+            None => execute_resolved(spec, &shard.keyspace, database, argv),
         }?;
-        if !request.spec.write {
+        if !spec.write {
             check_system(reply.engine_bytes()).map_err(|_| NO_MEMORY)?;
         }
         encode_reply(&reply, protocol, out);
@@ -202,11 +206,8 @@ fn execute(
     let status = match result {
         Ok(Ok(())) => return,
         Ok(Err(status)) => status,
-        Err(Unwound::OutOfMemory) if !shard.keyspace.is_faulted() => NO_MEMORY,
-        Err(_) => {
-            shard.keyspace.set_faulted();
-            Status::Text("FAULTED an internal error of holdfast has stopped the keyspace")
-        }
+        Err(Unwound::GaveUp) => nonblocking::give_up(),
+        Err(unwound) => deferred::status_of(unwound, shard),
     };
     out.truncate(start);
     encode_reply(&Reply::Error(status), protocol, out);
@@ -228,15 +229,29 @@ fn run_pipeline(call: &Call<'_, 3>) -> Outcome {
     {
         let shard = &shards[request.shard];
         let ticket = shard.machine.partial.begin_read();
-        if (request.spec.write && !handle.may_write())
-            || shard.keyspace.is_faulted()
-            || !(request.is_for_connection() || mode.may_read(shard, || request.spec.all_keys(&request.argv)))
-        {
+        if (request.spec.write && !handle.may_write()) || shard.keyspace.is_faulted() {
             break;
         }
         let start = out.len();
-        execute(shard, reader.database, &request, protocol, &mut out);
-        if !shard.machine.partial.confirm_read(ticket) {
+        let run = || {
+            let mode = if request.is_for_connection() {
+                Mode::Plain
+            } else {
+                mode
+            };
+            let permit = mode.permit(shard, || request.spec.all_keys(&request.argv))?;
+            permit.check_order();
+            execute(
+                shard,
+                reader.database,
+                request.spec,
+                &request.argv,
+                protocol,
+                &mut out,
+            );
+            Some(())
+        };
+        if nonblocking::catch(run).flatten().is_none() || !shard.machine.partial.confirm_read(ticket) {
             out.truncate(start);
             break;
         }
@@ -253,6 +268,38 @@ fn run_pipeline(call: &Call<'_, 3>) -> Outcome {
     bytes(call.env, &out)
 }
 
+/// Defers the reads that [`measure_reads`] has found. The reply is one string that contains all their replies.
+pub fn defer_pipeline(call: &Call<'_, 4>) -> Outcome {
+    let mut reader = Reader::new(call)?;
+    let (database, protocol) = (reader.database, protocol_of(reader.state[PROTOCOL].get().into())?);
+    let (shards, mut requests, mut client) = (call.handle.shards()?, Vec::new(), Vec::new());
+    append(call.env, call.args[2], &mut client, Accept::Bytes, "client")?;
+    while let Some(request) = reader.peek() {
+        let keys = || request.spec.all_keys(&request.argv);
+        if request.spec.write || call.handle.mode.permit(&shards[request.shard], keys).is_none() {
+            return js::undefined(call.env);
+        }
+        requests.extend_from_slice(request.bytes);
+        reader.consume(&request);
+    }
+    deferred::queue(call, &[reader.state[SHARD].get() as usize], move |shards| {
+        let (shard, mut rest, mut out) = (&shards[0], &requests[..], Vec::new());
+        while let Ok(Progress::Done(argv, length)) = parse_request(rest) {
+            let (spec, start, started_ns) = (resolve(&argv, LOCAL)?, out.len(), boottime_ns());
+            execute(shard, database, spec, &argv, protocol, &mut out);
+            let nanos = boottime_ns() - started_ns;
+            if shard
+                .activity
+                .record(spec.name, nanos, out[start..].strip_prefix(b"-"))
+            {
+                shard.activity.log_slow(&argv, nanos, &client);
+            }
+            rest = &rest[length..];
+        }
+        Ok(Reply::Bulk(out))
+    })
+}
+
 /// Returns the present size of the values that a request reads completely. Does not wait for locked keys.
 fn value_bytes(shard: &Registered, database: Database, spec: &Spec, argv: Args<'_>) -> usize {
     let is_whole_range = spec.has(Flag::ReturnsRange) && matches!(argv, [_, _, b"0", b"-1", ..]);
@@ -264,11 +311,7 @@ fn value_bytes(shard: &Registered, database: Database, spec: &Spec, argv: Args<'
         db.select(database);
         db.key_memory(key)
     };
-    let free = spec
-        .keys_of(argv)
-        .into_iter()
-        .filter(|key| !shard.keyspace.is_locked(key));
-    free.filter_map(size).sum()
+    nonblocking::catch(|| spec.keys_of(argv).into_iter().filter_map(size).sum()).unwrap_or(LOCKED_VALUE_BYTES)
 }
 
 /// Estimates the size of the reply to the request in the first argument.

@@ -39,13 +39,14 @@ impl Machine for MachineRef {
     fn apply(
         &mut self,
         index: Index,
+        commit: Index,
         payload: Option<&Arc<[u8]>>,
         own: SessionId,
     ) -> Result<Option<Outcomes>, Fault> {
         let Some(id) = self.machine.filter(|_| !self.is_stepped) else {
             return Ok(None);
         };
-        Ok(shard(id)?.apply(index, payload, own, WAIT)?)
+        Ok(shard(id)?.apply(index, commit, payload, own, WAIT)?)
     }
 
     fn mark_dirty(&mut self, index: Index, payload: &[u8]) -> Result<(), Fault> {

@@ -2,7 +2,7 @@
 
 use crate::binding::runtime::guard::{Refused, Unwound, caught, panicked};
 use crate::binding::state_machine::{
-    Executor, INLINE_NS_MAX, IO, Shard, encoded, machine_collect, registered, shard, with_machine,
+    INLINE_NS_MAX, Shard, encoded, machine_collect, registered, shard, with_machine,
 };
 use crate::clock::boottime_ns;
 use crate::keyspace::Keyspace;
@@ -12,7 +12,6 @@ use napi::Env;
 use napi::bindgen_prelude::{BufferSlice, Either, Uint8ArraySlice};
 use napi_derive::napi;
 use parking_lot::Mutex;
-use std::sync::OnceLock;
 use std::time::Duration;
 
 /// After this time, the thread for reads returns its outcomes, so that the reads of other processes get their turn.
@@ -21,19 +20,11 @@ const READS_NS_MAX: u64 = 10_000_000;
 /// What a [`Shard`] keeps for the processes that lack it. It stays empty without the option `copies`.
 #[derive(Default)]
 pub(in crate::binding) struct Extension {
-    /// Executes the long reads of other processes. Only a leader starts it.
-    reader: OnceLock<Executor>,
     /// The sessions of non-hosts from the next entry on. They wait here, because a long entry keeps the state machine locked.
     next_non_hosts: Mutex<Option<Vec<SessionId>>>,
 }
 
 impl Extension {
-    /// Returns the thread for reads if `is_read` is set. The functions that wait for the apply thread and take its
-    /// result then refer to this one instead.
-    pub fn executor(&self, is_read: Option<bool>) -> Option<&Executor> {
-        self.reader.get().filter(|_| is_read == Some(true))
-    }
-
     /// Passes new sessions of non-hosts to the state machine of `shard`.
     #[inline]
     pub fn before_entry(&self, shard: &Shard) -> Result<(), Refused> {
@@ -83,13 +74,7 @@ pub fn machine_read<'env>(
         }
     }
     let shard = shard(id)?;
-    let reader = match shard.partial.reader.get() {
-        Some(reader) => reader,
-        None => {
-            let started = Executor::new().map_err(|error| Refused::new(IO, error.to_string()))?;
-            shard.partial.reader.get_or_init(|| started)
-        }
-    };
+    let reader = shard.reader()?;
     let chunk = chunk.to_vec();
     reader.start(move || read(&registered.keyspace, &chunk, first_seq, false));
     if reader.wait(Duration::from_millis(wait_ms.into())) {

@@ -317,6 +317,15 @@ impl Requests {
         result
     }
 
+    /// Reads an array of requests.
+    pub fn of_transaction(env: napi_env, array: napi_value) -> Result<Requests, Failure> {
+        let mut requests = Requests::default();
+        each_element(env, array, "requests", |argv| {
+            requests.read(env, argv, "each request")
+        })?;
+        Ok(requests)
+    }
+
     /// Reads a request from an array of arguments.
     pub fn read(&mut self, env: napi_env, args: napi_value, name: &str) -> Result<(), Failure> {
         each_element(env, args, name, |arg| self.push(env, arg))?;

@@ -5,16 +5,21 @@
 use crate::binding::runtime::failure::{FAULTED, Failure};
 use crate::heap;
 use crate::keyspace::NO_MEMORY;
+use crate::nonblocking;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// A failure with one of the stable codes.
 pub type Refused = napi::Error<&'static str>;
+
+const KEYS_LOCKED: &str = "a slow command has locked the keys";
 
 /// Why a body has unwound.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unwound {
     /// There is no memory for it. Data that it had begun to change belongs to a faulted keyspace.
     OutOfMemory,
+    /// It was in a [`nonblocking`] scope, and would have blocked.
+    GaveUp,
     /// A broken invariant. The caller marks data that may be half changed.
     Panic,
 }
@@ -23,6 +28,7 @@ impl From<Unwound> for Failure {
     fn from(unwound: Unwound) -> Failure {
         match unwound {
             Unwound::OutOfMemory => NO_MEMORY.into(),
+            Unwound::GaveUp => Failure::Condition("BUSY", KEYS_LOCKED),
             Unwound::Panic => FAULTED,
         }
     }
@@ -32,7 +38,9 @@ impl From<Unwound> for Failure {
 #[inline(always)]
 pub fn caught<T>(body: impl FnOnce() -> T) -> Result<T, Unwound> {
     catch_unwind(AssertUnwindSafe(body)).map_err(|panic| {
-        if heap::is_out_of_memory(&*panic) {
+        if nonblocking::end_unwind(&*panic) {
+            Unwound::GaveUp
+        } else if heap::is_out_of_memory(&*panic) {
             Unwound::OutOfMemory
         } else {
             Unwound::Panic
@@ -44,6 +52,7 @@ pub fn caught<T>(body: impl FnOnce() -> T) -> Result<T, Unwound> {
 pub fn guarded<T>(body: impl FnOnce() -> Result<T, Refused>) -> Result<T, Refused> {
     caught(body).unwrap_or_else(|unwound| match unwound {
         Unwound::OutOfMemory => Err(Refused::new("OOM", heap::OUT_OF_MEMORY.to_string())),
+        Unwound::GaveUp => Err(Refused::new("BUSY", KEYS_LOCKED.to_string())),
         Unwound::Panic => Err(panicked()),
     })
 }

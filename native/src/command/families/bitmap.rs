@@ -136,6 +136,7 @@ fn bitpos(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let in_bits = in_bits(argv.get(5))?;
     let end = argv.get(4).map(|arg| int(arg)).transpose()?;
     let range = bit_range(start, end.unwrap_or(-1), bytes.len(), in_bits);
+    db.expect_work(|| range.len() / 8 / BYTES_PER_STEP);
     let found = bits::find_within(bytes, range.clone(), bit);
     db.charge(found.map_or(range.len(), |at| at - range.start) / 8 / BYTES_PER_STEP)?;
     // Without an end, the string continues with zero bits.

@@ -391,6 +391,7 @@ fn op_search(list: &ListValue, wanted: &mut Comparer<'_>, search: &Search) -> Ve
 fn lpos(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let search = parse_search(&argv[3..])?;
     let list = db.get::<ListValue>(argv[1])?;
+    db.expect_pass(argv[1]);
     let mut wanted = Comparer::new(argv[2]);
     let found = list.map_or(Vec::new(), |list| op_search(list, &mut wanted, &search));
     db.record_steps(wanted.steps());

@@ -57,6 +57,7 @@ fn channels(db: &mut Db<'_>, argv: Args<'_>, topic: Topic) -> CommandResult {
         [pattern] => pattern,
         _ => return Err(misused(argv, "PUBSUB")),
     };
+    db.expect_work(|| db.broker().name_count(topic) * (crate::keyspace::ELEMENT_STEPS + pattern.len()));
     let names = db.broker().names(topic);
     let matching = args::matching(pattern, &names, |name| name.to_vec())?;
     Ok(Reply::Array(

@@ -6,6 +6,7 @@
 use crate::clock::boottime_ns;
 use crate::command::{Args, CommandResult, Locks, Spec, find, known};
 use crate::keyspace::{Database, Db};
+use crate::nonblocking;
 use crate::resp::encode_request;
 use crate::version::LOCAL;
 
@@ -36,6 +37,8 @@ impl<'a> Caller<'a> {
         // they could name an unrelated client, which would receive the invalidations and the trace.
         let client = Client::parse(argv[2]).filter(|_| db.is_called_here());
         if let Some(Client { trace: id @ 1.., .. }) = client {
+            // A script that gave up halfway would appear twice in the trace.
+            nonblocking::defer();
             db.activity().lock().traces.begin_script(id);
         }
         Caller {

@@ -4,11 +4,15 @@
 //! it. A script makes up its arguments, so here the growth of all commands counts.
 
 use crate::command::cost::bytes_of;
-use crate::command::{Args, CommandResult, Cost, KeyList, Spec};
+use crate::command::{Args, CommandResult, Cost, Flag, KeyList, Spec};
 use crate::keyspace::{Caller, Db, Footprint};
 
 /// Runs a command, and adds its cost to `steps`. The `keys` must be locked.
 pub fn run(db: &mut Db<'_>, spec: &Spec, argv: Args<'_>, keys: Args<'_>, steps: &mut usize) -> CommandResult {
+    // The size of a reply is counted only after the reply is built, and that is too late to give up.
+    if !spec.has(Flag::Fast) || spec.has(Flag::ReturnsValue) {
+        keys.iter().for_each(|key| db.expect_pass(key));
+    }
     db.expect_reads(if spec.write { 0 } else { keys.len() });
     db.set_caller(Caller::Script);
     let result = if spec.write && db.room().is_some() {

@@ -12,6 +12,7 @@ use crate::command::scan::ScanOptions;
 use crate::command::{Args, CommandResult, Locks, OUT_OF_MEMORY, Spec, parse_database, resolve, scan};
 use crate::keyspace::changes::broker::Topic;
 use crate::keyspace::{Database, Db, Scope};
+use crate::nonblocking;
 use crate::reply::Reply;
 use crate::script::{Call, Flags, Host, NO_SYSTEM_MEMORY, steps_within};
 use crate::status::Status;
@@ -34,6 +35,9 @@ const KILLABLE: u8 = 1;
 const WRITING: u8 = 2;
 const KILLED: u8 = 3;
 const REPLICATED: u8 = 4;
+
+/// Steps for a command that has given up, which includes spinning on a lock.
+const GIVEN_UP_STEPS: usize = 5_000;
 
 const NOT_BUSY: Status = Status::Text("NOTBUSY No scripts in execution right now.");
 const NOT_ALLOWED: Status = Status::Text("ERR This Redis command is not allowed from script");
@@ -74,24 +78,23 @@ pub fn run(
     let phase = if db.is_replicated() { REPLICATED } else { KILLABLE };
     scripts.phase.store(phase, Relaxed);
     scripts.set_running(true);
-    let result = scripts.engine.call(
+    let mut commands = Commands {
+        first_database: db.database(),
+        db,
+        shard,
         call,
-        seed,
-        &mut Commands {
-            first_database: db.database(),
-            db,
-            shard,
-            call,
-            caller,
-            observed: OnceCell::new(),
-            is_accepted: false,
-            may_write,
-            is_full,
-        },
-    );
+        caller,
+        observed: OnceCell::new(),
+        is_accepted: false,
+        has_given_up: false,
+        may_write,
+        is_full,
+    };
+    let result = nonblocking::catch(|| scripts.engine.call(call, seed, &mut commands));
     scripts.set_running(false);
     scripts.phase.store(IDLE, Relaxed);
-    agreed(db, access, result)
+    let result = result.filter(|_| !commands.has_given_up);
+    agreed(db, access, result.unwrap_or_else(|| nonblocking::give_up()))
 }
 
 /// Returns `result`, unless the system has refused memory to a script of the log.
@@ -153,6 +156,8 @@ struct Commands<'d, 'k> {
     observed: OnceCell<Observed<'d>>,
     /// Whether the present command has passed all checks. Only such commands appear in `MONITOR` and statistics.
     is_accepted: bool,
+    /// Whether a command has given up (see [`nonblocking`]), so that the result of the script must be discarded.
+    has_given_up: bool,
     may_write: bool,
     /// Whether commands that need memory are refused. After its first write, a script may finish.
     is_full: bool,
@@ -166,7 +171,12 @@ impl Host for Commands<'_, '_> {
             .client
             .map(|client| (client, self.db.database(), boottime_ns()));
         self.is_accepted = false;
-        let result = self.execute(argv, &mut steps);
+        let Some(result) = nonblocking::catch(|| self.execute(argv, &mut steps)) else {
+            // An error ends the script and keeps the shared Lua state, whereas unwinding would discard its compiled
+            // code. The steps soon stop a script that ignores errors.
+            self.has_given_up = true;
+            return (Reply::Error(Status::TooManySteps), GIVEN_UP_STEPS);
+        };
         if let Some((client, database, started_ns)) = client.filter(|_| self.is_accepted) {
             client.report(self.db, database, argv, started_ns, &result);
         }

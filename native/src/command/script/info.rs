@@ -16,18 +16,16 @@ const SECTION_STEPS: usize = 2000;
 /// The lines of sections, by their titles.
 pub type Sections = BTreeMap<String, String>;
 
-/// Returns the sections that differ between peers. Without `statistics`, the fields that need them are omitted.
-pub fn process_sections(keyspace: &Keyspace, statistics: Option<&Statistics>) -> Sections {
+/// Returns the sections that differ between peers.
+pub fn process_sections(keyspace: &Keyspace, statistics: &Statistics) -> Sections {
     // Scripts compare `used_memory` with `maxmemory`. So both describe the memory to which the limit applies.
-    let used = keyspace.limited_bytes().or(statistics.map(Statistics::memory));
-    let mut sections = memory_section(keyspace, used);
-    if let Some(statistics) = statistics {
-        let databases = statistics.databases.iter().enumerate();
-        let lines = databases
-            .filter(|(_, (keys, _))| *keys > 0)
-            .map(|(number, (keys, expires))| format!("db{number}:keys={keys},expires={expires}\r\n"));
-        sections.insert("Keyspace".into(), lines.collect());
-    }
+    let used = keyspace.limited_bytes().unwrap_or(statistics.memory());
+    let mut sections = memory_section(keyspace, Some(used));
+    let databases = statistics.databases.iter().enumerate();
+    let lines = databases
+        .filter(|(_, (keys, _))| *keys > 0)
+        .map(|(number, (keys, expires))| format!("db{number}:keys={keys},expires={expires}\r\n"));
+    sections.insert("Keyspace".into(), lines.collect());
     sections
 }
 
@@ -60,7 +58,7 @@ pub fn info(db: &mut Db<'_>, argv: Args<'_>, steps: &mut usize, mut observed: Op
             _ => {
                 let measure = || {
                     let (keyspace, statistics) = db.statistics();
-                    process_sections(keyspace, Some(&statistics))
+                    process_sections(keyspace, &statistics)
                 };
                 observed.get_or_insert_with(measure).remove(title)
             }

@@ -17,6 +17,7 @@ use crate::command::{Args, CommandResult, families::object};
 use crate::glob;
 use crate::keyspace::changes::broker::{Broker, Topic};
 use crate::keyspace::{Database, Db, Keyspace, Usage};
+use crate::nonblocking::{self, Scope};
 use crate::reply::Reply;
 use crate::resp::{Progress, encode_request, parse_request};
 use crate::script::{Call, Mentions, steps_within};
@@ -83,16 +84,16 @@ impl Facts {
     fn add_usage(&mut self, keyspace: &Keyspace, database: Database, keys: Args<'_>) {
         let is_frequency = matches!(keyspace.usage_of_new_key(), Usage::Frequency(_));
         self.add(IS_FREQUENCY, b"", u8::from(is_frequency));
-        for key in keys {
-            // Without a fact, the key counts as new. A script that removes idle keys then keeps it.
-            let Some(mut db) = keyspace.db_unless_busy(key) else {
-                continue;
-            };
-            db.select(database);
-            if let Some(Usage::IdleSeconds(value) | Usage::Frequency(value)) = db.usage(key) {
-                self.add(USAGE, key, value);
+        // Without a fact, a key counts as new. A script that removes idle keys then keeps it.
+        Scope::inspection().run(|| {
+            for key in keys {
+                let mut db = keyspace.db_for(key);
+                db.select(database);
+                if let Some(Usage::IdleSeconds(value) | Usage::Frequency(value)) = db.usage(key) {
+                    self.add(USAGE, key, value);
+                }
             }
-        }
+        });
     }
 
     fn add_sections(&mut self, sections: info::Sections) {
@@ -113,8 +114,8 @@ impl Facts {
 /// Returns the facts of this process that the script of a request may ask for. For most requests they are empty.
 /// `argv` is `EVAL`, `EVALSHA` or `FCALL` with a valid arity, alone or inside of `HOLDFAST.AS`.
 ///
-/// This runs on the thread of the application, also for a script that only stores the word "info". So it omits the
-/// facts for which it would have to wait until a long script has ended.
+/// This runs on the thread of the application, also for a script that only stores the word "info". So instead of
+/// waiting for a slow command, it omits access times, and takes the memory from the last sample.
 ///
 /// `keyspace` is the shard of the script. Only `observed/partial.rs` needs `first`, which is shard 0.
 pub fn observe(keyspace: &Keyspace, first: &Keyspace, database: Database, argv: Args<'_>) -> Vec<u8> {
@@ -133,10 +134,7 @@ fn observe_shard(keyspace: &Keyspace, database: Database, argv: Args<'_>) -> Fac
         facts.add_usage(keyspace, database, arguments);
     }
     if mentions.has(Mentions::INFO) {
-        facts.add_sections(info::process_sections(
-            keyspace,
-            keyspace.statistics_unless_busy().as_ref(),
-        ));
+        facts.add_sections(info::process_sections(keyspace, &keyspace.recent_statistics()));
     }
     facts
 }
@@ -147,7 +145,7 @@ fn mentions_of<'a>(keyspace: &Keyspace, argv: Args<'a>) -> Option<(Mentions, Arg
     let [name, script, _, arguments @ ..] = &argv[if is_wrapped { WRAPPER_LENGTH } else { 0 }..] else {
         return None;
     };
-    let catalog = keyspace.scripts().catalog();
+    let catalog = nonblocking::catch(|| keyspace.scripts().catalog()).unwrap_or_default();
     let of_code = match name {
         _ if is_option(name, "EVAL") => Some(Mentions::of_source(script)),
         _ if is_option(name, "EVALSHA") => catalog.script(script).map(|script| script.mentions),

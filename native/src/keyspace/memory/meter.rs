@@ -6,7 +6,8 @@
 //! leader writes the free memory into the log entry. Without a log, the same counts and limits apply.
 
 use crate::keyspace::memory::size::{size_within, table_bytes};
-use crate::keyspace::{Db, Keyspace};
+use crate::keyspace::{Db, Entry, Keyspace};
+use crate::nonblocking;
 use crate::reply::Reply;
 use crate::script::Limits;
 use crate::status::Status;
@@ -27,6 +28,14 @@ pub const ELEMENT_STEPS: usize = 8;
 const NO_ROOM: Status = Status::Text(
     "OOM the command would exceed 'maxmemory' by too much; write less in one call, or raise the limit",
 );
+
+/// Estimates the steps of a pass over a value, in O(1).
+pub(in crate::keyspace) fn pass_steps(entry: &Entry) -> usize {
+    entry.memory()
+        / entry
+            .value()
+            .map_or(READ_BYTES_PER_STEP, |_| WRITTEN_BYTES_PER_STEP)
+}
 
 /// The sender of a command, which selects its limits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -120,6 +129,25 @@ impl Db<'_> {
     #[inline]
     pub fn record_steps(&self, steps: usize) {
         self.meter.steps.set(self.meter.steps.get().saturating_add(steps));
+        self.expect_work(|| steps);
+    }
+
+    /// Lets a read in a [`nonblocking`] scope give up before it does this much work. The estimate only selects the
+    /// thread, so unlike a [`Db::charge`] it may be too high, or differ between peers.
+    #[inline]
+    pub fn expect_work(&self, steps: impl FnOnce() -> usize) {
+        if self.seed.is_none() && self.follows_log() && nonblocking::steps_left().is_some() {
+            nonblocking::spend(steps());
+        }
+    }
+
+    /// [`Db::expect_work`] for a pass over the whole value at `key`.
+    pub fn expect_pass(&self, key: &[u8]) {
+        self.expect_work(|| {
+            let hash = self.hash_of(key);
+            let entry = self.segment(hash).and_then(|segment| segment.find(hash, key));
+            entry.map_or(0, pass_steps)
+        });
     }
 
     /// Counts the lookup of an element of `len` bytes.
@@ -152,6 +180,7 @@ impl Db<'_> {
         let Some(view) = self.peek_view(key) else {
             return Ok(());
         };
+        self.expect_pass(key);
         let room = self.room().filter(|_| stores);
         let bytes = size_within(view, room.map_or(usize::MAX, |room| room + 1));
         self.charge(bytes / WRITTEN_BYTES_PER_STEP)?;

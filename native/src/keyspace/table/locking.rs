@@ -8,11 +8,12 @@
 //! another one. A script holds the gate to its end. Other commands need it only if a segment is busy.
 
 use crate::keyspace::{Db, Guard, Keyspace, LockedSegments, SEGMENTS, Scope, segment_of, table::spin_lock};
+use crate::nonblocking;
 use parking_lot::ReentrantMutexGuard;
 use smallvec::SmallVec;
 use std::time::Duration;
 
-/// How often a waiting thread checks whether the holder of a segment has turned out to be a long script.
+/// How often a waiting thread checks whether the holder of the gate has turned out to be a long script.
 const BUSY_CHECK_INTERVAL: Duration = Duration::from_millis(1);
 
 /// The locked gate of a keyspace. Its thread can lock it again.
@@ -27,17 +28,13 @@ impl Keyspace {
     /// The caller must hold no segment.
     pub(in crate::keyspace) fn lock_gate(&self) -> Gate<'_> {
         let spin = || spin_lock::spin(|| self.gate.is_locked(), || self.try_gate());
-        self.try_gate().or_else(spin).unwrap_or_else(|| self.gate.lock())
-    }
-
-    /// Waits for a segment, unless a long script runs. The caller must hold no segment.
-    pub(in crate::keyspace) fn lock_unless_busy(&self, segment: usize) -> Option<Guard<'_>> {
-        let mutex = &self.segments[segment].0;
-        let mut guard = mutex.try_lock();
-        while guard.is_none() && !self.scripts.is_running_long() {
-            guard = mutex.try_lock_for(BUSY_CHECK_INTERVAL);
-        }
-        guard
+        let contend = || match self.follows_log() {
+            true => nonblocking::contend(spin, |deadline| self.gate.try_lock_until(deadline)),
+            false => spin(),
+        };
+        self.try_gate()
+            .or_else(contend)
+            .unwrap_or_else(|| self.gate.lock())
     }
 
     /// Waits for the end of a running script. Returns false if it turns out to be a long one.
@@ -48,14 +45,6 @@ impl Keyspace {
             }
         }
         true
-    }
-
-    /// Like [`Keyspace::db_for`], but returns `None` instead of waiting for a long script.
-    pub fn db_unless_busy<'k>(&'k self, key: &'k [u8]) -> Option<Db<'k>> {
-        let hash = self.hash_of(key);
-        let segment = segment_of(hash);
-        let locked = LockedSegments::One(segment, self.lock_unless_busy(segment)?);
-        Some(Db::of_one(self, locked, key, hash))
     }
 
     pub(in crate::keyspace) fn lock_all(&self) -> Vec<Guard<'_>> {

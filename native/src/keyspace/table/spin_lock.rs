@@ -5,6 +5,7 @@
 //! `sched_yield` has the same effect. So the thread spins, and only sleeps if the owner of the lock was
 //! probably suspended.
 
+use crate::nonblocking;
 use crate::structure::prefetch;
 use parking_lot::{Mutex, MutexGuard};
 use std::hint::spin_loop;
@@ -13,17 +14,24 @@ use std::time::{Duration, Instant};
 /// Twice the time to copy or split a page that is in no cache.
 const SPIN: Duration = Duration::from_micros(50);
 
-/// Locks a mutex that is usually free.
+/// Locks a mutex that is usually free. If `may_give_up` returns true, a [`nonblocking`] scope limits the wait.
 #[inline]
-pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub fn lock<T>(mutex: &Mutex<T>, may_give_up: impl FnOnce() -> bool) -> MutexGuard<'_, T> {
     // Otherwise the cache line would be fetched twice: to read it, and to write it.
     prefetch::to_write(mutex);
-    mutex.try_lock().unwrap_or_else(|| lock_busy(mutex))
+    mutex
+        .try_lock()
+        .unwrap_or_else(|| lock_busy(mutex, may_give_up()))
 }
 
 #[cold]
-fn lock_busy<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    spin(|| mutex.is_locked(), || mutex.try_lock()).unwrap_or_else(|| mutex.lock())
+fn lock_busy<T>(mutex: &Mutex<T>, may_give_up: bool) -> MutexGuard<'_, T> {
+    let spin = || spin(|| mutex.is_locked(), || mutex.try_lock());
+    let guard = match may_give_up {
+        true => nonblocking::contend(spin, |deadline| mutex.try_lock_until(deadline)),
+        false => spin(),
+    };
+    guard.unwrap_or_else(|| mutex.lock())
 }
 
 /// Tries to take a lock for a short time. After `None`, the caller should sleep until the lock is free.
@@ -94,7 +102,7 @@ mod tests {
             for round in (0..ROUNDS).map(|round| 3 * round) {
                 wait_for(round + 1);
                 reach(round + 2);
-                drop(lock(&mutex));
+                drop(lock(&mutex, || false));
                 reach(round + 3);
             }
             switches() - before

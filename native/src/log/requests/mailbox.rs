@@ -60,6 +60,7 @@ pub struct Replies<'a> {
 }
 
 impl<'a> Replies<'a> {
+    /// Creates empty buffers.
     pub fn new(mailbox: &'a Mailbox, shard: u16) -> Replies<'a> {
         let blocks = Default::default();
         Replies {
@@ -69,6 +70,7 @@ impl<'a> Replies<'a> {
         }
     }
 
+    /// Buffers an outcome for the thread `caller`.
     pub fn add(&mut self, caller: usize, outcome: Outcome<'_>) {
         let block = &mut self.blocks[caller];
         if block.is_empty() {

@@ -10,7 +10,7 @@ mod proposals;
 mod session;
 mod waiting_reads;
 
-pub use mailbox::{CALLERS, Call, Mailbox, Submission};
+pub use mailbox::{CALLERS, Call, Mailbox, Replies, Submission};
 pub use own::{OutcomeSource, OwnRequests, Route};
 pub use proposals::Proposals;
 pub use session::{AbandonCode, Abandoned};

@@ -1,4 +1,5 @@
 /** Saves under partial replication: writes a temporary file per shard, then merges them into one RDB file. */
+
 import { resolve } from 'node:path';
 import { ioError } from '../../../base/errors.js';
 import { codeOf } from '../../../base/kinds.js';
@@ -11,6 +12,7 @@ import {
 } from '../../../engine/saves.js';
 import { checkCopyIsComplete } from '../../../engine/upstream-status.js';
 import { native } from '../../../native/addon.js';
+import { inspect } from '../../../native/inspection.js';
 import { NewFile } from '../../../platform/new-file.js';
 import { consistencyOf, MISSING_SHARDS, PER_SHARD_FIELD } from '../../../rdb/consistency.js';
 import { digest, type SaveOptions } from '../../../rdb/index.js';
@@ -165,7 +167,7 @@ async function saveShard(
     // Checked before and after taking the snapshot: a full sync from an upstream Redis server can start or finish at
     // any time, because another thread applies the entries.
     checkCopyIsComplete([keyspace]);
-    const snapshot = takeSnapshot([keyspace], { version, compress });
+    const snapshot = inspect(() => takeSnapshot([keyspace], { version, compress }));
     try {
       checkCopyIsComplete([keyspace]);
     } catch (error) {
