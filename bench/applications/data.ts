@@ -1,6 +1,5 @@
 /** Keys, values and random choices of the applications. They are the same for each system. */
 import { SeededRandom } from '../../test/support/random.js';
-import type { Entry } from '../systems/clients/client.js';
 import type { Place } from './application.js';
 
 /** YCSB's skew. With 20,000 keys, the hottest key gets 9% of requests. */
@@ -44,10 +43,10 @@ export function checkValue(key: string, value: string | null): void {
 }
 
 /** Writes `count` entries in batches. */
-export async function fill(
+export async function fill<const Item>(
   count: number,
-  entryOf: (at: number) => Entry,
-  write: (entries: Entry[]) => Promise<unknown>,
+  entryOf: (at: number) => Item,
+  write: (entries: Item[]) => Promise<unknown>,
 ): Promise<void> {
   for (let from = 0; from < count; from += BATCH) {
     await write(Array.from({ length: Math.min(BATCH, count - from) }, (_, at) => entryOf(from + at)));

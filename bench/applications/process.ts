@@ -1,6 +1,7 @@
 /** The entry point of an application process. A question controls it through these functions. */
 import { SeededRandom } from '../../test/support/random.js';
 import { serve } from '../../test/support/script.js';
+import { LoopWatch, longestDelayMs } from '../harness/loop-watch.js';
 import type { Client, Connection } from '../systems/clients/client.js';
 import { connect } from '../systems/clients/connect.js';
 import type { Application, Instance, Listener, Place, Tally } from './application.js';
@@ -8,13 +9,14 @@ import { APPLICATIONS, type ApplicationName } from './index.js';
 import { clockMs, type Load, runLoad } from './load.js';
 import { Probe } from './probe.js';
 import { fillAndEmpty } from './queue.js';
+import { type Api, type OperationName, SlowOperations } from './slow-operations.js';
 
 /** The number of keys that are read at a time after a fault. */
 const READS_AT_A_TIME = 100;
 /** Keeps arrival times independent of the application's random choices, whose seeds start at 1. */
 const ARRIVAL_SEED = 1_000;
 
-const state: { client?: Client; probe?: Probe } = {};
+const state: { client?: Client; probe?: Probe; slowOperations?: SlowOperations; loopWatch?: LoopWatch } = {};
 const running = new Map<ApplicationName, { instance: Instance; arrivals: SeededRandom }>();
 
 function need<Part extends keyof typeof state>(part: Part): NonNullable<(typeof state)[Part]> {
@@ -76,6 +78,24 @@ const functions = {
   check: async (name: ApplicationName, total: Tally) => applicationOf(name).check?.(need('client'), total),
 
   fillAndEmptyQueue: (jobs: number) => fillAndEmpty(need('client'), jobs),
+
+  prepareSlowOperations: (keys: number) => SlowOperations.prepare(need('client'), keys),
+  async startSlowOperations(api: Api, keys: number): Promise<Listener> {
+    state.slowOperations = await SlowOperations.start(need('client'), api, keys);
+    return state.slowOperations.listen();
+  },
+  runSlowOperation: (name: OperationName) => need('slowOperations').run(name),
+  undoSlowOperation: (name: OperationName) => need('slowOperations').undo(name),
+  /** Resolves when this process's copy of a single-shard store has applied all earlier writes. */
+  async catchUp(): Promise<void> {
+    await need('client').count('barrier');
+    await need('client').countOf('barrier');
+  },
+  watchLoop(): void {
+    state.loopWatch = new LoopWatch();
+  },
+  /** Returns the longest event-loop delay since `watchLoop`, in milliseconds. */
+  stopWatchingLoop: async () => longestDelayMs(await need('loopWatch').stop()),
 
   startProbe(place: Place, journal: string): void {
     state.probe = new Probe(need('client'), place, journal);

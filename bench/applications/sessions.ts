@@ -1,11 +1,11 @@
 /** An HTTP server that reads the session of each request, and serves pages from a cache. */
 import { once } from 'node:events';
-import { Agent, createServer, request as httpRequest, type IncomingMessage } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { Agent, request as httpRequest, type IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import type { Client } from '../systems/clients/client.js';
 import { type Application, expectEqual, type Instance, type Listener, type Place } from './application.js';
 import { fill, randomFor, skewed, valueFor } from './data.js';
+import { listen } from './http.js';
 
 const SESSIONS = 10_000;
 const PAGES = 1_000;
@@ -63,16 +63,6 @@ export const sessions: Application = {
     await fill(SESSIONS, (id) => [`session:${id}`, JSON.stringify(sessionOf(id))], client.setMany);
     await fill(PAGES, (at) => [`page:/${at}`, render(`/${at}`)], client.setMany);
   },
-  async start(client) {
-    // A timeout could close an idle connection just when a visitor uses it again.
-    const server = createServer({ keepAliveTimeout: 0 }, (request, response) => {
-      respond(client, request).then(
-        (body) => response.end(body),
-        (error) => response.writeHead(500).end(String(error)),
-      );
-    });
-    await once(server.listen(0, '127.0.0.1'), 'listening');
-    return { port: (server.address() as AddressInfo).port };
-  },
+  start: (client) => listen((request) => respond(client, request)),
   visit,
 };

@@ -13,6 +13,9 @@ const DISK_SETUP: Readonly<Record<Persistence, string>> = {
   always: ' and dir',
 };
 
+/** Lets a slow machine finish slow commands. ioredis has no timeout at all. */
+const LONG_TIMEOUT_MS = 120_000;
+
 const diskOptions = (site: Site, persistence: Persistence): OpenOptions =>
   persistence === 'memory' ? {} : { dir: site.newDirectory(), fsync: persistence };
 
@@ -31,6 +34,7 @@ async function configure(site: Site, persistence: Persistence, shared: OpenOptio
         insecure: true,
         ...disks.get(name),
         ...(site.needs.port && { resp: address(name) }),
+        ...(site.needs.slowCommands && { timeoutMs: LONG_TIMEOUT_MS }),
       };
       return { kind: 'holdfast', options };
     },
@@ -83,16 +87,16 @@ export function singleHoldfast(persistence: Persistence): Contender {
   };
 }
 
-/** Returns holdfast in memory, with a secret, which encrypts the connections between the peers. */
-export function holdfastWithSecret(): Contender {
-  const plain = holdfast('memory');
+/** Returns holdfast with a secret, which encrypts the connections between the peers. */
+export function holdfastWithSecret(persistence: Persistence): Contender {
+  const plain = holdfast(persistence);
   return {
     ...plain,
     describe(machines) {
       const { name, setup, ...rest } = plain.describe(machines);
       return { ...rest, name: `${name}, encrypted`, setup: `${setup} and secret` };
     },
-    start: (site) => configure(site, 'memory', { secret: 'the secret of the benchmark' }),
+    start: (site) => configure(site, persistence, { secret: 'the secret of the benchmark' }),
   };
 }
 

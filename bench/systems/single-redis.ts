@@ -8,7 +8,8 @@ import type { Site } from './site.js';
 async function start(site: Site, persistence: Persistence): Promise<Servers> {
   const [machine = ''] = site.names;
   const address = await site.newAddress(machine);
-  const setup = { path: serverOf('Redis')?.path, settings: settingsFor(persistence) };
+  const debug = site.needs.slowCommands ? ['enable-debug-command local'] : [];
+  const setup = { path: serverOf('Redis')?.path, settings: [...settingsFor(persistence), ...debug] };
   const server = new RedisServer(site, machine, address, setup);
   await server.untilReply(/PONG/, 'ping');
   return {

@@ -10,6 +10,8 @@ export interface Needs {
   readonly faults?: boolean;
   /** Whether each holdfast peer starts its RESP server. */
   readonly port?: boolean;
+  /** Whether commands will take seconds. holdfast then gets a long `timeoutMs`, and a single Redis allows `DEBUG DIGEST`. */
+  readonly slowCommands?: boolean;
 }
 
 /** The machines set up for one question. */

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { OPERATION_NAMES } from '../../bench/applications/slow-operations.js';
 import type { Result } from '../../bench/harness/result.js';
 import { runQuestion } from '../../bench/harness/run.js';
 import { select } from '../../bench/harness/selection.js';
@@ -142,6 +143,18 @@ test.runIf(IS_LONG)('the questions about the console have figures', async () => 
   const run = start(SUITE, '--tiny', 'console');
   expect(await run.code, run.output.stdout).toBe(0);
   expect(run.result().answers.map(({ figures }) => figures.length)).toEqual([2, 1]);
+  expect(run.files()).toEqual([]);
+});
+
+test.runIf(IS_LONG)('`stalls` measures each operation through both APIs, and no request fails', async () => {
+  const run = start(SUITE, '--tiny', 'stalls');
+  expect(await run.code, run.output.stdout).toBe(0);
+  const rows = run.result().answers[0]?.figures.find((figure) => figure.kind === 'table')?.rows ?? [];
+  const cells = [expect.any(Number), expect.any(Number), expect.any(Number), 0];
+  for (const name of OPERATION_NAMES) {
+    const own = rows.filter(({ system, group }) => group === name && system.name.startsWith('holdfast'));
+    expect(own, name).toMatchObject([{ cells }, { cells }]);
+  }
   expect(run.files()).toEqual([]);
 });
 

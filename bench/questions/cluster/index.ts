@@ -8,6 +8,7 @@ import { peers } from './peers.js';
 import { readsBesideScripts, writesBesideReaders } from './reads-and-writes.js';
 import { port, queueThroughput } from './redis-clients.js';
 import { sharedDirectory } from './shared-directory.js';
+import { stalls } from './stalls.js';
 import { start } from './start.js';
 import { encryptedWrites, manyWrites, shardedWrites, singleWrite, syncedWrites } from './writes.js';
 
@@ -25,6 +26,7 @@ export const clusterQuestions: readonly Question[] = [
   shardedWrites,
   writesBesideReaders,
   readsBesideScripts,
+  stalls,
   port,
   peers,
   ...directoryQuestions,

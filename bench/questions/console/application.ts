@@ -3,9 +3,9 @@ import { open, type Store } from 'holdfast';
 import { serveConsole } from 'holdfast/console';
 import { serve } from '../../../test/support/script.js';
 import { fill } from '../../applications/data.js';
+import { LoopWatch, longestDelayMs } from '../../harness/loop-watch.js';
 import type { Entry } from '../../systems/clients/client.js';
 import { valueAt } from '../process/data.js';
-import { LoopWatch } from '../process/loop-watch.js';
 import { keyAt, LARGE_KEYS, type Sizes } from './data.js';
 
 const ELEMENT_BYTES = 100;
@@ -36,8 +36,7 @@ const functions = {
   },
   /** Returns the longest time between two ticks since `watch`, in milliseconds. */
   async longestDelay(): Promise<number> {
-    const { delays } = await (watch as LoopWatch).stop();
-    return Math.max(...delays.map(([, delayMs]) => delayMs));
+    return longestDelayMs(await (watch as LoopWatch).stop());
   },
 };
 

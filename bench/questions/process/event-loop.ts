@@ -1,12 +1,11 @@
 /** Benchmarks how much a large store stalls an HTTP server in the same process. */
-import { Agent, get } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Script } from '../../../test/support/script.js';
+import { type LoopRecord, longestDelayMs } from '../../harness/loop-watch.js';
 import type { Context, Question } from '../../harness/question.js';
 import type { System } from '../../harness/result.js';
 import { quantile } from '../../harness/statistics.js';
-import { drawIndices } from './data.js';
-import type { LoopRecord } from './loop-watch.js';
+import { HttpLoad, type Request } from './http-load.js';
 import { counted, fits, withStore } from './measuring.js';
 import type { StoreFunctions } from './store-process.js';
 import { SYSTEMS } from './systems.js';
@@ -22,46 +21,6 @@ type Plan = (typeof PLANS)[keyof typeof PLANS];
 const REQUESTS_PER_SECOND = 1_000;
 const KEYS_PER_SECOND = 100_000;
 const FIRST_KEYS = 1_000;
-const CONNECTIONS = 64;
-
-/** A request, with its planned start in seconds since the start of the load. */
-interface Request {
-  readonly atSeconds: number;
-  readonly latencyMs: number;
-}
-
-/**
- * Sends requests at a fixed rate until `end` settles. Latency is measured from each request's scheduled
- * start, so a server stall counts against every request due during it, not just one per connection.
- */
-async function load(port: number, agent: Agent, end: Promise<unknown>): Promise<Request[]> {
-  const indices = drawIndices(2 ** 31, 2 ** 18, 4);
-  const requests: Promise<Request>[] = [];
-  const startMs = performance.now();
-  const send = (number: number) =>
-    new Promise<Request>((resolve, reject) => {
-      const atSeconds = number / REQUESTS_PER_SECOND;
-      const done = () => resolve({ atSeconds, latencyMs: performance.now() - startMs - atSeconds * 1_000 });
-      const path = `/${indices[number % indices.length]}`;
-      get({ host: '127.0.0.1', port, path, agent }, (response) => {
-        response.on('end', done).on('error', reject).resume();
-      }).on('error', reject);
-    });
-  let hasEnded = false;
-  const stop = () => {
-    hasEnded = true;
-  };
-  end.then(stop, stop);
-  while (!hasEnded) {
-    while (requests.length <= ((performance.now() - startMs) * REQUESTS_PER_SECOND) / 1_000) {
-      const request = send(requests.length);
-      request.catch(stop);
-      requests.push(request);
-    }
-    await sleep(1);
-  }
-  return Promise.all(requests);
-}
 
 interface Measured extends LoopRecord {
   readonly system: System;
@@ -72,16 +31,11 @@ interface Measured extends LoopRecord {
 async function measure(store: Script<StoreFunctions>, system: System, plan: Plan): Promise<Measured> {
   await store.call('open', false);
   await store.call('fill', 'strings', FIRST_KEYS);
-  const port = await store.call('listen');
-  const agent = new Agent({ keepAlive: true, maxSockets: CONNECTIONS });
-  try {
-    await load(port, agent, sleep(plan.warmSeconds * 1_000));
-    const served = store.call('growAndServe', plan.keys, KEYS_PER_SECOND, plan.seconds);
-    const requests = await load(port, agent, served);
-    return { ...(await served), system, requests };
-  } finally {
-    agent.destroy();
-  }
+  using load = new HttpLoad(await store.call('listen'), REQUESTS_PER_SECOND);
+  await load.runUntil(sleep(plan.warmSeconds * 1_000));
+  const served = store.call('growAndServe', plan.keys, KEYS_PER_SECOND, plan.seconds);
+  const requests = await load.runUntil(served);
+  return { ...(await served), system, requests };
 }
 
 const PHASES = [
@@ -117,7 +71,7 @@ function show(context: Context, keys: number, all: readonly Measured[]): void {
     ),
   });
   const stops = {
-    'longest stall, any cause': ({ delays }: Measured) => Math.max(...delays.map(([, delayMs]) => delayMs)),
+    'longest stall, any cause': longestDelayMs,
     'longest GC pause': ({ longestCollectionMs }: Measured) => longestCollectionMs,
     'total GC time': ({ collectorMs }: Measured) => collectorMs,
   };

@@ -6,8 +6,8 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { serve } from '../../../test/support/script.js';
+import { LoopWatch, longestDelayMs } from '../../harness/loop-watch.js';
 import { check, keyAt, valueAt } from './data.js';
-import { LoopWatch } from './loop-watch.js';
 import { BLOCK, fill, type Operation, type Shape, time } from './operations.js';
 import { type LocalStore, STORES, type StoreName } from './stores.js';
 
@@ -36,7 +36,7 @@ async function watched(work: () => unknown): Promise<{ ms: number; blockedMs: nu
   const startMs = performance.now();
   await work();
   const ms = performance.now() - startMs;
-  return { ms, blockedMs: Math.max(...(await watch.stop()).delays.map(([, delayMs]) => delayMs)) };
+  return { ms, blockedMs: longestDelayMs(await watch.stop()) };
 }
 
 /** Adds keys at a fixed rate. A block that is late does not wait, but the event loop runs between any two blocks. */

@@ -1,6 +1,7 @@
 /** The calls that the applications make. Each system implements them as its own users would. */
 import type { ConnectionOptions } from 'bullmq';
 import type { OpenOptions, Store } from 'holdfast';
+import type { Redis } from 'ioredis';
 import type { Address } from '../contender.js';
 import type { Needs } from '../site.js';
 
@@ -95,7 +96,9 @@ export interface DataTypes {
 export interface Client {
   readonly dataTypes?: DataTypes;
   /** Only for holdfast, which is administered from the application process. */
-  readonly peer?: Pick<Store, 'members' | 'status'>;
+  readonly peer?: Store;
+  /** Opens another connection with ioredis. Only for holdfast and a single Redis server. */
+  ioredis?(): Promise<Redis>;
   /** Tunes the client library for dozens of concurrent calls if `isBusy`, or for just a few otherwise. */
   tuneFor?(isBusy: boolean): void;
   get(key: string): Promise<string | null>;

@@ -31,6 +31,7 @@ export async function openPeer(options: OpenOptions): Promise<Client> {
   return {
     dataTypes,
     peer: store,
+    ioredis: async () => (await import('holdfast/ioredis')).createRedis(store),
     get: (key) => store.get(key),
     set: (key, value, ex) => (ex === undefined ? store.set(key, value) : store.set(key, value, { ex })),
     delete: (key) => store.del(key),

@@ -109,7 +109,7 @@ function clientOf(redis: Redis | Cluster, another: () => Redis | Cluster): Clien
 /** Connects to a single server. */
 export function connectToServer({ address }: ServerConnection): Client {
   const create = () => quiet(new Redis({ ...address, maxRetriesPerRequest: null }));
-  return clientOf(create(), create);
+  return { ...clientOf(create(), create), ioredis: async () => create() };
 }
 
 /** Connects to the primary that the Sentinels name, and follows their failovers. */

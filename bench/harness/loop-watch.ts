@@ -1,7 +1,7 @@
 /** Records when, and for how long, this thread's event loop was blocked. */
 import { PerformanceObserver } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Point } from '../../harness/result.js';
+import type { Point } from './result.js';
 
 const TICK_MS = 1;
 /** The length of the windows for which the longest delay is kept. */
@@ -15,6 +15,9 @@ export interface LoopRecord {
   readonly collectorMs: number;
   readonly longestCollectionMs: number;
 }
+
+/** Returns the longest delay of a record, in milliseconds. */
+export const longestDelayMs = ({ delays }: LoopRecord): number => Math.max(...delays.map(([, ms]) => ms));
 
 /**
  * Measures delays with a 1 ms timer, so 1 ms is the floor. `monitorEventLoopDelay` measures the same thing,
