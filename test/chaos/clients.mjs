@@ -11,6 +11,8 @@ const ID_BYTES = 12;
 const PENDING_MAX = { write: 1, read: 2 };
 const READS_PER_TICK = 2;
 const TICKS_PER_WRITE = 2;
+/** The share of slow calls. It is small, because every peer runs a slow write, and again when it replays its log. */
+const SLOW_SHARE = 1 / 150;
 const REPORT_MS = 50;
 
 // The monotonic clock of the machine, the same for all processes.
@@ -79,7 +81,8 @@ export class Clients {
     await Promise.all(this.#running);
     await this.#report();
     this.#ways.close();
-    return [...this.#ways.write, ...this.#ways.read].map(({ name }) => name);
+    const { write, read, slow } = this.#ways;
+    return [...write, ...read, ...slow.write, ...slow.read].map(({ name }) => name);
   }
 
   #report() {
@@ -88,7 +91,8 @@ export class Clients {
 
   /** Begins a random call without waiting for it, so that a call that hangs does not stop the reads of other keys. */
   #begin(kind) {
-    const way = pick(this.#ways[kind]);
+    const isSlow = !this.#options.onlyFastCalls && Math.random() < SLOW_SHARE;
+    const way = pick((isSlow ? this.#ways.slow : this.#ways)[kind]);
     if (way.isReady?.() === false) return;
     const both = keysOf(pick(TAGS), this.#period);
     const keys = (Math.random() < 0.5 ? both : both.reverse()).slice(0, way.keys ?? 1);

@@ -53,6 +53,7 @@ describe('both checkers', () => {
     ['refused write', 'a', [failed('refused', 'a')]],
     ['unknown write', 'a x', [write('a', 1, 0, 1)]],
     ['impossible read', 'a', [read('a', 1, 0, 1), write('a', 1, 2, 3)]],
+    ['impossible read', 'a', [write('a', 1, 0, 3), read('?', 1, 1, 2)]],
     ['conflict', 'a', [write('a', 1, 0, 1), read('a', 1.5, 2, 3)]],
     ['conflict', 'b a', [write('a', 1, 0, 1), failed('unknown', 'b')]],
     ['conflict', undefined, [write('a', 1, 0, 9), failed('unknown', 'b'), read('b', 1, 2, 3)]],
@@ -62,6 +63,14 @@ describe('both checkers', () => {
     expect(illegal).toEqual(['k']);
     expect(verdict).toBe('failed');
   });
+});
+
+test('a read is behind a slow write only if it began during that write and saw its result', async () => {
+  const writes = [{ ...write('a', 1, 10, 20), way: 'ioredis slow eval' }, write('b', 2, 30, 40)];
+  const behind = [read('a', 1, 12, 19), read('b', 2, 15, 35)];
+  const others = [read('a', 1, 5, 21), read('', 0, 11, 12), read('a', 1, 21, 22), read('b', 2, 31, 41)];
+  const history = await historyOf('a b', [...writes, ...behind, ...others]);
+  expect(history.readsBehindSlowWrites).toBe(behind.length);
 });
 
 describe('a history does not pass', () => {

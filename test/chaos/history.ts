@@ -29,6 +29,9 @@ export interface Call {
 /** The way of the first reads of a process. They begin with its `open()`, which promises all earlier writes. */
 export const AT_OPEN = 'local after open';
 
+/** The way of a slow write ends with this name; see `store-ways.mjs`. */
+const SLOW_WRITE_WAY = 'slow eval';
+
 /** Returns the time in the clock of the histories. */
 export const nowMs = (): number => Number(process.hrtime.bigint()) / 1e6;
 
@@ -47,6 +50,16 @@ export class KeyHistory {
 
   get calls(): Call[] {
     return [...this.writes.values(), ...this.reads];
+  }
+
+  /** The number of reads with a reply that began while an acknowledged slow write was in flight, and saw its result. */
+  get readsBehindSlowWrites(): number {
+    const slow = [...this.writes.values()].filter(
+      (write) => isOk(write) && write.way.endsWith(SLOW_WRITE_WAY),
+    );
+    const isBehind = (read: Call, write: Call) =>
+      write.beganMs < read.beganMs && read.beganMs < write.endedMs && read.length >= write.length;
+    return this.reads.filter((read) => isServed(read) && slow.some((write) => isBehind(read, write))).length;
   }
 
   /** Describes each observation that a single copy of the data could not have produced. Times count from `zeroMs`. */
@@ -129,6 +142,11 @@ export class History {
 
   get calls(): Call[] {
     return [...this.keys.values()].flatMap((history) => history.calls);
+  }
+
+  /** The sum of {@link KeyHistory.readsBehindSlowWrites} over all keys. */
+  get readsBehindSlowWrites(): number {
+    return [...this.keys.values()].reduce((sum, history) => sum + history.readsBehindSlowWrites, 0);
   }
 }
 

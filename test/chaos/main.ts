@@ -156,6 +156,7 @@ function printRound(round: Round, summary: Summary): void {
     setup,
     `${countsOf(round)}${elections === undefined ? '' : `, ${elections} elections`}`,
     leaseReads === undefined ? '' : `${formatNumber(leaseReads)} calls read on followers under a read lease`,
+    `${formatNumber(summary.readsBehindSlowWrites)} reads overlapped a slow write to their key`,
     `errors of calls: ${errors}`,
     ...problems,
     ...gaps.map((gap) => `too little was tested: ${gap}`),

@@ -57,6 +57,7 @@ function introductionOf({ target, verdict, interrupted, hasMachines, rounds }: R
       Faults: total((round) => round.faults.length),
       'Acknowledged writes': total((round) => round.replies.write),
       'Reads with a reply': total((round) => round.replies.read),
+      'Reads that overlapped a slow write': total((round) => round.readsBehindSlowWrites),
       ...(target === 'holdfast' && {
         'Calls that read under a read lease': total((round) => round.leaseReads ?? 0),
       }),

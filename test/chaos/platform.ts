@@ -27,7 +27,7 @@ export interface Application {
 }
 
 /** How the callers of each process work. */
-type Load = Pick<ClientOptions, 'tickMs' | 'onlyMethods'>;
+type Load = Pick<ClientOptions, 'tickMs' | 'onlyMethods' | 'onlyFastCalls'>;
 
 /** The processes of one run. */
 export class Platform implements AsyncDisposable {

@@ -191,6 +191,7 @@ export class Round {
       if (!served.some(({ way }) => way === name)) yield `no call of "${name}" had a reply`;
     }
     if (leaseReads === 0) yield 'no follower has read under a read lease';
+    if (this.history.readsBehindSlowWrites === 0) yield 'no read has overlapped a slow write';
   }
 
   #startClients(system: System, peer: string): Promise<void> {

@@ -48,6 +48,7 @@ export interface Summary
   > {
   /** The errors of the failed calls with their numbers, in words. */
   readonly errors: string;
+  readonly readsBehindSlowWrites: number;
   readonly judgement: Judgement;
   /** Whether the final values were read. If not, a lost write shows only if a later call has missed it. */
   readonly isComplete: boolean;
@@ -114,6 +115,7 @@ export function summarize(round: Round, judgement: Judgement): Summary {
     errors: errorsOf(round),
     replies,
     leaseReads,
+    readsBehindSlowWrites: history.readsBehindSlowWrites,
     elections,
     healMs,
     judgement,

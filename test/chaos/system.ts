@@ -24,6 +24,8 @@ export interface ClientOptions {
   readonly localReads?: boolean;
   /** Whether the callers use only the methods of the store, and not ioredis. */
   readonly onlyMethods?: boolean;
+  /** Whether the callers leave out the slow scripts. */
+  readonly onlyFastCalls?: boolean;
   /** With partial replication, the only hash tags that `store.local` serves in this process. */
   readonly hold?: readonly string[] | undefined;
 }

@@ -1,9 +1,9 @@
 // The ways in which `clients.mjs` writes and reads. A way has a `name`, and a `call` that takes `keys` keys (default: 1).
 // It returns the new length of each key for a write, and the value of each key for a read. A way that is listed several
-// times is picked more often.
+// times is picked more often. The ways in `slow` are picked rarely.
 import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
-import { times, waysOfMethods } from './store-ways.mjs';
+import { SLOW_READ, SLOW_WRITE, times, waysOfMethods } from './store-ways.mjs';
 
 /** By default, ioredis sends a command again after a lost connection. The test would blame the server for a doubled write. */
 const SEND_ONCE = { autoResendUnfulfilledCommands: false, maxRetriesPerRequest: 0, retryStrategy: () => 50 };
@@ -45,7 +45,12 @@ function waysOfClient(prefix, connect) {
       way(reader, 'get', 1, async ([key]) => [await reader.get(key)]),
       way(reader, 'mget', 2, (keys) => reader.mget(keys)),
       way(reader, 'pipeline', 2, ([x, y]) => repliesOf(reader.pipeline().get(x).get(y))),
+      way(reader, 'read-only multi', 2, ([x, y]) => repliesOf(reader.multi().get(x).get(y))),
     ],
+    slow: {
+      write: [way(writer, 'slow eval', 2, ([x, y], id) => writer.eval(SLOW_WRITE, 2, x, y, id))],
+      read: [way(reader, 'slow eval_ro', 1, async ([key]) => [await reader.eval_ro(SLOW_READ, 1, key)])],
+    },
     close() {
       writer.disconnect();
       reader.disconnect();
@@ -59,10 +64,13 @@ export function waysOfStore(store, { localReads }) {
   const clients = [waysOfClient('ioredis', () => createRedis(store, options))];
   if (store.respAddress)
     clients.push(waysOfClient('port', () => new Redis({ ...store.respAddress, ...options })));
-  const all = [waysOfMethods(store, { localReads }), ...clients];
+  const methods = waysOfMethods(store, { localReads });
+  const all = [methods, ...clients];
   return {
     write: all.flatMap((ways) => ways.write),
     read: all.flatMap((ways) => ways.read),
+    // Each way needs a reply for a round to pass, and a short round has too few slow writes for three ways.
+    slow: { write: methods.slow.write, read: all.flatMap((ways) => ways.slow.read) },
     close() {
       for (const ways of all) ways.close();
     },

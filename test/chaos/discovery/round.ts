@@ -25,8 +25,11 @@ const NAMED = { ...REALISTIC, ttlMs: 30_000, cacheMs: 30_000 } as const;
 const EVEN_SEED_OPTIONS = { shards: 3, snapshotLogBytes: 100_000 } as const;
 /** The time that a cluster gets to return, beyond twice the lag of its list. */
 const RECOVERY_MS = 40_000;
-/** Light enough for twenty processes on two processors. Without ioredis, the calls begin as soon as a store is open. */
-const LOAD = { tickMs: 20, onlyMethods: true } as const;
+/**
+ * Light enough for twenty processes on two processors. Without ioredis, the calls begin as soon as a store is open.
+ * There are no slow calls, because a new process may have to replay every write of the round.
+ */
+const LOAD = { tickMs: 20, onlyMethods: true, onlyFastCalls: true } as const;
 /** Written before all processes are killed. */
 const WITNESS_KEY = 'before the last kill';
 
