@@ -5,6 +5,8 @@
  * commands, and passes a change to native code. It also polls while a client waits for a timeout. A
  * keyspace without the option `clock` has none of this: its handles are the native functions themselves.
  */
+
+import { detached } from '../base/async-context.js';
 import { clearInterval, setInterval } from '../base/timers.js';
 import { type NativeHandle, native } from './addon.js';
 
@@ -147,7 +149,7 @@ export class KeyspaceClock implements ClockFollower {
   #pollIfNeeded(): void {
     if (this.#timers.size === 0) polling.delete(this);
     else polling.add(this);
-    if (polling.size > 0) poll ??= setInterval(KeyspaceClock.#pollAll, POLL_MS).unref();
+    if (polling.size > 0) poll ??= detached(() => setInterval(KeyspaceClock.#pollAll, POLL_MS)).unref();
     else {
       clearInterval(poll);
       poll = undefined;

@@ -5,6 +5,7 @@
  */
 
 import { Socket, type SocketConstructorOpts } from 'node:net';
+import { detached } from '../base/async-context.js';
 import { HoldfastError } from '../base/errors.js';
 import { messageOf } from '../base/kinds.js';
 import { setImmediate } from '../base/timers.js';
@@ -129,11 +130,8 @@ class WakeUpSocket {
   #open(): Socket {
     const [id, fd] = native.openWakeUpSocket();
     this.#id = id;
-    return readWakeUps(
-      fd,
-      () => this.#schedule(),
-      () => this.#closed(),
-    );
+    const onWake = () => this.#schedule();
+    return detached(() => readWakeUps(fd, onWake, () => this.#closed()));
   }
 
   /** Notifies waiters after the other events of this turn: a client that has disconnected must not be served. */

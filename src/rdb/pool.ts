@@ -6,6 +6,7 @@ import { createRequire } from 'node:module';
 import { availableParallelism } from 'node:os';
 import { MessageChannel } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
+import { detached } from '../base/async-context.js';
 import { attempt } from '../base/attempt.js';
 import { HoldfastError } from '../base/errors.js';
 import { messageOf } from '../base/kinds.js';
@@ -99,7 +100,7 @@ export function start(
   const settle = async (): Promise<unknown> => {
     signal?.throwIfAborted();
     signal?.addEventListener('abort', cancel, { once: true });
-    run(work.module, { order: work.order, port: there, state }).catch(reject);
+    detached(() => run(work.module, { order: work.order, port: there, state })).catch(reject);
     const outcome = await ended;
     if (outcome.kind === 'failed') throw failureOf(outcome);
     if (outcome.kind === 'cancelled') signal?.throwIfAborted();

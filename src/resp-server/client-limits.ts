@@ -1,3 +1,4 @@
+import { detached } from '../base/async-context.js';
 import { limits } from '../base/limits.js';
 import { clearInterval, setInterval } from '../base/timers.js';
 import { native } from '../native/addon.js';
@@ -56,7 +57,7 @@ export class ClientLimits {
   /** Starts or stops the regular checks after a client has come or gone. They do not keep the process alive. */
   clientsChanged(): void {
     if (this.#server.clients.size > 0) {
-      this.#timer ??= setInterval(() => this.#checkAll(), CHECK_EVERY_MS).unref();
+      this.#timer ??= detached(() => setInterval(() => this.#checkAll(), CHECK_EVERY_MS)).unref();
       return;
     }
     clearInterval(this.#timer);

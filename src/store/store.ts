@@ -1,5 +1,6 @@
 /** The public `Store`. `commands/` contains the commands, `cluster/` runs them. */
 
+import { AsyncResource } from 'node:async_hooks';
 import { randomBytes } from 'node:crypto';
 import type { EventEmitter } from 'node:events';
 import type { Duplex } from 'node:stream';
@@ -148,14 +149,16 @@ export class Store extends ServerCommands implements AsyncDisposable {
 
   /**
    * Adds an event listener. If it throws, the error surfaces as an uncaught exception and does not affect the store. To
-   * receive events emitted during {@link open}, use its `on` option.
+   * receive events emitted during {@link open}, use its `on` option. The listener runs in the `AsyncLocalStorage` context
+   * of this call.
    *
    * @example
    * store.on('failover', ({ leader, unavailableMs }) => console.log(`${leader} leads after ${unavailableMs} ms`));
    */
   on<E extends keyof StoreEvents>(event: E, listener: (...args: StoreEvents[E]) => void): this {
     if (!EVENTS.includes(event)) throw unknownName(event, EVENTS, 'event');
-    (this.#events as EventEmitter).on(event, listener);
+    // `off` finds a wrapper by its `listener` property, as it does for `once`.
+    (this.#events as EventEmitter).on(event, Object.assign(AsyncResource.bind(listener), { listener }));
     return this;
   }
 

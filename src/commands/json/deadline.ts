@@ -1,5 +1,6 @@
 /** The limits of waits and computations in `getOrCompute`. */
 
+import { AsyncResource } from 'node:async_hooks';
 import { HoldfastError } from '../../base/errors.js';
 import { clearTimeout, setTimeout } from '../../base/timers.js';
 import { unwatchAbort, watchAbort } from '../../base/wait.js';
@@ -12,7 +13,8 @@ export class Deadline {
   readonly signal: AbortSignal = this.#controller.signal;
   readonly #outer: AbortSignal | undefined;
   readonly #timer: NodeJS.Timeout;
-  readonly #follow = (): void => this.#controller.abort(this.#outer?.reason);
+  /** Bound, because a computation's `abort` listeners must not run in the context of whoever closes the store. */
+  readonly #follow = AsyncResource.bind(() => this.#controller.abort(this.#outer?.reason));
 
   constructor({ key, timeoutMs }: { key: Bytes; timeoutMs: number }, outer: AbortSignal | undefined) {
     this.#outer = outer;

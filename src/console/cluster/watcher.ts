@@ -1,5 +1,6 @@
 /** The stream `state`. All pages share one survey, and without a page the console asks no other peer. */
 
+import { detached } from '../../base/async-context.js';
 import { stopwatchMs } from '../../base/histogram.js';
 import { clearInterval, setInterval, sleep } from '../../base/timers.js';
 import { native } from '../../native/addon.js';
@@ -46,7 +47,7 @@ export class Watcher {
     let [lastSample, lastEvent]: [Sample | undefined, PastEvent | undefined] = [undefined, undefined];
     try {
       for (;;) {
-        const { atMs, view } = this.#current();
+        const { atMs, view } = detached(() => this.#current());
         const cluster = await view;
         const recent = this.#survey?.inside.events.recent ?? [];
         const samples = after(this.#samples, lastSample);

@@ -1,4 +1,6 @@
 /** The connections to one Redis server. */
+
+import { detached } from '../../base/async-context.js';
 import { HoldfastError } from '../../base/errors.js';
 import { type RedisAddress, redisLabel } from '../../resp/client/redis-address.js';
 import type { ConnectLimits } from '../../resp/client/redis-client.js';
@@ -34,7 +36,10 @@ export class RedisServer {
 
   /** Returns the connection for requests that neither block it nor change its state. */
   shared(): Promise<RedisLink> {
-    if (this.#shared !== undefined) return this.#shared;
+    return this.#shared ?? detached(() => this.#connectShared());
+  }
+
+  #connectShared(): Promise<RedisLink> {
     const forget = (): void => {
       this.#shared = undefined;
     };
@@ -52,7 +57,7 @@ export class RedisServer {
     this.#borrowed++;
     while (this.#idle.at(-1)?.isOpen === false) this.#idle.pop();
     try {
-      return this.#idle.pop() ?? (await this.#connect());
+      return this.#idle.pop() ?? (await detached(() => this.#connect()));
     } catch (error) {
       this.#borrowed--;
       throw error;

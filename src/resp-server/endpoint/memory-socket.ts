@@ -1,4 +1,6 @@
+import { AsyncResource } from 'node:async_hooks';
 import { Duplex } from 'node:stream';
+import { detached } from '../../base/async-context.js';
 import { nextTick, setImmediate } from '../../base/timers.js';
 
 /** Unread bytes above which the other end waits. */
@@ -12,13 +14,17 @@ export interface SocketServer {
   finish?(): Promise<void>;
 }
 
-/** One end of a connection within one thread. It has backpressure, and can be half closed, as a socket. */
+/**
+ * One end of a connection within one thread. Like a real socket, it has backpressure, can be half closed, and emits its events
+ * in the async context in which it was created.
+ */
 export class MemorySocket extends Duplex {
   /** Set on the end of a client. */
   server: SocketServer | undefined;
   /** Called with each piece that is written to this end. */
   onWrite: ((piece: Buffer) => void) | undefined;
   readonly #defer: (work: () => void) => void;
+  readonly #context = new AsyncResource('holdfast.MemorySocket');
   #other: MemorySocket = this;
   /** Written pieces that the other end has not received. */
   #unsent: Buffer[] = [];
@@ -29,11 +35,11 @@ export class MemorySocket extends Duplex {
   #onCapacity: (() => void) | undefined;
   #isHolding = false;
 
-  /** Returns the ends of a client and a server. */
+  /** Returns the ends of a client and a server. The server works for all clients, so only the client's end belongs to the caller. */
   static pair(): readonly [client: MemorySocket, server: MemorySocket] {
     // Requests wait for the end of the turn. Otherwise a loop of commands would starve timers and I/O.
     const client = new MemorySocket(setImmediate, false);
-    const server = new MemorySocket(nextTick, true);
+    const server = detached(() => new MemorySocket(nextTick, true));
     client.#other = server;
     server.#other = client;
     return [client, server];
@@ -42,6 +48,10 @@ export class MemorySocket extends Duplex {
   private constructor(defer: (work: () => void) => void, allowHalfOpen: boolean) {
     super({ allowHalfOpen, highWaterMark: BUFFERED_BYTES_MAX });
     this.#defer = defer;
+  }
+
+  override emit(event: string | symbol, ...args: unknown[]): boolean {
+    return this.#context.runInAsyncScope(() => super.emit(event, ...args));
   }
 
   override _write(piece: Buffer, _: BufferEncoding, done: () => void): void {
@@ -110,7 +120,7 @@ export class MemorySocket extends Duplex {
     if (!this.#isHolding && (this.#isOtherFull || this.#unsentBytes >= BUFFERED_BYTES_MAX)) return;
     const done = this.#onCapacity;
     this.#onCapacity = undefined;
-    done?.();
+    if (done !== undefined) this.#context.runInAsyncScope(done);
   }
 
   // Redis clients call these methods of `net.Socket`. Without a network, they have no effect.

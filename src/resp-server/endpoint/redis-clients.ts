@@ -1,5 +1,6 @@
 import type { EventEmitter } from 'node:events';
 import type { Duplex } from 'node:stream';
+import { detached } from '../../base/async-context.js';
 import { HoldfastError, storeClosed } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import type { Cluster, LocalData } from '../../engine/engine.js';
@@ -97,7 +98,7 @@ export class RedisClients {
   }
 
   async #use<T>(work: (endpoint: Endpoint) => T, isAllowed: () => boolean): Promise<T> {
-    const endpoint = this.endpoint ?? (await this.#load(isAllowed));
+    const endpoint = this.endpoint ?? (await detached(() => this.#load(isAllowed)));
     if (!isAllowed()) throw storeClosed();
     return work(endpoint);
   }

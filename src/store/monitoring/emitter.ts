@@ -1,3 +1,4 @@
+import { AsyncResource } from 'node:async_hooks';
 import { channel } from 'node:diagnostics_channel';
 import { EventEmitter } from 'node:events';
 import { HoldfastError } from '../../base/errors.js';
@@ -26,6 +27,8 @@ export class StoreEmitter extends EventEmitter<StoreEvents> {
   >;
   /** The newest events, with the oldest first. An operator opens the console only after something has happened. */
   readonly recent: PastEvent[] = [];
+  /** The async context of `open()`. Any request can cause an event, but the logger belongs to none of them. */
+  readonly #context = new AsyncResource('holdfast.Store');
   readonly #store: string;
   readonly #logger: Logger | undefined;
 
@@ -38,6 +41,10 @@ export class StoreEmitter extends EventEmitter<StoreEvents> {
 
   /** An own listener would not do: `SHUTDOWN` depends on the number of listeners. */
   override emit(event: unknown, ...args: unknown[]): boolean {
+    return this.#context.runInAsyncScope(() => this.#emit(event, args));
+  }
+
+  #emit(event: unknown, args: unknown[]): boolean {
     const message = { store: this.#store, event, detail: args[0] } as EventMessage;
     this.counts[message.event]++;
     this.recent.push({ ...message, atMs: native.wallMs(), level: levelOf(message) });

@@ -1,6 +1,7 @@
 /** Stores that outlive the module that has opened them, for development servers that evaluate modules again. */
 import type { EventEmitter } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
+import { detached } from '../../base/async-context.js';
 import { isUrl } from '../../base/kinds.js';
 import { object, text } from '../../base/option-checks.js';
 import { testGlobal } from '../../base/test-global.js';
@@ -40,7 +41,8 @@ function sharedStores(): Map<string, Shared> {
  * directory and its ports in use, or start without the data.
  *
  * If the store has failed to open, is closed or is faulted, the next call opens a new one. The `on` option replaces the
- * listeners of earlier calls. `logger` and `signal` come from the call that opens the store.
+ * listeners of earlier calls. `logger` and `signal` come from the call that opens the store. No request owns a shared
+ * store, so `on` and `logger` do not run in the caller's `AsyncLocalStorage` context.
  *
  * @param id - Any string that distinguishes this store from other shared stores. It is not the peer name.
  * @throws TypeError if the store is already open with different options. Also any error from `open`.
@@ -78,7 +80,7 @@ async function openFirst(id: string, options: OpenOptions): Promise<Store> {
   const changedNames = (later: OpenOptions) => differences(first, settingsOf(later));
   const listeners = listenersOf(options.on);
   const shared: Shared = {
-    opening: open(options),
+    opening: detached(() => open(options)),
     changedNames,
     listeners,
     owner: new WeakRef(testGlobal()),
@@ -130,5 +132,5 @@ function replaceListeners(store: Store, { listeners }: Shared, on: StoreListener
   const added = listenersOf(OPTIONS.on.kind.check(on, 'on', 'data'));
   const emitter = store as unknown as Pick<EventEmitter, 'on' | 'off'>;
   for (const listener of listeners.splice(0, listeners.length, ...added)) emitter.off(...listener);
-  for (const listener of added) emitter.on(...listener);
+  for (const listener of added) detached(() => emitter.on(...listener));
 }

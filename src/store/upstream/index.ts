@@ -1,3 +1,4 @@
+import { AsyncResource } from 'node:async_hooks';
 import type { EventEmitter } from 'node:events';
 import { tmpdir } from 'node:os';
 import { HoldfastError } from '../../base/errors.js';
@@ -186,13 +187,13 @@ export class Upstream {
     const { replace = false, tmpDir = this.#dir ?? tmpdir() } = options;
     const ending = new AbortController();
     const signal = AbortSignal.any([ending.signal, options.signal ?? ending.signal]);
-    const onProgress = (): void => {
+    const onProgress = AsyncResource.bind((): void => {
       const status = signal.aborted ? undefined : this.status();
       if (status === undefined) return;
       this.#emitState(following, status);
       queueMicrotask(() => options.onProgress?.(status));
       if (status.state === 'streaming') resolve();
-    };
+    });
     const started = this.#stop(new HoldfastError('ABORTED', 'follow was called again')).then(async () => {
       const address = await redisAt(url, options.tls);
       const writer = new this.#order.Writer(

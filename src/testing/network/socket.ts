@@ -1,5 +1,6 @@
 /** Turns a `net.Socket` into the end of a connection in memory. The client keeps the object that it has created. */
 
+import { AsyncResource } from 'node:async_hooks';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { isError } from '../../base/kinds.js';
@@ -44,7 +45,8 @@ class Redirection {
         link.end();
         done();
       }),
-    _destroy: (error: Error | null, done: Done) => this.#destroy(error, done),
+    // A client reconnects in its `close` listener, and must not move to the async context of whoever destroys the socket.
+    _destroy: AsyncResource.bind((error: Error | null, done: Done) => this.#destroy(error, done)),
     setTimeout: (ms: number, onTimeout?: () => void) => this.#setTimeout(ms, onTimeout),
     ref: () => this.#socket,
     unref: () => this.#socket,
