@@ -4,13 +4,7 @@ import type { Duplex } from 'node:stream';
 import { Redis, type RedisOptions } from 'ioredis';
 import { object } from '../base/option-checks.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
-import {
-  connectorOf,
-  isFinalFailure,
-  RETRY_STEP_MS,
-  refuseSurplus,
-  scheduleReconnect,
-} from '../store/clients/store-clients.js';
+import { ClientTarget, RETRY_STEP_MS, refuseSurplus } from '../store/clients/store-clients.js';
 import type { Store } from '../store/store.js';
 
 /** The options that connect an ioredis client to a store. Compatible with ioredis 5 and 6. */
@@ -19,7 +13,7 @@ export interface StoreConnectionOptions {
   readonly Connector: new (
     options: unknown,
   ) => never;
-  /** Returns the milliseconds before a reconnect, or `null` if the store is closed. */
+  /** Returns the milliseconds before a reconnect, or `null` if the store is closed or has failed to open. */
   readonly retryStrategy: (attempts: number) => number | null;
 }
 
@@ -31,75 +25,85 @@ export interface StoreConnectionOptions {
  * `duplicate()` opens another connection to the store. `store.close()` drains every client's pending commands and then
  * disconnects the clients.
  *
+ * @param store - A store, or the promise from `open()`, so that a module can export its client at import time. Commands
+ * wait until the store is open. If `open()` fails, the client emits that error, rejects its commands with it, and ends.
  * @param options - Options of ioredis, such as `keyPrefix`. `host`, `port` and `path` are ignored.
- * @throws TypeError if `store` is not a store, or if `options` is not an object, for example a URL.
+ * @throws TypeError if `store` is neither a store nor a promise, or if `options` is not an object, for example a URL.
  * @example
  * const redis = createRedis(store, { keyPrefix: 'shop:' });
  * await redis.set('greeting', 'hello', 'EX', 60);
  */
-export function createRedis(store: Store, options: Omit<RedisOptions, 'replyMapping'> = {}): Redis {
+export function createRedis(
+  store: Store | PromiseLike<Store>,
+  options: Omit<RedisOptions, 'replyMapping'> = {},
+): Redis {
   // Spreading a URL would drop its database, and the client would silently write to database 0.
   object(options, 'options of createRedis', '{ db: 2 }, without an address');
   if ('url' in options)
     throw new TypeError('createRedis has no option url; to select a database, pass { db: 2 }');
-  return yieldAfterEnd(new Redis({ ...redisOptions(store), ...options }), store);
+  const target = new ClientTarget(store);
+  return yieldAfterEnd(new Redis({ ...optionsFor(target), ...options }), target);
 }
 
 /**
  * Delays the errors of a client and its duplicates after the store has closed. ioredis would reject in the same turn.
  * A library that retries without a pause would then block the event loop forever.
  */
-function yieldAfterEnd(client: Redis, store: Store): Redis {
+function yieldAfterEnd(client: Redis, target: ClientTarget): Redis {
   // The methods are looked up for each call, because tracing libraries replace them.
   const { prototype } = Redis;
   client.sendCommand = (command, stream) => {
     const send = () => prototype.sendCommand.call(client, command, stream);
-    if (client.status !== 'end' || !store.isClosed) return send();
-    setTimeout(send, RETRY_STEP_MS);
+    if (client.status !== 'end' || !target.isClosed) return send();
+    const { failure } = target;
+    setTimeout(failure === undefined ? send : () => command.reject(failure), RETRY_STEP_MS);
     return command.promise;
   };
   client.duplicate = ((options) =>
-    yieldAfterEnd(prototype.duplicate.call(client, options) as Redis, store)) as Redis['duplicate'];
+    yieldAfterEnd(prototype.duplicate.call(client, options) as Redis, target)) as Redis['duplicate'];
   return client;
 }
 
 /**
  * Returns connection options for libraries that create their own ioredis clients, such as
  * `new Queue('mail', { connection: redisOptions(store) })`. The clients connect and disconnect like those from
- * {@link createRedis}.
+ * {@link createRedis}, and `store` can also be the promise from `open()`.
  *
- * @throws TypeError if `store` is not a store.
+ * @throws TypeError if `store` is neither a store nor a promise.
  * @example
  * const connection = redisOptions(store); // for BullMQ: new Queue('mail', { connection })
  */
-export function redisOptions(store: Store): StoreConnectionOptions;
-export function redisOptions(store: Store, surplus?: unknown): StoreConnectionOptions {
+export function redisOptions(store: Store | PromiseLike<Store>): StoreConnectionOptions;
+export function redisOptions(store: Store | PromiseLike<Store>, surplus?: unknown): StoreConnectionOptions {
   refuseSurplus(surplus, 'redisOptions', '{ ...redisOptions(store), db: 2 }');
-  const connect = connectorOf(store);
+  return optionsFor(new ClientTarget(store));
+}
+
+function optionsFor(target: ClientTarget): StoreConnectionOptions {
   class Connector extends StoreConnector {
     constructor(options: RedisOptions) {
-      super(store, connect, options);
+      super(target, options);
     }
   }
   return {
     Connector: Connector as StoreConnectionOptions['Connector'],
-    retryStrategy: (attempts) => (store.isClosed ? null : scheduleReconnect(store, attempts)),
+    retryStrategy: (attempts) => (target.isClosed ? null : target.scheduleReconnect(attempts)),
   };
 }
 
 /** The connector of one client. It does not extend a class of ioredis, so that it works with every copy of it. */
 class StoreConnector {
-  readonly #store: Store;
-  readonly #connect: () => Promise<Duplex>;
+  readonly #target: ClientTarget;
   readonly #options: RedisOptions;
   #stream: Duplex | undefined;
   #isWanted = false;
+  /** Ends the wait for `open()`, which can take minutes. */
+  #stopWaiting: (() => void) | undefined;
   /** ioredis emits this error if `connect` returns a destroyed stream. */
   firstError: unknown;
 
-  constructor(store: Store, connect: () => Promise<Duplex>, options: RedisOptions) {
-    this.#store = store;
-    this.#connect = connect;
+  constructor(target: ClientTarget, options: RedisOptions) {
+    this.#target = target;
     this.#options = options;
   }
 
@@ -111,7 +115,15 @@ class StoreConnector {
   async connect(): Promise<Duplex> {
     this.#isWanted = true;
     this.firstError = undefined;
-    this.#stream = await this.#connect().catch(this.#failedStream).finally(this.#deferErrors);
+    const { opening } = this.#target;
+    if (opening !== undefined) {
+      await new Promise<void>((resolve) => {
+        this.#stopWaiting = resolve;
+        opening.then(resolve);
+      });
+      if (!this.#isWanted) return new Socket().destroy();
+    }
+    this.#stream = await this.#target.connect().catch(this.#failedStream).finally(this.#deferErrors);
     this.#stream.once('close', this.#deferErrors);
     if (!this.#isWanted) this.#stream.destroy();
     return this.#stream;
@@ -122,7 +134,7 @@ class StoreConnector {
    * destroyed stream, ioredis keeps its queued commands and tries again.
    */
   readonly #failedStream = (error: unknown): Duplex => {
-    if (isFinalFailure(this.#store, error)) throw error;
+    if (this.#target.isFinalFailure(error)) throw error;
     this.firstError = error;
     return new Socket().destroy();
   };
@@ -132,11 +144,12 @@ class StoreConnector {
    * With automatic pipelining, commands wait for the next turn of the event loop.
    */
   readonly #deferErrors = (): void => {
-    if (this.#store.isClosed) this.#options.enableAutoPipelining = true;
+    if (this.#target.isClosed) this.#options.enableAutoPipelining = true;
   };
 
   disconnect(): void {
     this.#isWanted = false;
+    this.#stopWaiting?.();
     const stream = this.#stream;
     if (stream === undefined || stream.destroyed) return;
     const timer = setTimeout(() => stream.destroy(), this.#options.disconnectTimeout);

@@ -10,13 +10,7 @@ import type { Duplex } from 'node:stream';
 import { setTimeout } from '../base/timers.js';
 import { array, bulk, error, OK } from '../resp/codec/encode.js';
 import { ReplySplitter } from '../resp/codec/reply-splitter.js';
-import {
-  connectorOf,
-  isFinalFailure,
-  RETRY_STEP_MS,
-  refuseSurplus,
-  scheduleReconnect,
-} from '../store/clients/store-clients.js';
+import { ClientTarget, RETRY_STEP_MS, refuseSurplus } from '../store/clients/store-clients.js';
 import type { Store } from '../store/store.js';
 
 const CLOSED = error('CLOSED the store is closed');
@@ -44,7 +38,7 @@ export interface StoreSocketOptions {
   readonly lookup: () => void;
   /** Connects a new socket to the store. */
   readonly construct: (done: () => void) => void;
-  /** Returns the milliseconds before a reconnect, or `false` if the store is closed or faulted. */
+  /** Returns the milliseconds before a reconnect, or `false` if the store is closed, is faulted or has failed to open. */
   readonly reconnectStrategy: (retries: number, cause?: Error) => number | false;
 }
 
@@ -56,31 +50,33 @@ export interface StoreSocketOptions {
  * `duplicate()` opens another connection to the store. `store.close()` drains every client's pending commands. Once it
  * has resolved, commands reject, and idle clients do not keep the process alive.
  *
- * @throws TypeError if `store` is not a store.
+ * @param store - A store, or the promise from `open()`. `connect()` then waits until the store is open, regardless of
+ * `connectTimeout`. If `open()` fails, the client emits that error, `connect()` rejects with it, and there is no retry.
+ * @throws TypeError if `store` is neither a store nor a promise.
  * @example
  * const socket = socketOptions(store); // for node-redis: createClient({ socket })
  */
-export function socketOptions(store: Store): StoreSocketOptions;
-export function socketOptions(store: Store, surplus?: unknown): StoreSocketOptions {
+export function socketOptions(store: Store | PromiseLike<Store>): StoreSocketOptions;
+export function socketOptions(store: Store | PromiseLike<Store>, surplus?: unknown): StoreSocketOptions {
   refuseSurplus(surplus, 'socketOptions', 'createClient({ socket: socketOptions(store), database: 2 })');
-  const open = connectorOf(store, { followsRestarts: true });
+  const target = new ClientTarget(store);
   const options: StoreSocketOptions = {
     port: 0,
     tls: false,
     lookup: () => {},
     construct(this: Socket, done) {
-      connect(this, store, open);
+      connect(this, target);
       done();
     },
     reconnectStrategy(retries, cause) {
-      return isFinalFailure(store, cause) ? false : scheduleReconnect(store, retries + 1);
+      return target.isFinalFailure(cause) ? false : target.scheduleReconnect(retries + 1);
     },
   };
   return Object.assign(options, { url: MISPLACED });
 }
 
-/** Replaces the network of `socket` by a connection to `store`. The socket emits `connect` or `error`, as usual. */
-function connect(socket: Socket, store: Store, open: () => Promise<Duplex>): void {
+/** Replaces the network of `socket` by a connection to the store. The socket emits `connect` or `error`, as usual. */
+function connect(socket: Socket, target: ClientTarget): void {
   // With a `path`, Node.js is already connecting, and would fail an assertion when it finds the flag below cleared.
   if (Reflect.get(socket, '_handle')?.constructor.name === 'Pipe') {
     socket.destroy(new TypeError('socketOptions(store) cannot be combined with a path; remove socket.path'));
@@ -89,8 +85,14 @@ function connect(socket: Socket, store: Store, open: () => Promise<Duplex>): voi
   // A library can add an IP address as `host`, which needs no `lookup`. Node.js dials it only while this flag is set.
   Object.assign(socket, { connecting: false });
   socket._read = () => {};
-  open().then(
-    (stream) => (socket.destroyed ? stream.destroy() : new Bridge(socket, stream, store).start()),
+  // `open()` has its own time limit. Loading a large store takes longer than the default `connectTimeout` of 5 seconds.
+  const { timeout } = socket;
+  if (target.opening !== undefined && timeout) {
+    socket.setTimeout(0);
+    target.opening.then(() => socket.setTimeout(timeout));
+  }
+  target.connect({ followsRestarts: true }).then(
+    (stream) => (socket.destroyed ? stream.destroy() : new Bridge(socket, stream, target).start()),
     (error) => socket.destroy(error),
   );
 }
@@ -105,7 +107,7 @@ function connect(socket: Socket, store: Store, open: () => Promise<Duplex>): voi
 class Bridge {
   readonly #socket: Socket;
   readonly #stream: Duplex;
-  readonly #store: Store;
+  readonly #target: ClientTarget;
   /** A request has the form of an array reply. */
   readonly #requests = new ReplySplitter();
   readonly #replies = new ReplySplitter();
@@ -116,10 +118,10 @@ class Bridge {
   #pending = 0;
   #isRefusing = false;
 
-  constructor(socket: Socket, stream: Duplex, store: Store) {
+  constructor(socket: Socket, stream: Duplex, target: ClientTarget) {
     this.#socket = socket;
     this.#stream = stream;
-    this.#store = store;
+    this.#target = target;
   }
 
   start(): void {
@@ -130,7 +132,7 @@ class Bridge {
     socket._read = () => void stream.resume();
     socket.once('end', () => socket.destroy()).once('close', () => stream.destroy());
     stream.on('data', (bytes) => this.#receive(bytes));
-    stream.on('error', (error) => this.#store.isClosed || socket.destroy(error));
+    stream.on('error', (error) => this.#target.isClosed || socket.destroy(error));
     stream.once('close', () => this.#end()).resume();
     socket.emit('connect');
   }
@@ -169,7 +171,7 @@ class Bridge {
   /** The client first reads the replies that have arrived, such as that to `QUIT`. */
   #end(): void {
     if (this.#socket.destroyed) return;
-    this.#isRefusing = this.#store.isClosed;
+    this.#isRefusing = this.#target.isClosed;
     this.#socket.push(this.#isRefusing ? CLOSED.repeat(this.#pending) : null);
   }
 

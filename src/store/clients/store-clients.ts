@@ -3,7 +3,8 @@
 // that moment would refuse all later clients.
 import '../../resp-server/endpoint/endpoint.js';
 import type { Duplex } from 'node:stream';
-import { codeOf, isMisuse } from '../../base/kinds.js';
+import { HoldfastError } from '../../base/errors.js';
+import { codeOf, isError, isMisuse, messageOf } from '../../base/kinds.js';
 import { MemorySocket } from '../../resp-server/endpoint/memory-socket.js';
 import type { Store } from '../store.js';
 import { relay } from './relay.js';
@@ -12,41 +13,89 @@ import { relay } from './relay.js';
 export const RETRY_STEP_MS = 50;
 const RETRY_MS_MAX = 2_000;
 
-/** Returns the milliseconds until a client reconnects after `attempts` failures, and lets `close()` wait for that attempt. */
-export function scheduleReconnect(store: Store, attempts: number): number {
-  const delayMs = Math.min(attempts * RETRY_STEP_MS, RETRY_MS_MAX);
-  store.inProcessClients().clients.expectReconnect(delayMs);
-  return delayMs;
+/** The store that Redis clients connect to. It may still be opening, or have failed to open. */
+export class ClientTarget {
+  /** Set while `open()` is pending. Never rejects, because the clients report the failure. */
+  opening: PromiseLike<void> | undefined;
+  /** Why `open()` has failed. */
+  failure: Error | undefined;
+  #store: Store | undefined;
+
+  /** @throws TypeError if `source` is neither a store nor a promise. */
+  constructor(source: Store | PromiseLike<Store>) {
+    if (isStore(source)) this.#opened(source);
+    else if (typeof source?.then !== 'function') throw notAStore();
+    else {
+      this.opening = source.then(
+        (store) => (isStore(store) ? this.#opened(store) : this.#failed(notAStore())),
+        (reason) => this.#failed(reason),
+      );
+    }
+  }
+
+  /** Whether the store is closed, or has failed to open. */
+  get isClosed(): boolean {
+    return this.failure !== undefined || this.#store?.isClosed === true;
+  }
+
+  /**
+   * Waits for the store, and opens a connection whose commands `close()` will finish.
+   *
+   * With `followsRestarts`, the connection of a light client moves to the next peer when its peer closes. node-redis needs
+   * that, because it rejects pending commands after a disconnect. ioredis resends them itself, and has to see the
+   * reconnect: it assumes that a script stays loaded for the life of a connection.
+   */
+  async connect({ followsRestarts = false } = {}): Promise<Duplex> {
+    if (this.opening !== undefined) await this.opening;
+    const store = this.#store;
+    if (store === undefined) throw this.failure;
+    const { clients, timeoutMs } = store.inProcessClients();
+    const dial = () => store.connectClient(followsRestarts);
+    const inMemory = (stream: Duplex) =>
+      stream instanceof MemorySocket ? stream : relay(stream, { dial, timeoutMs });
+    return clients.addPending(dial().then(inMemory));
+  }
+
+  /** Returns the milliseconds until a client reconnects after `attempts` failures, and lets `close()` wait for that attempt. */
+  scheduleReconnect(attempts: number): number {
+    const delayMs = Math.min(attempts * RETRY_STEP_MS, RETRY_MS_MAX);
+    this.#store?.inProcessClients().clients.expectReconnect(delayMs);
+    return delayMs;
+  }
+
+  /** Whether no further attempt to connect can succeed, after one has failed with `error`. */
+  isFinalFailure(error: unknown): boolean {
+    const hasFinalCode = ['CLOSED', 'NOT_SUPPORTED'].includes(codeOf(error) ?? '');
+    return this.isClosed || this.#store?.health.isLive === false || isMisuse(error) || hasFinalCode;
+  }
+
+  #opened(store: Store): void {
+    this.opening = undefined;
+    this.#store = store;
+    // The application may call `close()` before a client has connected. This makes `close()` wait for its queued commands.
+    store.inProcessClients();
+  }
+
+  #failed(reason: unknown): void {
+    this.opening = undefined;
+    // An aborted `open()` rejects with the signal's reason, which can be any value.
+    this.failure = isError(reason)
+      ? reason
+      : new HoldfastError('ABORTED', messageOf(reason), { cause: reason });
+  }
 }
 
-/**
- * Returns a function that opens a connection to `store`, whose commands `close()` will finish.
- *
- * With `followsRestarts`, the connection of a light client moves to the next peer when its peer closes. node-redis needs
- * that, because it rejects pending commands after a disconnect. ioredis resends them itself, and has to see the
- * reconnect: it assumes that a script stays loaded for the life of a connection.
- *
- * @throws TypeError if `store` is not a store. It can come from another copy of holdfast, with another class.
- */
-export function connectorOf(store: Store, { followsRestarts = false } = {}): () => Promise<Duplex> {
-  if (typeof store?.connectClient !== 'function') {
-    throw new TypeError('store must be the result of `await open()`');
-  }
-  const { clients, timeoutMs } = store.inProcessClients();
-  const dial = () => store.connectClient(followsRestarts);
-  const inMemory = (stream: Duplex) =>
-    stream instanceof MemorySocket ? stream : relay(stream, { dial, timeoutMs });
-  return () => clients.addPending(dial().then(inMemory));
+/** A store can come from another copy of holdfast, with another class. */
+function isStore(value: unknown): value is Store {
+  return typeof (value as Store | undefined)?.connectClient === 'function';
+}
+
+function notAStore(): TypeError {
+  return new TypeError('store must be the result of `open()` or `await open()`');
 }
 
 /** Throws if the function `name` has received an argument after the store, because it would silently ignore a database. */
 export function refuseSurplus(surplus: unknown, name: string, example: string): void {
   if (surplus === undefined) return;
   throw new TypeError(`${name} takes only the store; add other options like this: ${example}`);
-}
-
-/** Whether no further attempt to connect to `store` can succeed, after one has failed with `error`. */
-export function isFinalFailure(store: Store, error: unknown): boolean {
-  const hasFinalCode = ['CLOSED', 'NOT_SUPPORTED'].includes(codeOf(error) ?? '');
-  return store.isClosed || !store.health.isLive || isMisuse(error) || hasFinalCode;
 }
