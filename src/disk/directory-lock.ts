@@ -26,8 +26,9 @@ const fileName = 'lock';
 /** The last line of the lock file. `openShared` helps only if the same thread has the lock. */
 const THREAD_NOTE = `thread ${threadId}\n`;
 
-/** Prefix of a lock file line: why the active process is waiting for the archive, or its options (rule I7). */
-type Topic = 'wait' | 'options';
+/** Prefix of a lock file line: why the active process is waiting for the archive, its options (rule I7), or its RESP address. */
+const TOPICS = ['wait', 'options', 'resp'] as const;
+type Topic = (typeof TOPICS)[number];
 
 /**
  * An exclusive lock on a data directory (rule I8). The kernel holds it (`flock`), so it excludes other stores, processes and
@@ -151,7 +152,7 @@ export class DirectoryLock {
   }
 
   #writeNote(): void {
-    writeNote(this.#file.fd, ownNote() + this.#line('wait') + this.#line('options') + THREAD_NOTE);
+    writeNote(this.#file.fd, ownNote() + TOPICS.map((topic) => this.#line(topic)).join('') + THREAD_NOTE);
   }
 
   /** The last active process's options stay until this process runs the store, which `holdfast recover` never does. */

@@ -12,6 +12,7 @@ import type { Sources } from '../commands/feeds/sources.js';
 import type { Bulk } from '../commands/variants.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
 import type { ReadHandle } from '../native/read-handle.js';
+import type { Address } from '../net/address.js';
 import type { PeerKind } from '../net/handshake.js';
 import type { PeerCredentials } from '../net/tls.js';
 import type { ClusterMetrics } from '../status/metrics.js';
@@ -117,12 +118,20 @@ export interface LocalData {
   writeShard(shard: number, argv: readonly Argument[]): Promise<ReplyValue>;
 }
 
+/** How the processes that share a directory learn where the active process's RESP server listens. */
+export interface SharedRespAddress {
+  readonly respAddress: Address | undefined;
+  publishRespAddress(address: Address): void;
+}
+
 /** The part that this process has in a log. A store with only `dir` is a cluster of one peer. */
 export interface Cluster {
   /** The data directory, or `undefined` if the log is only in memory. */
   readonly dir: string | undefined;
   /** False while another process has the lock of `dir`. That process has the addresses and uploads to the archive. */
   readonly hasLock: boolean;
+  /** Undefined without `dir`. */
+  readonly directory: SharedRespAddress | undefined;
   /** The option `copies`. */
   readonly copies?: number | undefined;
   /** Whether this peer is connected to a working majority. With partial replication, see the event `quorum`. */

@@ -221,9 +221,12 @@ export class Store extends ServerCommands implements AsyncDisposable {
     return this.#feeds.changes(pattern, options);
   }
 
-  /** The RESP server's address, if `resp.port` is set. */
+  /**
+   * The RESP server's address, if `resp.port` is set. In a shared directory, every process reports the active process's
+   * address. With port 0, that address changes when a standby is promoted.
+   */
   get respAddress(): RespAddress | undefined {
-    return this.#resp.endpoint?.address;
+    return this.#resp.address;
   }
 
   /** The `tls` and `resp.tls` certificates currently in use, with their expiry times. */

@@ -176,6 +176,10 @@ export class PeerEngine implements Engine, Cluster {
     return this.peer.hasLock;
   }
 
+  get directory(): Cluster['directory'] {
+    return this.peer.directory;
+  }
+
   get hasQuorum(): boolean {
     return this.quorum.hasQuorum;
   }

@@ -8,6 +8,7 @@ import { messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
 import { deferred, within } from '../../base/wait.js';
 import type { StoredIdentity } from '../../disk/identity.js';
+import type { SharedRespAddress } from '../../engine/engine.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import { type ShardId, shardOfSlot } from '../../engine/router.js';
 import { type Argument, native } from '../../native/addon.js';
@@ -124,6 +125,10 @@ export class Peer {
   /** False while another process holds the directory lock, and this process runs as a standby replica (rule W1). */
   get hasLock(): boolean {
     return this.#replicaName === undefined;
+  }
+
+  get directory(): SharedRespAddress | undefined {
+    return this.#directory;
   }
 
   /** Set while this process can neither lock the directory nor reach the process that has locked it. Explains why. */

@@ -4,6 +4,7 @@
  */
 import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
+import { attempt } from '../../base/attempt.js';
 import { backoffMs } from '../../base/backoff.js';
 import { HoldfastError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
@@ -18,6 +19,7 @@ import {
   shardDirectory,
 } from '../../disk/identity.js';
 import { native } from '../../native/addon.js';
+import { type Address, formatAddress, parseAddress } from '../../net/address.js';
 import type { CheckedOptions } from '../../options/open.js';
 import { warnIfRootCreatesStore } from '../../platform/ownership.js';
 import { removeLeftRdbFiles } from '../../platform/temporary-files.js';
@@ -207,6 +209,16 @@ export class DirectoryAccess {
   /** If this process holds the lock, tells the processes blocked in {@link enter} why it waits for the archive. */
   tellWait(wait: ArchiveWait | undefined): void {
     this.#lock?.setMessage('wait', wait && messageOfWait(wait));
+  }
+
+  /** The address on which the active process's RESP server listens. Undefined until that process has published it. */
+  get respAddress(): Address | undefined {
+    return attempt(() => parseAddress(this.#lock?.message('resp') ?? ''));
+  }
+
+  /** Tells the standbys where this process's RESP server listens. */
+  publishRespAddress(address: Address): void {
+    this.#lock?.setMessage('resp', formatAddress(address));
   }
 
   #readIdentity(): StoredIdentity | undefined {

@@ -157,6 +157,7 @@ export class Endpoint {
       { ...addresses, tls: addresses.tls?.current },
       isPromoted,
     );
+    if (this.address !== undefined) this.#cluster?.directory?.publishRespAddress(this.address);
     const { host, port = this.address?.port, isTls, isShared } = addresses.discovery;
     if (port !== undefined && host !== '' && isShared)
       this.#cluster?.announceResp({ address: formatAddress({ host, port }), isTls });

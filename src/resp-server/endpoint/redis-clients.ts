@@ -3,13 +3,17 @@ import type { Duplex } from 'node:stream';
 import { detached } from '../../base/async-context.js';
 import { HoldfastError, storeClosed } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
+import { sleep } from '../../base/timers.js';
 import type { Cluster, LocalData } from '../../engine/engine.js';
 import type { StoreEvents } from '../../status/events.js';
 import type { StoreServices } from '../client.js';
 import type { StoreConfig } from '../commands/config.js';
 import type { AclSetup } from '../users/setup.js';
-import type { Endpoint } from './endpoint.js';
+import type { Endpoint, RespAddress } from './endpoint.js';
 import { InProcessClients } from './in-process-clients.js';
+
+/** How long a standby waits for the active process to pick a port. The active process may not have `resp` at all. */
+const PORT_WAIT = { attempts: 100, everyMs: 20 } as const;
 
 /** What {@link RedisClients} needs of its store. */
 export interface RedisClientsDeps {
@@ -28,6 +32,8 @@ export class RedisClients {
   #config: StoreConfig | undefined;
   #acl: AclSetup | undefined;
   #inProcess: InProcessClients | undefined;
+  /** The last address that an active process has published. The lock file has none during a promotion. */
+  #published: RespAddress | undefined;
 
   constructor(deps: RedisClientsDeps) {
     this.#deps = deps;
@@ -63,6 +69,18 @@ export class RedisClients {
       else if (isFaulted()) void this.endpoint?.close();
     });
     await (cluster?.hasLock === false ? started : start());
+    if (resp?.tcp === undefined) return;
+    for (let i = 0; i < PORT_WAIT.attempts && this.address === undefined; i++) await sleep(PORT_WAIT.everyMs);
+  }
+
+  /** The TCP address of the store's RESP server, whichever process of the directory runs it or is about to. */
+  get address(): RespAddress | undefined {
+    const { cluster } = this.#deps;
+    const tcp = this.#config?.resp?.tcp;
+    const configured = tcp?.port ? { ...tcp } : undefined;
+    if (cluster?.hasLock !== false) return tcp && (this.endpoint?.address ?? configured ?? this.#published);
+    this.#published = cluster.directory?.respAddress ?? this.#published;
+    return this.#published ?? configured;
   }
 
   /** Calls `work` with the endpoint. Rejects with `CLOSED` if the store closes while the code is loaded. */
