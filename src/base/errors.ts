@@ -172,10 +172,10 @@ export function hasErrorCode<Code extends KnownErrorCode>(
 
 /** Returns a copy of an error for another call, with the stack of that call. */
 export function copyError(
-  { code, message, cause, mayTakeEffect }: HoldfastError,
+  { code, message, cause, mayTakeEffect, command, key }: HoldfastError,
   options: { mayTakeEffect?: boolean } = {},
 ): HoldfastError {
-  return new HoldfastError(code, message, { mayTakeEffect, cause, ...options });
+  return new HoldfastError(code, message, { mayTakeEffect, cause, command, key, ...options });
 }
 
 /** Returns the error for a call to a store after its `close()`. Code `CLOSED`. */

@@ -1,7 +1,7 @@
 /** Relates the error of an executor to the call that has failed. */
 
 import { attempt } from '../base/attempt.js';
-import { HoldfastError } from '../base/errors.js';
+import { copyError, HoldfastError } from '../base/errors.js';
 import { native } from '../native/addon.js';
 import type { Request } from './executor.js';
 
@@ -39,4 +39,12 @@ export function failureOf(call: Request | readonly Request[]): (error: unknown) 
     const text = message.includes(code) ? message : `${message} (${place})`;
     throw new HoldfastError(code, text, { cause, mayTakeEffect, command, key });
   };
+}
+
+/**
+ * Like {@link failureOf}, for calls that are not commands. An error from a timer or another thread has no application code
+ * in its stack. Subclasses pass unchanged, because a copy would lose their fields.
+ */
+export function throwWithCaller(error: unknown): never {
+  throw error instanceof HoldfastError && error.constructor === HoldfastError ? copyError(error) : error;
 }

@@ -12,6 +12,7 @@ import { AsyncCommands } from '../commands/api/async.js';
 import { METER } from '../commands/api/meter.js';
 import { printAsSummary } from '../commands/api/summary.js';
 import type { OneOrMore } from '../commands/arguments.js';
+import { throwWithCaller } from '../commands/call-error.js';
 import type { ChangeFeed, Feed, Message } from '../commands/feeds/feed.js';
 import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from '../commands/feeds/feeds.js';
 import { COMPUTATIONS } from '../commands/json/computations.js';
@@ -427,7 +428,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
     if (this.#closing !== undefined) return Promise.reject(storeClosed());
     try {
       this.#checkNotFaulted();
-      return ask();
+      return ask().catch(throwWithCaller);
     } catch (error) {
       if (isMisuse(error)) throw error;
       return Promise.reject(error);

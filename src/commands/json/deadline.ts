@@ -7,6 +7,9 @@ import { unwatchAbort, watchAbort } from '../../base/wait.js';
 import type { Bytes } from '../../native/addon.js';
 import { keyNameOf } from './schema.js';
 
+/** The reason of an expired {@link Deadline}, as opposed to a `TIMEOUT` that the application's computation throws. */
+export class DeadlineError extends HoldfastError {}
+
 /** A signal that is aborted with `TIMEOUT` after `timeoutMs`, or earlier together with another signal. */
 export class Deadline {
   readonly #controller = new AbortController();
@@ -33,5 +36,5 @@ export class Deadline {
 function timeoutOf(key: Bytes, timeoutMs: number): HoldfastError {
   const name = keyNameOf(key);
   const text = `the value for ${JSON.stringify(name)} was not computed within ${timeoutMs} ms`;
-  return new HoldfastError('TIMEOUT', `${text}; see the timeoutMs option of getOrCompute`, { key: name });
+  return new DeadlineError('TIMEOUT', `${text}; see the timeoutMs option of getOrCompute`, { key: name });
 }

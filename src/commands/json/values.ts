@@ -1,5 +1,6 @@
 /** Typed values that are stored as JSON text in ordinary string keys. */
 
+import { copyError } from '../../base/errors.js';
 import { limits } from '../../base/limits.js';
 import { whole } from '../../base/option-checks.js';
 import { untilAborted } from '../../base/wait.js';
@@ -11,7 +12,7 @@ import { checkNames, checkSignal } from '../options.js';
 import type { Async, Bulk } from '../variants.js';
 import { claimIdOf, readText } from './claim.js';
 import type { Computations, Job } from './computations.js';
-import { Deadline } from './deadline.js';
+import { Deadline, DeadlineError } from './deadline.js';
 import {
   checkSchema,
   outputOf,
@@ -146,6 +147,9 @@ export class JsonValues<Input, Output = Parsed<Input>> {
         // Each caller parses the text, so that no two callers share an object, and a miss returns the same as a hit.
         if (computed !== undefined) return await this.#decode(job.key, computed);
       }
+    } catch (error) {
+      // A timer has created the error, perhaps for several callers. The copy has this caller in its stack.
+      throw error instanceof DeadlineError && error !== signal?.reason ? copyError(error) : error;
     } finally {
       limit?.clear();
     }

@@ -2,7 +2,6 @@
 
 import { HoldfastError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
-import { clearTimeout } from '../../base/timers.js';
 import type { ReplyValue } from '../../native/addon.js';
 import { thrownBy } from '../../resp/codec/encode.js';
 import { decodeReply } from '../../resp/codec/reply.js';
@@ -31,16 +30,14 @@ export class Call {
   isStopped = false;
   isSettled = false;
   readonly #onSettled: () => void;
-  readonly #timer: NodeJS.Timeout | undefined;
   /** Why a command of a transaction could not be queued. */
   #refusal: HoldfastError | undefined;
   #resolve: (value: ReplyValue) => void = () => {};
   #reject: (error: HoldfastError) => void = () => {};
 
-  /** `timer`: cleared when the call has a result. `onSettled`: called then. */
-  constructor(options: CallOptions, timer: NodeJS.Timeout | undefined, onSettled: () => void) {
+  /** `onSettled` is called when the call has a result. */
+  constructor(options: CallOptions, onSettled: () => void) {
     this.options = options;
-    this.#timer = timer;
     this.#onSettled = onSettled;
     this.promise = new Promise((resolve, reject) => {
       this.#resolve = resolve;
@@ -73,7 +70,6 @@ export class Call {
   settle(result: ReplyValue): void {
     if (this.isSettled) return;
     this.isSettled = true;
-    clearTimeout(this.#timer);
     this.#onSettled();
     if (result instanceof HoldfastError) this.#reject(result);
     else this.#resolve(result);

@@ -8,7 +8,7 @@ import { backoffMs, type PauseRange } from '../../base/backoff.js';
 import { copyError, HoldfastError } from '../../base/errors.js';
 import { limits } from '../../base/limits.js';
 import { clearTimeout, queueMicrotask, setTimeout } from '../../base/timers.js';
-import { deferred, Waiters, within } from '../../base/wait.js';
+import { deferred, replyTimers, Waiters, within } from '../../base/wait.js';
 import type { ReplyValue } from '../../native/addon.js';
 import { Call, type CallOptions } from './call.js';
 import { Connection } from './connection.js';
@@ -128,8 +128,10 @@ export class LightClient {
   #newCall(options: CallOptions): Call {
     const { resp, waitId } = options;
     const { timeoutMs } = this.#options;
-    const timer = waitId === undefined ? setTimeout(() => this.#expire(call), timeoutMs) : undefined;
-    const call: Call = new Call(options, timer, () => {
+    const cancelTimer =
+      waitId === undefined ? replyTimers.after(timeoutMs, () => this.#expire(call)) : undefined;
+    const call: Call = new Call(options, () => {
+      cancelTimer?.();
       this.#pendingCalls--;
       this.#pendingBytes -= resp.length;
       this.#unsent.delete(call);

@@ -4,7 +4,7 @@ import { connect, type Socket } from 'node:net';
 import { HoldfastError, protocolError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
-import { clearTimeout, setTimeout } from '../../base/timers.js';
+import { replyTimers } from '../../base/wait.js';
 import type { ReplyValue } from '../../native/addon.js';
 import { parseAddress } from '../../net/address.js';
 import { withKeepAlive } from '../../net/socket-io.js';
@@ -46,11 +46,11 @@ export function dial(address: string, tls: TlsSource | undefined): Socket {
 
 /** Sends a request before a Redis client uses the socket, and removes the reply. `what` names it in the error. */
 export async function prepare(socket: Socket, argv: readonly string[], what: string): Promise<void> {
-  const timer = setTimeout(() => socket.destroy(), limits.linkHandshakeMs);
+  const cancelTimer = replyTimers.after(limits.linkHandshakeMs, () => socket.destroy());
   const client = new RespClient(socket, 'the peer');
   client.limits = { lineBytesMax: limits.respLineBytesMax, replyBytesMax: limits.respLineBytesMax };
   const [reply] = (await client.tryPipeline([argv])).replies;
-  clearTimeout(timer);
+  cancelTimer();
   if (reply === 'OK' && (await client.detach())) return;
   socket.destroy();
   // The only message that can follow the reply is the goodbye of a peer that is closing.
@@ -72,9 +72,9 @@ export class Connection {
   readonly #socket: Socket;
   readonly #events: ConnectionEvents;
   readonly #splitter = new ReplySplitter();
-  readonly #greeting: NodeJS.Timeout;
+  readonly #cancelGreetingTimer: () => void;
   /** Set after a call without a reply. */
-  #silence: NodeJS.Timeout | undefined;
+  #cancelSilenceTimer: (() => void) | undefined;
   /** The sent calls, in order. Those before `#first` have all replies. */
   #calls: Call[] = [];
   #first = 0;
@@ -94,9 +94,8 @@ export class Connection {
     this.#events = events;
     const { linkHandshakeMs } = limits;
     this.#socket = dial(address, tls);
-    this.#greeting = setTimeout(
-      () => this.destroy(new HoldfastError('IO', `no reply within ${linkHandshakeMs} ms`)),
-      linkHandshakeMs,
+    this.#cancelGreetingTimer = replyTimers.after(linkHandshakeMs, () =>
+      this.destroy(new HoldfastError('IO', `no reply within ${linkHandshakeMs} ms`)),
     );
     this.#socket.on('data', (piece: Buffer) => this.#receive(piece));
     this.#socket.on('error', (error) => this.destroy(socketError(this.#socket, error)));
@@ -128,14 +127,11 @@ export class Connection {
    * slow call must not end the others.
    */
   closeIfSilent({ sent }: Call, silentMs: number): void {
-    this.#silence ??= setTimeout(
-      () => {
-        this.#silence = undefined;
-        if (this.#socket.bytesRead === sent?.receivedBytes)
-          this.destroy(new HoldfastError('IO', 'the peer does not reply'));
-      },
-      Math.max(limits.linkSilenceMs - silentMs, 0),
-    );
+    this.#cancelSilenceTimer ??= replyTimers.after(Math.max(limits.linkSilenceMs - silentMs, 0), () => {
+      this.#cancelSilenceTimer = undefined;
+      if (this.#socket.bytesRead === sent?.receivedBytes)
+        this.destroy(new HoldfastError('IO', 'the peer does not reply'));
+    });
   }
 
   /** Closes the connection when all calls have their results. Further calls must use another connection. */
@@ -188,7 +184,7 @@ export class Connection {
         ? protocolError(`this is not a holdfast peer of a compatible version (${foreign})`)
         : thrownBy(refusal);
     }
-    clearTimeout(this.#greeting);
+    this.#cancelGreetingTimer();
     this.#isOpen = true;
     this.#events.onOpen();
   }
@@ -221,8 +217,8 @@ export class Connection {
   }
 
   #closed(): void {
-    clearTimeout(this.#greeting);
-    clearTimeout(this.#silence);
+    this.#cancelGreetingTimer();
+    this.#cancelSilenceTimer?.();
     this.#isOpen = false;
     const pending = new Set([...this.#waits.values(), ...this.#calls.slice(this.#first)]);
     const reason = this.#reason ?? new HoldfastError('IO', 'the peer closed the connection');

@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
 import { HoldfastError, storeClosed } from '../../base/errors.js';
 import { limits } from '../../base/limits.js';
 import { queueMicrotask } from '../../base/timers.js';
-import { within } from '../../base/wait.js';
+import { replyTimers, within } from '../../base/wait.js';
 import type { Executor, Request } from '../../commands/executor.js';
 import type { Sources } from '../../commands/feeds/sources.js';
 import { checkArgumentBytes } from '../../commands/request-size.js';
@@ -33,7 +33,7 @@ export function openWithin(
   const onLate = (): never => {
     throw late(openTimeoutMs);
   };
-  return within(opening, openTimeoutMs, { signal, onLate });
+  return within(opening, openTimeoutMs, { signal, onLate, clock: replyTimers });
 }
 
 /** A light client. Its peer runs all commands, and reports the status. */

@@ -5,7 +5,8 @@
 import type { Redis } from 'ioredis';
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf, isError, messageOf } from '../../base/kinds.js';
-import { clearTimeout, nextTick, setTimeout } from '../../base/timers.js';
+import { nextTick } from '../../base/timers.js';
+import { replyTimers } from '../../base/wait.js';
 import type { Argument, ReplyValue } from '../../native/addon.js';
 import { serverNameOf } from '../../net/tls.js';
 import { type RedisAddress, redisLabel } from '../../resp/client/redis-address.js';
@@ -95,9 +96,9 @@ export class RedisLink {
       isLate = true;
       this.close();
     };
-    const timer = blocks ? undefined : setTimeout(expire, this.#timeoutMs);
+    const cancelTimer = blocks ? undefined : replyTimers.after(this.#timeoutMs, expire);
     const replies = await Promise.all(commands.map((argv) => this.#call(argv).catch((error) => error)));
-    clearTimeout(timer);
+    cancelTimer?.();
     const cause = replies.find(isError);
     if (cause === undefined) return decode(replies.at(-1), bytes);
     if (cause.name === 'ReplyError') throw errorOfLine(cause.message);

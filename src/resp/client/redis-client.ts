@@ -2,7 +2,7 @@
 
 import { HoldfastError, withoutArguments } from '../../base/errors.js';
 import { isError, messageOf } from '../../base/kinds.js';
-import { within } from '../../base/wait.js';
+import { replyTimers, within } from '../../base/wait.js';
 import { passwordWanted, type RedisAddress, redisLabel } from './redis-address.js';
 
 /** Limits for connecting and for single requests. They do not apply to pipelines. */
@@ -19,7 +19,7 @@ export function inTime<T>(limits: ConnectLimits, answer: Promise<T>): Promise<T>
   const onLate = (): never => {
     throw new Error(`no reply within ${timeoutMs} ms`);
   };
-  return within(answer, timeoutMs, { signal: limits.signal, onLate });
+  return within(answer, timeoutMs, { signal: limits.signal, onLate, clock: replyTimers });
 }
 
 /** Returns the first word of a server error, or `undefined` for an error of the connection. */

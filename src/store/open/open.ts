@@ -2,6 +2,7 @@
 
 import type { EventEmitter } from 'node:events';
 import { type Attempt, nextAttempt } from '../../cluster/members/repair.js';
+import { throwWithCaller } from '../../commands/call-error.js';
 import type { Engine } from '../../engine/engine.js';
 import { memoryEngine } from '../../engine/memory-engine.js';
 import { native } from '../../native/addon.js';
@@ -88,6 +89,10 @@ export async function open(options: OpenOptions = {}): Promise<Store> {
     warnOfPrivateStore(options, checked);
     warnOfRelativePaths(options, checked);
     return openChecked(await withKeptName(checked), { timeoutMs: checked.openTimeoutMs });
+  }).catch((error) => {
+    // Callers recognize their own abort by comparing the error with the signal's reason.
+    if (error === options?.signal?.reason) throw error;
+    return throwWithCaller(error);
   });
 }
 
