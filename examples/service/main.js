@@ -26,15 +26,9 @@ const server = createServer((request, response) => {
 // PM2 workers share a port and receive requests as soon as they listen, so they listen only once ready.
 if (cluster.isPrimary) server.listen(Number(PORT));
 
-/** Logs one line per event. Passing `console` directly would print each field on its own line. */
-const logger = {};
-for (const level of ['info', 'warn', 'error'])
-  logger[level] = ({ store, event, ...fields }, title) =>
-    console[level](`${store} ${title} ${JSON.stringify(fields)}`);
-
 // With no HOLDFAST_* variables, this is a local in-memory store.
 // Use one shard, because the keys have no hash tags.
-const options = optionsFromEnv({ health, logger, signal: stopping.signal });
+const options = optionsFromEnv({ health, logger: console, signal: stopping.signal });
 const store = await open({ ...options, shards: 1 }).catch((error) => {
   // Stopped while waiting for the other pods, so there are no requests to drain.
   if (error === stopping.signal.reason) process.exit(0);

@@ -1,6 +1,7 @@
 /** `holdfast members`: lists and changes the members of a running cluster. */
 
 import { codeOf, messageOf } from '../base/kinds.js';
+import { printable } from '../base/printable.js';
 import { askPeer } from '../cluster/reports/member-shapes.js';
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
 import {
@@ -19,7 +20,6 @@ import { type CredentialFlags, readCredentials } from './common/credentials.js';
 import { UsageError, whyNoPeer } from './common/failure.js';
 import { exitCodeAfter, onInterrupt } from './common/interrupt.js';
 import { printLine, warn } from './common/output.js';
-import { printable } from './common/printable.js';
 import { tableOf } from './common/table.js';
 import { requireOneProcess } from './one-process.js';
 

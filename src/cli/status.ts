@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import { HoldfastError } from '../base/errors.js';
+import { printable } from '../base/printable.js';
 import { askPeer } from '../cluster/reports/member-shapes.js';
 import { connectToDirectory } from '../cluster/sharing/visit.js';
 import type { MemberReply } from '../engine/member-requests.js';
@@ -22,7 +23,6 @@ import type { StoreStatus, VersionStatus } from '../status/status.js';
 import { type CredentialFlags, readCredentials } from './common/credentials.js';
 import { whyNoPeer } from './common/failure.js';
 import { printLine } from './common/output.js';
-import { printable } from './common/printable.js';
 import { tableOf } from './common/table.js';
 import { requireOneProcess } from './one-process.js';
 

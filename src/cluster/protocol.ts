@@ -274,6 +274,8 @@ export type ShardReport = Pick<DriverStatus, Exclude<(typeof REPORTED_FIELDS)[nu
   readonly version: Pick<DriverStatus['version'], 'current'>;
   /** The commit index, for processes that do not host the shard. */
   readonly commit?: number;
+  /** Set if the leader is about to give up the shard, because it is closing or rebalancing. */
+  readonly isResigning?: boolean;
 };
 
 export type { PeerInfo };
@@ -306,6 +308,7 @@ export type WorkerEvent =
       readonly leader: MemberId;
       readonly term: number;
       readonly unavailableMs: number;
+      readonly isPlanned: boolean;
     }
   | PartialModeEvent
   | { readonly event: 'repair'; readonly path: string }

@@ -5,7 +5,10 @@ import type { Shortage } from '../base/shortage.js';
 import type { Role } from '../raft/types.js';
 import type { CertificateStatus, PeerStatus } from './status.js';
 
-/** Logs store events. `fields` holds `store`, `event` and the event details. Both `console` and pino are compatible. */
+/**
+ * Logs store events, with pino's signature. `fields` holds `store`, `event` and the event details, and `message` describes
+ * the event in one line. `console` receives only the message.
+ */
 export type Logger = Record<
   'info' | 'warn' | 'error',
   (fields: Record<string, unknown>, message: string) => unknown
@@ -19,7 +22,7 @@ export interface StoreEvents {
   role: [{ readonly shard: number; readonly role: Role; readonly term: number }];
   /**
    * A new leader serves a shard. `unavailableMs` is the time since this peer last received a message from the
-   * previous leader.
+   * previous leader. `isPlanned` is true if that leader handed the shard over or was closing, as in a deploy.
    */
   failover: [
     {
@@ -27,6 +30,7 @@ export interface StoreEvents {
       readonly leader: string;
       readonly term: number;
       readonly unavailableMs: number;
+      readonly isPlanned: boolean;
     },
   ];
   /**
@@ -102,8 +106,8 @@ export interface StoreEvents {
    * `HOLDFAST_LIST_FAILED` process warning.
    */
   listFailed: [{ readonly message: string }];
-  /** A peer connected or disconnected. */
-  peer: [{ readonly name: string; readonly isConnected: boolean }];
+  /** A peer connected or disconnected. A disconnect has `isPlanned`, which is true if it was announced, as by `close()`. */
+  peer: [{ readonly name: string; readonly isConnected: boolean; readonly isPlanned?: boolean }];
   /**
    * This process refused a peer, or was refused by one. Repeats while the cause persists. `name` is `undefined` if
    * unknown.

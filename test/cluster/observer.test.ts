@@ -26,7 +26,7 @@ describe('an observer', () => {
     expect(events.map(({ event }) => event)).toEqual(['leader', 'role', 'leader']);
   });
 
-  const failover = { event: 'failover', shard: 0, leader: 3, term: 2, unavailableMs: 400 };
+  const failover = { event: 'failover', shard: 0, leader: 3, term: 2, unavailableMs: 400, isPlanned: false };
 
   it("times a failover from the old leader's last message", () => {
     const { events, observer } = observe();
@@ -36,6 +36,19 @@ describe('an observer', () => {
     observer.status(status('follower', 3, 2));
     observer.applied(2, 5_400.25, true);
     expect(events.at(-1)).toEqual(failover);
+  });
+
+  it.each([
+    ['the leader has resigned', true, 2],
+    ['the leader has withdrawn its resignation', false, 1],
+  ])('tells whether a failover was planned if %s', (_, isPlanned, stayingTerm) => {
+    const { events, observer } = observe();
+    observer.heard(1, 1_000);
+    observer.announced(1, true);
+    observer.announced(stayingTerm, false);
+    observer.status(status('follower', 3, 2));
+    observer.applied(2, 1_400, true);
+    expect(events.at(-1)).toEqual({ ...failover, isPlanned });
   });
 
   it('reports no failover for the first leader', () => {

@@ -243,7 +243,7 @@ describe('with the addresses of a cluster', () => {
     await store.close();
     expect(events.slice(0, 3)).toEqual([
       { name: connect[0], isConnected: true },
-      { name: connect[0], isConnected: false },
+      { name: connect[0], isConnected: false, isPlanned: true },
       { name: connect[1], isConnected: true },
     ]);
   });

@@ -1,6 +1,7 @@
 /** `holdfast backups export`, `verify`, `rewind` and `take-over`. */
 
 import { messageOf } from '../../base/kinds.js';
+import { printable } from '../../base/printable.js';
 import { archiveError, PUT_BACK_OR_REWIND, unlessDamaged } from '../../cluster/archive/objects.js';
 import { grantIdOf, isGrantId } from '../../cluster/archive/one-writer.js';
 import type { Timelines } from '../../cluster/archive/timelines.js';
@@ -19,7 +20,6 @@ import { systemIo } from '../../cluster/shard/platform.js';
 import { archiveArguments } from '../../options/backup.js';
 import { EXIT, UsageError } from '../common/failure.js';
 import { printLine } from '../common/output.js';
-import { printable } from '../common/printable.js';
 import { tableOf } from '../common/table.js';
 import { counted } from '../rdb/run.js';
 import { type ArchiveFlags, mayRun, withArchive } from './run.js';

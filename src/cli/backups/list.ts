@@ -1,4 +1,5 @@
 import { messageOf } from '../../base/kinds.js';
+import { printable } from '../../base/printable.js';
 import { folders } from '../../cluster/archive/layout.js';
 import { unlessDamaged } from '../../cluster/archive/objects.js';
 import type { StoredTimeline, Timelines } from '../../cluster/archive/timelines.js';
@@ -7,7 +8,6 @@ import { agedText, coverageText } from '../../cluster/backup/tools/coverage.js';
 import { timeText } from '../../cluster/backup/tools/moments.js';
 import type { ListedEntry } from '../../cluster/members/log-listing.js';
 import { printLine } from '../common/output.js';
-import { printable } from '../common/printable.js';
 import { entryTable, tableOf } from '../common/table.js';
 import { type ArchiveFlags, mayRun, withArchive } from './run.js';
 

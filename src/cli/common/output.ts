@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { codeOf } from '../../base/kinds.js';
+import { printable } from '../../base/printable.js';
 import { EXIT } from './failure.js';
-import { printable } from './printable.js';
 
 let gone = false;
 

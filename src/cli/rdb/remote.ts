@@ -3,6 +3,7 @@ import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { HoldfastError, ioError } from '../../base/errors.js';
+import { printable } from '../../base/printable.js';
 import { shortageOf } from '../../base/shortage.js';
 import { checkClientTls } from '../../options/tls.js';
 import {
@@ -19,7 +20,6 @@ import { readTls } from '../common/credentials.js';
 import { asUsage, FileError, UsageError } from '../common/failure.js';
 import { Interrupted } from '../common/interrupt.js';
 import { printLine } from '../common/output.js';
-import { printable } from '../common/printable.js';
 import { tableOf } from '../common/table.js';
 import { consistencyRows } from './consistency.js';
 import type { SelectionFlags } from './convert.js';

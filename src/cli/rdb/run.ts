@@ -2,11 +2,11 @@
 
 import { basename } from 'node:path';
 import { HoldfastError } from '../../base/errors.js';
+import { printableJson } from '../../base/printable.js';
 import { closePool, type Watched } from '../../rdb/index.js';
 import type { RdbSource } from '../../rdb/source.js';
 import { FileError, UsageError } from '../common/failure.js';
 import { abortOnInterrupt } from '../common/interrupt.js';
-import { printableJson } from '../common/printable.js';
 import { ProgressLine } from './progress.js';
 
 /** A command in progress. */

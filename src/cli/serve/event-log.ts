@@ -1,8 +1,9 @@
 /** The log of `holdfast serve`. */
+
+import { printableJson } from '../../base/printable.js';
 import type { Logger } from '../../status/events.js';
 import type { PeerStatus } from '../../status/status.js';
 import { printLine } from '../common/output.js';
-import { printableJson } from '../common/printable.js';
 
 /** The details of an event. */
 export type Fields = Readonly<Record<string, unknown>>;

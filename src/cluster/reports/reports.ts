@@ -16,7 +16,7 @@ import type { BackupReport, DriverStatus, ShardReport, WorkerEvent } from '../pr
 import { REPORTED_FIELDS } from '../protocol.js';
 import type { ConnectedPeer, Listing, Network, ReportedLink } from '../transport.js';
 import type { MemberService } from './member-service.js';
-import type { Placement } from './placement.js';
+import type { Move, Placement } from './placement.js';
 import { REPORT } from './report-shape.js';
 import type { Roster } from './roster.js';
 
@@ -29,6 +29,8 @@ export interface Report extends PartialModeReport {
   readonly hasJoined?: boolean;
   /** How many other members the sender is connected to. A closing process reports 0. */
   readonly reach: number;
+  /** See `ConnectedPeer.isClosing`. `reach` cannot tell, because a sole member always reports 0. */
+  readonly isClosing?: boolean;
   /** The sender's connections to non-replica processes (rules C17 and C18). */
   readonly links?: readonly ReportedLink[];
   /** The shards that the sender leads. */
@@ -107,15 +109,21 @@ export class Reports {
   /**
    * Sends this process's report to all connected peers. A process that leads a shard sends on every call, because
    * leader reports expire. Other processes send only after a change, or if a full connection dropped the last report.
+   * `moves` are the leadership transfers that this process is about to start.
    */
-  send(statuses = this.deps.owner.status()): void {
+  send(statuses = this.deps.owner.status(), moves: readonly Move[] = []): void {
     const { self, network, connected, owner, membership, known, service, placement, roster } = this.deps;
-    const shards = statuses.filter(({ role }) => role === 'leader').map(shardReportOf);
+    const led = statuses.filter(({ role }) => role === 'leader').map(shardReportOf);
+    const shards = led.map((report) => {
+      const isResigning = placement.isLeaving || moves.some(({ shard }) => shard === report.shard);
+      return isResigning ? { ...report, isResigning } : report;
+    });
     this.feedReadAtMs = owner.noteFeeds();
     const own = {
       feedReadAtMs: this.feedReadAtMs,
       processes: roster.processes,
       reach: placement.reach,
+      ...(placement.isLeaving && { isClosing: true }),
       links: this.deps.mesh.ownLinks,
       ...this.ownFields(),
       isStopping: service.isStopping,
@@ -172,7 +180,7 @@ export class Reports {
     connected.set(from, {
       ...sender,
       links: report.links,
-      isClosing: reach === 0,
+      isClosing: report.isClosing,
       processes,
       ...(listing && { address: listing.address, listing }),
       members: members ?? sender.members,

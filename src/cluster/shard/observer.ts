@@ -1,7 +1,7 @@
 /** Observes the leaders of one shard, and reports changes as events. It does no I/O. */
 
 import type { ShardId } from '../../engine/router.js';
-import type { MemberId, RaftStatus, Term } from '../../raft/types.js';
+import type { MemberId, Message, RaftStatus, Term } from '../../raft/types.js';
 import type { WorkerEvent } from '../protocol.js';
 
 /**
@@ -28,6 +28,10 @@ export class Observer {
    */
   #servedAtMs = 0;
   #tickedAtMs = 0;
+  /** The term whose leader has announced that it gives up the shard. */
+  #resigningTerm: Term | undefined;
+  /** The term that the last leadership transfer has started. Only voters see a transfer's messages. */
+  #transferTerm: Term | undefined;
 
   constructor(shard: ShardId, emit: (event: WorkerEvent) => void) {
     this.#shard = shard;
@@ -50,6 +54,18 @@ export class Observer {
     // have no entry to apply, so assume this of the first leader that it hears from.
     if (this.#servedTerm === 0) this.#servedTerm = term;
     if (term === this.#servedTerm) this.#servedAtMs = nowMs;
+  }
+
+  /** Records whether the leader of `term` is about to give up the shard. After a failed transfer, it withdraws that. */
+  announced(term: Term, isResigning: boolean): void {
+    if (isResigning) this.#resigningTerm = term;
+    else if (term === this.#resigningTerm) this.#resigningTerm = undefined;
+  }
+
+  /** Watches Raft messages for a leadership transfer (rule E9). */
+  received(message: Message): void {
+    if (message.type === 'timeoutNow') this.#transferTerm = message.term + 1;
+    else if (message.type === 'vote' && message.transfer) this.#transferTerm = message.term;
   }
 
   /** Returns the milliseconds since the leader was last heard from. */
@@ -79,11 +95,19 @@ export class Observer {
    */
   applied(term: Term, nowMs: number, live: boolean): void {
     if (term <= this.#servedTerm) return;
+    const isPlanned = term === this.#transferTerm || this.#resigningTerm === this.#servedTerm;
     this.#servedTerm = term;
     if (term !== this.#term) return;
     if (live && this.#servedAtMs > 0) {
       const unavailableMs = Math.round(this.silentMs(nowMs));
-      this.#emit({ event: 'failover', shard: this.#shard, leader: this.#leader, term, unavailableMs });
+      this.#emit({
+        event: 'failover',
+        shard: this.#shard,
+        leader: this.#leader,
+        term,
+        unavailableMs,
+        isPlanned,
+      });
     }
     this.#servedAtMs = nowMs;
   }

@@ -175,6 +175,7 @@ export class ShardDriver {
     if (message.type === 'heartbeat') this.#beforeHeartbeat(message, now);
     else if ('body' in message)
       checkMessage(this.#deps.replicated, message, this.raft.term, this.#deps.versions);
+    this.observer.received(message);
     this.raft.step(now, message);
     this.flush();
   }

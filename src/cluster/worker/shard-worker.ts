@@ -399,6 +399,8 @@ export class ShardWorker {
   /** Records another process's report on the shards that it leads. */
   reported(reports: readonly ShardReport[]): void {
     this.#reports.add(reports);
+    for (const { shard, term, isResigning = false } of reports)
+      this.driver(shard)?.observer.announced(term, isResigning);
     this.driver(0)?.hooks.reported();
   }
 
@@ -425,6 +427,9 @@ export class ShardWorker {
   async transferAll(timeoutMs: number): Promise<void> {
     const { clock } = this.#platform;
     const deadlineMs = clock.now() + timeoutMs;
+    // A sole voter transfers nothing, and will see the next leader as a standby.
+    for (const { driver } of this.#shards.values())
+      if (driver.leads) driver.observer.announced(driver.raft.term, true);
     while (!this.#faulted && clock.now() < deadlineMs) {
       const led = [...this.#shards.values()].filter(({ driver }) => this.#transfereeOf(driver) !== undefined);
       if (led.length === 0) return;

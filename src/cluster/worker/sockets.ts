@@ -43,7 +43,8 @@ export interface SocketsOwner
   /** Offers received bytes to the native logs. Returns the offset of the first frame that they did not handle. */
   offer(from: MemberId, bytes: Buffer, start: number, end: number): number;
   up(peer: ConnectedPeer): void;
-  down(peer: ConnectedPeer): void;
+  /** `isPlanned`: the side that closed the connection had announced that. */
+  down(peer: ConnectedPeer, isPlanned: boolean): void;
   refused(name: string | undefined, error: HoldfastError): void;
   /** Called when the set of known processes changes. */
   peers(peers: readonly PeerInfo[]): void;
@@ -92,6 +93,7 @@ export class Sockets implements Network {
   #listensSinceMs = Number.POSITIVE_INFINITY;
   /** With discovery: when the peer list was first resolved. */
   #listKnownAtMs: number | undefined;
+  #isClosed = false;
   #cancelMaintenance: (() => void) | undefined;
 
   // biome-ignore lint/complexity/noExcessiveLinesPerFunction: it only wires up readonly fields, which a method cannot assign.
@@ -203,18 +205,17 @@ export class Sockets implements Network {
   #maintain(): void {
     this.#maintainDirectory();
     const statuses = this.#owner.status();
-    this.#reports.send(statuses);
+    const { isLeaving } = this.#placement;
+    const moves = isLeaving ? [] : this.#placement.moves(this.#self.id, statuses, this.#platform.clock.now());
+    this.#reports.send(statuses, moves);
     // While a member is unreachable, its last connection error changes without an event, so poll it here. Also refresh
     // the dial targets: if only our own connection to the member failed, no new report will bring its address.
     if (!this.known.members?.every(({ id }) => id === this.#self.id || this.isUp(id))) {
       this.#dialMembers();
       this.#roster.announce();
     }
-    if (!this.#placement.isLeaving) {
-      this.#reports.tick();
-      for (const move of this.#placement.moves(this.#self.id, statuses, this.#platform.clock.now()))
-        this.#owner.transfer(move);
-    }
+    if (!isLeaving) this.#reports.tick();
+    for (const move of moves) this.#owner.transfer(move);
     this.#membership.admit();
     this.#join();
     this.listed.declineOffers();
@@ -338,6 +339,7 @@ export class Sockets implements Network {
 
   /** Closes all connections. */
   async close(): Promise<void> {
+    this.#isClosed = true;
     this.#cancelMaintenance?.();
     this.listed.stop();
     this.#subscribers.close();
@@ -423,7 +425,7 @@ export class Sockets implements Network {
     return this.#link?.sendHeartbeat(shard, message) ?? false;
   }
 
-  /** Announces that this process is about to close, so that peers do not transfer leadership to it. */
+  /** Announces that this process is about to close, so that peers expect the disconnect and do not transfer leadership to it. */
   leave(): void {
     this.#placement.isLeaving = true;
     this.#reports.send();
@@ -515,7 +517,7 @@ export class Sockets implements Network {
     this.known.down(id);
     this.service.down(id);
     this.siblings.down(id);
-    this.#owner.down(peer);
+    this.#owner.down(peer, peer.isClosing === true || (this.#isClosed && this.#placement.isLeaving));
     this.#membership.down(id);
     this.#roster.announce();
     // Report a lost connection to a member immediately. Otherwise another voter may stop in the belief that the

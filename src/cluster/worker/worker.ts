@@ -261,6 +261,8 @@ async function promote(next: WorkerSetup): Promise<Failure | undefined> {
     next.listPort?.close();
     return failureOf(error);
   }
+  // To the other peers, the replica closes and the member restarts.
+  network.leave();
   await continueAs(next, prepared);
   return undefined;
 }
@@ -454,8 +456,8 @@ function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
     offer: (from, bytes, start, end) => worker.logDriver.receive(from, bytes, start, end),
     message: (shard, message) => worker.message(shard, message),
     frame: (from, kind, shard, body) => worker.frame(from, kind, shard, body),
-    up: (peer) => connected(peer, true),
-    down: (peer) => connected(peer, false),
+    up: (peer) => connected(peer, { isConnected: true }),
+    down: (peer, isPlanned) => connected(peer, { isConnected: false, isPlanned }),
     refused: reportRefusal,
     peers: (known) => {
       peers = known;
@@ -508,10 +510,10 @@ function storeConfiguration(configuration: Configuration): void {
 }
 
 /** Handles a peer connecting or disconnecting. */
-function connected({ id, name }: ConnectedPeer, isConnected: boolean): void {
-  if (isConnected) worker.up(id);
+function connected({ id, name }: ConnectedPeer, change: Omit<StoreEvents['peer'][0], 'name'>): void {
+  if (change.isConnected) worker.up(id);
   else worker.down(id);
-  post({ type: 'event', event: { event: 'peer', name, isConnected } });
+  post({ type: 'event', event: { event: 'peer', name, ...change } });
 }
 
 /** Opens the directory's identity. Returns undefined without a directory, or after reporting a failure as a fault. */

@@ -4,12 +4,19 @@ import { detached } from '../../base/async-context.js';
 import { stopwatchMs } from '../../base/histogram.js';
 import { clearInterval, setInterval, sleep } from '../../base/timers.js';
 import { native } from '../../native/addon.js';
+import { describeEvent } from '../../status/event-texts.js';
 import type { Health } from '../../status/health.js';
 import type { PastEvent } from '../../store/monitoring/emitter.js';
 import type { StoreMetrics } from '../../store/monitoring/metrics.js';
 import { type Inside, insideOf } from '../access.js';
-import { type ClusterView, SAMPLES_MAX, type Sample, STATE_EVERY_MS, type StateLine } from '../protocol.js';
-import { clusterEventOf } from './event-texts.js';
+import {
+  type ClusterEvent,
+  type ClusterView,
+  SAMPLES_MAX,
+  type Sample,
+  STATE_EVERY_MS,
+  type StateLine,
+} from '../protocol.js';
 import { sampleOf } from './samples.js';
 import { Survey } from './survey.js';
 import { clusterViewOf } from './view.js';
@@ -111,4 +118,11 @@ export class Watcher {
     clearInterval(this.#idleTimer);
     this.#samples = [];
   }
+}
+
+/** Other processes choose parts of some texts. */
+const TEXT_CHARACTERS_MAX = 1_000;
+
+function clusterEventOf({ atMs, level, event, detail }: PastEvent): ClusterEvent {
+  return { atMs, level, event, text: describeEvent(event, detail).slice(0, TEXT_CHARACTERS_MAX) };
 }

@@ -10,6 +10,7 @@ import { limits } from '../../base/limits.js';
 import { clearTimeout, queueMicrotask, setTimeout } from '../../base/timers.js';
 import { deferred, replyTimers, Waiters, within } from '../../base/wait.js';
 import type { ReplyValue } from '../../native/addon.js';
+import type { StoreEvents } from '../../status/events.js';
 import { Call, type CallOptions } from './call.js';
 import { Connection } from './connection.js';
 import type { ConnectOptions } from './options.js';
@@ -24,7 +25,7 @@ const DENIED: readonly string[] = ['WRONGPASS', 'NOAUTH', 'DENIED'];
 /** The events of a {@link LightClient}. */
 export interface LightClientEvents {
   /** The connection to an address was opened or closed. */
-  onPeer(address: string, isConnected: boolean): void;
+  onPeer(change: StoreEvents['peer'][0]): void;
   /** The server at an address cannot be used. */
   onRefused(address: string, error: HoldfastError): void;
   /** Receives the messages of a client that only subscribes. */
@@ -173,7 +174,7 @@ export class LightClient {
     const connection: Connection = new Connection(address, this.#options, {
       onOpen: () => {
         wasOpen = true;
-        this.#events.onPeer(address, true);
+        this.#events.onPeer({ name: address, isConnected: true });
         this.#opened.resolve();
         this.#flush();
       },
@@ -181,7 +182,8 @@ export class LightClient {
       onPush: onPush && ((push) => connection === this.#connection && onPush(push)),
       onResult: (call, result) => this.#accept(connection, call, result),
       onClosed: (reason, pending) => {
-        if (wasOpen) this.#events.onPeer(address, false);
+        const isPlanned = this.#isClosed || connection.isRefused || connection.isPeerClosing;
+        if (wasOpen) this.#events.onPeer({ name: address, isConnected: false, isPlanned });
         this.#disconnected(connection, reason, pending);
       },
     });
@@ -193,6 +195,7 @@ export class LightClient {
     this.#failures = 0;
     const error = result instanceof HoldfastError ? result : undefined;
     const isClosing = error?.code === 'CLOSED';
+    connection.isPeerClosing ||= isClosing;
     if (isClosing || (UNABLE.includes(error?.code ?? '') && this.#options.addresses.length > 1)) {
       connection.leave();
       if (connection === this.#connection) this.#reconnect();

@@ -69,6 +69,8 @@ export class Connection {
   readonly address: string;
   /** Whether the peer has closed the connection, and ignored all requests without a reply. */
   isRefused = false;
+  /** Whether the peer has answered a call with `CLOSED`. */
+  isPeerClosing = false;
   readonly #socket: Socket;
   readonly #events: ConnectionEvents;
   readonly #splitter = new ReplySplitter();

@@ -52,7 +52,7 @@ export class LightEngine implements Engine, RemoteData {
     const emit = <E extends 'peer' | 'refused'>(event: E, news: StoreEvents[E][0]): void =>
       queueMicrotask(() => (events as EventEmitter).emit(event, news));
     this.#client = new LightClient(options, {
-      onPeer: (name, isConnected) => emit('peer', { name, isConnected }),
+      onPeer: (change) => emit('peer', change),
       onRefused: (name, { code, message }) => emit('refused', { name, code, message }),
     });
     this.#waits = new Waits(this.#client);

@@ -62,7 +62,7 @@ function messages(options: ConnectOptions, { topic, names, bytes }: Subscribing)
   // With several names in a request, the number of replies would depend on the permissions.
   const start = () => Promise.all(names.map((name) => client.call([command, name])));
   const client: FeedClient = new FeedClient(options, {
-    onPeer: (_, isConnected) => {
+    onPeer: ({ isConnected }) => {
       if (isConnected) start().catch(() => {});
     },
     onPush: (push) => {

@@ -1,9 +1,12 @@
 import { AsyncResource } from 'node:async_hooks';
+import { Console } from 'node:console';
 import { channel } from 'node:diagnostics_channel';
 import { EventEmitter } from 'node:events';
 import { HoldfastError } from '../../base/errors.js';
+import { printable } from '../../base/printable.js';
 import { native } from '../../native/addon.js';
 import type { StoreListeners } from '../../options/open.js';
+import { describeEvent } from '../../status/event-texts.js';
 import { EVENTS, type Logger, type StoreEvents } from '../../status/events.js';
 
 /** A message on the `holdfast:event` diagnostics channel. `detail` is the event's listener argument. */
@@ -63,20 +66,25 @@ export class StoreEmitter extends EventEmitter<StoreEvents> {
   }
 
   async #log(message: EventMessage): Promise<void> {
+    const logger = this.#logger;
+    if (logger === undefined) return;
     const { store, event, detail } = message;
+    const level = levelOf(message);
+    const code = 'code' in detail ? ` (${detail.code})` : '';
+    const line = printable(`holdfast: ${event}${code}: ${describeEvent(event, detail)}`);
     const fields = detail instanceof HoldfastError ? { code: detail.code, message: detail.message } : detail;
-    await this.#logger?.[levelOf(message)]({ store, event, ...fields }, `holdfast: ${event}`);
+    // A console would print each field on its own line.
+    if (logger instanceof Console) logger[level](line);
+    else await logger[level]({ store, event, ...fields }, line);
   }
 }
 
 function levelOf({ event, detail }: EventMessage): keyof Logger {
   if (event === 'fault' || (event === 'disk' && detail.isFull)) return 'error';
   if ((event === 'quorum' || event === 'shardQuorum') && detail.isLost) return 'error';
-  if (event === 'unsafeClose' || (event === 'voters' && detail.voters.length < detail.members.length))
-    return 'warn';
+  if ('isPlanned' in detail) return detail.isPlanned ? 'info' : 'warn';
   if (event === 'rollCall' || event === 'unlisted' || event === 'listFailed' || event === 'emptyArchive')
     return 'warn';
-  if (event === 'optionsDiffer') return 'warn';
-  if (event === 'failover' || event === 'waiting' || (event === 'peer' && !detail.isConnected)) return 'warn';
+  if (event === 'optionsDiffer' || event === 'unsafeClose' || event === 'waiting') return 'warn';
   return 'code' in detail || event === 'slowEntry' || event === 'tooFewMembers' ? 'warn' : 'info';
 }

@@ -1,13 +1,8 @@
-/** The events of a store as sentences. */
+/** The events of a store as sentences, for the logger and the console. */
 
-import type { StoreEvents } from '../../status/events.js';
-import { moveText } from '../../status/partial.js';
-import type { PeerStatus } from '../../status/status.js';
-import type { PastEvent } from '../../store/monitoring/emitter.js';
-import type { ClusterEvent } from '../protocol.js';
-
-/** Other processes choose parts of some texts. */
-const TEXT_CHARACTERS_MAX = 1_000;
+import type { StoreEvents } from './events.js';
+import { moveText } from './partial.js';
+import type { PeerStatus } from './status.js';
 
 const namesOf = (peers: readonly PeerStatus[]): string => peers.map(({ name }) => name).join(', ') || 'none';
 
@@ -15,8 +10,8 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
   leader: ({ shard, leader, term }) =>
     leader === undefined ? `Shard ${shard} has no leader` : `${leader} leads shard ${shard} in term ${term}`,
   role: ({ shard, role }) => `This peer is now ${role} in shard ${shard}`,
-  failover: ({ shard, leader, unavailableMs }) =>
-    `${leader} became the leader of shard ${shard} after ${Math.round(unavailableMs)} ms`,
+  failover: ({ shard, leader, unavailableMs, isPlanned }) =>
+    `${leader} became the leader of shard ${shard} after ${Math.round(unavailableMs)} ms${isPlanned ? ', in a planned handover' : ''}`,
   quorum: ({ isLost, missing }) =>
     isLost ? `The quorum is lost. Missing: ${namesOf(missing)}` : 'The quorum is back',
   shardQuorum: ({ shard, isLost, members, missing }) =>
@@ -32,7 +27,10 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
   rollCall: ({ message }) => message,
   unlisted: ({ message }) => message,
   listFailed: ({ message }) => message,
-  peer: ({ name, isConnected }) => `${name} is ${isConnected ? 'connected' : 'disconnected'}`,
+  peer: ({ name, isConnected, isPlanned }) =>
+    isPlanned
+      ? `${name} has disconnected gracefully`
+      : `${name} is ${isConnected ? 'connected' : 'disconnected'}`,
   refused: ({ name = 'a peer', message }) => `The connection with ${name} was refused: ${message}`,
   disk: ({ isFull, shortage = 'space' }) =>
     isFull
@@ -49,7 +47,7 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
   follow: (news) =>
     news.state === 'cutOver'
       ? 'The store has cut over from Redis'
-      : `Following ${news.server}: ${news.state}`,
+      : `Following ${news.server}: ${news.state}${news.message ? ` (${news.message})` : ''}`,
   followFailed: ({ message }) => `Following Redis has failed: ${message}`,
   backup: ({ archive: to }) => `Uploads to ${to} are working`,
   backupFailed: ({ message }) => `Uploads to the archive are failing: ${message}`,
@@ -63,7 +61,7 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
   fault: ({ message }) => `The store has failed: ${message}`,
 };
 
-export function clusterEventOf({ atMs, level, event, detail }: PastEvent): ClusterEvent {
-  const textOf = TEXTS[event] as (news: typeof detail) => string;
-  return { atMs, level, event, text: textOf(detail).slice(0, TEXT_CHARACTERS_MAX) };
+/** Describes an event. Other processes choose parts of some sentences, which can be long or contain control characters. */
+export function describeEvent<E extends keyof StoreEvents>(event: E, detail: StoreEvents[E][0]): string {
+  return TEXTS[event](detail);
 }
