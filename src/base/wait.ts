@@ -3,7 +3,7 @@
  * timer and its listeners when the wait ends, so that it keeps neither the process nor a closed store alive.
  */
 import type { EventEmitter } from 'node:events';
-import { clearImmediate, clearTimeout, performance, setImmediate, setTimeout } from './timers.js';
+import { clearTimeout, setTimeout } from './timers.js';
 
 /** A source of timers. Code that the simulator runs passes its `Clock`. */
 export interface TimerSource {
@@ -16,31 +16,6 @@ export const realTimers: TimerSource = {
   after(ms, work) {
     const timer = setTimeout(work, ms);
     return () => clearTimeout(timer);
-  },
-};
-
-/** The longest extension that {@link replyTimers} grants after a pause. */
-const GRACE_MS_MAX = 1_000;
-
-/**
- * Real timers for a reply from another process. After a breakpoint or a long computation, Node.js runs the overdue timers
- * before it reads its sockets, where the reply may be waiting. The request may even have left only after the pause. So a
- * late timer is extended once by its delay, and every timer lets the event loop poll the sockets before it expires.
- */
-export const replyTimers: TimerSource = {
-  after(ms, work) {
-    const dueMs = performance.now() + ms;
-    let immediate: NodeJS.Immediate | undefined;
-    const expire = (): void => {
-      immediate = setImmediate(work);
-    };
-    let timer = setTimeout(() => {
-      timer = setTimeout(expire, Math.min(Math.max(performance.now() - dueMs, 0), GRACE_MS_MAX));
-    }, ms);
-    return () => {
-      clearTimeout(timer);
-      clearImmediate(immediate);
-    };
   },
 };
 

@@ -4,6 +4,7 @@ import type { Duplex } from 'node:stream';
 import { Redis, type RedisOptions } from 'ioredis';
 import { object } from '../base/option-checks.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
+import { Waiters } from '../base/wait.js';
 import { ClientTarget, RETRY_STEP_MS, refuseSurplus } from '../store/clients/store-clients.js';
 import type { Store } from '../store/store.js';
 
@@ -97,8 +98,8 @@ class StoreConnector {
   readonly #options: RedisOptions;
   #stream: Duplex | undefined;
   #isWanted = false;
-  /** Ends the wait for `open()`, which can take minutes. */
-  #stopWaiting: (() => void) | undefined;
+  /** `open()` can take minutes, so `disconnect()` also ends the wait for it. */
+  readonly #openWait = new Waiters();
   /** ioredis emits this error if `connect` returns a destroyed stream. */
   firstError: unknown;
 
@@ -117,10 +118,8 @@ class StoreConnector {
     this.firstError = undefined;
     const { opening } = this.#target;
     if (opening !== undefined) {
-      await new Promise<void>((resolve) => {
-        this.#stopWaiting = resolve;
-        opening.then(resolve);
-      });
+      opening.then(() => this.#openWait.wake());
+      await this.#openWait.wait();
       if (!this.#isWanted) return new Socket().destroy();
     }
     this.#stream = await this.#target.connect().catch(this.#failedStream).finally(this.#deferErrors);
@@ -149,7 +148,7 @@ class StoreConnector {
 
   disconnect(): void {
     this.#isWanted = false;
-    this.#stopWaiting?.();
+    this.#openWait.wake();
     const stream = this.#stream;
     if (stream === undefined || stream.destroyed) return;
     const timer = setTimeout(() => stream.destroy(), this.#options.disconnectTimeout);

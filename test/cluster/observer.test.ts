@@ -46,6 +46,7 @@ describe('an observer', () => {
     observer.heard(1, 1_000);
     observer.announced(1, true);
     observer.announced(stayingTerm, false);
+    observer.announced(2, true);
     observer.status(status('follower', 3, 2));
     observer.applied(2, 1_400, true);
     expect(events.at(-1)).toEqual({ ...failover, isPlanned });

@@ -63,7 +63,9 @@ test('the screen follows a cluster from health to the loss of its quorum', { tim
 
   // A console that starts later still has the events.
   const lines = await (await consoleOf(store)).stream('state');
-  expect((await lines.next()).value?.events.map(({ text }) => text)).toContain('c is disconnected');
+  expect((await lines.next()).value?.events.map(({ text }) => text)).toContain(
+    'c has disconnected gracefully',
+  );
   await cluster.stop('a');
   const states = [];
   for await (const line of lines) states.push(line.cluster.state);

@@ -76,7 +76,7 @@ test('the client is an instance of ioredis with the given options', async () => 
   expect(redis).toBeInstanceOf(Redis);
   await redis.set('k', 'v');
   expect(await stores.memory.get('app:k')).toBe('v');
-  expect(() => createRedis(Promise.resolve() as never)).toThrow(/await open/);
+  expect(() => createRedis({} as never)).toThrow(/await open/);
 });
 
 test('a URL or options that would be ignored are refused, so that no write goes to database 0', () => {

@@ -28,8 +28,11 @@ export class Observer {
    */
   #servedAtMs = 0;
   #tickedAtMs = 0;
-  /** The term whose leader has announced that it gives up the shard. */
-  #resigningTerm: Term | undefined;
+  /**
+   * The terms whose leaders have announced that they give up the shard. There can be two, because a new leader may start
+   * rebalancing before this peer has applied its first entry.
+   */
+  #resigningTerms: Term[] = [];
   /** The term that the last leadership transfer has started. Only voters see a transfer's messages. */
   #transferTerm: Term | undefined;
 
@@ -58,8 +61,10 @@ export class Observer {
 
   /** Records whether the leader of `term` is about to give up the shard. After a failed transfer, it withdraws that. */
   announced(term: Term, isResigning: boolean): void {
-    if (isResigning) this.#resigningTerm = term;
-    else if (term === this.#resigningTerm) this.#resigningTerm = undefined;
+    this.#resigningTerms = this.#resigningTerms.filter(
+      (other) => other !== term && other === this.#servedTerm,
+    );
+    if (isResigning) this.#resigningTerms.push(term);
   }
 
   /** Watches Raft messages for a leadership transfer (rule E9). */
@@ -95,7 +100,7 @@ export class Observer {
    */
   applied(term: Term, nowMs: number, live: boolean): void {
     if (term <= this.#servedTerm) return;
-    const isPlanned = term === this.#transferTerm || this.#resigningTerm === this.#servedTerm;
+    const isPlanned = term === this.#transferTerm || this.#resigningTerms.includes(this.#servedTerm);
     this.#servedTerm = term;
     if (term !== this.#term) return;
     if (live && this.#servedAtMs > 0) {

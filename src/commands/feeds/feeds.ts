@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.js';
 import { copyError, type HoldfastError, storeClosed } from '../../base/errors.js';
 import { trueOrFalse } from '../../base/option-checks.js';
 import { untilAborted } from '../../base/wait.js';
@@ -116,7 +117,7 @@ export class Feeds {
         this.#open.delete(feed);
         signal?.removeEventListener('abort', abort);
         const released = source.close();
-        this.#released = this.#released.then(() => released);
+        this.#released = detached(() => this.#released.then(() => released));
       },
     });
     this.#open.add(feed);

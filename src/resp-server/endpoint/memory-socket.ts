@@ -51,7 +51,7 @@ export class MemorySocket extends Duplex {
   }
 
   override emit(event: string | symbol, ...args: unknown[]): boolean {
-    return this.#context.runInAsyncScope(() => super.emit(event, ...args));
+    return this.#context.runInAsyncScope(super.emit, this, event, ...args);
   }
 
   override _write(piece: Buffer, _: BufferEncoding, done: () => void): void {
@@ -60,6 +60,8 @@ export class MemorySocket extends Duplex {
     this.#unsentBytes += piece.length;
     this.#onCapacity = done;
     this.#continueWriting();
+    // The write has to wait, and the other end will complete it.
+    if (this.#onCapacity === done) this.#onCapacity = () => this.#context.runInAsyncScope(done);
   }
 
   override _read(): void {
@@ -120,7 +122,7 @@ export class MemorySocket extends Duplex {
     if (!this.#isHolding && (this.#isOtherFull || this.#unsentBytes >= BUFFERED_BYTES_MAX)) return;
     const done = this.#onCapacity;
     this.#onCapacity = undefined;
-    if (done !== undefined) this.#context.runInAsyncScope(done);
+    done?.();
   }
 
   // Redis clients call these methods of `net.Socket`. Without a network, they have no effect.

@@ -2,7 +2,8 @@
 
 import { HoldfastError, withoutArguments } from '../../base/errors.js';
 import { isError, messageOf } from '../../base/kinds.js';
-import { replyTimers, within } from '../../base/wait.js';
+import { within } from '../../base/wait.js';
+import { replyTimers } from '../../net/reply-timers.js';
 import { passwordWanted, type RedisAddress, redisLabel } from './redis-address.js';
 
 /** Limits for connecting and for single requests. They do not apply to pipelines. */

@@ -1,5 +1,6 @@
 /** Borrowing: temporarily replicates a shard to this process, for work that needs all of its keys (rule H1). */
 
+import { detached } from '../../../base/async-context.js';
 import { HoldfastError } from '../../../base/errors.js';
 import { sleep } from '../../../base/timers.js';
 import { untilAborted } from '../../../base/wait.js';
@@ -118,7 +119,7 @@ export class Borrower {
     const earlier = this.#idle;
     const result = untilAborted(earlier, signal).then(work);
     // A call that is aborted while it waits must not let the next one start early.
-    this.#idle = Promise.allSettled([earlier, result]).then(() => {});
+    this.#idle = detached(() => Promise.allSettled([earlier, result]).then(() => {}));
     return result;
   }
 }
