@@ -1,17 +1,19 @@
 /** The real PM2, with a daemon of its own: the commands of `docs/deploy/one-machine.md`, and the example service. */
 import { once } from 'node:events';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open, type StoreStatus } from 'holdfast';
+import { createClient } from 'redis';
 import { expect, onTestFailed, onTestFinished, test, vi } from 'vitest';
 import { Client } from '../console/support.js';
 import { commandsOf, filesOf, Guide, visit, WAIT, whileCounting } from '../deploy/guide.js';
 import { IS_LONG, repetitions } from '../support/effort.js';
 import { ROOT } from '../support/markdown.js';
 import { isAlive } from '../support/processes.js';
+import { closing } from './library.js';
 
 const WORKERS = 4;
 const ROUNDS = repetitions(1, 20);
@@ -61,6 +63,7 @@ test('PM2 starts workers that share a store, which survives kills, and no reques
     }
     const before = await pids();
     await guide.run(line);
+    if (line.includes('reload')) expect(outputOf(guide, 'error')).not.toMatch(/holdfast: (failover|peer)/);
     if (line.includes('SIGKILL'))
       await expect.poll(() => before.map(Number).filter((pid) => pid > 0 && isAlive(pid)), WAIT).toEqual([]);
     else expect((await pids()).filter((pid) => before.includes(pid))).toEqual([]);
@@ -73,6 +76,35 @@ test('PM2 starts workers that share a store, which survives kills, and no reques
     () => visit(port),
     () => guide.run('pm2 reload app'),
   );
+});
+
+test('a client with only a URL stays connected to holdfast serve while the workers reload', {
+  timeout: 120_000,
+}, async () => {
+  const { guide, port } = await withPm2();
+  const url = `redis://127.0.0.1:${await guide.movePort(6379)}`;
+  const page = 'deploy/one-machine.md';
+  const files = filesOf(page);
+  const save = (name: string, text = '') => writeFileSync(join(guide.cwd, name), text, { mode: 0o755 });
+  const [lightOpen = ''] =
+    /open\(\{ connect: [^`]*/.exec(readFileSync(join(ROOT, 'docs', page), 'utf8')) ?? [];
+  save('app.mjs', files.get('app.mjs')?.replace(/open\(optionsFromEnv.*\)/, guide.localize(lightOpen)));
+  save('store.config.cjs', guide.localize(files.get('store.config.cjs') ?? ''));
+  mkdirSync(join(guide.cwd, 'node_modules/.bin'));
+  save('node_modules/.bin/holdfast', '#!/bin/sh\nexec npx holdfast "$@"\n');
+  for (const line of commandsOf('Programs that accept only a URL', page)) await guide.run(line);
+  await expect.poll(() => outputOf(guide, 'out'), WAIT).toContain(' ready ');
+
+  // Without a reconnect, any disconnect fails the test.
+  const client = closing(await createClient({ url, socket: { reconnectStrategy: false } }).connect());
+  await client.set('visits', 41);
+  await guide.run('pm2 start ecosystem.config.cjs');
+  await expect.poll(() => visit(port), WAIT).toBe('42\n');
+  await whileCounting(
+    () => visit(port).then(() => client.get('visits')),
+    () => guide.run('pm2 reload app'),
+  );
+  expect(outputOf(guide, 'error')).toBe('');
 });
 
 /** A worker that serves the console, and replies to each request with its own views. */
