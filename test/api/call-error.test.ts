@@ -1,4 +1,4 @@
-import type { HoldfastError, Store } from 'holdfast';
+import { type HoldfastError, open, type Store } from 'holdfast';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { TestCluster } from '../support/cluster.js';
 
@@ -37,6 +37,24 @@ test.each(CALLS)('the error of %s names the command, the key and the caller', as
     expect(error.message).toMatch(/wrong kind of value$/);
     expect(error.stack).toContain('applicationCode');
   }
+});
+
+test.each<[string, string, Call]>([
+  [
+    'a getOrCompute timeout',
+    'TIMEOUT',
+    (store) => store.json().getOrCompute('slow', () => new Promise(() => {}), { timeoutMs: 20 }),
+  ],
+  [
+    'open() on a busy RESP port',
+    'IO',
+    () => open({ resp: { port: Number(cluster.address('a').split(':')[1]) } }),
+  ],
+  ['open() on a busy peer port', 'IO', () => open({ name: 'z', peers: { z: cluster.address('a') } })],
+  ['load', 'IO', (store) => store.load('missing.rdb')],
+])('the error of %s names the caller', async (_, code, call) => {
+  const error = await applicationCode(cluster.store('a'), call);
+  expect([error.code, error.stack]).toEqual([code, expect.stringContaining('applicationCode')]);
 });
 
 test('the errors of synchronous reads name the command, the key and the caller', async () => {

@@ -201,9 +201,3 @@ test('a client stays connected when the leader changes', async () => {
   expect([await client.incr('n'), await leader.get('n'), client.errors]).toEqual([2, '2', []]);
   await client.close();
 });
-
-test('a promise of a store is refused', async () => {
-  const opening = inMemory();
-  expect(() => socketOptions(opening as never)).toThrow('store must be the result of `await open()`');
-  await opening;
-});

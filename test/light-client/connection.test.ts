@@ -248,3 +248,17 @@ describe('with the addresses of a cluster', () => {
     ]);
   });
 });
+
+test.each(['before', 'after'])(
+  'a call survives a pause of its process %s the request leaves',
+  async (when) => {
+    const peer = await opened({ resp: { port: 0 } });
+    const store = await opened({ connect: addressOf(peer), timeoutMs: 100 });
+    // From an immediate, the event loop runs the timers before it polls the sockets.
+    await new Promise(setImmediate);
+    const reply = store.incr('n');
+    if (when === 'after') await Promise.resolve();
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 600);
+    expect(await reply).toBe(1);
+  },
+);

@@ -110,13 +110,23 @@ describe('without peers', () => {
     await expectEachWriteOnce([second]);
   });
 
+  test.each([{ resp: { port: 0 } }, {}])(
+    'a standby reports the RESP address, with the options %j',
+    async (options) => {
+      await using workers = new Workers({ resp: { port: 0 } });
+      const active = await workers.start();
+      await using standby = await open({ dir: workers.dir, ...options, on: { optionsDiffer() {} } });
+      expect(standby.respAddress).toEqual({ host: '127.0.0.1', port: await active.ask('respPort') });
+    },
+  );
+
   test('the RESP server and uploads move with the lock, even away from a faulted store', async () => {
     using backups = temporaryDirectory();
     const port = await freePort();
     await using workers = new Workers({ resp: { port }, backup: { archive: backups.path, intervalMs: 100 } });
     const first = await workers.start({ backup: undefined as never });
     const second = await workers.start();
-    await using client = await open({ connect: `127.0.0.1:${port}` });
+    await using client = await open({ connect: `127.0.0.1:${await second.ask('respPort')}` });
     await client.set('k', 'v');
     expect(readdirSync(backups.path)).toEqual([]);
 
