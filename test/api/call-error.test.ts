@@ -51,10 +51,16 @@ test.each<[string, string, Call]>([
     () => open({ resp: { port: Number(cluster.address('a').split(':')[1]) } }),
   ],
   ['open() on a busy peer port', 'IO', () => open({ name: 'z', peers: { z: cluster.address('a') } })],
-  ['load', 'IO', (store) => store.load('missing.rdb')],
 ])('the error of %s names the caller', async (_, code, call) => {
   const error = await applicationCode(cluster.store('a'), call);
   expect([error.code, error.stack]).toEqual([code, expect.stringContaining('applicationCode')]);
+});
+
+test('the error of an administrative method names the caller', async () => {
+  const peer = await open({ resp: { port: 0 } });
+  await using store = await open({ connect: `127.0.0.1:${peer.respAddress?.port}`, timeoutMs: 100 });
+  await peer.close();
+  expect((await applicationCode(store, () => store.status())).stack).toContain('applicationCode');
 });
 
 test('the errors of synchronous reads name the command, the key and the caller', async () => {

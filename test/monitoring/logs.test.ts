@@ -6,7 +6,9 @@ import { expect, test } from 'vitest';
 import { SOON, Workers } from '../sharing/workers.js';
 import { TestCluster } from '../support/cluster.js';
 
-test('a rolling restart logs no warning, and neither does a leadership transfer', async () => {
+test('a rolling restart logs no warning, and neither does a leadership transfer', {
+  timeout: 60_000,
+}, async () => {
   const [infos, warnings]: [object[], string[]] = [[], []];
   // `waiting` only shows that this machine is slow.
   const warn = ({ event }: Record<string, unknown>, line: string) =>

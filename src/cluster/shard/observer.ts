@@ -8,6 +8,8 @@ import type { WorkerEvent } from '../protocol.js';
  * The driver calls {@link Observer.tick} in every maintenance pass. A longer gap means that the process was suspended.
  */
 const SUSPENDED_MS = 600;
+/** How many earlier resignations a peer remembers while it lags behind the leaders' reports. */
+const RESIGNATIONS_KEPT = 4;
 
 /**
  * Turns a shard's Raft status changes into `role`, `leader` and `failover` events, and measures how long the shard was
@@ -29,7 +31,7 @@ export class Observer {
   #servedAtMs = 0;
   #tickedAtMs = 0;
   /**
-   * The terms whose leaders have announced that they give up the shard. There can be two, because a new leader may start
+   * The terms whose leaders have announced that they give up the shard. There can be several, because a new leader may start
    * rebalancing before this peer has applied its first entry.
    */
   #resigningTerms: Term[] = [];
@@ -61,9 +63,7 @@ export class Observer {
 
   /** Records whether the leader of `term` is about to give up the shard. After a failed transfer, it withdraws that. */
   announced(term: Term, isResigning: boolean): void {
-    this.#resigningTerms = this.#resigningTerms.filter(
-      (other) => other !== term && other === this.#servedTerm,
-    );
+    this.#resigningTerms = this.#resigningTerms.filter((other) => other !== term).slice(-RESIGNATIONS_KEPT);
     if (isResigning) this.#resigningTerms.push(term);
   }
 

@@ -431,6 +431,11 @@ export class Sockets implements Network {
     this.#reports.send();
   }
 
+  /** Withdraws {@link leave} with the next report. */
+  stay(): void {
+    this.#placement.isLeaving = false;
+  }
+
   reportVoters(): void {
     this.#reports.send();
   }

@@ -249,6 +249,8 @@ async function drain(): Promise<void> {
 async function promote(next: WorkerSetup): Promise<Failure | undefined> {
   let isDeclined = false;
   let prepared: Prepared;
+  // To the other peers, this replica is about to close. Announce that early, or the disconnect could overtake the report.
+  network.leave();
   try {
     prepared = await preparePromotion(next.settings.dir ?? '', next, {
       disk: worker.disk,
@@ -257,12 +259,11 @@ async function promote(next: WorkerSetup): Promise<Failure | undefined> {
     });
   } catch (error) {
     isDeclined = true;
+    if (drained === undefined) network.stay();
     await worker.disk.closeLogs();
     next.listPort?.close();
     return failureOf(error);
   }
-  // To the other peers, the replica closes and the member restarts.
-  network.leave();
   await continueAs(next, prepared);
   return undefined;
 }
