@@ -116,3 +116,15 @@ describe('placement', () => {
     expect(placement.moves(1, shardsOf(1, 3), MINUTE + 1_600)).toEqual([]);
   });
 });
+
+it('a transfer stays announced until it must have failed', () => {
+  const placement = new Placement();
+  placement.up(2, 0);
+  placement.reported(2, 1);
+  const led = [0, 1].map((shard) => ({ shard, role: 'leader', leader: 1, voters: [1, 2], barrierUntil: 0 }));
+  const announced = [20_000, 20_500, 24_000].map((nowMs) => {
+    placement.moves(1, led as never, nowMs);
+    return [0, 1].filter((shard) => placement.isResigning(shard));
+  });
+  expect(announced).toEqual([[1], [1], []]);
+});

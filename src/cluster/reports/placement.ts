@@ -18,6 +18,8 @@ const BALANCE_EVERY_MS = 5_000;
  * one after another, and that brief difference must not move any leader.
  */
 const DETOUR_AFTER_MS = 1_500;
+/** How long reports announce a transfer. If this process still leads the shard by then, the transfer has failed. */
+const RESIGNING_MS = 3_000;
 
 /** A shard to transfer, and the member that should lead it. */
 export interface Move {
@@ -39,10 +41,17 @@ export class Placement {
   /** When a better-connected member was first seen. Undefined while there is none. */
   #detourSinceMs: Milliseconds | undefined;
   #balancedAtMs = 0;
+  /** The shards that {@link moves} has recently returned, and when. */
+  readonly #movedAtMs = new Map<ShardId, Milliseconds>();
 
   /** How many other members this process reaches. */
   get reach(): number {
     return this.isLeaving ? 0 : this.#up.size;
+  }
+
+  /** Whether this process is about to give up a shard that it leads. */
+  isResigning(shard: ShardId): boolean {
+    return this.isLeaving || this.#movedAtMs.has(shard);
   }
 
   /** Called when a member connects. */
@@ -69,6 +78,14 @@ export class Placement {
    * the shards (rule G7).
    */
   moves(self: MemberId, shards: readonly DriverStatus[], nowMs: Milliseconds): readonly Move[] {
+    for (const [shard, atMs] of this.#movedAtMs)
+      if (nowMs - atMs >= RESIGNING_MS) this.#movedAtMs.delete(shard);
+    const moves = this.#pickMoves(self, shards, nowMs);
+    for (const { shard } of moves) this.#movedAtMs.set(shard, nowMs);
+    return moves;
+  }
+
+  #pickMoves(self: MemberId, shards: readonly DriverStatus[], nowMs: Milliseconds): readonly Move[] {
     const led = shards.filter(({ role, barrierUntil }) => role === 'leader' && nowMs >= barrierUntil);
     const detours = led.flatMap(({ shard, voters }) => {
       const [best] = [...this.#reach]

@@ -16,7 +16,7 @@ import type { BackupReport, DriverStatus, ShardReport, WorkerEvent } from '../pr
 import { REPORTED_FIELDS } from '../protocol.js';
 import type { ConnectedPeer, Listing, Network, ReportedLink } from '../transport.js';
 import type { MemberService } from './member-service.js';
-import type { Move, Placement } from './placement.js';
+import type { Placement } from './placement.js';
 import { REPORT } from './report-shape.js';
 import type { Roster } from './roster.js';
 
@@ -109,13 +109,12 @@ export class Reports {
   /**
    * Sends this process's report to all connected peers. A process that leads a shard sends on every call, because
    * leader reports expire. Other processes send only after a change, or if a full connection dropped the last report.
-   * `moves` are the leadership transfers that this process is about to start.
    */
-  send(statuses = this.deps.owner.status(), moves: readonly Move[] = []): void {
+  send(statuses = this.deps.owner.status()): void {
     const { self, network, connected, owner, membership, known, service, placement, roster } = this.deps;
     const led = statuses.filter(({ role }) => role === 'leader').map(shardReportOf);
     const shards = led.map((report) => {
-      const isResigning = placement.isLeaving || moves.some(({ shard }) => shard === report.shard);
+      const isResigning = placement.isResigning(report.shard);
       return isResigning ? { ...report, isResigning } : report;
     });
     this.feedReadAtMs = owner.noteFeeds();

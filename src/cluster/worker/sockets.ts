@@ -207,7 +207,8 @@ export class Sockets implements Network {
     const statuses = this.#owner.status();
     const { isLeaving } = this.#placement;
     const moves = isLeaving ? [] : this.#placement.moves(this.#self.id, statuses, this.#platform.clock.now());
-    this.#reports.send(statuses, moves);
+    // The report announces the transfers, so it must leave before they start.
+    this.#reports.send(statuses);
     // While a member is unreachable, its last connection error changes without an event, so poll it here. Also refresh
     // the dial targets: if only our own connection to the member failed, no new report will bring its address.
     if (!this.known.members?.every(({ id }) => id === this.#self.id || this.isUp(id))) {
