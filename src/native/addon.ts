@@ -158,12 +158,12 @@ export interface NativeHandle<B extends string | Buffer = string | Buffer> exten
   /**
    * Adds a blocked client that waits for keys of one shard, and returns its waiter id. The caller must make an
    * attempt at once, with {@link Native.beginAttempt}. `signature`: identifies the command and its other arguments, see
-   * {@link Native.attemptOwner}. `socket`: the id of the wake-up socket to notify.
+   * {@link Native.attemptOwner}; for the kind `group`, the name of the group. `socket`: the id of the wake-up socket to notify.
    */
   addWaiter(
     kind: WaiterKind,
     keys: readonly Argument[],
-    signature: string,
+    signature: string | Uint8Array,
     socket: number,
     database: number,
   ): number;

@@ -79,7 +79,7 @@ class WakeUpSocket {
     kind: WaiterKind,
     database: number,
     keys: readonly Argument[],
-    signature: string,
+    signature: string | Uint8Array,
     waiter: Waiter,
   ): number {
     this.#socket ??= this.#open();

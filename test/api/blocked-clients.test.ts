@@ -234,3 +234,41 @@ test('a read returns the existing entries, even if its first attempt outlasts th
   first?.arrive();
   expect(await read).toEqual([['s', [['1-1', ['f', 'v']]]]]);
 });
+
+describe('consumers of a group', () => {
+  /** Blocks 100 consumers. `drain` runs their attempts until `expected` consumers are served, and counts the attempts. */
+  async function blocked(group: Argument) {
+    const log = new SlowLog();
+    onTestFinished(() => log.close());
+    log.call('XGROUP', 'CREATE', 's', group, '$', 'MKSTREAM');
+    const served: number[] = [];
+    for (let i = 0; i < 100; i++) {
+      const wait = log.wait(['XREADGROUP', 'GROUP', group, i, 'COUNT', 1, 'BLOCK', 0, 'STREAMS', 's', '>']);
+      wait.then(() => served.push(i)).catch(() => {});
+    }
+    const drain = async (expected: number): Promise<number> => {
+      for (let attempts = 0; ; ) {
+        const sent = await log.next();
+        if (sent.length === 0 && served.length >= expected) return attempts;
+        attempts += sent.length;
+        for (const attempt of sent) attempt.execute();
+        for (const attempt of sent) attempt.arrive();
+      }
+    };
+    await drain(0);
+    return { log, served, drain };
+  }
+
+  test.each(['grüppe', Buffer.from([0xff]), 7])(
+    'log one attempt for each entry, in order of arrival (%#)',
+    async (group) => {
+      const { log, served, drain } = await blocked(group);
+      log.call('XADD', 's', '*', 'f', 'v');
+      expect(await drain(1)).toBe(1);
+      // More entries than there can be attempts in flight.
+      for (let i = 0; i < 80; i++) log.call('XADD', 's', '*', 'f', 'v');
+      expect(await drain(81)).toBe(80);
+      expect(served).toEqual([...Array(81).keys()]);
+    },
+  );
+});

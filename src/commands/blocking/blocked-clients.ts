@@ -124,10 +124,10 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
 
   /** Begins the wait. Throws if the client cannot wait, for example `BUSY`. */
   start(timeoutMs: number | undefined, clock: KeyspaceClock | undefined): void {
-    const { kind, keys, signature } = this.#request;
+    const { kind, keys, signature, group } = this.#request;
     const { handle, format, database = 0 } = this.#runner;
     if (handle === undefined) throw new TypeError('a client can only wait for the keys of this process');
-    this.#id = wakeUpSocket.add(handle, kind, database, keys, `${format} ${signature}`, this);
+    this.#id = wakeUpSocket.add(handle, kind, database, keys, group ?? `${format} ${signature}`, this);
     if (this.#signal !== undefined) watchAbort(this.#signal, this.#aborted);
     this.#clock = clock;
     if (timeoutMs !== undefined) this.#timer = this.#startTimer(timeoutMs, () => this.#timedOut());
@@ -249,9 +249,14 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
     if (this.#end !== undefined) this.#settle(this.#end);
     else if (this.#id !== undefined && native.endAttempt(this.#id)) this.#tryLater();
     else if (this.#id !== undefined && this.#request.repeatMs !== undefined) {
-      this.#repetition?.clear();
-      this.#repetition = this.#startTimer(this.#request.repeatMs, () => this.ready());
+      this.#repetition ??= this.#startTimer(this.#request.repeatMs, () => this.#repeat());
     }
+  }
+
+  /** Makes an attempt although no key has changed, as a new client does. */
+  #repeat(): void {
+    this.#repetition = undefined;
+    if (this.#attempt === undefined && !this.hasGone()) this.#try('first');
   }
 
   /** Tries again in another turn of the event loop, so that a key with constant changes does not block the loop. */

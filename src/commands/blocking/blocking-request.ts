@@ -18,6 +18,8 @@ export interface BlockingRequest {
    * the same signature can exchange their replies.
    */
   readonly signature: string;
+  /** The consumer group of `XREADGROUP`. Its blocked clients take turns, and never exchange replies. */
+  readonly group?: string | Uint8Array | undefined;
   /** `undefined`: no timeout. */
   readonly timeoutMs: number | undefined;
   /** Set if the passing of time alone can let the command succeed: the pause after which it is attempted again. */
@@ -140,16 +142,27 @@ function streams(kind: WaiterKind): Parser {
     const { argv } = request;
     let timeout: Timeout;
     let repeatMs: number | undefined;
+    let group: BlockingRequest['group'];
     let at = 1;
     for (; at < argv.length && !isOneOf(argv[at], ['STREAMS']); at += optionLength(argv[at])) {
-      if (isOneOf(argv[at], ['BLOCK'])) timeout = millisecondsOf(argv[at + 1]);
-      if (isOneOf(argv[at], ['CLAIM'])) repeatMs = claimPauseMs(Number(text(argv[at + 1])));
+      const value = argv[at + 1];
+      if (isOneOf(argv[at], ['BLOCK'])) timeout = millisecondsOf(value);
+      if (isOneOf(argv[at], ['CLAIM'])) repeatMs = claimPauseMs(Number(text(value)));
+      if (isOneOf(argv[at], ['GROUP'])) group = isUint8Array(value) ? value : text(value);
     }
     const rest = argv.slice(at + 1);
     if (timeout === undefined || rest.length === 0 || rest.length % 2 !== 0) return undefined;
     const keys = rest.slice(0, rest.length / 2);
     const signature = signatureOf(request, [...argv.slice(1, at), ...rest.slice(keys.length)]);
-    const blocking = { kind, keys, signature, timeoutMs: timeout.ms, repeatMs, requestFor: () => request };
+    const blocking = {
+      kind,
+      keys,
+      signature,
+      group,
+      timeoutMs: timeout.ms,
+      repeatMs,
+      requestFor: () => request,
+    };
     const hasEnd = kind === 'stream' && rest.slice(keys.length).some((id) => text(id) === '$');
     return hasEnd ? { ...blocking, resolveIds: (run) => withLastIds(blocking, request, run) } : blocking;
   };

@@ -10,7 +10,8 @@ use crate::value::stream::StreamId;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StreamState {
     pub(super) last_id: StreamId,
-    pub(super) groups: usize,
+    /// See [`crate::value::StreamValue::groups_stamp`].
+    pub(super) groups: u64,
 }
 
 /// The content of a key, as far as it matters for waiters.
@@ -35,7 +36,7 @@ impl Found {
             EntryView::Value(Value::ZSet(zset)) => Found::ZSet(zset.len()),
             EntryView::Value(Value::Stream(stream)) => Found::Stream(StreamState {
                 last_id: stream.log().last_id(),
-                groups: stream.groups().len(),
+                groups: stream.groups_stamp(),
             }),
             _ => Found::Other,
         }
@@ -45,9 +46,7 @@ impl Found {
     pub(super) fn ready_count(self, kind: Kind) -> usize {
         match (kind, self) {
             (Kind::List, Found::List(n)) | (Kind::ZSet, Found::ZSet(n)) => n.min(TRYING_MAX),
-            (Kind::Stream | Kind::Group, Found::Stream(_)) => usize::MAX,
-            // The group was deleted.
-            (Kind::Group, _) => usize::MAX,
+            (Kind::Stream, Found::Stream(_)) => usize::MAX,
             _ => 0,
         }
     }

@@ -10,7 +10,8 @@
 //! All of them must belong to the same thread and send the same request. The result of such an attempt goes
 //! to the first of these waiters ([`Keyspace::reply_receiver`]). This matters for a log: an element can be
 //! added between two attempts, so that the earlier one finds nothing. As a result, the waiters of a process
-//! are served in their order of arrival. Waiters that only read streams may all make attempts.
+//! are served in their order of arrival. Waiters that only read streams may all make attempts. For consumer
+//! groups, see `groups.rs`.
 //!
 //! **Busy threads**: if a thread does not react, the elements that its waiters could take are reserved for
 //! them. Later waiters continue with the other elements ([`Keyspace::skip_busy_threads`]).
@@ -19,7 +20,9 @@
 //! counter of the segment. It only searches the table if this counter is not 0.
 
 mod found;
+mod groups;
 mod partial;
+mod queue;
 mod ready_queue;
 #[cfg(test)]
 mod tests;
@@ -28,8 +31,9 @@ mod wakeup_socket;
 pub use found::Found;
 pub use wakeup_socket::WakeupSocket;
 
-use super::{Database, DatabaseKey, KeyHasher, Keyspace, Listeners, SEGMENTS, segment_of};
+use super::{Database, DatabaseKey, EntryView, KeyHasher, Keyspace, Listeners, SEGMENTS, segment_of};
 use parking_lot::Mutex;
+use queue::Queue;
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -63,7 +67,8 @@ pub enum Kind {
     Group,
 }
 
-const KINDS: [Kind; 4] = [Kind::List, Kind::ZSet, Kind::Stream, Kind::Group];
+/// The kinds that have one line of waiters for each key. [`Kind::Group`] has one for each group.
+const KINDS: [Kind; 3] = [Kind::List, Kind::ZSet, Kind::Stream];
 
 impl Kind {
     /// Whether the command takes elements, so that others cannot have them.
@@ -78,7 +83,7 @@ pub enum Reason {
     /// The waiter was woken.
     Woken,
     /// The waiter is new. It makes an attempt even if the key is empty here, because this process may not
-    /// have applied the last log entries.
+    /// have applied the last log entries. `XREADGROUP CLAIM` also polls for idle entries with this reason.
     First,
     /// The client has sent a write to the key before. The log executes both together.
     Push,
@@ -102,15 +107,20 @@ enum State {
 struct Waiter {
     kind: Kind,
     keys: SmallVec<[DatabaseKey; 1]>,
-    /// The other arguments of the command.
+    /// See [`Keyspace::add_waiter`].
     options: Box<[u8]>,
-    /// The content of the keys at the start of the last attempt, for commands that only read.
+    /// The content of the keys at the start of the last attempt, for commands that read streams.
     seen: SmallVec<[Found; 1]>,
     socket: Arc<WakeupSocket>,
     state: State,
 }
 
 impl Waiter {
+    /// The name of the consumer group.
+    fn group(&self) -> Option<Box<[u8]>> {
+        (self.kind == Kind::Group).then(|| self.options.clone())
+    }
+
     /// Whether both waiters belong to the same thread and send the same request, so that they can exchange
     /// results.
     fn has_same_request(&self, other: &Waiter) -> bool {
@@ -144,13 +154,6 @@ impl Waiter {
         let mut seen = self.keys.iter().zip(&self.seen);
         matches!(found, Found::Stream(_)) && seen.any(|(other, seen)| other == key && *seen == found)
     }
-}
-
-/// The waiters for a key by [`Kind`], in order of arrival.
-#[derive(Debug, Default)]
-struct Queue {
-    waiters_by_kind: [BTreeSet<WaiterId>; KINDS.len()],
-    partial: partial::QueueExtension,
 }
 
 #[derive(Debug, Default)]
@@ -245,12 +248,23 @@ impl BlockedClients {
 }
 
 impl Waiters {
+    fn queue(&self, key: &DatabaseKey) -> Option<&Queue> {
+        self.queues.get(&self.hasher.hash(&key.1))?.get(key)
+    }
+
+    fn queue_mut(&mut self, key: &DatabaseKey) -> Option<&mut Queue> {
+        self.queues.get_mut(&self.hasher.hash(&key.1))?.get_mut(key)
+    }
+
+    /// `kind` must be one of [`KINDS`].
     fn waiters_of(&self, key: &DatabaseKey, kind: Kind) -> impl Iterator<Item = (WaiterId, &Waiter)> {
-        let queue = self
-            .queues
-            .get(&self.hasher.hash(&key.1))
-            .and_then(|queues| queues.get(key));
-        let ids = queue.map(|queue| &queue.waiters_by_kind[kind as usize]);
+        self.with_ids(self.queue(key).map(|queue| &queue.waiters_by_kind[kind as usize]))
+    }
+
+    fn with_ids<'a>(
+        &'a self,
+        ids: Option<&'a BTreeSet<WaiterId>>,
+    ) -> impl Iterator<Item = (WaiterId, &'a Waiter)> {
         ids.into_iter()
             .flatten()
             .filter_map(|id| self.waiters.get(id).map(|waiter| (*id, waiter)))
@@ -260,7 +274,7 @@ impl Waiters {
         for key in &waiter.keys {
             let queues = self.queues.entry(self.hasher.hash(&key.1)).or_default();
             let queue = queues.entry(key.clone()).or_default();
-            queue.waiters_by_kind[waiter.kind as usize].insert(id);
+            queue.line_of(&waiter).insert(id);
         }
         self.waiters.insert(id, waiter);
     }
@@ -273,8 +287,8 @@ impl Waiters {
                 continue;
             };
             if let Some(queue) = queues.get_mut(key) {
-                queue.waiters_by_kind[waiter.kind as usize].remove(&id);
-                if queue.waiters_by_kind.iter().all(BTreeSet::is_empty) {
+                queue.remove(id, &waiter);
+                if queue.is_empty() {
                     self.partial.queue_removed(key, queue, listeners);
                     queues.remove(key);
                 }
@@ -342,20 +356,29 @@ impl Waiters {
         false
     }
 
-    /// Returns the keys of woken waiters with busy threads.
-    fn keys_of_busy_threads(&self) -> BTreeSet<DatabaseKey> {
+    /// Ensures that the next write visits the waiters of `key` if an attempt sees other content than they were woken for.
+    /// The key could return to that content, as with two `SWAPDB`.
+    fn note_seen(&mut self, key: &DatabaseKey, found: Found) {
+        if let Some(queue) = self.queue_mut(key) {
+            queue.woken_for.take_if(|woken_for| *woken_for != found);
+        }
+    }
+
+    /// Returns the keys and consumer groups of woken waiters with busy threads.
+    fn keys_of_busy_threads(&self) -> BTreeSet<(DatabaseKey, Option<Box<[u8]>>)> {
         let woken = self
             .waiters
             .values()
             .filter(|waiter| waiter.state == State::Woken);
-        let busy = woken.filter(|waiter| waiter.kind.takes() && waiter.socket.is_busy());
-        busy.flat_map(|waiter| &waiter.keys).cloned().collect()
+        let busy = woken.filter(|waiter| waiter.kind != Kind::Stream && waiter.socket.is_busy());
+        busy.flat_map(|waiter| waiter.keys.iter().map(|key| (key.clone(), waiter.group())))
+            .collect()
     }
 }
 
 impl Keyspace {
     /// Adds a waiter. The caller must then make an attempt: see [`Keyspace::begin_attempt`]. `options` are
-    /// the other arguments of the command.
+    /// the other arguments of the command, or for [`Kind::Group`] only the name of the group.
     ///
     /// # Errors
     /// [`TooManyWaiters`].
@@ -392,7 +415,7 @@ impl Keyspace {
     /// Begins an attempt. Returns the indexes of the keys that it may use. If there are none, the attempt has
     /// failed.
     pub fn begin_attempt(&self, id: WaiterId, reason: Reason) -> Vec<usize> {
-        let (kind, keys) = {
+        let (kind, keys, group) = {
             let mut table = self.blocked_clients.table.lock();
             let Some(waiter) = table.waiters.get_mut(&id) else {
                 return Vec::new();
@@ -402,15 +425,20 @@ impl Keyspace {
                 again: false,
                 with_push: reason == Reason::Push,
             };
-            (waiter.kind, waiter.keys.clone())
+            (waiter.kind, waiter.keys.clone(), waiter.group())
         };
         if self.is_faulted() {
             // The command will fail and report the fault.
             return (0..keys.len()).collect();
         }
         let found: SmallVec<[Found; 1]> = keys.iter().map(|key| self.find(key)).collect();
+        let is_due =
+            reason == Reason::First || group.is_none_or(|name| self.is_next_in_group(id, &keys, &name));
         let mut table = self.blocked_clients.table.lock();
-        let Some(waiter) = table.waiters.get_mut(&id) else {
+        for (key, found) in keys.iter().zip(&found) {
+            table.note_seen(key, *found);
+        }
+        let Some(waiter) = table.waiters.get_mut(&id).filter(|_| is_due) else {
             return Vec::new();
         };
         if !kind.takes() {
@@ -439,7 +467,7 @@ impl Keyspace {
     /// if it is the first for a key, or else `id`.
     pub fn reply_receiver(&self, id: WaiterId) -> WaiterId {
         let table = self.blocked_clients.table.lock();
-        let Some(waiter) = table.waiters.get(&id) else {
+        let Some(waiter) = table.waiters.get(&id).filter(|waiter| waiter.kind.takes()) else {
             return id;
         };
         // All other waiters before it have busy threads.
@@ -472,9 +500,9 @@ impl Keyspace {
         };
         blocked_clients.count(self.hasher(), &waiter.keys, -1);
         WAITERS.fetch_sub(1, Ordering::Relaxed);
-        if waiter.kind.takes() {
+        if waiter.kind != Kind::Stream {
             for key in &waiter.keys {
-                self.wake_next(key);
+                self.wake_successors(key, waiter.group().as_deref());
             }
         }
     }
@@ -497,7 +525,9 @@ impl Keyspace {
             return;
         }
         let keys = self.blocked_clients.table.lock().keys_of_busy_threads();
-        keys.iter().for_each(|key| self.wake_next(key));
+        for (key, group) in keys {
+            self.wake_successors(&key, group.as_deref());
+        }
     }
 
     /// Like [`Keyspace::wake_for_changes`], if any key may have changed.
@@ -521,20 +551,47 @@ impl Keyspace {
         ids.into_iter().for_each(|id| table.wake(id));
     }
 
-    fn wake_next(&self, key: &DatabaseKey) {
-        let found = self.find(key);
-        let mut table = self.blocked_clients.table.lock();
-        for id in table.next(key, found) {
-            table.wake(id);
+    /// Wakes the waiters that take the place of one that has left, or whose thread is busy.
+    fn wake_successors(&self, key: &DatabaseKey, group: Option<&[u8]>) {
+        match group {
+            Some(name) => self.wake_group(key, name),
+            None => self.wake_next(key),
         }
     }
 
-    fn find(&self, whole @ (database, key): &DatabaseKey) -> Found {
-        if let Some(found) = partial::find(self, whole) {
-            return found;
+    fn wake_next(&self, key: &DatabaseKey) {
+        self.wake_for_content(key, self.find(key));
+    }
+
+    fn wake_for_content(&self, key: &DatabaseKey, found: Found) {
+        let mut table = self.blocked_clients.table.lock();
+        let Some(queue) = table.queue_mut(key) else {
+            return;
+        };
+        if queue.woken_for.replace(found) == Some(found) && matches!(found, Found::Stream(_)) {
+            return;
         }
+        let groups: Vec<_> = queue.waiters_by_group.keys().cloned().collect();
+        for id in table.next(key, found) {
+            table.wake(id);
+        }
+        drop(table);
+        groups.iter().for_each(|name| self.wake_group(key, name));
+    }
+
+    fn find(&self, key: &DatabaseKey) -> Found {
+        partial::find(self, key)
+            .unwrap_or_else(|| self.inspect_awaited(key, |view| view.map_or(Found::Nothing, Found::of)))
+    }
+
+    /// Locks a key and passes its value to `inspect`. The caller must not hold the lock of the waiters.
+    fn inspect_awaited<R>(
+        &self,
+        (database, key): &DatabaseKey,
+        inspect: impl FnOnce(Option<EntryView<'_>>) -> R,
+    ) -> R {
         let mut db = self.db_for(key);
         db.select(*database);
-        db.view(key).map_or(Found::Nothing, Found::of)
+        inspect(db.view(key))
     }
 }

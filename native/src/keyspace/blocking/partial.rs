@@ -70,12 +70,6 @@ pub(super) fn find(keyspace: &Keyspace, key: &DatabaseKey) -> Option<Found> {
     })
 }
 
-impl Waiters {
-    fn queue_mut(&mut self, key: &DatabaseKey) -> Option<&mut Queue> {
-        self.queues.get_mut(&self.hasher.hash(&key.1))?.get_mut(key)
-    }
-}
-
 impl Keyspace {
     /// Lets the next requests contain all awaited keys.
     pub(in crate::keyspace) fn await_again(&self) {
@@ -110,9 +104,8 @@ impl Keyspace {
             .and_then(|queue| queue.partial.forwarded.as_mut())
         {
             *state = found;
-            for id in table.next(key, found) {
-                table.wake(id);
-            }
+            drop(table);
+            self.wake_for_content(key, found);
         }
     }
 
@@ -133,7 +126,7 @@ impl Found {
             Found::Nothing => [0; 4],
             Found::List(length) => [1, length as u64, 0, 0],
             Found::ZSet(length) => [2, length as u64, 0, 0],
-            Found::Stream(StreamState { last_id, groups }) => [3, groups as u64, last_id.ms, last_id.seq],
+            Found::Stream(StreamState { last_id, groups }) => [3, groups, last_id.ms, last_id.seq],
             Found::Other => [4, 0, 0, 0],
         };
         numbers.map(u64::to_le_bytes).concat()
@@ -151,7 +144,7 @@ impl Found {
             2 => Some(Found::ZSet(count as usize)),
             3 => Some(Found::Stream(StreamState {
                 last_id: StreamId { ms, seq },
-                groups: count as usize,
+                groups: count,
             })),
             4 => Some(Found::Other),
             _ => None,

@@ -25,6 +25,20 @@ fn blocked_waiter(keyspace: &Keyspace, kind: Kind, keys: &[&str], socket: &Arc<W
     id
 }
 
+/// Blocks `count` consumers of a group of the stream `s`.
+fn consumers(keyspace: &Keyspace, group: &str, count: usize, socket: &Arc<WakeupSocket>) -> Vec<WaiterId> {
+    run(keyspace, &format!("XGROUP CREATE s {group} $ MKSTREAM"));
+    let block = |_| {
+        let id = keyspace
+            .add_waiter(Kind::Group, 0, &[b"s"], group.as_bytes(), socket)
+            .expect("below the limit");
+        assert_eq!(keyspace.begin_attempt(id, Reason::First), [0]);
+        assert!(!keyspace.end_attempt(id));
+        id
+    };
+    (0..count).map(block).collect()
+}
+
 fn attempt(keyspace: &Keyspace, id: WaiterId) -> Vec<usize> {
     keyspace.begin_attempt(id, Reason::Woken)
 }
@@ -386,8 +400,7 @@ fn deleting_a_stream_wakes_waiters_for_a_group() {
 #[test]
 fn a_new_entry_wakes_all_readers_of_a_stream() {
     let (keyspace, socket) = (Keyspace::new(), socket());
-    let ids = [Kind::Stream, Kind::Group, Kind::Stream]
-        .map(|kind| blocked_waiter(&keyspace, kind, &["t", "s"], &socket));
+    let ids = [Kind::Stream; 3].map(|kind| blocked_waiter(&keyspace, kind, &["t", "s"], &socket));
     run(&keyspace, "XGROUP CREATE s g $ MKSTREAM");
     assert_eq!(socket.take_ready(), ids);
     for id in ids {
@@ -411,6 +424,52 @@ fn a_new_entry_wakes_all_readers_of_a_stream() {
     }
     run(&keyspace, "XGROUP DESTROY s g");
     assert_eq!(socket.take_ready(), ids);
+}
+
+#[test]
+fn each_group_wakes_one_consumer_for_each_entry() {
+    let (keyspace, socket) = (Keyspace::new(), socket());
+    let [g, h] = ["g", "h"].map(|group| consumers(&keyspace, group, 4, &socket));
+    run(&keyspace, "XADD s * f v");
+    assert_eq!(socket.take_ready(), [g[0], h[0]]);
+    run(&keyspace, "XADD s * f v");
+    assert_eq!(socket.take_ready(), [g[1], h[1]]);
+    keyspace.remove_waiter(g[0]);
+    assert_eq!(
+        socket.take_ready(),
+        [g[2]],
+        "it replaces a waiter that took nothing"
+    );
+    run(&keyspace, "XREADGROUP GROUP g elsewhere STREAMS s >");
+    assert_eq!(attempt(&keyspace, g[1]), [0; 0], "the entries are gone");
+    assert!(!keyspace.end_attempt(g[1]));
+    keyspace.remove_waiter(g[2]);
+    assert_eq!(socket.take_ready(), [0; 0]);
+    run(&keyspace, "XGROUP DESTROY s g");
+    assert_eq!(socket.take_ready(), [g[1], g[3]]);
+}
+
+#[test]
+fn a_group_that_a_script_replaces_wakes_its_consumers() {
+    let (keyspace, socket) = (Keyspace::new(), socket());
+    run(&keyspace, "XADD s * f v");
+    let ids = consumers(&keyspace, "g", 2, &socket);
+    run(&keyspace, "XACK s g 1");
+    let script = "redis.call('xgroup','destroy','s','g');redis.call('xgroup','create','s','g',0)";
+    run(&keyspace, &format!("EVAL {script} 1 s"));
+    assert_eq!(socket.take_ready(), ids[..1]);
+}
+
+#[test]
+fn a_consumer_on_a_busy_thread_does_not_hold_up_its_group() {
+    let (keyspace, busy, idle) = (Keyspace::new(), socket(), socket());
+    consumers(&keyspace, "g", 2, &busy);
+    let ids = consumers(&keyspace, "g", 2, &idle);
+    run(&keyspace, "XADD s * f v");
+    std::thread::sleep(BUSY_AFTER * 11 / 10);
+    keyspace.skip_busy_threads();
+    assert_eq!(idle.take_ready(), ids[..1]);
+    assert_eq!(attempt(&keyspace, ids[0]), [0]);
 }
 
 #[test]

@@ -16,6 +16,7 @@ pub use node::Fields;
 
 use super::{Collection, LimitsRef, Value};
 use crate::structure::listpack::Listpack;
+use std::hash::{BuildHasher, RandomState};
 
 /// A stream. Its key exists even if it is empty.
 #[derive(Debug, Default)]
@@ -25,6 +26,12 @@ pub struct StreamValue {
     groups: Vec<Group>,
     /// Sum of [`Group::memory`].
     group_bytes: usize,
+    groups_stamp: u64,
+}
+
+/// Returns a random number. A counter would not do, because a non-host compares the stamps of different leaders.
+fn new_stamp() -> u64 {
+    RandomState::new().hash_one(())
 }
 
 impl Clone for StreamValue {
@@ -32,6 +39,7 @@ impl Clone for StreamValue {
         let groups = self.groups.clone();
         StreamValue {
             log: self.log.clone(),
+            groups_stamp: new_stamp(),
             group_bytes: groups.iter().map(Group::memory).sum(),
             groups,
         }
@@ -45,6 +53,7 @@ impl StreamValue {
         self.group_bytes = self.groups.iter().map(Group::memory).sum();
         StreamValue {
             log: self.log.freeze(),
+            groups_stamp: self.groups_stamp,
             group_bytes: groups.iter().map(Group::memory).sum(),
             groups,
         }
@@ -82,6 +91,12 @@ impl StreamValue {
     /// Returns the groups, sorted by name.
     pub fn groups(&self) -> &[Group] {
         &self.groups
+    }
+
+    /// A number that changes whenever a group is added or removed, so that blocked clients notice a replaced group. It
+    /// differs between peers, so no command may depend on it.
+    pub fn groups_stamp(&self) -> u64 {
+        self.groups_stamp
     }
 
     fn search(&self, name: &[u8]) -> Result<usize, usize> {
@@ -124,6 +139,7 @@ impl StreamValue {
         };
         self.group_bytes += group.memory();
         self.groups.insert(at, group);
+        self.groups_stamp = new_stamp();
         true
     }
 
@@ -131,6 +147,7 @@ impl StreamValue {
     pub fn remove_group(&mut self, name: &[u8]) -> Option<Group> {
         let at = self.search(name).ok()?;
         let group = self.groups.remove(at);
+        self.groups_stamp = new_stamp();
         self.group_bytes -= group.memory();
         Some(group)
     }

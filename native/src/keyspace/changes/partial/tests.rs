@@ -280,6 +280,34 @@ fn a_push_wakes_as_many_waiters_as_it_has_elements() {
     assert_eq!(outlet.offset(), None);
 }
 
+#[test]
+fn the_consumers_of_a_group_take_turns_until_one_finds_nothing() {
+    let (leader, non_host) = (Process::host(), Process::non_host());
+    let (mut outlet, keyspace) = (non_host.connect(), &non_host.keyspace);
+    let socket = &non_host.client.socket;
+    let find_nothing = |id, reason| {
+        assert_eq!(keyspace.begin_attempt(id, reason), [0]);
+        assert!(!keyspace.end_attempt(id));
+    };
+    let waiters = [(); 4].map(|()| {
+        keyspace
+            .add_waiter(Kind::Group, 0, &[b"s"], b"g", socket)
+            .unwrap()
+    });
+    waiters.into_iter().for_each(|id| find_nothing(id, Reason::First));
+    leader.apply(&["XGROUP CREATE s g $ MKSTREAM", "XADD s 1 f v"]);
+    non_host.exchange(&leader, &mut outlet);
+    assert_eq!(socket.take_ready(), waiters[..1]);
+    keyspace.remove_waiter(waiters[0]);
+    assert_eq!(socket.take_ready(), waiters[1..2]);
+    find_nothing(waiters[1], Reason::Woken);
+    keyspace.remove_waiter(waiters[3]);
+    assert_eq!(socket.take_ready(), []);
+    leader.apply(&["XADD s 2 f v"]);
+    non_host.exchange(&leader, &mut outlet);
+    assert_eq!(socket.take_ready(), waiters[1..2]);
+}
+
 /// Returns valid items of all kinds for both directions.
 fn samples() -> [Vec<u8>; 2] {
     let (mut request, mut events) = (Vec::new(), Vec::new());
