@@ -47,7 +47,8 @@ const LOOPS = `
   lmove list list left right | rpoplpush list list | blmove list list left right 0 | brpoplpush list list 0
   sadd set 1 | srem set x | sismember set 1 | smismember set 1 2 | smembers set | scard set | smove set to x
   sadd set x$i y$i; spop set 2 | srandmember set 2 | srandmember long -2 | sunion set set | sinter set other
-  sinter long long | sdiff set set | sdiff long long | sintercard 2 set set | sintercard 2 long long
+  sinter long long | sdiff set set | sdiff set other | sdiff set long long long | sdiff long set
+  sintercard 2 set set | sintercard 2 long long
   sunionstore to long | sunionstore to set | sinterstore to set set | sdiffstore to set set
   sdiffstore to set long long long long | sscan set 0 match none count 99999 | sscan long 0 match *xxxxxxxxy
   zadd zset $i 1 | zincrby zset 1 1 | zrem zset x | zscore zset 1 | zmscore zset 1 2 | zcard zset
@@ -56,7 +57,8 @@ const LOOPS = `
   zcount zset -inf +inf | zlexcount zset - + | zrange zset 25000 25000 | zrevrange zset 25000 25000
   zrangebyscore zset -inf +inf limit 49000 1 | zrevrangebyscore zset +inf -inf limit 49000 1
   zrangebylex zset - + limit 49000 1 | zrevrangebylex zset + - limit 49000 1 | zrangestore to zset 0 -1
-  zunion 2 zset set | zinter 2 zset other | zdiff 2 zset zset | zdiff 2 long long | zintercard 2 zset zset
+  zunion 2 zset set | zinter 2 zset other | zdiff 2 zset zset | zdiff 2 long zset | zdiff 4 zset long long long
+  zintercard 2 zset zset
   zunionstore to 1 long | zinterstore to 1 zset | zdiffstore to 1 zset | zremrangebyrank zset 9 9
   zremrangebyscore zset -9 -1 | zremrangebylex zset (z +
   xadd stream maxlen 50000 * f v | xlen stream | xrange stream 25099 + count 1 | xrevrange stream 25001 - count 1
@@ -121,7 +123,8 @@ function prepare(words: readonly string[]): void {
   if (!words.includes('nodes')) return;
   // A list with a node for each element, as long elements would cause.
   keyspace.call('holdfast.config', 'list-max-listpack-size', 1);
-  keyspace.eval("redis.call('select', 3) redis.call('copy', 'list', 'nodes', 'db', 0, 'replace')");
+  prepare(['list']);
+  keyspace.call('sort', 'list', 'by', 'nosort', 'store', 'nodes');
 }
 
 /** Returns the CPU time that a loop takes to reach the step limit. CPU time is less sensitive to load than wall-clock time. */
@@ -147,6 +150,23 @@ test('each command that a script may call has a loop', () => {
 test.each(LOOPS)('the steps bound the time of: %s', { timeout: 120_000 }, (loop) => {
   const ratio = cpuMsOf(loop) / baselineMs;
   expect(ratio).toBeLessThan(RATIO_MAX);
+});
+
+test.each([
+  ['lpush nodes y; lrem nodes 1 y', 500],
+  ['rpush nodes y; lrem nodes -1 y', 500],
+  ['sort list by nosort limit 0 10', 500],
+  ['sort zset by nosort desc limit 25000 10', 500],
+  ['sdiff set set', 500],
+  ['zdiff 2 zset zset', 500],
+  [`sdiff set${' small'.repeat(20)}`, 1],
+  [`zdiffstore to 21 zset${' small'.repeat(20)}`, 1],
+])('needs no more passes over a large value than Redis: %s', { timeout: 120_000 }, (loop, rounds) => {
+  prepare(commandsOf(loop).flat());
+  keyspace.call('holdfast.config', 'list-max-listpack-size', -2);
+  keyspace.sadd('small', 'x');
+  const body = commandsOf(loop).map((words) => `redis.call('${words.join("','")}')`);
+  expect(keyspace.eval(`${leaveSteps(5)} for _ = 1, ${rounds} do ${body.join(' ')} end return 1`)).toBe(1);
 });
 
 test.each([

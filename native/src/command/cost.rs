@@ -74,3 +74,7 @@ impl Spec {
 pub(super) fn bytes_of(args: Args<'_>) -> usize {
     args.iter().map(|arg| arg.len()).sum()
 }
+
+#[cfg(test)]
+#[path = "tests/growth.rs"]
+mod tests;

@@ -7,6 +7,7 @@
 pub mod args;
 mod cost;
 mod database;
+mod difference;
 mod execute;
 mod expiry;
 pub mod families;

@@ -2,7 +2,7 @@
 //! and on the random numbers of the command, so all peers agree.
 
 use super::args;
-use crate::keyspace::Db;
+use crate::keyspace::{Db, ELEMENT_STEPS};
 use crate::random::Rng;
 use crate::status::Status;
 
@@ -48,7 +48,7 @@ pub fn count_and_option(args: &[&[u8]], option: &str) -> Result<(Option<i64>, bo
 ///
 /// # Errors
 /// An error if more than [`REPEATED_MAX`] repeated elements are requested.
-pub fn positions(rng: &mut Rng, len: usize, count: i64) -> Result<Vec<usize>, Status> {
+fn positions(rng: &mut Rng, len: usize, count: i64) -> Result<Vec<usize>, Status> {
     if len == 0 {
         return Ok(Vec::new());
     }
@@ -67,20 +67,46 @@ pub fn positions(rng: &mut Rng, len: usize, count: i64) -> Result<Vec<usize>, St
     })
 }
 
+/// As [`positions`], and first counts the work of drawing the positions and fetching their elements.
+///
+/// # Errors
+/// As [`positions`] and [`Db::charge`].
+pub fn choose(db: &mut Db<'_>, len: usize, count: i64) -> Result<Vec<usize>, Status> {
+    let most = if count < 0 && len > 0 {
+        REPEATED_MAX
+    } else {
+        len as u64
+    };
+    db.charge(count.unsigned_abs().min(most) as usize * ELEMENT_STEPS)?;
+    positions(db.rng(), len, count)
+}
+
 /// Returns the elements at `positions`, unless their reply is too long. `len` returns the bytes of an element.
+/// For a listpack, where `nth` has to walk, `packed` has the number of elements and an iterator over them.
 ///
 /// # Errors
 /// As [`Db::charge`] and [`Db::check_reply`].
-pub fn elements<T>(
+pub fn elements<T: Copy>(
     db: &Db<'_>,
     positions: Vec<usize>,
+    packed: Option<(usize, impl Iterator<Item = T>)>,
     nth: impl FnMut(usize) -> Option<T>,
     len: impl Fn(&T) -> usize,
 ) -> Result<std::vec::IntoIter<T>, Status> {
-    /// A position in a compact collection is found by a walk from its start.
-    const POSITION_STEPS: usize = 32;
-    db.charge(positions.len() * POSITION_STEPS)?;
-    let chosen: Vec<T> = positions.into_iter().filter_map(nth).collect();
+    /// A walk from the nearer end passes a quarter of the elements on average, so more walks cost more than one pass.
+    const WALKS_MAX: usize = 4;
+    let walks = positions.len().min(WALKS_MAX);
+    db.charge(packed.as_ref().map_or(0, |(count, _)| count * walks / WALKS_MAX))?;
+    let chosen: Vec<T> = match packed.filter(|_| positions.len() > WALKS_MAX) {
+        Some((_, all)) => {
+            let all: Vec<T> = all.collect();
+            positions
+                .into_iter()
+                .filter_map(|at| all.get(at).copied())
+                .collect()
+        }
+        None => positions.into_iter().filter_map(nth).collect(),
+    };
     db.check_reply(chosen.iter().map(len))?;
     Ok(chosen.into_iter())
 }

@@ -3,7 +3,7 @@
 use super::snapshot::RemovedEntry;
 use super::{Database, Db, Entry, EntryView, drop_entry};
 use crate::status::Status;
-use crate::value::{Collection, HashValue, LimitsRef, ListValue, SetValue, Value, ZSetValue};
+use crate::value::Value;
 
 impl<'k> Db<'k> {
     /// Copies the value and the expiry of `from` to `to` in `database`, and replaces any value there.
@@ -13,7 +13,7 @@ impl<'k> Db<'k> {
         let raw = entry.is_raw();
         let mut copy = match entry.view() {
             EntryView::Str(bytes) => Entry::string(to, bytes, expire_at),
-            EntryView::Value(value) => Entry::collection(to, duplicate(value, self.limits()), expire_at),
+            EntryView::Value(value) => Entry::collection(to, duplicate(value), expire_at),
         };
         if raw {
             copy.set_raw();
@@ -63,58 +63,13 @@ impl<'k> Db<'k> {
     }
 }
 
-/// Copies a collection. `limits` determine the nodes of a list.
-pub(super) fn duplicate(value: &Value, limits: LimitsRef) -> Value {
+/// Copies a collection. Listpacks are copied as bytes, because inserting each element would search them each time.
+pub(super) fn duplicate(value: &Value) -> Value {
     match value {
-        Value::Hash(hash) => copy_of_hash(hash).into_value(),
-        Value::List(list) => {
-            let mut copy = ListValue::default().limited(limits);
-            list.iter().for_each(|element| copy.push_back(&element.to_cow()));
-            copy.into_value()
-        }
-        Value::Set(set) => copy_of_set(set).into_value(),
-        Value::ZSet(zset) => {
-            let mut copy = if zset.encoding() == "skiplist" {
-                ZSetValue::tree()
-            } else {
-                ZSetValue::packed()
-            }
-            .limited(LimitsRef::MAX);
-            for (member, score) in zset.iter() {
-                copy.insert(score, &member.to_cow());
-            }
-            copy.into_value()
-        }
+        Value::Hash(hash) => Value::Hash(hash.duplicate()),
+        Value::List(list) => Value::List(list.duplicate()),
+        Value::Set(set) => Value::Set(set.duplicate()),
+        Value::ZSet(zset) => Value::ZSet(zset.duplicate()),
         Value::Stream(stream) => Value::Stream(stream.clone()),
     }
-}
-
-fn copy_of_hash(hash: &HashValue) -> HashValue {
-    let mut copy = match (hash.has_expiries(), hash.is_packed()) {
-        (true, packed) => HashValue::with_expiries(packed),
-        (false, true) => HashValue::packed(),
-        (false, false) => HashValue::table(),
-    }
-    .limited(LimitsRef::MAX);
-    for (field, value, expire_at) in hash.iter_exact() {
-        let field = field.to_cow();
-        copy.set(&field, &value.to_cow());
-        if expire_at.is_some() {
-            copy.set_expiry(&field, expire_at);
-        }
-    }
-    copy
-}
-
-fn copy_of_set(set: &SetValue) -> SetValue {
-    let mut copy = match set.encoding() {
-        "hashtable" => SetValue::table(),
-        "intset" => SetValue::intset(),
-        _ => SetValue::packed(),
-    }
-    .limited(LimitsRef::MAX);
-    for member in set.iter() {
-        copy.add(&member.to_cow());
-    }
-    copy
 }

@@ -54,7 +54,7 @@ use super::{
 use crate::nonblocking;
 use crate::script::Catalog;
 use crate::structure::prefetch::Hint;
-use crate::value::{Frozen, LimitsRef, Value};
+use crate::value::{Frozen, Value};
 use preimage_queue::{Content, PreimageQueue};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -145,7 +145,7 @@ fn visit_entry<R>(entry: &Entry, at_ms: i64, visit: impl FnOnce(SnapshotItem<'_>
     if entry.next_due_field().is_some_and(|at| at <= at_ms)
         && let Some(value) = entry.value()
     {
-        let Value::Hash(mut hash) = duplicate::duplicate(value, LimitsRef::MAX) else {
+        let Value::Hash(mut hash) = duplicate::duplicate(value) else {
             unreachable!("only hashes have fields that expire")
         };
         hash.hide_due(at_ms);

@@ -27,6 +27,18 @@ const COUNT_UNKNOWN: usize = 0xFFFF;
 /// Number of unused bytes that a removal does not return.
 const SLACK_BYTES: usize = 64;
 
+#[cfg(test)]
+thread_local! {
+    /// The entries that this thread has read or skipped, for tests of how the work of a command grows.
+    pub static VISITS: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
+}
+
+#[inline(always)]
+fn count_visit() {
+    #[cfg(test)]
+    VISITS.set(VISITS.get() + 1);
+}
+
 /// Position of an element. Changes at or before it make it invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Position(usize);
@@ -126,6 +138,7 @@ impl Listpack {
         if at.0 <= HEADER {
             return None;
         }
+        count_visit();
         let (body, back) = read_back_length(&self.bytes, at.0).expect("back-lengths lead to the front");
         Some(Position(at.0 - back - body))
     }
@@ -297,10 +310,12 @@ impl Listpack {
     }
 
     fn entry(&self, at: Position) -> (Element<'_>, usize) {
+        count_visit();
         read_entry(&self.bytes[at.0..]).expect("a position is the beginning of an entry")
     }
 
     fn size_at(&self, at: Position) -> usize {
+        count_visit();
         skip_size(&self.bytes[at.0..]).expect("a position is the beginning of an entry")
     }
 

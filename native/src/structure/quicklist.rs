@@ -248,7 +248,7 @@ impl<L: NodeLimits> Quicklist<L> {
         end: End,
         mut visit: impl FnMut(&Listpack),
     ) -> usize {
-        let mut left = limit;
+        let (mut left, mut searched) = (limit, 0);
         for step in 0..self.nodes.len() {
             let node = match end {
                 End::Head => step,
@@ -258,18 +258,38 @@ impl<L: NodeLimits> Quicklist<L> {
                 break;
             }
             visit(self.node(node));
+            searched += 1;
             left -= self.change(node, |pack| match end {
                 End::Head => remove_forwards(pack, text, left),
                 End::Tail => remove_backwards(pack, text, left),
             });
         }
-        if left < limit {
-            self.nodes.drop_empty();
-            for node in (0..self.nodes.len()).rev() {
-                self.merge_around(node);
-            }
+        if left < limit && self.nodes.len() > 1 {
+            self.compact(end, searched);
         }
         limit - left
+    }
+
+    /// Drops the empty nodes and merges the small ones among the `count` nodes at `end`. The nodes are taken out and
+    /// put back one by one, because each removal from the middle of the deque would move the other nodes.
+    fn compact(&mut self, end: End, count: usize) {
+        let start = match end {
+            End::Head => 0,
+            End::Tail => self.nodes.len() - count,
+        };
+        let (taken, _) = self.nodes.take(start..start + count);
+        let kept = taken.into_iter().filter(|node| !node.is_empty());
+        match end {
+            End::Head => kept.rev().for_each(|node| {
+                self.nodes.insert(0, node);
+                self.merge_around(0);
+            }),
+            End::Tail => kept.for_each(|node| {
+                let last = self.nodes.len();
+                self.nodes.insert(last, node);
+                self.merge_around(last);
+            }),
+        }
     }
 
     /// Panics if an invariant is broken.

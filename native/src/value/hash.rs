@@ -19,6 +19,7 @@
 //! field can move from the first part to the second, but never back. So each field that exists during the
 //! whole scan is visited, even if steps run on different peers.
 
+mod bulk;
 mod due;
 pub(crate) mod expiring;
 mod fields;

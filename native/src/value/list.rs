@@ -34,6 +34,13 @@ impl ListValue {
         self.nodes.is_empty()
     }
 
+    /// Returns a copy with the same nodes.
+    pub fn duplicate(&self) -> ListValue {
+        let mut copy = ListValue::default().limited(self.limits());
+        self.packs().for_each(|pack| copy.push_pack(pack.clone()));
+        copy
+    }
+
     /// Returns an unchanging copy: see [`Quicklist::freeze`].
     pub fn freeze(&mut self) -> ListValue {
         ListValue {

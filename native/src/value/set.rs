@@ -72,6 +72,16 @@ impl SetValue {
         }
     }
 
+    /// Returns a copy with the same encoding and order.
+    pub fn duplicate(&self) -> Self {
+        let encoding = match &self.encoding {
+            Encoding::Ints(ints) => Encoding::Ints(ints.clone()),
+            Encoding::Packed(pack) => Encoding::Packed(pack.clone()),
+            Encoding::Table(_) => self.to_table(0),
+        };
+        SetValue { encoding, ..*self }
+    }
+
     /// Returns an unchanging copy of a table, or `None` for other encodings.
     pub(super) fn freeze(&mut self) -> Option<FrozenSet> {
         match &mut self.encoding {
@@ -135,8 +145,8 @@ impl SetValue {
         true
     }
 
-    /// Appends a new member to a set that cannot stay an intset.
-    fn append(&mut self, member: &[u8]) {
+    /// Appends a member, which must be new, to a listpack or to an intset that cannot stay one.
+    pub fn append(&mut self, member: &[u8]) {
         if self.len() < self.limits.set_entries && member.len() <= self.limits.set_bytes {
             self.become_packed().push_back(member);
         } else {
@@ -159,14 +169,26 @@ impl SetValue {
         }
     }
 
+    /// Converts a listpack to a table with the same order, in which a lookup is O(1).
+    pub fn unpack(&mut self) {
+        if self.as_listpack().is_some() {
+            self.become_table(0);
+        }
+    }
+
+    /// Copies the members to a table with capacity for `more`.
+    fn to_table(&self, more: usize) -> Encoding {
+        let mut map = IndexMap::with_capacity(self.len() + more);
+        let mut buffer = itoa::Buffer::new();
+        for member in self.iter() {
+            map.insert(Member::new(member.as_bytes(&mut buffer), ()));
+        }
+        Encoding::Table(Box::new(map))
+    }
+
     fn become_table(&mut self, more: usize) -> &mut IndexMap<Member> {
         if !matches!(self.encoding, Encoding::Table(_)) {
-            let mut map = IndexMap::with_capacity(self.len() + more);
-            let mut buffer = itoa::Buffer::new();
-            for member in self.iter() {
-                map.insert(Member::new(member.as_bytes(&mut buffer), ()));
-            }
-            self.encoding = Encoding::Table(Box::new(map));
+            self.encoding = self.to_table(more);
         }
         match &mut self.encoding {
             Encoding::Table(map) => map,
@@ -205,6 +227,24 @@ impl SetValue {
             }
         }
         Some(member)
+    }
+
+    /// As [`SetValue::remove_at`] for each position, with one pass over a listpack. The positions must exist and descend.
+    pub fn remove_each(&mut self, positions: &[usize]) -> Vec<Vec<u8>> {
+        let (Encoding::Packed(pack), 2..) = (&mut self.encoding, positions.len()) else {
+            return positions.iter().filter_map(|&at| self.remove_at(at)).collect();
+        };
+        let mut members: Vec<_> = pack.iter().collect();
+        let removed = positions
+            .iter()
+            .map(|&at| members.swap_remove(at).to_vec())
+            .collect();
+        let mut rest = Listpack::new();
+        for member in members {
+            rest.insert_packed(rest.end(), member);
+        }
+        *pack = rest;
+        removed
     }
 
     /// Whether the set contains a member.
@@ -387,203 +427,4 @@ impl Collection for SetValue {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use proptest::prelude::*;
-    use std::collections::BTreeSet;
-
-    fn text() -> impl Strategy<Value = Vec<u8>> {
-        prop_oneof![
-            8 => "[a-f]{1,2}".prop_map(String::into_bytes),
-            8 => (-50i64..50).prop_map(|n| n.to_string().into_bytes()),
-            2 => any::<i64>().prop_map(|n| n.to_string().into_bytes()),
-            2 => proptest::sample::select(vec!["-0", "00", "+1", "007", "", " 1"]).prop_map(|s| s.into()),
-            2 => proptest::collection::vec(any::<u8>(), 0..70),
-        ]
-    }
-
-    fn integer() -> impl Strategy<Value = Vec<u8>> {
-        any::<i16>().prop_map(|n| (n % 700).to_string().into_bytes())
-    }
-
-    fn content(set: &SetValue) -> Vec<Vec<u8>> {
-        set.iter().map(|m| m.to_vec()).collect()
-    }
-
-    fn scanned(set: &SetValue) -> Vec<Vec<u8>> {
-        let (mut seen, mut cursor) = (Vec::new(), 0);
-        loop {
-            cursor = set.scan(cursor, 7, &mut |m| seen.push(m.to_vec()));
-            if cursor == 0 {
-                seen.sort();
-                return seen;
-            }
-        }
-    }
-
-    proptest! {
-        #[test]
-        fn packed_and_table_have_the_same_order_and_content(
-            steps in proptest::collection::vec((text(), proptest::bool::weighted(0.7)), 0..200),
-        ) {
-            let mut sets = [SetValue::packed(), SetValue::table()];
-            let mut model: Vec<Vec<u8>> = Vec::new();
-            for (member, add) in steps {
-                let at = model.iter().position(|m| *m == member);
-                for set in &mut sets {
-                    let changed = if add { set.add(&member) } else { set.remove(&member) };
-                    prop_assert_eq!(changed, add == at.is_none());
-                    set.verify();
-                }
-                match at {
-                    None if add => model.push(member.clone()),
-                    Some(at) if !add => {
-                        model.swap_remove(at);
-                    }
-                    _ => {}
-                }
-                for set in &sets {
-                    prop_assert_eq!(&content(set), &model);
-                    prop_assert_eq!(set.contains(&member), add);
-                    prop_assert_eq!(set.nth(model.len() / 2).map(|m| m.to_vec()), model.get(model.len() / 2).cloned());
-                }
-            }
-            model.sort();
-            prop_assert_eq!(scanned(&sets[0]), model.clone());
-            prop_assert_eq!(scanned(&sets[1]), model);
-        }
-
-        #[test]
-        fn all_encodings_behave_like_a_set(
-            integers in proptest::collection::vec((integer(), proptest::bool::weighted(0.8)), 0..700),
-            mixed in proptest::collection::vec((text(), any::<bool>()), 0..50),
-        ) {
-            let mut set = SetValue::default();
-            let mut model = BTreeSet::new();
-            for (i, (member, add)) in integers.into_iter().chain(mixed).enumerate() {
-                if add {
-                    prop_assert_eq!(set.add(&member), model.insert(member.clone()));
-                } else {
-                    prop_assert_eq!(set.remove(&member), model.remove(&member));
-                }
-                prop_assert_eq!(set.len(), model.len());
-                prop_assert_eq!(set.contains(&member), add);
-                if i % 16 == 0 {
-                    set.verify();
-                }
-            }
-            set.verify();
-            let elements: BTreeSet<_> = content(&set).into_iter().collect();
-            prop_assert_eq!(elements, model);
-            prop_assert!(set.iter().all(|member| set.contains_element(member)));
-        }
-
-        #[test]
-        fn removal_by_position_is_removal_of_the_member(
-            members in proptest::collection::vec(text(), 1..200),
-            integers in any::<bool>(),
-            table in any::<bool>(),
-            picks in proptest::collection::vec(any::<usize>(), 0..50),
-        ) {
-            let encoding = || if table { SetValue::table() } else { SetValue::default() };
-            let (mut a, mut b) = (encoding(), encoding());
-            for member in members.iter().filter(|m| !integers || canonical_int(m).is_some()) {
-                a.add(member);
-                b.add(member);
-            }
-            for pick in picks {
-                if a.is_empty() {
-                    break;
-                }
-                let member = a.remove_at(pick % a.len()).unwrap();
-                prop_assert!(b.remove(&member));
-                prop_assert_eq!(content(&a), content(&b));
-                a.verify();
-            }
-            prop_assert_eq!(a.remove_at(a.len()), None);
-        }
-    }
-
-    fn of_integers(n: usize) -> SetValue {
-        let mut set = SetValue::default();
-        (0..n).for_each(|n| assert!(set.add(n.to_string().as_bytes())));
-        set
-    }
-
-    #[test]
-    fn integers_stay_packed_up_to_their_limit() {
-        let mut set = of_integers(512);
-        assert_eq!(set.encoding(), "intset");
-        assert!(!set.add(b"7"));
-        assert_eq!(set.encoding(), "intset");
-        assert!(set.add(b"-1"));
-        assert_eq!((set.len(), set.encoding()), (513, "hashtable"));
-        assert_eq!(set.nth(0), Some(Element::Bytes(b"-1")), "ascending, as it was");
-    }
-
-    #[test]
-    fn a_text_converts_an_intset() {
-        for (integers, encoding) in [(127, "listpack"), (128, "hashtable"), (300, "hashtable")] {
-            let mut set = of_integers(integers);
-            assert!(set.add(b"text"));
-            assert_eq!(set.encoding(), encoding);
-            assert!(set.contains(b"text") && set.contains(b"126"));
-            set.verify();
-        }
-    }
-
-    #[test]
-    fn a_long_text_makes_a_table() {
-        let mut set = SetValue::default();
-        set.add(b"a");
-        set.add(&[b'x'; 64]);
-        assert_eq!(set.encoding(), "listpack");
-        set.add(&[b'x'; 65]);
-        assert_eq!(set.encoding(), "hashtable");
-        let mut set = of_integers(1);
-        set.add(&[b'x'; 65]);
-        assert_eq!(set.encoding(), "hashtable");
-    }
-
-    #[test]
-    fn many_texts_make_a_table() {
-        let mut set = SetValue::default();
-        for n in 0..128 {
-            set.add(format!("m{n}").as_bytes());
-        }
-        assert_eq!(set.encoding(), "listpack");
-        set.add(b"m128");
-        assert_eq!((set.len(), set.encoding()), (129, "hashtable"));
-    }
-
-    #[test]
-    fn prepare_determines_the_encoding() {
-        let cases: [(&[u8], usize, &str); 5] = [
-            (b"1", 512, "intset"),
-            (b"1", 513, "hashtable"),
-            (b"a", 128, "intset"),
-            (b"a", 129, "hashtable"),
-            (b"01", 129, "hashtable"),
-        ];
-        for (member, count, encoding) in cases {
-            let mut set = SetValue::default();
-            set.prepare(&vec![member; count]);
-            assert_eq!(set.encoding(), encoding, "{count} times {member:?}");
-        }
-        let mut set = SetValue::packed();
-        set.prepare(&vec![&b"1"[..]; 129]);
-        assert_eq!(set.encoding(), "hashtable");
-    }
-
-    #[test]
-    fn integers_are_the_same_members_in_all_encodings() {
-        for mut set in [SetValue::intset(), SetValue::packed(), SetValue::table()] {
-            assert!(set.add(b"10"));
-            assert!(!set.add(b"10"));
-            assert!(set.add(b"010") && set.add(b"+10") && set.add(b"10 ") && set.add(b"-0"));
-            assert!(set.contains(b"10") && set.contains_element(Element::Int(10)));
-            assert!(!set.contains(b"0") && !set.contains_element(Element::Int(0)));
-            assert!(set.remove(b"10") && set.contains(b"010"));
-        }
-    }
-}
+mod tests;

@@ -84,6 +84,20 @@ impl ZSetValue {
         }
     }
 
+    /// Returns a copy with the same encoding.
+    pub fn duplicate(&self) -> Self {
+        if let Encoding::Packed(packed) = &self.encoding {
+            let encoding = Encoding::Packed(packed.clone());
+            return ZSetValue { encoding, ..*self };
+        }
+        let mut builder = ZSetBuilder::tree(self.limits);
+        builder.reserve(self.len());
+        for (member, score) in self.iter() {
+            builder.add(score, &member.to_cow());
+        }
+        builder.finish()
+    }
+
     /// Returns an unchanging copy of a tree, or `None` for a listpack.
     pub(super) fn freeze(&mut self) -> Option<FrozenZSet> {
         match &mut self.encoding {

@@ -212,12 +212,15 @@ fn hincrbyfloat(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 fn hrandfield(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let (count, with_values) = sample::count_and_option(&argv[2..], "WITHVALUES")?;
     let len = db.get::<HashValue>(argv[1])?.map_or(0, HashValue::len);
-    let positions = sample::positions(db.rng(), len, count.unwrap_or(1))?;
+    let positions = sample::choose(db, len, count.unwrap_or(1))?;
     let hash = db.get::<HashValue>(argv[1])?;
     let len = |(field, value): &(Element<'_>, Element<'_>)| {
         field.byte_len() + usize::from(with_values) * value.byte_len()
     };
-    let mut chosen = sample::elements(db, positions, |position| hash?.nth(position), len)?;
+    let packed = hash
+        .filter(|hash| hash.is_packed())
+        .map(|hash| (hash.len(), hash.iter()));
+    let mut chosen = sample::elements(db, positions, packed, |position| hash?.nth(position), len)?;
     Ok(match count {
         None => chosen.next().map_or(Reply::Null, |(field, _)| field.into()),
         Some(_) if with_values => Reply::Pairs(chosen.map(pair).collect()),

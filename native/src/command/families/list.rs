@@ -102,8 +102,16 @@ fn pop(db: &mut Db<'_>, argv: Args<'_>, name: &str, end: End) -> CommandResult {
 }
 
 fn op_pop(list: &mut ListValue, count: usize, end: End) -> Vec<Reply> {
-    let taken = std::iter::from_fn(|| list.pop(end)).take(count);
-    taken.map(Reply::Bulk).collect()
+    let count = count.min(list.len());
+    let (start, taken) = match end {
+        End::Head => (0, list.iter().take(count).map(Reply::from).collect()),
+        End::Tail => (
+            list.len() - count,
+            list.iter_rev().take(count).map(Reply::from).collect(),
+        ),
+    };
+    list.remove_range(start, count);
+    taken
 }
 
 /// The names of the two ends in `LMPOP`.
@@ -133,7 +141,7 @@ fn llen(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 
 /// The steps to find the element at `index`: a walk over nodes from the nearer end, and one within a node. The
 /// nodes of a list are equal on all peers, because snapshots contain them as they are.
-fn seek_steps(list: &ListValue, index: usize) -> usize {
+pub(super) fn seek_steps(list: &ListValue, index: usize) -> usize {
     const WALKED_PER_STEP: usize = 8;
     let distance = index.min(list.len().saturating_sub(index));
     let nodes = list.packs().len().max(1);
@@ -226,8 +234,6 @@ fn lrem(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     };
     let mut steps = 0;
     let removed = db.edit(argv[1], |list: &mut ListValue| {
-        // After a removal, the list looks for nodes that it can merge.
-        steps += list.packs().len() / 2;
         list.remove_equal(argv[3], limit, end, |node| {
             let compared_bytes = node.as_bytes().len().min(node.len() * argv[3].len());
             steps += 1 + search_steps(node.len(), compared_bytes);

@@ -3,7 +3,7 @@
 use crate::command::numkeys::{self, Miscount};
 use crate::command::row::*;
 use crate::command::scan::{self, ScanOptions};
-use crate::command::{Args, CommandResult, index_range, sample};
+use crate::command::{Args, CommandResult, difference, index_range, sample};
 use crate::keyspace::{Class, Db};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -145,10 +145,7 @@ fn pop_many(db: &mut Db<'_>, key: &[u8], count: usize) -> CommandResult {
     // Removes the last positions first: the last member fills each gap, so lower positions stay valid.
     positions.sort_unstable_by(|a, b| b.cmp(a));
     let members = db.edit(key, |set: &mut SetValue| {
-        let removed = positions
-            .into_iter()
-            .filter_map(|position| set.remove_at(position));
-        removed.map(Reply::Bulk).collect()
+        set.remove_each(&positions).into_iter().map(Reply::Bulk).collect()
     })?;
     Ok(Reply::Set(members.unwrap_or_default()))
 }
@@ -189,10 +186,19 @@ fn srandmember(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         _ => return Err(Status::Syntax),
     };
     let len = db.get::<SetValue>(argv[1])?.map_or(0, SetValue::len);
-    let positions = sample::positions(db.rng(), len, count.unwrap_or(1))?;
+    let positions = sample::choose(db, len, count.unwrap_or(1))?;
     let set = db.get::<SetValue>(argv[1])?;
-    let mut chosen =
-        sample::elements(db, positions, |position| set?.nth(position), Element::byte_len)?.map(Reply::from);
+    let packed = set
+        .filter(|set| set.as_listpack().is_some())
+        .map(|set| (set.len(), set.iter()));
+    let mut chosen = sample::elements(
+        db,
+        positions,
+        packed,
+        |position| set?.nth(position),
+        Element::byte_len,
+    )?
+    .map(Reply::from);
     Ok(match count {
         None => chosen.next().unwrap_or(Reply::Null),
         Some(_) => Reply::Array(chosen.collect()),
@@ -209,6 +215,9 @@ fn union(db: &Db<'_>, keys: Args<'_>, stores: bool) -> Result<SetValue, Status> 
     let mut result: SetValue = db.create();
     for member in sets(db, keys)?.into_iter().flatten().flat_map(SetValue::iter) {
         add_counted(db, &mut result, member, stores)?;
+        if !stores {
+            result.unpack();
+        }
     }
     Ok(result)
 }
@@ -248,6 +257,7 @@ fn intersect(
 ) -> Result<(), Status> {
     let mut sets = (sets(db, keys)?.into_iter().collect::<Option<Vec<_>>>()).unwrap_or_default();
     sets.sort_by_key(|set| set.len());
+    sets.dedup_by(|a, b| std::ptr::eq(*a, *b));
     let Some((smallest, others)) = sets.split_first() else {
         return Ok(());
     };
@@ -273,6 +283,15 @@ fn subtract(
         return Ok(());
     };
     let mut others: Vec<_> = others.iter().flatten().copied().collect();
+    if others.iter().any(|other| std::ptr::eq(*other, *first)) {
+        return Ok(());
+    }
+    let excluded;
+    if prefers_one_pass(sets) {
+        let members = others.iter().flat_map(|set| set.iter());
+        excluded = difference::excluded(db, members, |member| first.contains(member))?;
+        others = vec![&excluded];
+    }
     // The largest set is the most likely to contain the member.
     others.sort_by_key(|set| std::cmp::Reverse(set.len()));
     for member in first.iter() {
@@ -325,22 +344,18 @@ fn sinterstore(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     store(db, "sinterstore", argv[1], result)
 }
 
-/// Selects the algorithm of `SDIFFSTORE`: copy the first set and remove the members of the others, or look up
-/// each member of the first set in the others. The algorithm affects the encoding of the result, so this is
-/// the estimate of Redis.
-fn copies_first(sets: &[Option<&SetValue>]) -> bool {
-    let Some(Some(first)) = sets.first() else {
+fn prefers_one_pass(sets: &[Option<&SetValue>]) -> bool {
+    let [Some(first), others @ ..] = sets else {
         return false;
     };
-    let there = || sets.iter().flatten();
-    let visited: usize = there().map(|set| set.len()).sum();
-    first.len().saturating_mul(there().count()) / 2 > visited
+    difference::prefers_one_pass(first.len(), others.iter().flatten().map(|set| set.len()))
 }
 
 fn sdiffstore(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let sets = sets(db, &argv[2..])?;
     let mut result: SetValue = db.create();
-    if copies_first(&sets) {
+    if prefers_one_pass(&sets) {
+        // As in Redis, the result keeps the encoding that all members of the first set need.
         let mut sets = sets.into_iter().flatten();
         let mut first = sets.next().into_iter().flat_map(SetValue::iter);
         first.try_for_each(|member| add_counted(db, &mut result, member, true))?;

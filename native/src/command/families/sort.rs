@@ -12,6 +12,7 @@ use crate::status::Status;
 use crate::value::{Element, ListValue, Value};
 use std::borrow::Cow;
 use std::cmp::Ordering;
+use std::ops::Range;
 
 /// The family's rows.
 #[rustfmt::skip]
@@ -171,25 +172,43 @@ fn weight(text: &[u8], is_lenient: bool) -> Result<f64, Status> {
     args::float(if is_lenient { args::lenient(text) } else { text }).map_err(|_| NOT_A_WEIGHT)
 }
 
-/// The elements in stored order. `reversed` returns lists and sorted sets from the end.
-fn elements<'d>(db: &'d Db<'_>, key: &[u8], reversed: bool) -> Result<Vec<Element<'d>>, Status> {
-    Ok(match db.view(key) {
-        None => Vec::new(),
-        Some(EntryView::Value(Value::List(list))) if reversed => list.iter_rev().collect(),
-        Some(EntryView::Value(Value::List(list))) => list.iter().collect(),
-        Some(EntryView::Value(Value::Set(set))) => set.iter().collect(),
-        Some(EntryView::Value(Value::ZSet(zset))) if reversed => {
-            zset.iter_rev().map(|(member, _)| member).collect()
+/// The number of elements to sort.
+fn len_of(view: Option<EntryView<'_>>) -> Result<usize, Status> {
+    match view {
+        None => Ok(0),
+        Some(EntryView::Value(Value::List(list))) => Ok(list.len()),
+        Some(EntryView::Value(Value::Set(set))) => Ok(set.len()),
+        Some(EntryView::Value(Value::ZSet(zset))) => Ok(zset.len()),
+        Some(_) => Err(Status::WrongType),
+    }
+}
+
+/// The elements at the positions `wanted`, in stored order.
+fn elements<'d>(
+    db: &Db<'_>,
+    view: Option<EntryView<'d>>,
+    wanted: Range<usize>,
+) -> Result<Vec<Element<'d>>, Status> {
+    db.charge(wanted.len())?;
+    Ok(match view {
+        Some(EntryView::Value(Value::List(list))) => {
+            db.charge(super::list::seek_steps(list, wanted.start))?;
+            list.iter_from(wanted.start).take(wanted.len()).collect()
         }
-        Some(EntryView::Value(Value::ZSet(zset))) => zset.iter().map(|(member, _)| member).collect(),
-        Some(_) => return Err(Status::WrongType),
+        Some(EntryView::Value(Value::Set(set))) => {
+            db.charge(wanted.start)?;
+            set.iter().take(wanted.end).skip(wanted.start).collect()
+        }
+        Some(EntryView::Value(Value::ZSet(zset))) => zset.range(wanted).map(|(member, _)| member).collect(),
+        _ => Vec::new(),
     })
 }
 
-/// Sorts by `key_of`, which is called once for each element. Equal elements are ordered by their bytes.
+/// Sorts by `key_of`, which is called once for each element. Equal elements are ordered by their bytes. Only the
+/// elements within `LIMIT` are sorted and returned.
 fn sort_by_key<'d, K>(
     elements: Vec<Element<'d>>,
-    descending: bool,
+    options: &Options<'_>,
     key_of: impl Fn(Element<'d>) -> Result<K, Status>,
     compare: impl Fn(&K, &K) -> Ordering,
 ) -> Result<Vec<Element<'d>>, Status> {
@@ -197,11 +216,24 @@ fn sort_by_key<'d, K>(
         .into_iter()
         .map(|element| Ok((key_of(element)?, element.to_cow(), element)));
     let mut keyed = keyed.collect::<Result<Vec<_>, Status>>()?;
-    keyed.sort_by(|a, b| {
+    let order = |a: &(K, Cow<'d, [u8]>, Element<'d>), b: &(K, Cow<'d, [u8]>, Element<'d>)| {
         let order = compare(&a.0, &b.0).then_with(|| a.1.cmp(&b.1));
-        if descending { order.reverse() } else { order }
-    });
-    Ok(keyed.into_iter().map(|(_, _, element)| element).collect())
+        if options.descending {
+            order.reverse()
+        } else {
+            order
+        }
+    };
+    let wanted = within_limit(keyed.len(), options.limit);
+    if wanted.end < keyed.len() {
+        keyed.select_nth_unstable_by(wanted.end, order);
+    }
+    if wanted.start > 0 && !wanted.is_empty() {
+        keyed[..wanted.end].select_nth_unstable_by(wanted.start, order);
+    }
+    let chosen = &mut keyed[wanted];
+    chosen.sort_by(order);
+    Ok(chosen.iter().map(|(_, _, element)| *element).collect())
 }
 
 fn sorted<'d>(
@@ -211,7 +243,7 @@ fn sorted<'d>(
     options: &Options<'_>,
     alpha: bool,
 ) -> Result<Vec<Element<'d>>, Status> {
-    let comparisons = 1 + elements.len().max(1).ilog2() as usize;
+    let comparisons = 2 + within_limit(elements.len(), options.limit).len().max(1).ilog2() as usize;
     let value_of = |element: Element<'d>| {
         let value = match by {
             Some(pattern) => look_up_counted(db, pattern, element)?,
@@ -224,23 +256,48 @@ fn sorted<'d>(
     };
     if alpha {
         // Missing values come first.
-        return sort_by_key(elements, options.descending, value_of, Ord::cmp);
+        return sort_by_key(elements, options, value_of, Ord::cmp);
     }
     // Redis 7 takes an empty text for 0. If a followed server has stored such a result, this keyspace needs it too.
     let is_lenient = options.store.is_some() && db.upstream().is_followed();
     let number_of =
         |element: Element<'d>| value_of(element)?.map_or(Ok(0.0), |text| weight(&text, is_lenient));
     let compare = |a: &f64, b: &f64| a.partial_cmp(b).unwrap_or(Ordering::Equal);
-    sort_by_key(elements, options.descending, number_of, compare)
+    sort_by_key(elements, options, number_of, compare)
 }
 
-/// Applies `LIMIT offset count`. A negative offset counts as 0, a negative count selects all.
-fn apply_limit<T>(elements: &[T], limit: Option<(i64, i64)>) -> &[T] {
+/// The positions that `LIMIT offset count` selects. A negative offset counts as 0, a negative count selects all.
+fn within_limit(len: usize, limit: Option<(i64, i64)>) -> Range<usize> {
     let (offset, count) = limit.unwrap_or((0, -1));
-    let offset = usize::try_from(offset.max(0)).unwrap_or(usize::MAX);
-    let rest = elements.get(offset..).unwrap_or_default();
-    let count = usize::try_from(count).unwrap_or(usize::MAX);
-    &rest[..count.min(rest.len())]
+    let start = usize::try_from(offset.max(0)).unwrap_or(usize::MAX).min(len);
+    start..start + usize::try_from(count).unwrap_or(usize::MAX).min(len - start)
+}
+
+/// The elements within `LIMIT`, in the order of the reply.
+fn choose<'d>(db: &'d Db<'_>, key: &[u8], options: &Options<'_>) -> Result<Vec<Element<'d>>, Status> {
+    let view = db.view(key);
+    let len = len_of(view)?;
+    let is_set = matches!(view, Some(EntryView::Value(Value::Set(_))));
+    if options.by.is_none_or(has_star) {
+        return sorted(
+            db,
+            elements(db, view, 0..len)?,
+            options.by,
+            options,
+            options.alpha,
+        );
+    }
+    // A set that is stored needs an order that is the same on all peers. Redis also sorts it for scripts.
+    if is_set && (options.store.is_some() || db.is_for_script()) {
+        return sorted(db, elements(db, view, 0..len)?, None, options, true);
+    }
+    let wanted = within_limit(len, options.limit);
+    if is_set || !options.descending {
+        return elements(db, view, wanted);
+    }
+    let mut chosen = elements(db, view, len - wanted.end..len - wanted.start)?;
+    chosen.reverse();
+    Ok(chosen)
 }
 
 /// The values of the reply. `None` if a pattern has no value.
@@ -249,18 +306,7 @@ fn op_sort<'d>(
     key: &[u8],
     options: &Options<'_>,
 ) -> Result<Vec<Option<Cow<'d, [u8]>>>, Status> {
-    let is_set = matches!(db.view(key), Some(EntryView::Value(Value::Set(_))));
-    let mut unsorted = options.by.is_some_and(|pattern| !has_star(pattern));
-    // A set that is stored needs an order that is the same on all peers. Redis also sorts it for scripts.
-    let forced = unsorted && is_set && (options.store.is_some() || db.is_for_script());
-    unsorted = unsorted && !forced;
-    let mut elements = elements(db, key, unsorted && options.descending)?;
-    db.charge(elements.len())?;
-    if !unsorted {
-        let by = options.by.filter(|_| !forced);
-        elements = sorted(db, elements, by, options, options.alpha || forced)?;
-    }
-    let chosen = apply_limit(&elements, options.limit);
+    let chosen = choose(db, key, options)?;
     if options.gets.is_empty() {
         return Ok(chosen.iter().map(|element| Some(element.to_cow())).collect());
     }

@@ -387,11 +387,15 @@ pub(in crate::command) fn op_pop_any(db: &mut Db<'_>, pop: &Pop<'_, '_>) -> Comm
 fn zrandmember(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let (count, with_scores) = sample::count_and_option(&argv[2..], "WITHSCORES")?;
     let len = db.get::<ZSetValue>(argv[1])?.map_or(0, ZSetValue::len);
-    let positions = sample::positions(db.rng(), len, count.unwrap_or(1))?;
+    let positions = sample::choose(db, len, count.unwrap_or(1))?;
     let zset = db.get::<ZSetValue>(argv[1])?;
+    let packed = zset
+        .filter(|zset| zset.as_pack().is_some())
+        .map(|zset| (zset.len(), zset.iter()));
     let mut chosen = sample::elements(
         db,
         positions,
+        packed,
         |rank| zset?.nth(rank),
         |(member, _)| member.byte_len(),
     )?;

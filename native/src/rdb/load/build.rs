@@ -8,6 +8,7 @@ use crate::rdb::reader::quoted;
 use crate::structure::listpack::Listpack;
 use crate::value::zset::ZSetBuilder;
 use crate::value::{Collection, Element, HashValue, LimitsRef, ListValue, SetValue, Value, ZSetValue};
+use smallvec::SmallVec;
 
 /// The minimum size of most elements in the file, to limit the memory reserved for a declared number of
 /// elements.
@@ -53,6 +54,59 @@ pub struct Builder {
     partial: PartialValue,
     fidelity: Fidelity,
     limits: LimitsRef,
+    names: PackedNames,
+}
+
+/// The sorted hashes of the names in a listpack that is being built. Searching the listpack itself for duplicates would
+/// take quadratic time.
+#[derive(Debug, Default)]
+struct PackedNames(SmallVec<[u32; 16]>);
+
+impl PackedNames {
+    /// Returns true if the name is certainly new.
+    fn insert(&mut self, name: &[u8]) -> bool {
+        let hash = rapidhash::v3::rapidhash_v3(name) as u32;
+        self.0
+            .binary_search(&hash)
+            .map_err(|at| self.0.insert(at, hash))
+            .is_err()
+    }
+
+    /// Returns false if the field is a duplicate.
+    fn add_field(
+        &mut self,
+        hash: &mut HashValue,
+        field: &[u8],
+        value: &[u8],
+        expire_at: Option<i64>,
+    ) -> bool {
+        if hash.is_packed() && self.insert(field) && hash.append_packed(field, value, expire_at) {
+            return true;
+        }
+        let is_new = hash.set(field, value);
+        if expire_at.is_some() {
+            hash.set_expiry(field, expire_at);
+        }
+        is_new
+    }
+
+    /// Returns false if the member is a duplicate.
+    fn add_member(&mut self, set: &mut SetValue, member: &[u8]) -> bool {
+        let Some(pack) = set.as_listpack() else {
+            return set.add(member);
+        };
+        if self.0.is_empty() {
+            // The set may have started as an intset.
+            for earlier in pack.iter() {
+                self.insert(&earlier.to_cow());
+            }
+        }
+        if !self.insert(member) {
+            return set.add(member);
+        }
+        set.append(member);
+        true
+    }
 }
 
 impl PartialValue {
@@ -106,6 +160,7 @@ impl Builder {
             partial: partial.limited(limits),
             fidelity,
             limits,
+            names: PackedNames::default(),
         }
     }
 
@@ -143,9 +198,12 @@ impl Builder {
                 list.push_back(element.as_bytes(first));
                 true
             }
-            (PartialValue::Set(set), Event::Element(member)) => set.add(member.as_bytes(first)),
+            (PartialValue::Set(set), Event::Element(member)) => {
+                self.names.add_member(set, member.as_bytes(first))
+            }
             (PartialValue::Hash(hash), Event::Pair(field, value)) => {
-                hash.set(field.as_bytes(first), value.as_bytes(second))
+                self.names
+                    .add_field(hash, field.as_bytes(first), value.as_bytes(second), None)
             }
             (
                 PartialValue::Hash(hash),
@@ -155,12 +213,9 @@ impl Builder {
                     expire_at_ms,
                 },
             ) => {
-                let field = field.as_bytes(first);
-                let is_new = hash.set(field, value.as_bytes(second));
-                if expire_at_ms != 0 {
-                    hash.set_expiry(field, i64::try_from(expire_at_ms).ok());
-                }
-                is_new
+                let expire_at = i64::try_from(expire_at_ms).ok().filter(|&at| at != 0);
+                self.names
+                    .add_field(hash, field.as_bytes(first), value.as_bytes(second), expire_at)
             }
             (PartialValue::ZSet(zset), Event::Scored(member, score)) => {
                 zset.insert(score, member.as_bytes(first)).is_none()

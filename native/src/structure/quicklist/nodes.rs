@@ -150,18 +150,6 @@ impl Nodes {
         self.take(node..node + 1).0.pop()
     }
 
-    /// Removes empty nodes.
-    pub(super) fn drop_empty(&mut self) {
-        if let Nodes::Many(deque) = self {
-            let bytes = &mut deque.bytes;
-            deque.packs.retain(|pack| {
-                *bytes -= if pack.is_empty() { memory(pack) } else { 0 };
-                !pack.is_empty()
-            });
-        }
-        self.normalize();
-    }
-
     /// Chooses the variant again after removals, and reduces the capacity.
     fn normalize(&mut self) {
         let Nodes::Many(deque) = self else { return };

@@ -231,14 +231,28 @@ impl Expiring {
         }
     }
 
-    fn drop_hidden(&mut self) {
-        let mut rest = Expiring {
-            horizon: self.horizon,
+    /// Returns a copy of the visible fields.
+    pub(super) fn duplicate(&self) -> Expiring {
+        let mut copy = Expiring {
+            pairs: Pairs::with_capacity(self.len()),
+            persisted: self.persisted,
+            next_due: self.next_due,
             ..Expiring::default()
         };
         for (field, value, expire_at) in self.iter() {
-            rest.insert(Pair::new(field, value), expire_at);
+            let pair = Pair::new(field, value);
+            copy.pairs.insert(Timed { pair, expire_at });
         }
+        let entries = (0..self.len()).map(|slot| copy.entry(slot as Slot));
+        copy.by_expiry = OrderTree::from_ascending(entries, &copy.pairs);
+        copy
+    }
+
+    fn drop_hidden(&mut self) {
+        let rest = Expiring {
+            horizon: self.horizon,
+            ..self.duplicate()
+        };
         let bytes = self.memory();
         drop_lazily(std::mem::replace(self, rest), bytes);
     }

@@ -101,6 +101,14 @@ impl Fields {
         }
     }
 
+    /// Returns a copy with the same encoding and order.
+    pub(super) fn duplicate(&self) -> Self {
+        match self {
+            Fields::Packed(pack) => Fields::Packed(pack.clone()),
+            Fields::Table(map) => Fields::Table(Box::new(duplicate_table(map))),
+        }
+    }
+
     /// Number of fields.
     pub(super) fn len(&self) -> usize {
         match self {
@@ -295,6 +303,14 @@ impl Fields {
 
 fn find_value(pack: &Listpack, field: &[u8]) -> Option<Position> {
     pack.find(field, pack.first(), 2).and_then(|at| pack.next(at))
+}
+
+pub(super) fn duplicate_table(map: &IndexMap<Pair>) -> IndexMap<Pair> {
+    let mut copy = IndexMap::with_capacity(map.len());
+    for pair in map.iter() {
+        copy.insert(Pair::new(pair.key(), pair.value()));
+    }
+    copy
 }
 
 pub(super) fn set_in_table(map: &mut IndexMap<Pair>, field: &[u8], value: &[u8]) -> bool {

@@ -8,7 +8,7 @@ use std::ops::Range;
 /// A listpack of alternating members and scores, in the order of the sorted set.
 ///
 /// Integer scores are stored as integers, others as their shortest decimal text.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Packed {
     pack: Listpack,
 }

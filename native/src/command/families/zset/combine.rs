@@ -6,7 +6,7 @@
 
 use super::{member_reply, pair_reply};
 use crate::command::numkeys::{self, ArgSlice, Miscount};
-use crate::command::{Args, CommandResult, FoundKeys, args};
+use crate::command::{Args, CommandResult, FoundKeys, args, difference};
 use crate::keyspace::{Class, Db, EntryView};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -94,6 +94,15 @@ impl<'d> Source<'d> {
         }
     }
 
+    /// Whether both inputs are the same existing key.
+    fn is_same(self, other: Source<'_>) -> bool {
+        match (self, other) {
+            (Source::Set(a), Source::Set(b)) => std::ptr::eq(a, b),
+            (Source::ZSet(a), Source::ZSet(b)) => std::ptr::eq(a, b),
+            _ => false,
+        }
+    }
+
     fn score(self, member: &[u8]) -> Option<f64> {
         match self {
             Source::Missing => None,
@@ -154,7 +163,13 @@ impl Inputs<'_, '_> {
             let member = member.as_bytes(&mut buffer);
             let mut joined = number_or_zero(self.aggregate.weigh(score, *weight));
             for (source, weight) in others {
-                let Some(score) = self.score(*source, member)? else {
+                let found = if source.is_same(*smallest) {
+                    self.db.charge(1)?;
+                    Some(score)
+                } else {
+                    self.score(*source, member)?
+                };
+                let Some(score) = found else {
                     continue 'members;
                 };
                 joined = self.aggregate.join(joined, self.aggregate.weigh(score, *weight));
@@ -200,10 +215,25 @@ impl Inputs<'_, '_> {
         let Some(((first, _), others)) = self.sources.split_first() else {
             return Ok(result.finish());
         };
+        let mut others: Vec<_> = others.iter().map(|(source, _)| *source).collect();
+        if others.iter().any(|other| first.is_same(*other)) {
+            return Ok(result.finish());
+        }
+        let excluded;
+        if difference::prefers_one_pass(first.len(), others.iter().map(|source| source.len())) {
+            let members = others
+                .iter()
+                .flat_map(|source| source.iter())
+                .map(|(member, _)| member);
+            excluded = difference::excluded(self.db, members, |member| first.score(member).is_some())?;
+            others = vec![Source::Set(&excluded)];
+        }
+        // The largest input is the most likely to contain the member.
+        others.sort_by_key(|source| std::cmp::Reverse(source.len()));
         let mut buffer = itoa::Buffer::new();
         'members: for (member, score) in first.iter() {
             let member = member.as_bytes(&mut buffer);
-            for (source, _) in others {
+            for source in &others {
                 if self.score(*source, member)?.is_some() {
                     continue 'members;
                 }
