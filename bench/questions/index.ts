@@ -1,6 +1,7 @@
 /** All questions of the suite. */
 import type { Question } from '../harness/question.js';
 import { clusterQuestions } from './cluster/index.js';
+import { commandGrowth } from './commands/index.js';
 import { consoleQuestions } from './console/index.js';
 import { processQuestions } from './process/index.js';
 import { resharding } from './resharding/index.js';
@@ -11,6 +12,7 @@ export const questions: readonly Question[] = [
   ...clusterQuestions,
   resharding,
   ...processQuestions,
+  commandGrowth,
   testStores,
   ...consoleQuestions,
 ];

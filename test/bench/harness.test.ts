@@ -10,9 +10,11 @@ import { OPERATION_NAMES } from '../../bench/applications/slow-operations.js';
 import type { Result } from '../../bench/harness/result.js';
 import { runQuestion } from '../../bench/harness/run.js';
 import { select } from '../../bench/harness/selection.js';
+import { FIXTURES as VALUES } from '../../bench/questions/commands/cases.js';
 import { questions as suite } from '../../bench/questions/index.js';
 import { processQuestions } from '../../bench/questions/process/index.js';
 import { IS_LONG, repetitions } from '../support/effort.js';
+import { redisVersion } from '../support/redis.js';
 import { questions } from './fixtures/questions.js';
 
 const pathOf = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
@@ -189,3 +191,13 @@ test.runIf(IS_LONG)('the questions about one process have figures for holdfast a
     ).toEqual(expect.arrayContaining(['holdfast Keyspace', 'Map']));
   expect(run.files()).toEqual([]);
 });
+
+test.runIf(IS_LONG && redisVersion('redis-server-8'))(
+  'every case of growth-commands runs in both stores',
+  async () => {
+    const run = start(SUITE, '--tiny', 'growth-commands');
+    expect(await run.code, run.output.stdout).toBe(0);
+    const figures = run.result().answers.flatMap((answer) => answer.figures);
+    expect(figures.filter(({ id }) => id !== 'outliers')).toHaveLength(VALUES.length);
+  },
+);
