@@ -3,7 +3,7 @@
  * the table runs in an endless loop on large values. It has to reach the limit about as soon as `GET` does.
  */
 import { Keyspace } from 'holdfast';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { native } from '../../dist/native/addon.js';
 import { leaveSteps } from './steps.js';
 
@@ -147,11 +147,7 @@ test('each command that a script may call has a loop', () => {
   expect(missing.filter((name) => !/^(eval|fcall|script$|function$|holdfast\.)/.test(name))).toEqual([]);
 });
 
-test.each(LOOPS)('the steps bound the time of: %s', { timeout: 120_000 }, (loop) => {
-  const ratio = cpuMsOf(loop) / baselineMs;
-  expect(ratio).toBeLessThan(RATIO_MAX);
-});
-
+// This comes before the loops, the last of which flushes the large keys.
 test.each([
   ['lpush nodes y; lrem nodes 1 y', 500],
   ['rpush nodes y; lrem nodes -1 y', 500],
@@ -163,10 +159,15 @@ test.each([
   [`zdiffstore to 21 zset${' small'.repeat(20)}`, 1],
 ])('needs no more passes over a large value than Redis: %s', { timeout: 120_000 }, (loop, rounds) => {
   prepare(commandsOf(loop).flat());
-  keyspace.call('holdfast.config', 'list-max-listpack-size', -2);
+  onTestFinished(() => void keyspace.call('holdfast.config', 'list-max-listpack-size', -2));
   keyspace.sadd('small', 'x');
   const body = commandsOf(loop).map((words) => `redis.call('${words.join("','")}')`);
   expect(keyspace.eval(`${leaveSteps(5)} for _ = 1, ${rounds} do ${body.join(' ')} end return 1`)).toBe(1);
+});
+
+test.each(LOOPS)('the steps bound the time of: %s', { timeout: 120_000 }, (loop) => {
+  const ratio = cpuMsOf(loop) / baselineMs;
+  expect(ratio).toBeLessThan(RATIO_MAX);
 });
 
 test.each([
