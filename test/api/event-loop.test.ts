@@ -149,6 +149,20 @@ describe('while a slow command holds the locks', () => {
     expect(await calls).toEqual([2, 32, ['jobs', 'first'], 1, 'OK', 'value', 'folder']);
   });
 
+  test('a blocked client can leave, and the next one is still served', async () => {
+    const { store } = await openDurable();
+    const leaving = new AbortController();
+    const first = store.blpop('jobs', { signal: leaving.signal }).catch(() => 'left');
+    const second = store.call('BLPOP', 'jobs', 0);
+    await store.set('follows', 'their first attempts');
+    const unlock = await lockKeys(store);
+    leaving.abort();
+    expect(await first).toBe('left');
+    await unlock();
+    await store.rpush('jobs', 'job');
+    expect(await second).toEqual(['jobs', 'job']);
+  });
+
   test('a waiting read keeps its arguments, and counts once', async () => {
     const { store } = await openDurable();
     await store.set('key', 'value');

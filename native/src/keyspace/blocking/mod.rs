@@ -32,9 +32,10 @@ pub use found::Found;
 pub use wakeup_socket::WakeupSocket;
 
 use super::{Database, DatabaseKey, EntryView, KeyHasher, Keyspace, Listeners, SEGMENTS, segment_of};
+use crate::nonblocking::{self, Scope};
 use parking_lot::Mutex;
 use queue::Queue;
-use smallvec::SmallVec;
+use smallvec::{SmallVec, smallvec};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering};
@@ -431,9 +432,14 @@ impl Keyspace {
             // The command will fail and report the fault.
             return (0..keys.len()).collect();
         }
-        let found: SmallVec<[Found; 1]> = keys.iter().map(|key| self.find(key)).collect();
-        let is_due =
-            reason == Reason::First || group.is_none_or(|name| self.is_next_in_group(id, &keys, &name));
+        let inspected = Scope::call().run(|| {
+            let found: SmallVec<[Found; 1]> = keys.iter().map(|key| self.find(key)).collect();
+            let is_next = |name: Box<[u8]>| self.is_next_in_group(id, &keys, &name);
+            (found, reason == Reason::First || group.is_none_or(is_next))
+        });
+        // If a slow command has locked a key, the attempt goes ahead as for a new waiter, and the log decides.
+        let is_blind = inspected.is_none() || reason == Reason::First;
+        let (found, is_due) = inspected.unwrap_or_else(|| (smallvec![Found::Nothing; keys.len()], true));
         let mut table = self.blocked_clients.table.lock();
         for (key, found) in keys.iter().zip(&found) {
             table.note_seen(key, *found);
@@ -454,7 +460,7 @@ impl Keyspace {
             match found.ready_count(kind) {
                 // The result depends on the write that precedes the attempt.
                 _ if reason == Reason::Push => may_take(TRYING_MAX),
-                0 if found == Found::Nothing => reason == Reason::First && may_take(TRYING_MAX),
+                0 if found == Found::Nothing => is_blind && may_take(TRYING_MAX),
                 // The key has another type, so the command returns an error.
                 0 => reason == Reason::First,
                 limit => may_take(limit),
@@ -502,7 +508,13 @@ impl Keyspace {
         WAITERS.fetch_sub(1, Ordering::Relaxed);
         if waiter.kind != Kind::Stream {
             for key in &waiter.keys {
-                self.wake_successors(key, waiter.group().as_deref());
+                let woken = Scope::call().run(|| self.wake_successors(key, waiter.group().as_deref()));
+                if woken.is_none() {
+                    blocked_clients
+                        .table
+                        .lock()
+                        .wake_first(key, waiter.kind, waiter.group().as_deref());
+                }
             }
         }
     }
@@ -576,7 +588,15 @@ impl Keyspace {
             table.wake(id);
         }
         drop(table);
-        groups.iter().for_each(|name| self.wake_group(key, name));
+        for name in &groups {
+            // `woken_for` already says that every group was woken, so none may be skipped.
+            if nonblocking::catch(|| self.wake_group(key, name)).is_none() {
+                self.blocked_clients
+                    .table
+                    .lock()
+                    .wake_first(key, Kind::Group, Some(name));
+            }
+        }
     }
 
     fn find(&self, key: &DatabaseKey) -> Found {

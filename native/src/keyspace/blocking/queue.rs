@@ -1,6 +1,7 @@
 //! The waiters for one key.
 
-use super::{Found, KINDS, Kind, Waiter, WaiterId, partial};
+use super::{Found, KINDS, Kind, Waiter, WaiterId, Waiters, partial};
+use crate::keyspace::DatabaseKey;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The waiters for a key by [`Kind`], in order of arrival.
@@ -32,5 +33,19 @@ impl Queue {
 
     pub fn is_empty(&self) -> bool {
         self.waiters_by_group.is_empty() && self.waiters_by_kind.iter().all(BTreeSet::is_empty)
+    }
+}
+
+impl Waiters {
+    /// Wakes the first waiter of a line without knowing the content of `key`, which a slow command has locked. If that
+    /// waiter is served, it wakes the next ones when it leaves.
+    pub(super) fn wake_first(&mut self, key: &DatabaseKey, kind: Kind, group: Option<&[u8]>) {
+        let line = self.queue(key).and_then(|queue| match group {
+            Some(name) => queue.waiters_by_group.get(name),
+            None => queue.waiters_by_kind.get(kind as usize),
+        });
+        if let Some(&id) = line.and_then(BTreeSet::first) {
+            self.wake(id);
+        }
     }
 }
