@@ -34,7 +34,7 @@ const LOOPS = `
   georadiusbymember geo 1 900 km count 1 | georadiusbymember_ro geo 1 900 km count 1
   hset hash 1 v | hmset hash 1 v | hsetnx hash 1 v | hget hash 1 | hmget packed x x x x x x x x | hgetall hash
   hkeys hash | hvals hash | hdel hash x | hexists packed x | hlen hash | hstrlen hash 1 | hincrby hash n 1
-  hincrbyfloat hash f 1e-4900 | hrandfield hash 2 | hrandfield packed -99 | hrandfield timed 2
+  hincrbyfloat hash f 1e-4900 | hrandfield hash 2 | hrandfield packed -99 | hrandfield timed -999
   hscan hash 0 match none count 99999
   hexpire hash 99 fields 1 1; hpersist hash fields 1 1 | hpexpire timed 99000 fields 1 1
   hexpireat timed 9999999999 fields 1 1 | hpexpireat timed 9999999999999 fields 1 1 | httl timed fields 1 1
@@ -47,18 +47,18 @@ const LOOPS = `
   lmove list list left right | rpoplpush list list | blmove list list left right 0 | brpoplpush list list 0
   sadd set 1 | srem set x | sismember set 1 | smismember set 1 2 | smembers set | scard set | smove set to x
   sadd set x$i y$i; spop set 2 | srandmember set 2 | srandmember long -2 | sunion set set | sinter set other
-  sinter long long | sdiff set set | sdiff set other | sdiff set long long long | sdiff long set
-  sintercard 2 set set | sintercard 2 long long
+  copy long to; sinter long to | sdiff set set | sdiff set other | sdiff set long long long | sdiff long set
+  copy set to; sintercard 2 set to | copy long to; sintercard 2 long to
   sunionstore to long | sunionstore to set | sinterstore to set set | sdiffstore to set set
   sdiffstore to set long long long long | sscan set 0 match none count 99999 | sscan long 0 match *xxxxxxxxy
   zadd zset $i 1 | zincrby zset 1 1 | zrem zset x | zscore zset 1 | zmscore zset 1 2 | zcard zset
   zrank zset 25000 | zrevrank zset 25000 | zpopmin zset | zpopmax zset | zmpop 1 zset min | bzpopmin zset 0
-  bzpopmax zset 0 | bzmpop 0 1 zset min | zrandmember zset 2 | zscan zset 0 match none count 99999
+  bzpopmax zset 0 | bzmpop 0 1 zset min | zrandmember zset -999 | zscan zset 0 match none count 99999
   zcount zset -inf +inf | zlexcount zset - + | zrange zset 25000 25000 | zrevrange zset 25000 25000
   zrangebyscore zset -inf +inf limit 49000 1 | zrevrangebyscore zset +inf -inf limit 49000 1
   zrangebylex zset - + limit 49000 1 | zrevrangebylex zset + - limit 49000 1 | zrangestore to zset 0 -1
   zunion 2 zset set | zinter 2 zset other | zdiff 2 zset zset | zdiff 2 long zset | zdiff 4 zset long long long
-  zintercard 2 zset zset
+  zintercard 2 zset set
   zunionstore to 1 long | zinterstore to 1 zset | zdiffstore to 1 zset | zremrangebyrank zset 9 9
   zremrangebyscore zset -9 -1 | zremrangebylex zset (z +
   xadd stream maxlen 50000 * f v | xlen stream | xrange stream 25099 + count 1 | xrevrange stream 25001 - count 1
@@ -78,7 +78,7 @@ const LOOPS = `
   rename text to; renamenx to text | move text 1; select 1; move text 0; select 0 | swapdb 0 1; swapdb 0 1
   copy packed to replace | copy text to replace | copy hash to replace | copy list to replace | copy long to replace | copy stream to replace
   scan 0 match none count 99999 | scan 0 type none count 99999 | keys none | keys *xxxxxxxxy | randomkey | dbsize
-  sort list limit 0 1 | sort list by nosort limit 0 1 | sort long alpha limit 0 1 | sort list get # get # store to
+  sort list limit 0 1 | sort nodes by nosort limit 25000 1 | sort long alpha limit 0 1 | sort list get # get # store to
   sort_ro list by key:* limit 0 1 | dump zeros | dump list | restore to 0 $payload replace
   object encoding nodes | memory usage hash | publish channel m | spublish channel m | pubsub numpat
   ping | echo x | time | select 2; flushdb | flushall

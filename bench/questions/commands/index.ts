@@ -53,7 +53,8 @@ async function timingsOf(
 function outlierRows(fixture: Fixture, { text, holdfast, redis }: Timing): TableRow[] {
   const floored = (micros: number[], at: number) => Math.max(micros.at(at) ?? 0, FLOOR_MICROS);
   const ratio = (at: number) => floored(holdfast, at) / floored(redis, at);
-  if (ratio(-1) <= RATIO_MAX) return [];
+  const growsFaster = ratio(-1) > Math.max(1, RATIO_MAX * ratio(0));
+  if (!growsFaster && ratio(-1) <= RATIO_MAX) return [];
   const cells = [...holdfast.slice(-1), ...redis.slice(-1), ratio(0), ratio(-1)];
   return [{ system: SYSTEMS.keyspace, group: `${titleOf(fixture)}: ${text}`, cells }];
 }
@@ -62,7 +63,7 @@ function showOutliers(context: Context, rows: readonly TableRow[], cases: number
   context.show({
     kind: 'table',
     id: 'outliers',
-    title: `${rows.length} of ${cases} cases take over ${RATIO_MAX} times as long as in Redis`,
+    title: `${rows.length} of ${cases} cases cost or grow over ${RATIO_MAX} times as much as in Redis`,
     note: 'The times are for the largest size. A command grows faster than in Redis if its ratio keeps rising with the size.',
     columns: [cost('holdfast', 'µs'), cost('Redis', 'µs'), cost('ratio, smallest'), cost('ratio, largest')],
     rows,
@@ -107,7 +108,7 @@ export const commandGrowth: Question = {
   seconds: { full: 400 },
   async run(context) {
     const server = availableServers(context).find(({ system }) => system.name.startsWith('Redis'));
-    if (server === undefined || Number.parseFloat(server.system.version ?? '0') < 8.4) {
+    if (server === undefined || Number.parseFloat(server.system.version ?? '0') < 8.8) {
       context.missing('Redis', 'install Redis 8.8 as redis-server-8 on the PATH');
       return;
     }

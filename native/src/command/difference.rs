@@ -5,7 +5,7 @@ use crate::status::Status;
 use crate::value::{Element, SetValue};
 
 /// Whether one pass over all inputs is cheaper than a lookup of each member of the first input in each other input.
-/// The arguments are their lengths. This is the estimate of Redis, because it affects the encoding of a stored set.
+/// The arguments are their lengths. This is Redis's heuristic, because it affects the encoding of a stored set.
 pub fn prefers_one_pass(first: usize, others: impl Iterator<Item = usize>) -> bool {
     let (inputs, members) = others.fold((1, first), |(inputs, members), len| (inputs + 1, members + len));
     first.saturating_mul(inputs) / 2 > members

@@ -34,7 +34,7 @@ thread_local! {
 }
 
 #[inline(always)]
-fn count_visit() {
+pub(super) fn count_visit() {
     #[cfg(test)]
     VISITS.set(VISITS.get() + 1);
 }

@@ -405,6 +405,7 @@ impl<L: NodeLimits> Quicklist<L> {
     }
 
     fn merge_with_next(&mut self, node: usize) {
+        super::listpack::count_visit();
         let (Some(left), Some(right)) = (self.nodes.get(node), self.nodes.get(node + 1)) else {
             return;
         };

@@ -348,7 +348,8 @@ fn prefers_one_pass(sets: &[Option<&SetValue>]) -> bool {
     let [Some(first), others @ ..] = sets else {
         return false;
     };
-    difference::prefers_one_pass(first.len(), others.iter().flatten().map(|set| set.len()))
+    let repeats_first = others.iter().flatten().any(|other| std::ptr::eq(*other, *first));
+    !repeats_first && difference::prefers_one_pass(first.len(), others.iter().flatten().map(|set| set.len()))
 }
 
 fn sdiffstore(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {

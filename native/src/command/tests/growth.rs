@@ -86,3 +86,12 @@ fn a_difference_with_many_small_sets_keeps_the_order_of_the_first() {
     assert_eq!(texts(&db, "SDIFF set a b missing c"), rest);
     assert_eq!(texts(&db, "ZDIFF 5 zset a b missing c"), rest);
 }
+
+#[test]
+fn removing_an_element_at_an_end_of_a_list_ignores_the_other_nodes() {
+    let push = format!("RPUSH list{}", " x".repeat(1000));
+    let db = with(&["HOLDFAST.CONFIG list-max-listpack-size 1", &push]);
+    for count in ["1", "-1"] {
+        assert!(visits(&db, &[b"LREM", b"list", count.as_bytes(), b"x"]) < 50);
+    }
+}

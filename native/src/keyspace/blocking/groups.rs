@@ -2,7 +2,7 @@
 //!
 //! Each attempt is a write that every peer logs, even if it finds nothing. So a consumer group wakes only one waiter
 //! for each undelivered entry, in order of arrival. No wake-up is lost, because the group is checked again whenever
-//! it can have gained entries, and whenever one of its waiters leaves.
+//! the stream's last id or its set of groups changes, and whenever one of its waiters leaves.
 
 use super::{Found, TRYING_MAX, WaiterId, Waiters, partial};
 use crate::keyspace::{DatabaseKey, EntryView, Keyspace};
@@ -61,8 +61,7 @@ impl Waiters {
 impl Keyspace {
     fn group_backlog(&self, key: &DatabaseKey, name: &[u8]) -> Backlog {
         match partial::find(self, key) {
-            Some(found @ Found::Stream(_)) => Backlog::Unknown(found),
-            Some(_) => Backlog::NoGroup,
+            Some(found) => Backlog::Unknown(found),
             None => self.inspect_awaited(key, |view| Backlog::of(view, name)),
         }
     }

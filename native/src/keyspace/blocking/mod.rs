@@ -332,7 +332,12 @@ impl Waiters {
                 waiter.socket.wake(id);
             }
             State::Woken => {}
-            State::Trying { again, .. } => *again = true,
+            State::Trying { again, .. } => {
+                // The thread ignores this wake-up. But if it has stalled, it now counts as busy, so the group moves on.
+                if !std::mem::replace(again, true) && waiter.kind == Kind::Group {
+                    waiter.socket.wake(id);
+                }
+            }
         }
     }
 
@@ -357,8 +362,8 @@ impl Waiters {
         false
     }
 
-    /// Ensures that the next write visits the waiters of `key` if an attempt sees other content than they were woken for.
-    /// The key could return to that content, as with two `SWAPDB`.
+    /// Clears `woken_for` if an attempt saw a different state. Otherwise, if the key returned to that state (two
+    /// `SWAPDB`s), the write would skip this waiter.
     fn note_seen(&mut self, key: &DatabaseKey, found: Found) {
         if let Some(queue) = self.queue_mut(key) {
             queue.woken_for.take_if(|woken_for| *woken_for != found);
@@ -370,7 +375,7 @@ impl Waiters {
         let woken = self
             .waiters
             .values()
-            .filter(|waiter| waiter.state == State::Woken);
+            .filter(|waiter| matches!(waiter.state, State::Woken | State::Trying { again: true, .. }));
         let busy = woken.filter(|waiter| waiter.kind != Kind::Stream && waiter.socket.is_busy());
         busy.flat_map(|waiter| waiter.keys.iter().map(|key| (key.clone(), waiter.group())))
             .collect()

@@ -473,6 +473,21 @@ fn a_consumer_on_a_busy_thread_does_not_hold_up_its_group() {
 }
 
 #[test]
+fn a_consumer_whose_thread_stalls_during_an_attempt_does_not_hold_up_its_group() {
+    let (keyspace, stalled, idle) = (Keyspace::new(), socket(), socket());
+    let first = consumers(&keyspace, "g", 1, &stalled);
+    let second = consumers(&keyspace, "g", 1, &idle);
+    run(&keyspace, "XADD s * f v");
+    assert_eq!(stalled.take_ready(), first);
+    assert_eq!(keyspace.begin_attempt(first[0], Reason::Woken), [0]);
+    run(&keyspace, "XREADGROUP GROUP g c STREAMS s >");
+    run(&keyspace, "XADD s * f v");
+    std::thread::sleep(BUSY_AFTER * 11 / 10);
+    keyspace.skip_busy_threads();
+    assert_eq!(idle.take_ready(), second);
+}
+
+#[test]
 fn a_fault_wakes_all_waiters() {
     let (keyspace, socket) = (Keyspace::new(), socket());
     let ids =

@@ -114,6 +114,16 @@ proptest! {
     }
 }
 
+#[test]
+fn removing_several_positions_equals_removing_each() {
+    let mut one_by_one = SetValue::packed();
+    (0..9).for_each(|n| assert!(one_by_one.add(format!("m{n}").as_bytes())));
+    let (mut at_once, positions) = (one_by_one.duplicate(), [8, 5, 4, 0]);
+    let removed = positions.map(|at| one_by_one.remove_at(at).unwrap());
+    assert_eq!(at_once.remove_each(&positions), removed);
+    assert_eq!(content(&at_once), content(&one_by_one));
+}
+
 fn of_integers(n: usize) -> SetValue {
     let mut set = SetValue::default();
     (0..n).for_each(|n| assert!(set.add(n.to_string().as_bytes())));
