@@ -111,6 +111,8 @@ export interface NativeActivity {
   lazyFreeCounts(): [pending: number, freed: number];
   /** Stops the running script of a shard. Returns the text of an error, or `null`. */
   killScript(id: number): string | null;
+  /** Removes and returns the warnings about scripts of a shard that were stopped after a write. */
+  takeScriptStops(id: number): string[];
   /** Converts each value of a shard to the RDB format and back. Returns the text of an error, or `null`. */
   reloadValues(id: number): string | null;
   /** Sets whether the cron thread removes the expired keys of a shard. */

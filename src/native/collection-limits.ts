@@ -29,9 +29,9 @@ export interface CollectionLimits {
   /** Maximum entries per stream node, up to 32,767. 0 means no limit. Default: 100. */
   readonly streamNodeMaxEntries: number;
   /**
-   * A script's execution budget, in nominal milliseconds of 100,000 steps each. A script that exceeds it fails with
-   * `SCRIPT_LIMIT`, and its earlier writes are not rolled back. Values below 100 count as 100; 0 and values above the
-   * default count as the default. Default: 5,000.
+   * A script's execution budget, in nominal milliseconds of 100,000 steps each. A script gets ten times as much after
+   * its first write. A script that exceeds its budget fails with `SCRIPT_LIMIT`, and its earlier writes are not rolled
+   * back. Values below 100 count as 100, and 0 counts as the default. Default: 5,000.
    */
   readonly luaTimeLimit: number;
 }

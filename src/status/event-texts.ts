@@ -55,6 +55,7 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
   restore: ({ shard, isDone, lastEntryAt, skippedTimeline }) =>
     `Shard ${shard} ${isDone ? 'was restored' : 'is being restored'} from the archive${lastEntryAt ? `, up to ${lastEntryAt}` : ''}${skippedTimeline ? `, without the incomplete timeline ${skippedTimeline}` : ''}`,
   snapshotFailed: ({ shard, message }) => `A snapshot of shard ${shard} has failed: ${message}`,
+  scriptStopped: ({ message }) => message,
   slowEntry: ({ shard, index }) => `Writes to shard ${shard} are waiting for the slow log entry ${index}`,
   shutdown: ({ client }) => `${client} has sent SHUTDOWN`,
   clientDropped: ({ client, message }) => `The client ${client} was dropped: ${message}`,

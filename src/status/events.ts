@@ -210,6 +210,12 @@ export interface StoreEvents {
    */
   slowEntry: [{ readonly shard: number; readonly index: number }];
   /**
+   * A script reached a limit after it had written. Its writes remain, so its keys may be inconsistent. `message` names
+   * the script, its first key and the limit. Every process that runs the script emits this within a second, also when
+   * it replays the log. If there is no listener or `logger`, this becomes a `HOLDFAST_SCRIPT_STOPPED` process warning.
+   */
+  scriptStopped: [{ readonly shard: number; readonly code: string; readonly message: string }];
+  /**
    * The Redis client at address `client` sent `SHUTDOWN`. The listener decides whether to close the store. Without a
    * listener, the command returns an error.
    */
@@ -255,6 +261,7 @@ export const EVENTS = [
   'restore',
   'snapshotFailed',
   'slowEntry',
+  'scriptStopped',
   'shutdown',
   'clientDropped',
   'fault',

@@ -41,6 +41,7 @@ import { ownProblems } from './monitoring/diagnosis.js';
 import type { StoreEmitter } from './monitoring/emitter.js';
 import { healthSourceOf } from './monitoring/health-source.js';
 import { dataMetrics, memoryUsage, type StoreMetrics } from './monitoring/metrics.js';
+import { watchStoppedScripts } from './monitoring/stopped-scripts.js';
 import { Upstream } from './upstream/index.js';
 
 /** Options for {@link Store.upgrade}. */
@@ -86,6 +87,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
   readonly #timeoutMs: number;
   readonly #saves: Saves;
   readonly #feeds: Feeds;
+  readonly #unwatchScripts: ReturnType<typeof watchStoppedScripts> | undefined;
   readonly #startedAtMs = native.boottimeMs();
   readonly #process = `${process.pid}-${randomBytes(2).toString('hex')}`;
   readonly #resp: RedisClients;
@@ -142,6 +144,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
       return this.#parts.sources();
     });
     this.#timeoutMs = timeoutMs;
+    this.#unwatchScripts = engine.data && watchStoppedScripts(engine.data.keyspaces, events);
     events.prependOnceListener('fault', (fault) => {
       this.#fault = fault;
       this.#feeds.fail(fault);
@@ -413,7 +416,8 @@ export class Store extends ServerCommands implements AsyncDisposable {
     for (const commands of [this, this.bytes]) commands[COMPUTATIONS].close(storeClosed());
     const others = [this.#resp.close(), this.#saves.close(storeClosed())];
     const all = Promise.all([...others, this.#feeds.close(), this.upstream.close(storeClosed())]);
-    return this.#engine.close(all);
+    const close = () => this.#engine.close(all);
+    return this.#unwatchScripts?.(close) ?? close();
   }
 
   /** Throws the error of a faulted store. Without a log, only the keyspace knows that a command has panicked. */

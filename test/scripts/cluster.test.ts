@@ -1,15 +1,102 @@
 /** Scripts with a log: shards, snapshots, failover, files and the memory limit. */
+import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { Keyspace, open } from 'holdfast';
+import { Keyspace, open, type Store } from 'holdfast';
+import { createRedis } from 'holdfast/ioredis';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { spendSteps } from './steps.js';
 
 const INCR = "return redis.call('incr', KEYS[1])";
 const LIBRARY = `#!lua name=counters\nredis.register_function('incr', function(KEYS) ${INCR} end)`;
 /** Hash tags of shard 0 and shard 1. */
 const TAGS = ['{b}', '{a}'];
+
+/** Takes a snapshot of each shard, and closes the store. */
+async function closeWithSnapshots(store: Store): Promise<void> {
+  const { shards } = await store.status();
+  const redis = createRedis(store);
+  await redis.bgrewriteaof().finally(() => redis.disconnect());
+  for (const { shard, applied } of shards) {
+    const index = async () => (await store.status()).shards[shard]?.snapshotIndex;
+    await expect.poll(index, { timeout: 30_000 }).toBeGreaterThanOrEqual(applied);
+  }
+  await store.close();
+}
+
+test('a script scans the same pages in another process that has loaded a snapshot', async () => {
+  using directory = temporaryDirectory();
+  await using store = await open({ dir: directory.path });
+  // Snapshots encode small and large sorted sets in different ways.
+  await store.eval(`for i = 1, 20000 do redis.call('zadd', 'large', math.random(99), i) end
+    for i = 1, 900 do
+      local name = 'm' .. math.random(1e9)
+      redis.call('sadd', 'set', name) redis.call('hset', 'hash', name, 1) redis.call('hset', 'timed', name, 1)
+      redis.call('hexpire', 'timed', math.random(1e4, 1e5), 'fields', 1, name)
+      if i < 140 then redis.call('zadd', 'small', math.random(99), name) end
+    end`);
+  const script = `local function page(scan, key) return redis.call(scan, key, 0) end
+    return cjson.encode{ page('zscan', 'large'), page('zscan', 'small'), page('sscan', 'set'), page('hscan', 'hash'),
+      page('hscan', 'timed') }`;
+  const pages = await store.eval(script);
+  await closeWithSnapshots(store);
+  const program = `const store = await (await import('holdfast')).open({ dir: process.argv[1] });
+    process.stdout.write(await store.eval(process.argv[2]));
+    await store.close();`;
+  const args = ['--input-type=module', '-e', program, directory.path, script];
+  expect(execFileSync(process.execPath, args, { encoding: 'utf8' })).toBe(pages);
+});
+
+test('the cache evicts by logged use and loaded scripts last, on each shard and after a snapshot', {
+  timeout: 60_000,
+}, async () => {
+  using directory = temporaryDirectory();
+  const options = { dir: directory.path, shards: 2 };
+  const flood = async (store: Store, names: string) => {
+    for (const name of names) await store.eval(`--${name}`.padEnd(4_000_000));
+  };
+  await using before = await open(options);
+  const evaluated = async (source: string) => {
+    await before.eval(source);
+    return createHash('sha1').update(source).digest('hex');
+  };
+  const loaded = await before.scriptLoad("return 'loaded'");
+  const [busy, read] = [await evaluated("return 'busy'"), await evaluated("return 'read'")];
+  await flood(before, 'a');
+  for (const tag of TAGS) {
+    await before.evalsha(busy, { keys: [tag] });
+    await before.evalshaRo(read, { keys: [tag] });
+  }
+  await closeWithSnapshots(before);
+  await using after = await open(options);
+  await flood(after, 'bcdefghi');
+  for (const tag of TAGS) {
+    const run = (sha: string) => after.evalsha(sha, { keys: [tag] }).catch((error) => error.code);
+    expect(await Promise.all([loaded, busy, read].map(run))).toEqual(['loaded', 'busy', 'NOSCRIPT']);
+  }
+});
+
+test('a script that is stopped while the store closes is still reported', async () => {
+  using directory = temporaryDirectory();
+  const codes: string[] = [];
+  const store = await open({
+    dir: directory.path,
+    on: { scriptStopped: ({ code }) => void codes.push(code) },
+  });
+  const stopped = store.eval(`redis.call('incr', 'runs') ${spendSteps(5001)}`).catch(() => {});
+  await Promise.all([stopped, store.close()]);
+  expect(codes).toEqual(['SCRIPT_LIMIT']);
+});
+
+test('a script that outlasts its caller runs to its end, once', async () => {
+  using directory = temporaryDirectory();
+  await using store = await open({ dir: directory.path, timeoutMs: 200 });
+  const script = "redis.call('incr', 'runs') for _ = 1, 2e8 do end redis.call('incr', 'runs')";
+  await expect(store.eval(script)).rejects.toMatchObject({ code: 'TIMEOUT', mayTakeEffect: true });
+  await expect.poll(() => store.incrby('runs', 0)).toBe(2);
+});
 
 describe('three peers with two shards', () => {
   let cluster: TestCluster;
@@ -57,15 +144,14 @@ describe('three peers with two shards', () => {
     await expectEqualPeers();
   });
 
-  test.each([
-    ['hscan', "'hset', KEYS[1], 'm' .. i, 1", ['1']],
-    ['zscan', "'zadd', KEYS[1], 1, 'm' .. i", ['1']],
-    ['sscan', "'sadd', KEYS[1], 'm' .. i", []],
-  ])('%s does not show the hash function of the process', async (scan, add, value) => {
-    const script = `for i = 1, 600 do redis.call(${add}) end
-      return redis.call('${scan}', KEYS[1], 0, 'MATCH', 'm?', 'COUNT', 2)`;
-    const sorted = [...'123456789'].flatMap((digit) => [`m${digit}`, ...value]);
-    expect(await cluster.store('a').eval(script, { keys: [scan] })).toEqual(['0', sorted]);
+  test('all peers stop a writing script at the same point, and report it', async () => {
+    const reports = cluster.names.map(
+      (name) => new Promise((resolve) => cluster.store(name).on('scriptStopped', resolve)),
+    );
+    const script = `redis.call('incr', KEYS[1]) ${spendSteps(4998)} while true do redis.call('incr', KEYS[1]) end`;
+    await expect(cluster.store('a').eval(script, { keys: ['{a}endless'] })).rejects.toThrow('had written');
+    for (const report of reports) expect(await report).toMatchObject({ shard: 1, code: 'SCRIPT_LIMIT' });
+    await expectEqualPeers();
   });
 
   test('scripts and libraries survive a failover, a snapshot from the leader and a restart', async () => {

@@ -7,6 +7,7 @@ import { native } from '../../dist/native/addon.js';
 import { COMMAND_LIST } from '../../dist/resp-server/reference/catalog.js';
 import { ask, infoOf } from '../resp/ask.js';
 import { temporaryDirectory } from '../support/cluster.js';
+import { spendSteps } from './steps.js';
 
 /** Opens a store in memory or with a log. Disposing of it also removes its directory. */
 async function openStore(hasLog: boolean, options: OpenOptions = {}) {
@@ -202,13 +203,79 @@ describe.each([false, true])('with a log: %s', { timeout: 120_000 }, (hasLog) =>
     expect(new Set((await store.eval(draw)) as string[])).toEqual(new Set(keys));
   });
 
-  test('a scan of a collection is one page, also without values', async () => {
+  const EXPIRE = "redis.call('HEXPIRE', 'c', math.random(1e4, 1e5), 'FIELDS', 1, name)";
+  test.each([
+    ['SSCAN', 'SREM', "redis.call('SADD', 'c', name)"],
+    ['ZSCAN', 'ZREM', "redis.call('ZADD', 'c', math.random(1e6), name)"],
+    ['HSCAN', 'HDEL', "redis.call('HSET', 'c', name, 1)"],
+    ['HSCAN', 'HDEL', `redis.call('HSET', 'c', name, 1) if math.random(2) == 1 then ${EXPIRE} end`],
+  ])('%s honours COUNT, and misses nothing during %s and %s', async (scan, remove, put) => {
     await using opened = await openStore(hasLog);
-    const script = `for i = 1, 600 do redis.call('HSET', 'h', 'f' .. i, 'v') end
-      return redis.call('HSCAN', 'h', 0, 'NOVALUES', 'COUNT', 2, 'MATCH', 'f?')`;
-    const [cursor, fields] = (await opened.store.eval(script)) as [string, string[]];
-    const sorted = [...'123456789'].map((digit) => `f${digit}`);
-    expect([cursor, hasLog ? fields : fields.sort()]).toEqual(['0', sorted]);
+    const script = `local function put(name) ${put} end
+      local cursor, missing, longest, width = 0, {}, 0, ${scan === 'SSCAN' ? 1 : 2}
+      for i = 1, 1000 do put('stays' .. i) put('goes' .. i) missing['stays' .. i] = true end
+      repeat
+        local next, page = unpack(redis.call('${scan}', 'c', cursor, 'COUNT', 50))
+        cursor, longest = tonumber(next), math.max(longest, #page / width)
+        for i = 1, #page, width do
+          missing[page[i]] = nil
+          if math.random(2) == 1 then redis.call('${remove}', 'c', page[i]) end
+        end
+        for _ = 1, 20 do
+          redis.call('${remove}', 'c', 'goes' .. math.random(1000))
+          put('stays' .. math.random(1100))
+        end
+      until cursor == 0
+      return { longest, (next(missing)) }`;
+    const [longest, missing] = (await opened.store.eval(script)) as [number, string?];
+    expect(missing).toBeUndefined();
+    expect([50, 51]).toContain(longest);
+  });
+
+  test('a cursor may pass into a script and out again, and SCAN honours COUNT', async () => {
+    await using opened = await openStore(hasLog);
+    const { store } = opened;
+    await store.eval("for i = 1, 1000 do redis.call('SADD', 'c', 'm' .. i) redis.call('SET', i, 1) end");
+    const inScript = ['EVAL', 'return redis.call(unpack(ARGV))', '0'];
+    for (const scan of [['SSCAN', 'c'], ['SCAN']]) {
+      const seen = new Set(['c']);
+      for (let step = 0, cursor = '0'; step === 0 || cursor !== '0'; step++) {
+        const [name = '', ...args] = [...(step % 2 ? inScript : []), ...scan, cursor, 'COUNT', '100'];
+        const [next, page] = (await store.call(name, ...args)) as [string, string[]];
+        expect(page.length).toBeLessThan(110);
+        for (const member of page) seen.add(member);
+        cursor = next;
+      }
+      expect(seen.size).toBe(1001);
+    }
+  });
+
+  test('a script gets ten times the steps from its first write on, and CONFIG SET raises both limits', async () => {
+    await using opened = await openStore(hasLog, { on: { scriptStopped: () => {} } });
+    const run = (first: string, millions: number) =>
+      opened.store.eval(`${first} ${spendSteps(millions)} return 1`).catch((error) => error.message);
+    const write = "redis.call('SET', 'k', 'v')";
+    // The first write happens in the shared Lua state, or in the new one.
+    for (const first of [write, spendSteps(400) + write]) expect(await run(first, 4500)).toBe(1);
+    expect(await run(write, 5001)).toMatch(/^SCRIPT_LIMIT .* 5000000000 steps .* after it had written/);
+    for (const command of ["'GET', 'k'", "'PUBLISH', 'news', 1", "'INCR', 'k'"])
+      expect(await run(`redis.pcall(${command})`, 501)).toMatch(/ 500000000 steps .* written nothing/);
+    const redis = createRedis(opened.store);
+    expect(await ask(redis, 'CONFIG SET lua-time-limit 6000 lua-memory-limit 1gb')).toBe('OK');
+    redis.disconnect();
+    expect([await run('', 590), await run(write, 5900)]).toEqual([1, 1]);
+  });
+
+  test('only a script that is stopped after a write causes a warning', async () => {
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    onTestFinished(() => warn.mockRestore());
+    await using opened = await openStore(hasLog);
+    const write = "redis.call('SET', KEYS[1], 1)";
+    for (const script of [spendSteps(501), `${write} error('SCRIPT_LIMIT')`, write + spendSteps(5001)])
+      await expect(opened.store.eval(script, { keys: ['jobs'] })).rejects.toThrow('SCRIPT_LIMIT');
+    await opened.store.close();
+    const text = expect.stringMatching(/^script \w{40} on 'jobs' failed: .* after it had written/);
+    expect(warn.mock.calls).toEqual([[text, { code: 'HOLDFAST_SCRIPT_STOPPED' }]]);
   });
 
   test('INFO describes the store', async () => {

@@ -5,7 +5,7 @@
 import { Keyspace } from 'holdfast';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { native } from '../../dist/native/addon.js';
-import { leaveSteps } from './steps.js';
+import { leaveStepsAfterWrite } from './steps.js';
 
 /** How many times longer than those of `GET` the steps of a command may take. Uncounted work exceeds 1,000. */
 const RATIO_MAX = 60;
@@ -35,7 +35,7 @@ const LOOPS = `
   hset hash 1 v | hmset hash 1 v | hsetnx hash 1 v | hget hash 1 | hmget packed x x x x x x x x | hgetall hash
   hkeys hash | hvals hash | hdel hash x | hexists packed x | hlen hash | hstrlen hash 1 | hincrby hash n 1
   hincrbyfloat hash f 1e-4900 | hrandfield hash 2 | hrandfield packed -99 | hrandfield timed -999
-  hscan hash 0 match none count 99999
+  hscan hash 0 match none count 99999 | hscan timed 0 count 1
   hexpire hash 99 fields 1 1; hpersist hash fields 1 1 | hpexpire timed 99000 fields 1 1
   hexpireat timed 9999999999 fields 1 1 | hpexpireat timed 9999999999999 fields 1 1 | httl timed fields 1 1
   hpttl timed fields 1 1 | hexpiretime timed fields 1 1 | hpexpiretime timed fields 1 1
@@ -133,7 +133,7 @@ function cpuMsOf(loop: string): number {
   const toLua = (word: string) =>
     word === '$payload' ? 'ARGV[1]' : `'${word}'`.replace('$i', "' .. i .. '");
   const body = commandsOf(loop).map((words) => `redis.call(${words.map(toLua).join()})`);
-  const script = `${leaveSteps(1)} for i = 1, 1e9 do ${body.join(' ')} end`;
+  const script = `${leaveStepsAfterWrite(1)} for i = 1, 1e9 do ${body.join(' ')} end`;
   const before = process.cpuUsage();
   expect(() => keyspace.eval(script, { args: [payload] })).toThrow(/^SCRIPT_LIMIT .* steps/);
   const { user, system } = process.cpuUsage(before);
@@ -162,7 +162,9 @@ test.each([
   onTestFinished(() => void keyspace.call('holdfast.config', 'list-max-listpack-size', -2));
   keyspace.sadd('small', 'x');
   const body = commandsOf(loop).map((words) => `redis.call('${words.join("','")}')`);
-  expect(keyspace.eval(`${leaveSteps(5)} for _ = 1, ${rounds} do ${body.join(' ')} end return 1`)).toBe(1);
+  expect(
+    keyspace.eval(`${leaveStepsAfterWrite(5)} for _ = 1, ${rounds} do ${body.join(' ')} end return 1`),
+  ).toBe(1);
 });
 
 test.each(LOOPS)('the steps bound the time of: %s', { timeout: 120_000 }, (loop) => {
@@ -185,8 +187,8 @@ test.each([
   large.setbit('bits', 2 ** 27, 1);
   large.setbit('bits', 0, 1);
   large.eval("for i = 1, 1e4 do redis.call('sadd', 'set', i) redis.call('geoadd', 'geo', 1, 1, i) end");
-  // A hundredth of the limit remains, so a whole script can afford 100,000 of these calls.
-  const script = `${leaveSteps(5)} for _ = 1, 1000 do redis.call(${argv}) end return 1`;
+  // A thousandth of the limit remains, so a whole script can afford a million of these calls.
+  const script = `${leaveStepsAfterWrite(5)} for _ = 1, 1000 do redis.call(${argv}) end return 1`;
   expect(large.eval(script)).toBe(1);
 });
 

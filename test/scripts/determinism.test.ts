@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { Keyspace } from 'holdfast';
 import { expect, test } from 'vitest';
 import { temporaryDirectory } from '../support/cluster.js';
-import { leaveSteps } from './steps.js';
+import { leaveStepsAfterWrite } from './steps.js';
 
 test.each([
   'tostring(n)',
@@ -20,7 +20,7 @@ test.each([
 
 test('the steps of a search do not show the sign of NaN', () => {
   using keyspace = new Keyspace();
-  const script = `${leaveSteps(2)}
+  const script = `${leaveStepsAfterWrite(2)}
     local t, nan = {}, ARGV[1] == 'plus' and math.abs(0/0) or -math.abs(0/0)
     for i = 1, 1000 do
       t[i / 7] = i

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { Keyspace } from 'holdfast';
 import { afterAll, beforeEach, describe, expect, test } from 'vitest';
-import { leaveSteps } from './steps.js';
+import { leaveSteps, leaveStepsAfterWrite } from './steps.js';
 
 const keyspace = new Keyspace();
 beforeEach(() => keyspace.flushall());
@@ -96,7 +96,7 @@ describe('limits', () => {
     "redis.call('copy', 'set', 'to', 'replace')",
     "redis.call('setrange', 'to', 1e5, 'x') redis.call('del', 'to')",
   ])('count the size of the data in %s', (statement) => {
-    const script = `${SPEND_STEPS} local text, emptied = ('0'):rep(1e5), {} local other = text .. '1'
+    const script = `${leaveStepsAfterWrite(1)} local text, emptied = ('0'):rep(1e5), {} local other = text .. '1'
       for i = 1, 5000 do emptied[i] = i end for i = 1, 5000 do emptied[i] = nil end
       for i = 1, 500 do redis.call('sadd', 'set', i) end
       for _ = 1, ARGV[1] do ${statement} end`;
@@ -124,7 +124,7 @@ describe('limits', () => {
 
   test('do not depend on earlier scripts', () => {
     const script = `local depth = 0 local function f() depth = depth + 1 f() end pcall(f) redis.call('set', 'depth', depth)
-      ${leaveSteps(2)} for i = 1, 1e9 do redis.call('set', 'last', ('x'):rep(99) .. i) end`;
+      ${leaveStepsAfterWrite(2)} for i = 1, 1e9 do redis.call('set', 'last', ('x'):rep(99) .. i) end`;
     const results = [0, 1].map(() => {
       expect(() => keyspace.eval(script)).toThrow('SCRIPT_LIMIT');
       keyspace.eval("for i = 1, 500 do local _ = ('x'):rep(99) .. i end");
@@ -132,6 +132,30 @@ describe('limits', () => {
     });
     expect(results[0]).toEqual(results[1]);
     expect(results[0]).not.toContain(null);
+  });
+
+  test('a write doubles the memory, garbage does not use it up, and lua-memory-limit raises it', {
+    timeout: 60_000,
+  }, () => {
+    using own = new Keyspace();
+    const script = `if ARGV[2] then redis.call('set', 'k', 1) end
+      local part, kept = ('x'):rep(1e5), {}
+      for i = 1, ARGV[1] * 10 do kept[i] = part .. i end
+      for i = 1, 2000 do local _ = i .. part end`;
+    own.call('holdfast.config', 'lua-memory-limit', '128mb');
+    expect(() => own.eval(script, { args: [200] })).toThrow(/ 128 MiB .* written nothing/);
+    expect(own.eval(script, { args: [200, 'write'] })).toBeNull();
+    expect(() => own.eval(script, { args: [300, 'write'] })).toThrow(/ 256 MiB .* after it had written/);
+    own.call('holdfast.config', 'lua-memory-limit', '1gb');
+    expect(own.eval(script, { args: [550] })).toBeNull();
+    expect(() => own.eval(`local s = ('x'):rep(1e7) return s${' .. s'.repeat(60)}`)).toThrow('single string');
+  });
+
+  test('a cache full of loaded scripts still keeps the script of an EVAL', () => {
+    using own = new Keyspace();
+    for (let i = 0; i < 8; i++) own.scriptLoad(`--${i}`.padEnd(4_000_000));
+    const source = 'return redis.sha1hex(ARGV[1]) --'.padEnd(4_000_000);
+    expect(own.scriptExists([String(own.eval(source, { args: [source] }))])).toEqual([true]);
   });
 
   test('the oldest scripts are removed', () => {

@@ -1,7 +1,7 @@
 /** A script controls the amount of some work and memory inside of Lua. The meter has to count all of it. */
 import { Keyspace } from 'holdfast';
 import { afterAll, expect, test, vi } from 'vitest';
-import { leaveSteps } from './steps.js';
+import { leaveSteps, leaveStepsAfterWrite } from './steps.js';
 
 // These scripts run up to their limits, which takes long on a busy machine.
 vi.setConfig({ testTimeout: 120_000 });
@@ -152,5 +152,10 @@ test('the work of XREADGROUP with CLAIM follows its result, not the pending entr
       for _, entry in ipairs(read[1][2]) do redis.call('XACK', 'idle', 'g', entry[1]) end
     end
     return redis.call('XPENDING', 'idle', 'g')`;
-  expect(keyspace.eval(leaveSteps(10) + drain)).toEqual([5_000, '1-0', '5000-0', [['ann', '5000']]]);
+  expect(keyspace.eval(leaveStepsAfterWrite(10) + drain)).toEqual([
+    5_000,
+    '1-0',
+    '5000-0',
+    [['ann', '5000']],
+  ]);
 });

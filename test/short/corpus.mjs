@@ -244,7 +244,7 @@ const script = ([name, body]) =>
 const stepsOf = ([name, body]) => ({
   ...evaluation(
     `steps of ${name}`,
-    `local mb = ('x'):rep(1e6) for _ = 1, 490 do (''):format(mb) end
+    `redis.call('INCR', KEYS[1]) local mb = ('x'):rep(1e6) for _ = 1, 4990 do (''):format(mb) end
     for i = 1, 300 do ${body} end
     while true do redis.call('INCR', KEYS[1]) end`,
   ),

@@ -50,6 +50,7 @@ const NEEDS_PORCUPINE = 'test/chaos/history.test.ts';
 /** The files that only `npm run test:long` runs, and why `.ci/run` can do without them. */
 export const LONG_ONLY: Readonly<Record<string, string>> = {
   'test/chaos/breaks.test.ts': 'tests the checkers of the torture test, not the store',
+  'test/libraries/large-queue.test.ts': 'needs millions of jobs; scripts/commands.test.ts checks the limits',
   'test/libraries/next.test.ts': 'installs Next.js; package.test.ts checks what its file tracer needs',
   'test/sim/breaks.test.ts': 'tests the checkers of the simulator, not the store',
   'test/versions/releases.test.ts': 'compiles the crate again, as a future release to upgrade to',

@@ -258,7 +258,16 @@ pub fn reset_activity(id: u32, part: String) -> Result<(), Refused> {
 #[napi(catch_unwind)]
 pub fn keyspace_counters(id: u32) -> Result<KeyspaceCounters, Refused> {
     let keyspace = &find(id)?.keyspace;
-    let (counters, catalog) = (keyspace.recent_statistics(), keyspace.scripts().catalog());
+    let counters = keyspace.recent_statistics();
+    let (scripts, libraries, functions, bytes) = keyspace.scripts().find(|catalog| {
+        let functions: usize = catalog.libraries.iter().map(|it| it.functions.len()).sum();
+        (
+            catalog.scripts().len(),
+            catalog.libraries.iter().len(),
+            functions,
+            catalog.bytes(),
+        )
+    });
     let cron = *keyspace.cron_counters.lock();
     let exceeded = cron.exceeded_since.map(|at| at.elapsed()).unwrap_or_default();
     Ok(KeyspaceCounters {
@@ -266,11 +275,11 @@ pub fn keyspace_counters(id: u32) -> Result<KeyspaceCounters, Refused> {
         misses: counters.misses as f64,
         changes: counters.changes as f64,
         peak_bytes: keyspace.peak_bytes() as f64,
-        scripts: catalog.scripts().len() as u32,
-        libraries: catalog.libraries.iter().len() as u32,
-        functions: catalog.libraries.iter().flat_map(|it| &it.functions).count() as f64,
-        script_bytes: catalog.bytes().0 as f64,
-        library_bytes: catalog.bytes().1 as f64,
+        scripts: scripts as u32,
+        libraries: libraries as u32,
+        functions: functions as f64,
+        script_bytes: bytes.0 as f64,
+        library_bytes: bytes.1 as f64,
         lua_bytes: keyspace.scripts().engine.bytes() as f64,
         sweep_ms: cron.sweep_time.as_millis() as f64,
         unfinished_sweeps: cron.unfinished_sweeps as f64,

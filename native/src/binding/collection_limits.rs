@@ -49,6 +49,7 @@ impl From<CollectionLimits> for Limits {
             stream_node_bytes: given.stream_node_max_bytes as usize,
             stream_node_entries: given.stream_node_max_entries as usize,
             script_ms: given.lua_time_limit as usize,
+            script_bytes: Limits::DEFAULT.script_bytes,
         }
     }
 }

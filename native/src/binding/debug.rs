@@ -18,6 +18,12 @@ pub fn kill_script(id: u32) -> Result<Option<String>, Refused> {
     )))
 }
 
+/// Removes and returns the warnings about scripts that were stopped after a write.
+#[napi(catch_unwind)]
+pub fn take_script_stops(id: u32) -> Vec<String> {
+    find(id).map_or(Vec::new(), |found| found.keyspace.scripts().take_stops())
+}
+
 /// `DEBUG RELOAD`. Returns the text of its error.
 #[napi(catch_unwind)]
 pub fn reload_values(id: u32) -> Result<Option<String>, Refused> {

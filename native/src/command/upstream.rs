@@ -88,7 +88,8 @@ fn follow(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 }
 
 fn has_data(db: &mut Db<'_>) -> bool {
-    db.scripts().catalog().libraries.iter().next().is_some()
+    db.scripts()
+        .find(|catalog| catalog.libraries.iter().next().is_some())
         || (0..DATABASES).any(|database| db.in_database(database, |db| db.len()) > 0)
 }
 

@@ -14,6 +14,8 @@ use std::sync::{Arc, OnceLock};
 const USUAL_SEGMENTS: usize = 32;
 /// A script that has run for this time may well need seconds.
 const LONG_SCRIPT_NS: u64 = 100_000_000;
+/// Maximum number of queued warnings. A bare `Keyspace` never drains the queue.
+const STOPS_MAX: usize = 16;
 
 /// The engine that runs the scripts of a keyspace, and the state that those scripts use besides the keys.
 #[derive(Default)]
@@ -33,6 +35,8 @@ pub struct Scripts {
     /// When the running script has started, or 0.
     started_ns: AtomicU64,
     catalog: Mutex<Arc<Catalog>>,
+    /// Warnings about scripts that were stopped after a write, until the store emits them.
+    stops: Mutex<Vec<String>>,
 }
 
 impl Scripts {
@@ -58,7 +62,26 @@ impl Scripts {
         started_ns != 0 && boottime_ns().saturating_sub(started_ns) > LONG_SCRIPT_NS
     }
 
-    /// The present scripts and libraries. Later changes do not affect the result.
+    /// Queues the warning about a script that was stopped after a write.
+    pub fn report_stop(&self, message: String) {
+        let mut stops = self.stops.lock();
+        if stops.len() < STOPS_MAX {
+            stops.push(message);
+        }
+    }
+
+    /// Removes and returns the queued warnings.
+    pub fn take_stops(&self) -> Vec<String> {
+        std::mem::take(&mut self.stops.lock())
+    }
+
+    /// Runs a quick lookup in the catalog.
+    pub fn find<R>(&self, lookup: impl FnOnce(&Catalog) -> R) -> R {
+        lookup(&spin_lock::lock(&self.catalog, || true))
+    }
+
+    /// The present scripts and libraries. Later changes do not affect the result. While the result exists, the next
+    /// script call has to copy the catalog, so frequent callers use [`Scripts::find`].
     pub fn catalog(&self) -> Arc<Catalog> {
         spin_lock::lock(&self.catalog, || true).clone()
     }

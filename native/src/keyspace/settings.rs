@@ -54,6 +54,7 @@ impl Settings {
             ("stream-node-max-bytes", Bytes(&mut limits.stream_node_bytes, max.stream_node_bytes)),
             ("stream-node-max-entries", Count(&mut limits.stream_node_entries, 0..=max.stream_node_entries)),
             ("lua-time-limit", Count(&mut limits.script_ms, 0..=max.script_ms)),
+            ("lua-memory-limit", Bytes(&mut limits.script_bytes, max.script_bytes)),
         ]
     }
 

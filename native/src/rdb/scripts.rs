@@ -3,18 +3,30 @@
 use super::cursor::Cursor;
 use super::write::{DEFAULT_VERSION, EncodeOptions, Encoder};
 use super::{format, payload};
-use crate::script::{Catalog, Libraries};
+use crate::script::{Catalog, Libraries, Origin};
 use crate::status::Status;
 
-/// The metadata field with the code of a script, as in Redis 6.
-pub(super) const SCRIPT_FIELD: &[u8] = b"lua";
+/// Returns the name of the metadata field with the code of a script. Redis 6 also uses `lua`.
+fn field_of(origin: Origin) -> &'static [u8] {
+    match origin {
+        Origin::Evaluated => b"holdfast-eval",
+        Origin::Loaded => b"lua",
+    }
+}
+
+/// Returns the origin of the script in a metadata field, or `None` for any other field.
+pub(super) fn origin_of(field: &[u8]) -> Option<Origin> {
+    [Origin::Evaluated, Origin::Loaded]
+        .into_iter()
+        .find(|&origin| field_of(origin) == field)
+}
 
 /// Encodes the libraries if the version has a form for them. Only exact snapshots contain scripts, because the
 /// log after them may use `EVALSHA`.
 pub(super) fn encode_catalog(encoder: &mut Encoder, catalog: &Catalog, options: EncodeOptions) {
-    for script in catalog.scripts().filter(|_| options.exact) {
+    for (script, origin) in catalog.scripts().filter(|_| options.exact) {
         encoder.out.push(format::AUX);
-        encoder.text(SCRIPT_FIELD);
+        encoder.text(field_of(origin));
         encoder.text(&script.source);
     }
     if options.version >= format::OLDEST_FUNCTION_VERSION {

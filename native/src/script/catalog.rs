@@ -2,21 +2,39 @@
 
 use super::source::{Flags, Library, Script, Sha};
 use crate::status::Status;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Maximum size of all scripts, and of all libraries.
 const BYTES_MAX: usize = 32 << 20;
+/// Loaded scripts lose their priority above this size. The rest of the cache fits the largest script, so the
+/// `EVALSHA` that follows an `EVAL` works even if a client floods the cache with `SCRIPT LOAD`.
+const LOADED_BYTES_MAX: usize = BYTES_MAX / 4 * 3;
 /// The size of a script without its code, or of a function without its texts.
 const ENTRY_BYTES: usize = 256;
+
+/// How a script got into the cache.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Origin {
+    /// By `EVAL`.
+    Evaluated,
+    /// By `SCRIPT LOAD`. Its client may be unable to send it again, so it is evicted last.
+    Loaded,
+}
+
+/// A script's place in the eviction order: its origin, and the number of its last use.
+type Rank = (Origin, u64);
 
 /// The scripts and function libraries of a shard. They are replicated state, like its keys: a log entry with
 /// `EVALSHA` must find the same script on every peer, and after a snapshot.
 #[derive(Clone, Debug, Default)]
 pub struct Catalog {
-    scripts: BTreeMap<Sha, Arc<Script>>,
-    oldest_first: VecDeque<Arc<Script>>,
-    script_bytes: usize,
+    ranks: BTreeMap<Sha, Rank>,
+    scripts: BTreeMap<Rank, Arc<Script>>,
+    /// Numbers the uses. Peers agree only on their order, because loading a snapshot renumbers them.
+    uses: u64,
+    /// The size of the scripts of each [`Origin`].
+    script_bytes: [usize; 2],
     /// The function libraries.
     pub libraries: Libraries,
 }
@@ -24,37 +42,56 @@ pub struct Catalog {
 impl Catalog {
     /// Finds a script by its digest, in upper or lower case.
     pub fn script(&self, sha: &[u8]) -> Option<Arc<Script>> {
-        let mut sha = Sha::try_from(sha).ok()?;
-        sha.make_ascii_lowercase();
-        self.scripts.get(&sha).cloned()
+        self.scripts.get(self.ranks.get(&normalized(sha)?)?).cloned()
     }
 
-    /// All scripts in the order in which they were added.
-    pub fn scripts(&self) -> impl ExactSizeIterator<Item = &Arc<Script>> {
-        self.oldest_first.iter()
+    /// All scripts in eviction order. Adding them to an empty catalog restores that order.
+    pub fn scripts(&self) -> impl ExactSizeIterator<Item = (&Arc<Script>, Origin)> {
+        self.scripts.iter().map(|(&(origin, _), script)| (script, origin))
     }
 
-    /// Adds a script. Above the limit, it removes the oldest ones, and clients send such a script again after
-    /// `NOSCRIPT`. The order is that of loading, not of use: a read uses a script on one peer only, and all
-    /// peers must remove the same ones.
-    pub fn add_script(&mut self, script: Arc<Script>) {
-        if self.scripts.contains_key(&script.sha) {
+    /// Finds a script, and makes it the most recently used one. A loaded script stays loaded.
+    pub fn use_script(&mut self, sha: &[u8], origin: Origin) -> Option<Arc<Script>> {
+        let rank = self.ranks.get_mut(&normalized(sha)?)?;
+        let script = self.scripts.remove(rank)?;
+        self.script_bytes[rank.0 as usize] -= cached_bytes(&script);
+        self.uses += 1;
+        *rank = (rank.0.max(origin), self.uses);
+        self.script_bytes[rank.0 as usize] += cached_bytes(&script);
+        self.scripts.insert(*rank, script.clone());
+        Some(script)
+    }
+
+    /// Adds a script. Above the limit, it evicts the least recently used ones, and clients send such a script again
+    /// after `NOSCRIPT`.
+    pub fn add_script(&mut self, script: Arc<Script>, origin: Origin) {
+        if self.use_script(&script.sha, origin).is_some() {
             return;
         }
-        self.script_bytes += ENTRY_BYTES + script.source.len();
-        self.scripts.insert(script.sha, script.clone());
-        self.oldest_first.push_back(script);
-        while self.script_bytes > BYTES_MAX
-            && let Some(oldest) = self.oldest_first.pop_front()
-        {
-            self.script_bytes -= ENTRY_BYTES + oldest.source.len();
-            self.scripts.remove(&oldest.sha);
+        self.uses += 1;
+        self.script_bytes[origin as usize] += cached_bytes(&script);
+        self.ranks.insert(script.sha, (origin, self.uses));
+        self.scripts.insert((origin, self.uses), script);
+        while self.bytes().0 > BYTES_MAX {
+            self.evict();
         }
+    }
+
+    fn evict(&mut self) {
+        let origin = match self.script_bytes[Origin::Loaded as usize] > LOADED_BYTES_MAX {
+            true => Origin::Loaded,
+            false => Origin::Evaluated,
+        };
+        let oldest = self.scripts.range((origin, 0)..).next();
+        let (&rank, script) = oldest.expect("this origin exceeds its share");
+        self.script_bytes[origin as usize] -= cached_bytes(script);
+        self.ranks.remove(&script.sha);
+        self.scripts.remove(&rank);
     }
 
     /// The sizes of all scripts and of all libraries.
     pub fn bytes(&self) -> (usize, usize) {
-        (self.script_bytes, self.libraries.bytes)
+        (self.script_bytes.iter().sum(), self.libraries.bytes)
     }
 
     /// Removes all scripts.
@@ -64,6 +101,16 @@ impl Catalog {
             ..Catalog::default()
         };
     }
+}
+
+fn normalized(sha: &[u8]) -> Option<Sha> {
+    let mut sha = Sha::try_from(sha).ok()?;
+    sha.make_ascii_lowercase();
+    Some(sha)
+}
+
+fn cached_bytes(script: &Script) -> usize {
+    ENTRY_BYTES + script.source.len()
 }
 
 /// Function libraries with different names, and with different names of functions.

@@ -2,7 +2,7 @@
 
 use super::library::{JsonSettings, Rand48};
 use super::lua::{self, Error, Lua, REGISTRY, State, Value};
-use super::meter::{Limits, Stop, steps_within};
+use super::meter::{Limits, Stop};
 use super::outline::{OUTLINED_BYTES_MAX, Outline};
 use super::source::{Function, Script, line_of};
 use super::{convert, library};
@@ -29,8 +29,12 @@ pub trait Host {
     fn permits(&self, argv: &[&[u8]]) -> Option<bool>;
     /// Whether the script has to stop because of `SCRIPT KILL`.
     fn is_killed(&self) -> bool;
-    /// The steps after which the script is stopped: a result of [`super::steps_within`].
-    fn steps_max(&self) -> usize;
+    /// The limits of the script until its first write.
+    fn limits(&self) -> Limits;
+    /// Whether a write command of the script has succeeded.
+    fn has_written(&self) -> bool;
+    /// Receives the error of a script that was stopped after a write.
+    fn report_stop(&self, _error: &Status) {}
     /// Whether the script needs an [`Outline`] for its later calls.
     fn needs_outline(&self) -> bool {
         false
@@ -58,6 +62,10 @@ pub(super) struct Run<'h> {
     recorded: Vec<(Reply, usize)>,
     /// In the second run, the recorded replies that the script has not received yet.
     replayed: Option<std::vec::IntoIter<(Reply, usize)>>,
+    /// The number of commands that the script has called in this run.
+    calls: usize,
+    /// The value of `calls` at the script's first write.
+    first_write: Option<usize>,
     pub variables: Variables,
 }
 
@@ -88,6 +96,16 @@ impl Run<'_> {
             .permits(argv)
     }
 
+    /// Returns the error of a script that started with `limits`, and reports it if the script has written.
+    fn stopped(&self, stop: Stop, limits: Limits) -> Status {
+        let Some(host) = self.host.as_ref().filter(|host| host.has_written()) else {
+            return stop.status(limits);
+        };
+        let error = stop.status(limits.after_write());
+        host.report_stop(&error);
+        error
+    }
+
     /// Runs a command, and pushes its reply. Returns whether it has succeeded.
     pub fn call(&mut self, lua: Lua<'_>, argv: &[&[u8]]) -> lua::Result<bool> {
         let Some(host) = self.host.as_mut().filter(|_| self.variables.functions.is_none()) else {
@@ -98,6 +116,15 @@ impl Run<'_> {
             .as_mut()
             .and_then(Iterator::next)
             .unwrap_or_else(|| host.call(argv));
+        self.calls += 1;
+        if self.first_write.is_none() && host.has_written() {
+            self.first_write = Some(self.calls);
+        }
+        // The shared state keeps its low limits. The second run raises its own at the same command on every peer,
+        // whether that command runs now or has already run in the shared state.
+        if self.replayed.is_some() && self.first_write == Some(self.calls) {
+            lua.raise_limits();
+        }
         // The command has refused to build a reply of this size. That counts as the script's memory limit, so
         // `pcall` cannot catch it.
         if matches!(reply, Reply::Error(Status::ReplyTooLong)) {
@@ -191,7 +218,7 @@ impl Engine {
         host: Option<&mut dyn Host>,
         work: impl Fn(Lua<'_>) -> Result<T, Status>,
     ) -> Result<T, Status> {
-        let steps = host.as_ref().map_or(steps_within(0), |host| host.steps_max());
+        let limits = host.as_ref().map_or(Limits::SCRIPT, |host| host.limits());
         let mut run = RefCell::new(Run {
             host: host.map(|host| host as &mut dyn Host),
             ..Run::default()
@@ -202,22 +229,22 @@ impl Engine {
         let mut shared = Shared::take(&self.shared)?;
         // The shared state gets a tenth of the steps at most. A script that finishes within them is certain
         // to stay within the whole limit on a peer that needs a new state.
-        match shared.state.limit_steps(steps / 10).run(Some(&run), &work) {
+        match shared.state.limit_steps(limits.steps / 10).run(Some(&run), &work) {
             Ok(result) => {
                 shared.put_back(&self.shared, CODE_BYTES_MAX);
                 return result;
             }
             // A stop can interrupt Lua in the middle of a change, so the state is never used again.
-            Err(Stop::Steps | Stop::Memory) => drop(shared),
-            Err(stop) => return Err(stop.status(Limits::SCRIPT)),
+            Err(Stop::Steps | Stop::Memory | Stop::ValueSize) => drop(shared),
+            Err(stop) => return Err(run.borrow().stopped(stop, limits)),
         }
         let second = run.get_mut();
         second.replayed = Some(std::mem::take(&mut second.recorded).into_iter());
         second.variables = Variables::default();
-        sandbox(Limits::SCRIPT)?
-            .limit_steps(steps)
+        second.calls = 0;
+        sandbox(limits)?
             .run(Some(&run), &work)
-            .map_err(|stop| stop.status(Limits::SCRIPT.with_steps(steps)))?
+            .map_err(|stop| run.borrow().stopped(stop, limits))?
     }
 
     /// Runs `work` in a [`nonblocking`] scope, and gives up if it needs more than `budget` steps.

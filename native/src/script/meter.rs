@@ -22,20 +22,25 @@ const STEPS_PER_MS: usize = 100_000;
 /// Only with this margin is a script that finishes there certain to finish in the new state of another peer.
 const TIME_LIMIT_MS_MIN: usize = 100;
 
-/// Returns the steps of a script for a value of `lua-time-limit`. 0 and large values mean the default.
-pub fn steps_within(time_limit_ms: usize) -> usize {
-    match time_limit_ms {
-        0 => Limits::SCRIPT.steps,
-        ms => (ms.max(TIME_LIMIT_MS_MIN) * STEPS_PER_MS).min(Limits::SCRIPT.steps),
-    }
-}
+/// A lower `lua-memory-limit` counts as this one, which leaves a new state room to start collecting garbage.
+const MEMORY_LIMIT_BYTES_MIN: usize = 128 << 20;
+
+/// A script's first write multiplies its limits by these factors, because stopping it now would leave an atomic
+/// operation half done. Memory grows less: every peer has to provide it, and again when it replays the log.
+const STEPS_FACTOR_AFTER_WRITE: usize = 10;
+const BYTES_FACTOR_AFTER_WRITE: usize = 2;
+
+/// Maximum size of a single block, and of the buffers outside of Lua. No setting raises it, because parts of Lua
+/// keep sizes in an `int`, and any Lua string must be short enough to store in a key.
+const VALUE_BYTES_MAX: usize = 512 << 20;
 
 /// The limits of a Lua state.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// What the error calls the code that has exceeded the limits and its steps, and what it advises.
+    /// What the error calls the code that has exceeded the limits and their units, and what it advises.
     subject: &'static str,
     steps_name: &'static str,
+    bytes_name: &'static str,
     advice: &'static str,
     /// Maximum steps of a call.
     pub steps: usize,
@@ -55,14 +60,15 @@ pub struct Limits {
 const SHARED_BLOCK_BYTES: usize = 1 << 20;
 
 impl Limits {
-    /// The limits of a script.
+    /// The default limits of a script that has not written.
     pub const SCRIPT: Limits = Limits {
         subject: "the script",
         steps_name: "steps (lua-time-limit)",
-        advice: "its earlier writes remain; split the work into several calls",
+        bytes_name: "MiB of memory (lua-memory-limit)",
+        advice: "it has written nothing; split the work into several calls",
         steps: if cfg!(fuzzing) { 2_000_000 } else { 500_000_000 },
-        bytes: 512 << 20,
-        block_bytes: usize::MAX,
+        bytes: crate::value::Limits::DEFAULT.script_bytes,
+        block_bytes: VALUE_BYTES_MAX,
         string_buckets: SHARED_BLOCK_BYTES / size_of::<usize>(),
         pool_bytes: 0,
     };
@@ -88,15 +94,39 @@ impl Limits {
     pub const LIBRARY: Limits = Limits {
         subject: "loading the library",
         steps_name: "steps",
+        bytes_name: "MiB of memory",
         advice: "move the work from its top level into its functions",
         steps: Limits::SCRIPT.steps / 10,
         string_buckets: Limits::SHARED.string_buckets,
         ..Limits::SCRIPT
     };
 
-    /// Returns these limits with another number of steps.
-    pub fn with_steps(self, steps: usize) -> Limits {
-        Limits { steps, ..self }
+    /// Returns the limits of a script for `lua-time-limit` and `lua-memory-limit`. 0 means the default.
+    pub fn configured(time_limit_ms: usize, bytes: usize) -> Limits {
+        let steps = match time_limit_ms {
+            1.. if !cfg!(fuzzing) => time_limit_ms.max(TIME_LIMIT_MS_MIN) * STEPS_PER_MS,
+            _ => Limits::SCRIPT.steps,
+        };
+        let bytes = match bytes {
+            0 => Limits::SCRIPT.bytes,
+            _ => bytes.max(MEMORY_LIMIT_BYTES_MIN),
+        };
+        Limits {
+            steps,
+            bytes,
+            ..Limits::SCRIPT
+        }
+    }
+
+    /// Returns the limits that replace these at a script's first write.
+    pub fn after_write(self) -> Limits {
+        Limits {
+            advice: "it was stopped after it had written, and those writes remain, so its keys may be inconsistent; \
+                     split the work into several calls",
+            steps: self.steps * STEPS_FACTOR_AFTER_WRITE,
+            bytes: self.bytes * BYTES_FACTOR_AFTER_WRITE,
+            ..self
+        }
     }
 }
 
@@ -105,6 +135,8 @@ impl Limits {
 pub enum Stop {
     Steps,
     Memory,
+    /// A single string, table or reply is too large.
+    ValueSize,
     SystemMemory,
     Killed,
     /// Lua has raised an error where it cannot continue, although the meter had not stopped the script.
@@ -116,7 +148,8 @@ impl Stop {
     pub fn status(self, limits: Limits) -> Status {
         let limit = match self {
             Stop::Steps => format!("{} {}", limits.steps, limits.steps_name),
-            Stop::Memory => format!("{} MiB of memory", limits.bytes >> 20),
+            Stop::Memory => format!("{} {}", limits.bytes >> 20, limits.bytes_name),
+            Stop::ValueSize => "the memory allowed for a single string, table or reply".into(),
             Stop::SystemMemory => return NO_SYSTEM_MEMORY,
             Stop::Killed => return Status::Text("ERR Script killed by user with SCRIPT KILL..."),
             Stop::Defect => {
@@ -126,8 +159,14 @@ impl Stop {
             }
         };
         let Limits { subject, advice, .. } = limits;
+        let is_configurable = self != Stop::ValueSize && subject == Limits::SCRIPT.subject;
+        let alternative = if is_configurable {
+            ", or raise the limit with CONFIG SET"
+        } else {
+            ""
+        };
         Status::Owned(format!(
-            "SCRIPT_LIMIT {subject} needs more than {limit}; {advice}"
+            "SCRIPT_LIMIT {subject} needs more than {limit}; {advice}{alternative}"
         ))
     }
 }
@@ -141,8 +180,11 @@ impl Stop {
 pub struct Meter {
     limits: Limits,
     steps: Cell<usize>,
-    /// The limit of the running script. It is at most that of `limits`.
+    /// The limits of the running script.
     steps_max: Cell<usize>,
+    bytes_max: Cell<usize>,
+    /// See [`Meter::collect_if_crowded`].
+    crowded_bytes: Cell<usize>,
     bytes: Cell<usize>,
     /// The size of the buffers that Rust functions have for the script, such as the text of `cjson.encode`.
     buffer_bytes: Cell<usize>,
@@ -155,6 +197,8 @@ impl Meter {
             limits,
             steps: Cell::new(0),
             steps_max: Cell::new(limits.steps),
+            bytes_max: Cell::new(limits.bytes),
+            crowded_bytes: Cell::new(usize::MAX),
             bytes: Cell::new(0),
             buffer_bytes: Cell::new(0),
             stop: Cell::new(None),
@@ -164,6 +208,27 @@ impl Meter {
     /// Lowers the limit of steps until the next [`Meter::reset`].
     pub fn limit_steps(&self, steps: usize) {
         self.steps_max.set(steps.min(self.limits.steps));
+    }
+
+    /// Switches to [`Limits::after_write`]. Only for a state that runs a single script.
+    pub fn raise_limits(&self) {
+        let Limits { steps, bytes, .. } = self.limits.after_write();
+        self.steps_max.set(steps);
+        self.bytes_max.set(bytes);
+        self.crowded_bytes.set(bytes - bytes / 4);
+    }
+
+    /// Runs a full garbage collection if a script that has written nears its memory limit. Lua's own pace lets a
+    /// state grow to almost three times its live data, so garbage would stop a script whose data fits easily.
+    /// The state must grow by an eighth of the limit between two collections, which bounds their cost.
+    #[inline]
+    pub fn collect_if_crowded(&self, collect: impl FnOnce()) {
+        if self.bytes() > self.crowded_bytes.get() && self.charge(self.bytes() / BYTES_PER_STEP) {
+            collect();
+            let max = self.bytes_max.get();
+            self.crowded_bytes
+                .set((max - max / 4).max(self.bytes() + max / 8));
+        }
     }
 
     /// Prepares the next script. Returns why the last one was stopped, if it was.
@@ -202,22 +267,26 @@ impl Meter {
     /// Counts the steps for a block that grows from `old` to `new` bytes. Returns whether it is within the limits.
     #[inline]
     pub fn may_grow(&self, old: usize, new: usize) -> bool {
-        if new > self.limits.block_bytes || new - old > self.free_bytes() {
+        if new > self.limits.block_bytes {
+            self.stop(Stop::ValueSize);
+        } else if new - old > self.free_bytes() {
             self.stop(Stop::Memory);
         }
         self.charge(new / BYTES_PER_STEP)
     }
 
     fn free_bytes(&self) -> usize {
-        self.limits
-            .bytes
+        self.bytes_max
+            .get()
             .saturating_sub(self.bytes() + self.buffer_bytes.get())
     }
 
     /// Counts `bytes` more bytes in a buffer outside of Lua. Returns whether the script may continue.
     #[inline]
     pub fn hold(&self, bytes: usize) -> bool {
-        if bytes > self.free_bytes() {
+        if bytes > VALUE_BYTES_MAX - self.buffer_bytes.get() {
+            self.stop(Stop::ValueSize);
+        } else if bytes > self.free_bytes() {
             self.stop(Stop::Memory);
         } else {
             self.buffer_bytes.set(self.buffer_bytes.get() + bytes);

@@ -13,10 +13,12 @@ use crate::structure::chunks::{Chunks, FrozenChunks, Iter};
 use std::hash::BuildHasher;
 use std::sync::LazyLock;
 
+mod cursor;
 mod entry;
 mod page;
 mod positions;
 
+pub use cursor::Cursor;
 pub use entry::{Entry, Keyed, Member, Pair};
 pub use page::Page;
 use positions::Positions;
@@ -225,13 +227,19 @@ impl<E: Entry> IndexMap<E> {
     }
 
     /// Visits about `count` entries. Returns the next cursor, or 0 after the last entry. A scan starts with
-    /// 0. See [`Page`].
+    /// 0. See [`Cursor`].
     pub fn scan(&self, cursor: u64, count: usize, visit: &mut dyn FnMut(&E)) -> u64 {
         self.scan_positions(cursor, count, &mut |at| visit(&self.entries[at]))
     }
 
     /// Like [`IndexMap::scan`], but visits positions.
     pub fn scan_positions(&self, cursor: u64, count: usize, visit: &mut dyn FnMut(usize)) -> u64 {
+        if let Cursor::Below(end) = Cursor::decode(cursor) {
+            let end = self.len().min(end as usize);
+            let start = end.saturating_sub(count.max(1));
+            (start..end).for_each(visit);
+            return Cursor::Below(start as u32).encode();
+        }
         let mut page = Page::new(cursor, count);
         page.collect(self, 0, |_| true);
         let next = page.finish();

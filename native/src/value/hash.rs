@@ -15,7 +15,7 @@
 //!   their positions. Any division into steps has the same result. No other change comes between these steps,
 //!   because every change first removes all expired fields.
 //!
-//! A scan visits the fields without an expiry first, and then the others in the order of their hashes. A
+//! A script's scan visits the fields without an expiry first, and then the others by a hash of their names. A
 //! field can move from the first part to the second, but never back. So each field that exists during the
 //! whole scan is visited, even if steps run on different peers.
 
@@ -28,7 +28,7 @@ mod tests;
 
 use super::{Collection, Element, LimitsRef, Value};
 use crate::structure::deadlines::Deadlines;
-use crate::structure::index_map::{Entry as _, FrozenEntries, IndexMap, Page, Pair};
+use crate::structure::index_map::{Cursor, Entry as _, FrozenEntries, IndexMap, Page, Pair};
 use crate::structure::listpack::Listpack;
 use expiring::{Expiring, FrozenExpiring, NEVER};
 use fields::Fields;
@@ -343,6 +343,23 @@ impl HashValue {
         }
     }
 
+    /// Returns the fields that [`HashValue::scan`] reads to choose its page. See `Expiring::scan`.
+    pub fn searched_by_scan(&self, cursor: u64, count: usize) -> impl Iterator<Item = &[u8]> {
+        let searched = match (&self.encoding, Cursor::decode(cursor)) {
+            (Encoding::Table(table), Cursor::Expiring(_)) => Some(table),
+            (Encoding::Table(table), Cursor::Below(end))
+                if table.permanent.len().min(end as usize) <= count =>
+            {
+                Some(table)
+            }
+            _ => None,
+        };
+        searched
+            .into_iter()
+            .flat_map(|table| table.expiring.visible())
+            .map(Pair::key)
+    }
+
     /// Checks all invariants.
     ///
     /// # Panics
@@ -442,6 +459,28 @@ impl TimedTable {
     }
 
     fn scan(&self, cursor: u64, count: usize, visit: &mut dyn FnMut(Element<'_>, Element<'_>)) -> u64 {
+        match Cursor::decode(cursor) {
+            Cursor::Hash(_) => self.scan_by_hash(cursor, count, visit),
+            Cursor::Expiring(from) => self.expiring.scan(from, count, visit),
+            Cursor::Below(end) => {
+                let next = self.permanent.scan(cursor, count, &mut |pair| {
+                    let (field, value) = fields::pair_elements(pair);
+                    visit(field, value);
+                });
+                match count.checked_sub(self.permanent.len().min(end as usize)) {
+                    Some(left) => self.expiring.scan(0, left, visit),
+                    None => next,
+                }
+            }
+        }
+    }
+
+    fn scan_by_hash(
+        &self,
+        cursor: u64,
+        count: usize,
+        visit: &mut dyn FnMut(Element<'_>, Element<'_>),
+    ) -> u64 {
         let mut page = Page::new(cursor, count);
         page.collect(&self.permanent, PERMANENT, |_| true);
         self.expiring.collect(&mut page, EXPIRING);

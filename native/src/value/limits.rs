@@ -39,6 +39,8 @@ pub struct Limits {
     pub stream_node_entries: usize,
     /// The work after which a script is stopped, in nominal milliseconds (`lua-time-limit`).
     pub script_ms: usize,
+    /// The memory at which a script is stopped (`lua-memory-limit`).
+    pub script_bytes: usize,
 }
 
 impl Limits {
@@ -56,6 +58,7 @@ impl Limits {
         stream_node_bytes: 4096,
         stream_node_entries: 100,
         script_ms: 5000,
+        script_bytes: 512 << 20,
     };
 
     /// The greatest values.
@@ -72,6 +75,7 @@ impl Limits {
         stream_node_bytes: STREAM_NODE_BYTES_MAX,
         stream_node_entries: 32_767,
         script_ms: i32::MAX as usize,
+        script_bytes: 1 << 40,
     };
 
     /// Whether a stream node can take another entry. `bytes` is the size with the new entry, `entries` the

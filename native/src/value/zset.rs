@@ -24,7 +24,8 @@ pub use packed::parse_score;
 use scores::Scores;
 use std::ops::Range;
 
-/// The encoding of large sorted sets. Both parts use the same slots.
+/// The encoding of large sorted sets. Both parts use the same slots. A script's `ZSCAN` pages by slot, so slots are
+/// replicated state, and exact snapshots keep them (rule D2).
 #[derive(Debug, Default)]
 struct Tree {
     scores: Scores,
@@ -248,6 +249,15 @@ impl ZSetValue {
         self.iter().rev()
     }
 
+    /// Iterates over the members and scores of a tree by slot. Returns `None` for a listpack.
+    pub fn iter_slots(&self) -> Option<impl Iterator<Item = (Element<'_>, f64)>> {
+        let Encoding::Tree(tree) = &self.encoding else {
+            return None;
+        };
+        let entries = (0..self.len()).map(|slot| tree.scores.entry(slot));
+        Some(entries.map(|entry| (Element::Bytes(tree.scores.member(entry.slot)), entry.score)))
+    }
+
     /// Removes the members with these ranks. Returns their number.
     pub fn remove_range(&mut self, ranks: Range<usize>) -> usize {
         let end = ranks.end.min(self.len());
@@ -342,6 +352,7 @@ impl Tree {
             .range(0..ranks.start)
             .chain(self.order.range(ranks.end..self.order.len()));
         let mut slots: Vec<Slot> = kept.map(|entry| entry.slot).collect();
+        // No member may move to a higher slot, where a scan in progress would miss it.
         slots.sort_unstable();
         let mut rest = Tree::default();
         for slot in slots {

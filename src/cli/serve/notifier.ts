@@ -24,6 +24,7 @@ const NOTIFIED: readonly string[] = [
   'listFailed',
   'backupFailed',
   'emptyArchive',
+  'scriptStopped',
   'certificateFailed',
 ] satisfies (keyof StoreEvents)[];
 

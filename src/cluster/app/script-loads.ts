@@ -14,8 +14,9 @@ const REMEMBERED_MAX = 10_000;
 const sentTo = new WeakMap<ShardClient, Set<string>>();
 
 /**
- * Sends `SCRIPT LOAD` to the other shards for each new script in `requests`. Must be called before `requests` are sent
- * to `route`, so that any later `EVALSHA` from this thread follows the load in its shard's log.
+ * Caches each new script in `requests` on the other shards. `SCRIPT LOAD` would give these scripts the priority of
+ * loaded ones. Must be called before `requests` are sent to `route`, so that any later `EVALSHA` from this thread
+ * follows the load in its shard's log.
  */
 export function loadOnOtherShards(
   clients: readonly ShardClient[],
@@ -33,7 +34,7 @@ export function loadOnOtherShards(
       if (shard === route || sent.has(sha)) continue;
       if (sent.size >= REMEMBERED_MAX) sent.clear();
       sentTo.set(client, sent.add(sha));
-      client.request(['SCRIPT', 'LOAD', source], () => null).catch(() => sent.delete(sha));
+      client.request(['HOLDFAST.CACHE', source], () => null).catch(() => sent.delete(sha));
     }
   }
 }

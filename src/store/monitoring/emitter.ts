@@ -53,13 +53,7 @@ export class StoreEmitter extends EventEmitter<StoreEvents> {
     this.recent.push({ ...message, atMs: native.wallMs(), level: levelOf(message) });
     if (this.recent.length > RECENT_EVENTS_MAX) this.recent.shift();
     diagnostics.publish(message);
-    // No call rejects for this event, so without a listener the process would look healthy while its member is missing.
-    if (
-      message.event === 'directoryFailed' &&
-      this.#logger === undefined &&
-      this.listenerCount(message.event) === 0
-    )
-      process.emitWarning(message.detail.message, { code: 'HOLDFAST_PROMOTION_FAILED' });
+    if (this.#logger === undefined && this.listenerCount(message.event) === 0) warnOf(message);
     // A logger that throws or rejects has no place left to report it.
     this.#log(message).catch(() => {});
     return EventEmitter.prototype.emit.call(this, message.event, ...args);
@@ -77,6 +71,12 @@ export class StoreEmitter extends EventEmitter<StoreEvents> {
     if (logger instanceof Console) logger[level](line);
     else await logger[level]({ store, event, ...fields }, line);
   }
+}
+
+/** Turns an event that nobody hears into a process warning, if no failing call is certain to reveal the problem. */
+function warnOf({ event, detail }: EventMessage): void {
+  if (event === 'directoryFailed') process.emitWarning(detail.message, { code: 'HOLDFAST_PROMOTION_FAILED' });
+  if (event === 'scriptStopped') process.emitWarning(detail.message, { code: 'HOLDFAST_SCRIPT_STOPPED' });
 }
 
 function levelOf({ event, detail }: EventMessage): keyof Logger {

@@ -7,7 +7,7 @@ use crate::command::args::int;
 use crate::command::row::*;
 use crate::command::scan::{self, ScanOptions};
 use crate::command::{Args, CommandResult, sample};
-use crate::keyspace::{Class, Db};
+use crate::keyspace::{Class, Db, READ_BYTES_PER_STEP};
 use crate::number::long_double::{self, Parsed};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -234,6 +234,8 @@ fn hscan(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         return scan::reply(0, Vec::new());
     };
     let (options, has_no_values) = ScanOptions::parse_for_hash(&argv[3..])?;
+    let searched = hash.searched_by_scan(cursor, options.count);
+    db.charge(searched.map(|field| 1 + field.len() / READ_BYTES_PER_STEP).sum())?;
     let mut filter = options.filter(db);
     let mut found = Vec::new();
     let next = hash.scan(cursor, options.count, &mut |field, value| {

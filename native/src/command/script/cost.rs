@@ -8,13 +8,20 @@ use crate::command::{Args, CommandResult, Cost, Flag, KeyList, Spec};
 use crate::keyspace::{Caller, Db, Footprint};
 
 /// Runs a command, and adds its cost to `steps`. The `keys` must be locked.
-pub fn run(db: &mut Db<'_>, spec: &Spec, argv: Args<'_>, keys: Args<'_>, steps: &mut usize) -> CommandResult {
+pub fn run(
+    db: &mut Db<'_>,
+    spec: &Spec,
+    argv: Args<'_>,
+    keys: Args<'_>,
+    steps: &mut usize,
+    steps_max: usize,
+) -> CommandResult {
     // The size of a reply is counted only after the reply is built, and that is too late to give up.
     if !spec.has(Flag::Fast) || spec.has(Flag::ReturnsValue) {
         keys.iter().for_each(|key| db.expect_pass(key));
     }
     db.expect_reads(if spec.write { 0 } else { keys.len() });
-    db.set_caller(Caller::Script);
+    db.set_caller(Caller::Script(steps_max));
     let result = if spec.write && db.room().is_some() {
         run_and_measure(db, spec, argv, keys)
     } else {

@@ -36,7 +36,7 @@ const HELP: &[&str] = &[
 ];
 
 pub fn fcall(db: &mut Db<'_>, argv: Args<'_>, access: Access, caller: Caller<'_>) -> CommandResult {
-    let found = db.scripts().catalog().libraries.function(argv[1]);
+    let found = db.scripts().find(|catalog| catalog.libraries.function(argv[1]));
     let (library, flags) = found.ok_or(Status::Text("ERR Function not found"))?;
     args::int(argv[2]).map_err(|_| Status::Text("ERR Bad number of keys provided"))?;
     let (keys, args) = split_arguments(argv)?;

@@ -8,14 +8,14 @@ use crate::command::args::{QUOTED_BYTES_MAX, is_option, quoted_start};
 use crate::command::permissions::{Denial, denial_of};
 use crate::command::route::{Route, route};
 use crate::command::row::PubSub;
-use crate::command::scan::ScanOptions;
 use crate::command::{Args, CommandResult, Locks, OUT_OF_MEMORY, Spec, parse_database, resolve, scan};
 use crate::keyspace::changes::broker::Topic;
 use crate::keyspace::{Database, Db, Scope};
 use crate::nonblocking;
 use crate::reply::Reply;
-use crate::script::{Call, Flags, Host, NO_SYSTEM_MEMORY, steps_within};
+use crate::script::{Call, Flags, Host, Limits, NO_SYSTEM_MEMORY};
 use crate::status::Status;
+use crate::structure::index_map::Cursor;
 use std::cell::OnceCell;
 use std::sync::atomic::AtomicU8;
 use std::sync::atomic::Ordering::Relaxed;
@@ -80,6 +80,8 @@ pub fn run(
     scripts.set_running(true);
     let mut commands = Commands {
         first_database: db.database(),
+        limits: Limits::configured(db.limits().script_ms, db.limits().script_bytes),
+        has_written: false,
         db,
         shard,
         call,
@@ -127,10 +129,10 @@ pub fn kill_script(phase: &AtomicU8) -> CommandResult {
     match phase.compare_exchange(KILLABLE, KILLED, Relaxed, Relaxed) {
         Err(IDLE) => Err(NOT_BUSY),
         Err(WRITING) => Err(Status::Text(
-            "UNKILLABLE the script has already written data; it stops at lua-time-limit at the latest",
+            "UNKILLABLE the script has already written data; it stops at ten times lua-time-limit at the latest",
         )),
         Err(REPLICATED) => Err(Status::Text(
-            "UNKILLABLE the script is replicated, so every peer must finish it; it stops at lua-time-limit at the latest",
+            "UNKILLABLE the script is replicated, so every peer must finish it; it stops at ten times lua-time-limit at the latest",
         )),
         _ => Ok(Reply::OK),
     }
@@ -141,6 +143,11 @@ impl Spec {
     pub fn is_for_scripts(&self) -> bool {
         self.locks == Locks::Keys && !self.name.starts_with("holdfast.")
     }
+}
+
+/// Returns the start of a name, for an error of one line.
+fn quoted(name: &[u8]) -> String {
+    quoted_start(name, QUOTED_BYTES_MAX).replace(['\r', '\n'], " ")
 }
 
 /// The [`Host`] of one running script: checks each command, locks its keys and runs it.
@@ -159,6 +166,9 @@ struct Commands<'d, 'k> {
     /// Whether a command has given up (see [`nonblocking`]), so that the result of the script must be discarded.
     has_given_up: bool,
     may_write: bool,
+    has_written: bool,
+    /// The limits until the first write.
+    limits: Limits,
     /// Whether commands that need memory are refused. After its first write, a script may finish.
     is_full: bool,
 }
@@ -194,8 +204,23 @@ impl Host for Commands<'_, '_> {
         self.db.scripts().phase.load(Relaxed) == KILLED
     }
 
-    fn steps_max(&self) -> usize {
-        steps_within(self.db.limits().script_ms)
+    fn limits(&self) -> Limits {
+        self.limits
+    }
+
+    fn has_written(&self) -> bool {
+        self.has_written
+    }
+
+    fn report_stop(&self, error: &Status) {
+        let name = quoted(self.call.function.unwrap_or(&self.call.script.sha));
+        let key = self.call.keys.first().map(|key| format!(" on '{}'", quoted(key)));
+        let message = format!(
+            "script {name}{} failed: {}",
+            key.unwrap_or_default(),
+            error.text()
+        );
+        self.db.scripts().report_stop(message);
     }
 
     /// Only the log uses outlines. A debug build, such as that of the fuzzer, checks them against each write.
@@ -244,9 +269,9 @@ impl<'d> Commands<'d, '_> {
         // A script that may write runs on every peer. Cursors and numbers of receivers differ between
         // processes, so these commands must not return them as they are.
         match spec.name {
-            "hscan" | "sscan" | "zscan" if self.may_write => self.scan_at_once(spec, argv, steps),
+            "hscan" | "sscan" | "zscan" if self.may_write => self.scan_in_replicated_order(spec, argv, steps),
             "publish" | "spublish" if self.must_agree() => {
-                cost::run(self.db, spec, argv, &keys, steps)?;
+                self.run(spec, argv, &keys, steps)?;
                 let topic = if spec.name == "publish" {
                     Topic::Channel
                 } else {
@@ -254,14 +279,30 @@ impl<'d> Commands<'d, '_> {
                 };
                 Ok(self.observed().receivers(topic, argv[1], steps))
             }
-            _ => cost::run(self.db, spec, argv, &keys, steps),
+            _ => self.run(spec, argv, &keys, steps),
+        }
+    }
+
+    fn run(&mut self, spec: &Spec, argv: Args<'_>, keys: Args<'_>, steps: &mut usize) -> CommandResult {
+        let result = cost::run(self.db, spec, argv, keys, steps, self.steps_max());
+        self.has_written |= spec.write && !spec.has(PubSub) && result.is_ok();
+        result
+    }
+
+    fn steps_max(&self) -> usize {
+        match self.has_written {
+            true => self.limits.after_write().steps,
+            false => self.limits.steps,
         }
     }
 
     fn observed(&self) -> &Observed<'d> {
         let encoded = self.must_agree().then_some(self.caller.observed);
-        self.observed
-            .get_or_init(|| Observed::new(self.db, self.call, encoded))
+        let observed = self
+            .observed
+            .get_or_init(|| Observed::new(self.db, self.call, encoded));
+        observed.steps_max.set(self.steps_max());
+        observed
     }
 
     /// Returns the reply to a command about subscribers or access times. `None`: the command itself has to run.
@@ -294,29 +335,14 @@ impl<'d> Commands<'d, '_> {
         self.may_write && self.db.is_replicated()
     }
 
-    /// Runs `HSCAN`, `SSCAN` or `ZSCAN`, and returns the whole collection as one page.
-    ///
-    /// The order of a collection's scan depends on a secret of the process. A script that deleted the first
-    /// page would delete other elements on each peer. So there is only one page, and with a log it is sorted.
-    fn scan_at_once(&mut self, spec: &Spec, argv: Args<'_>, steps: &mut usize) -> CommandResult {
-        scan::cursor(argv[2])?;
-        let mut whole = argv.to_vec();
-        whole[2] = b"0";
-        whole.extend(["COUNT", "4294967295"].map(str::as_bytes));
-        let Reply::Array(mut page) = cost::run(self.db, spec, &whole, &argv[1..2], steps)? else {
-            unreachable!("a scan returns an array")
-        };
-        if let Some(Reply::Array(items)) = page.last_mut().filter(|_| self.must_agree()) {
-            let is_single =
-                spec.name == "sscan" || ScanOptions::parse_for_hash(&argv[3..]).is_ok_and(|(_, only)| only);
-            let mut elements: Vec<_> = items.chunks(if is_single { 1 } else { 2 }).collect();
-            elements.sort_unstable_by_key(|&element| match &element[0] {
-                Reply::Bulk(name) => Some(name),
-                _ => None,
-            });
-            *items = elements.concat();
-        }
-        Ok(Reply::Array(page))
+    /// Runs `HSCAN`, `SSCAN` or `ZSCAN`. The usual order of their pages depends on a secret of the process, so a
+    /// script that deleted the first page would delete different elements on each peer.
+    fn scan_in_replicated_order(&mut self, spec: &Spec, argv: Args<'_>, steps: &mut usize) -> CommandResult {
+        let cursor = Cursor::decode(scan::cursor(argv[2])?).replicated();
+        let mut digits = itoa::Buffer::new();
+        let mut request = argv.to_vec();
+        request[2] = digits.format(cursor.encode()).as_bytes();
+        self.run(spec, &request, &argv[1..2], steps)
     }
 
     fn check_permissions(&self, argv: Args<'_>) -> Result<(), Status> {
@@ -324,7 +350,6 @@ impl<'d> Commands<'d, '_> {
             .caller
             .permissions
             .and_then(|permissions| denial_of(permissions, argv, self.db.version));
-        let quoted = |name| quoted_start(name, QUOTED_BYTES_MAX).replace(['\r', '\n'], " ");
         let action = match denial {
             None => return Ok(()),
             Some(Denial::Command) => format!("run the '{}' command", quoted(argv[0]).to_ascii_lowercase()),

@@ -20,7 +20,7 @@ use super::subcommand::{self, dispatch, help};
 use super::{Args, CommandResult, Grows, Handler, Locks};
 use crate::keyspace::Db;
 use crate::reply::Reply;
-use crate::script::{Call, Script, sha_of};
+use crate::script::{Call, Origin, Script, sha_of};
 use crate::status::Status;
 use caller::{Caller, WRAPPER_LENGTH};
 use function::FUNCTION;
@@ -46,7 +46,13 @@ pub const COMMANDS: &[Spec] = &[
         keys: Keys::Counted { at: 6 },
         ..runs_script("holdfast.as_ro", Read, |db, argv| run_as(db, argv, Read))
     },
-    // These two run on every shard, because each shard has its own catalog.
+    // These run on every shard, because each shard has its own catalog.
+    Spec {
+        locks: Locks::Nothing,
+        ..write("holdfast.cache", 2, Keys::All, Cost::Script, &[NoScript],
+            |db, argv| load_command(db, argv[1], Origin::Evaluated))
+            .propagates(Never)
+    },
     Spec {
         locks: Locks::Nothing,
         ..write("script", -2, Keys::All, Cost::Script, &[NoScript], |db, argv| dispatch(db, argv, SCRIPT))
@@ -88,20 +94,36 @@ fn split_arguments(argv: Args<'_>) -> Result<(Args<'_>, Args<'_>), Status> {
     ))
 }
 
-/// Compiles a script and adds it to the catalog. With a log, `EVAL_RO` does not add it, because only one peer
-/// executes a read. A later `EVALSHA` would otherwise run on that peer, and fail with `NOSCRIPT` on the
-/// others.
-fn load(db: &Db<'_>, source: &[u8], access: Access) -> Result<Arc<Script>, Status> {
-    let scripts = db.scripts();
-    if let Some(known) = scripts.catalog().script(&sha_of(source)) {
+/// Whether a command may add a script to the catalog, or record its use. With a log, only one peer executes a read.
+/// If the read changed which scripts that peer keeps, a later `EVALSHA` would run on some peers, and fail with
+/// `NOSCRIPT` on the others.
+fn may_change_catalog(db: &Db<'_>, access: Access) -> bool {
+    access == Write || !db.follows_log()
+}
+
+fn cached(db: &Db<'_>, sha: &[u8], access: Access, origin: Origin) -> Option<Arc<Script>> {
+    match may_change_catalog(db, access) {
+        true => db.scripts().edit(|catalog| catalog.use_script(sha, origin)),
+        false => db.scripts().find(|catalog| catalog.script(sha)),
+    }
+}
+
+/// Compiles a script, and adds it to the catalog if the command may do so.
+fn load(db: &Db<'_>, source: &[u8], access: Access, origin: Origin) -> Result<Arc<Script>, Status> {
+    if let Some(known) = cached(db, &sha_of(source), access, origin) {
         return Ok(known);
     }
+    let scripts = db.scripts();
     let script = Arc::new(Script::parse(source)?);
     host::agreed(db, access, scripts.engine.check(&script))?;
-    if access == Write || !db.follows_log() {
-        scripts.edit(|catalog| catalog.add_script(script.clone()));
+    if may_change_catalog(db, access) {
+        scripts.edit(|catalog| catalog.add_script(script.clone(), origin));
     }
     Ok(script)
+}
+
+fn load_command(db: &Db<'_>, source: &[u8], origin: Origin) -> CommandResult {
+    Ok(Reply::bulk(&load(db, source, Write, origin)?.sha))
 }
 
 /// `HOLDFAST.AS`, which [`caller`] describes.
@@ -117,13 +139,13 @@ fn run_as(db: &mut Db<'_>, argv: Args<'_>, access: Access) -> CommandResult {
 
 fn eval(db: &mut Db<'_>, argv: Args<'_>, access: Access, caller: Caller<'_>) -> CommandResult {
     let arguments = split_arguments(argv)?;
-    let script = load(db, argv[1], access)?;
+    let script = load(db, argv[1], access, Origin::Evaluated)?;
     run(db, &script, arguments, access, caller)
 }
 
 fn evalsha(db: &mut Db<'_>, argv: Args<'_>, access: Access, caller: Caller<'_>) -> CommandResult {
     let arguments = split_arguments(argv)?;
-    let script = db.scripts().catalog().script(argv[1]).ok_or(NO_SCRIPT)?;
+    let script = cached(db, argv[1], access, Origin::Evaluated).ok_or(NO_SCRIPT)?;
     run(db, &script, arguments, access, caller)
 }
 
@@ -164,7 +186,7 @@ const SCRIPT_HELP: &[&str] = &[
 
 #[rustfmt::skip]
 const SCRIPT: &[Spec] = &[
-    write("load", 3, Keys::None, Plain, &[Stale], |db, argv| Ok(Reply::bulk(&load(db, argv[2], Write)?.sha)))
+    write("load", 3, Keys::None, Plain, &[Stale], |db, argv| load_command(db, argv[2], Origin::Loaded))
         .propagates(ByParent).tips(&[AllNodes, AllSucceeded]),
     read("exists", -3, Keys::None, Plain, &[], exists).tips(&[AllShards, AggLogicalAnd]),
     write("flush", -2, Keys::None, Plain, &[], flush)
@@ -175,10 +197,9 @@ const SCRIPT: &[Spec] = &[
 ];
 
 fn exists(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
-    let catalog = db.scripts().catalog();
     let flags = argv[2..]
         .iter()
-        .map(|sha| Reply::flag(catalog.script(sha).is_some()));
+        .map(|sha| Reply::flag(db.scripts().find(|catalog| catalog.script(sha)).is_some()));
     Ok(Reply::Array(flags.collect()))
 }
 

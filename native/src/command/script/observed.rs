@@ -20,8 +20,9 @@ use crate::keyspace::{Database, Db, Keyspace, Usage};
 use crate::nonblocking::{self, Scope};
 use crate::reply::Reply;
 use crate::resp::{Progress, encode_request, parse_request};
-use crate::script::{Call, Mentions, steps_within};
+use crate::script::{Call, Mentions};
 use crate::status::Status;
+use std::cell::Cell;
 use std::collections::BTreeMap;
 
 /// The room for the names of one topic. A script that only publishes runs often and mostly ignores the reply, so
@@ -145,17 +146,21 @@ fn mentions_of<'a>(keyspace: &Keyspace, argv: Args<'a>) -> Option<(Mentions, Arg
     let [name, script, _, arguments @ ..] = &argv[if is_wrapped { WRAPPER_LENGTH } else { 0 }..] else {
         return None;
     };
-    let catalog = nonblocking::catch(|| keyspace.scripts().catalog()).unwrap_or_default();
-    let of_code = match name {
+    let scripts = keyspace.scripts();
+    let of_code = || match name {
         _ if is_option(name, "EVAL") => Some(Mentions::of_source(script)),
-        _ if is_option(name, "EVALSHA") => catalog.script(script).map(|script| script.mentions),
-        _ => catalog
-            .libraries
-            .function(script)
+        _ if is_option(name, "EVALSHA") => scripts
+            .find(|catalog| catalog.script(script))
+            .map(|script| script.mentions),
+        _ => scripts
+            .find(|catalog| catalog.libraries.function(script))
             .map(|(library, _)| library.script.mentions),
     };
     // An earlier request of the same pipeline may load the script before this one runs.
-    let mentions = of_code.unwrap_or(Mentions::ALL).with(arguments.iter().copied());
+    let mentions = nonblocking::catch(of_code)
+        .flatten()
+        .unwrap_or(Mentions::ALL)
+        .with(arguments.iter().copied());
     Some((mentions, arguments))
 }
 
@@ -166,8 +171,8 @@ pub struct Observed<'a> {
     /// `KEYS` and `ARGV`.
     arguments: Vec<&'a [u8]>,
     mentions: Mentions,
-    /// The limit of the script.
-    steps_max: usize,
+    /// The step limit of the script, which its host keeps up to date.
+    pub steps_max: Cell<usize>,
 }
 
 impl<'a> Observed<'a> {
@@ -191,7 +196,7 @@ impl<'a> Observed<'a> {
             facts,
             arguments,
             mentions,
-            steps_max: steps_within(db.limits().script_ms),
+            steps_max: Cell::new(0),
         }
     }
 
@@ -207,7 +212,7 @@ impl<'a> Observed<'a> {
         steps: &mut usize,
         mut is_match: impl FnMut(&[u8], &mut usize) -> bool,
     ) -> Vec<(&[u8], usize)> {
-        let granted = self.steps_max + 1;
+        let granted = self.steps_max.get() + 1;
         let mut left = granted;
         let names = self.facts.get(&(topic as u8)).into_iter().flatten();
         let names = names.inspect(|(name, _)| *steps += 1 + name.len());

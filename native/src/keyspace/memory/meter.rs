@@ -43,8 +43,8 @@ pub enum Caller {
     /// The application, or a Redis client.
     #[default]
     Client,
-    /// A script.
-    Script,
+    /// A script, with its step limit. A command that exceeds the limit on its own also stops the script.
+    Script(usize),
     /// A followed Redis server. It has already executed the command, so no limit applies.
     Upstream,
 }
@@ -106,7 +106,7 @@ impl Db<'_> {
     pub fn steps_to_limit(&self) -> usize {
         let steps_max = match self.meter.caller {
             Caller::Client => REQUEST_STEPS_MAX,
-            Caller::Script => Limits::SCRIPT.steps,
+            Caller::Script(steps_max) => steps_max,
             Caller::Upstream => return usize::MAX,
         };
         (steps_max + 1).saturating_sub(self.meter.steps.get())
@@ -191,11 +191,11 @@ impl Db<'_> {
     }
 
     /// The maximum size of a reply that can repeat data. The reply to a script exists twice, because it is copied
-    /// to Lua, so it may have half of the script's memory.
+    /// to Lua, so it may have half of a script's default memory.
     pub fn reply_bytes_max(&self) -> usize {
         match self.meter.caller {
             Caller::Client => REPLY_BYTES_MAX,
-            Caller::Script => Limits::SCRIPT.bytes / 2,
+            Caller::Script(_) => Limits::SCRIPT.bytes / 2,
             Caller::Upstream => usize::MAX,
         }
     }

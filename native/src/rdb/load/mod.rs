@@ -18,7 +18,7 @@ pub use build::{Builder, Built, Fidelity};
 
 use super::event::{Event, KeyHead, Sink};
 use super::format::Magic;
-use super::scripts::SCRIPT_FIELD;
+use super::scripts::origin_of;
 use super::write::{EXACT_FIELD, SETTING_PREFIX, VERSION_FIELD};
 use super::{RdbError, UnsupportedKeys};
 use crate::keyspace::{
@@ -222,9 +222,9 @@ impl Loader {
         if key == EXACT_FIELD && self.merge.is_none() {
             self.fidelity = Fidelity::Exact;
         }
-        if key == SCRIPT_FIELD && self.fidelity == Fidelity::Exact {
+        if let (Some(origin), Fidelity::Exact) = (origin_of(key), self.fidelity) {
             let script = Script::parse(value).map_err(|status| status.text())?;
-            self.catalog.add_script(script.into());
+            self.catalog.add_script(script.into(), origin);
             return Ok(());
         }
         if let (Some(name), Fidelity::Exact) = (key.strip_prefix(SETTING_PREFIX.as_bytes()), self.fidelity) {

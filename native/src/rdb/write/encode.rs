@@ -329,6 +329,9 @@ impl Encoder {
             }
             Frozen::List(list) => self.list(list, rdb_type, on_yield),
             Frozen::Set(set) => self.members(set.len(), set.iter().inspect(|_| count())),
+            Frozen::ZSet(zset) if self.options.exact => {
+                self.scores(zset.len(), zset.iter_slots().inspect(|_| count()))
+            }
             Frozen::ZSet(zset) => self.scores(zset.len(), zset.iter_rev().inspect(|_| count())),
             Frozen::Stream(stream) => self.stream(stream, rdb_type, on_yield),
         }
@@ -479,10 +482,14 @@ impl Encoder {
         if let (format::ZSET_LISTPACK, Some(pack)) = (rdb_type, zset.as_pack()) {
             return self.pack(pack);
         }
-        self.scores(zset.len(), zset.iter_rev());
+        match zset.iter_slots().filter(|_| self.options.exact) {
+            Some(members) => self.scores(zset.len(), members),
+            None => self.scores(zset.len(), zset.iter_rev()),
+        }
     }
 
-    /// Appends members in descending order, which is the fastest order for Redis to build a skip list.
+    /// Appends members. Redis builds a skip list fastest in descending order, but an exact snapshot must keep the
+    /// order of the slots.
     fn scores<'a>(&mut self, len: usize, members: impl Iterator<Item = (Element<'a>, f64)>) {
         self.length(len as u64);
         for (member, score) in members {

@@ -110,9 +110,14 @@ impl<'a> Lua<'a> {
         self.context.meter.steps()
     }
 
-    /// Stops the script because it needs too much memory outside of Lua.
+    /// Stops the script because a reply is too large.
     pub fn stop_for_memory(self) {
-        self.context.meter.stop(super::meter::Stop::Memory);
+        self.context.meter.stop(super::meter::Stop::ValueSize);
+    }
+
+    /// Gives the script the limits that apply after its first write.
+    pub fn raise_limits(self) {
+        self.context.meter.raise_limits();
     }
 
     /// Counts the steps for reading `bytes` bytes.

@@ -331,6 +331,9 @@ unsafe extern "C-unwind" fn hook(state: *mut ffi::lua_State, _: *mut ffi::lua_De
     if meter.bytes() > FIRST_COLLECTION_BYTES && !lua.context.is_collecting.replace(true) {
         api!(lua.lua_gc(ffi::LUA_GCRESTART, 0));
     }
+    meter.collect_if_crowded(|| {
+        api!(lua.lua_gc(ffi::LUA_GCCOLLECT, 0));
+    });
     if lua.with_run(|run| Ok(run.is_killed())).unwrap_or(false) {
         meter.stop(Stop::Killed);
     }

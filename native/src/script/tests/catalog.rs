@@ -1,7 +1,7 @@
 //! The first line of a script, and the scripts and libraries that a shard keeps.
 
 use super::assert_fails;
-use crate::script::{Catalog, Flags, Function, Libraries, Library, Mentions, Script};
+use crate::script::{Catalog, Flags, Function, Libraries, Library, Mentions, Origin, Script};
 use std::sync::Arc;
 
 fn script(source: &str) -> Script {
@@ -53,16 +53,16 @@ fn the_oldest_scripts_make_room_for_new_ones() {
         .collect();
     scripts
         .iter()
-        .for_each(|script| catalog.add_script(script.clone()));
+        .for_each(|script| catalog.add_script(script.clone(), Origin::Loaded));
     let bytes = catalog.bytes();
-    catalog.add_script(scripts[1].clone());
+    catalog.add_script(scripts[8].clone(), Origin::Evaluated);
     assert_eq!(catalog.bytes(), bytes);
     assert!(catalog.script(&scripts[0].sha).is_none());
     assert!(catalog.script(&scripts[1].sha.to_ascii_uppercase()).is_some());
     assert!(
         catalog
             .scripts()
-            .map(|it| it.sha)
+            .map(|(it, _)| it.sha)
             .eq(scripts[1..].iter().map(|it| it.sha))
     );
 }
@@ -70,7 +70,7 @@ fn the_oldest_scripts_make_room_for_new_ones() {
 #[test]
 fn a_flush_of_the_scripts_keeps_the_libraries() {
     let mut catalog = Catalog::default();
-    catalog.add_script(Arc::new(script("return 1")));
+    catalog.add_script(Arc::new(script("return 1")), Origin::Loaded);
     catalog.libraries.add(library("a", "f"), false).unwrap();
     let (_, library_bytes) = catalog.bytes();
     catalog.flush_scripts();

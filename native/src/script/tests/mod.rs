@@ -5,7 +5,7 @@ mod engine;
 mod library;
 mod symbols;
 
-use super::{Call, Engine, Host, Script, steps_within};
+use super::{Call, Engine, Host, Limits, Script};
 use crate::reply::Reply;
 use crate::status::Status;
 
@@ -55,8 +55,12 @@ impl Host for Recorder {
     }
 
     /// The lowest limit, so that endless loops end soon.
-    fn steps_max(&self) -> usize {
-        steps_within(1)
+    fn limits(&self) -> Limits {
+        Limits::configured(1, 0)
+    }
+
+    fn has_written(&self) -> bool {
+        false
     }
 }
 

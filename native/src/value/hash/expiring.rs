@@ -1,9 +1,10 @@
 //! Fields of a table that have an expiry, or had one in the past.
 
 use crate::lazy_free::drop_lazily;
-use crate::structure::index_map::{Entry as _, FrozenEntries, IndexMap, Page, Pair};
+use crate::structure::index_map::{Cursor, Entry as _, FrozenEntries, IndexMap, Page, Pair};
 use crate::structure::order_tree::{self, Entry, Members, OrderTree, Slot};
 use crate::value::Element;
+use rapidhash::v3::rapidhash_v3;
 
 /// The expiry time of a field that had one in the past. It is later than all valid ones, and the maximum in a
 /// snapshot.
@@ -13,6 +14,8 @@ pub const NEVER: i64 = (1 << 48) - 1;
 const KEPT_FIELDS_MAX: usize = 256;
 /// Minimum number of hidden fields for this.
 const DROPPED_HIDDEN_MIN: usize = 4096;
+/// A page of [`Expiring::scan`] has at least one in this number of fields.
+const SCAN_PAGES_MAX: usize = 128;
 
 /// A field with its value and expiry time.
 #[derive(Clone, Debug)]
@@ -281,6 +284,41 @@ impl Expiring {
     pub(super) fn nth(&self, rank: usize) -> Option<(Element<'_>, Element<'_>)> {
         let entry = self.by_expiry.nth(self.hidden.checked_add(rank)?)?;
         Some(elements(&self.timed(entry.slot).pair))
+    }
+
+    /// Iterates over the visible fields, in an order that differs between peers.
+    pub(super) fn visible(&self) -> impl Iterator<Item = &Pair> {
+        let visible = self.pairs.iter().filter(|timed| timed.expire_at > self.horizon);
+        visible.map(|timed| &timed.pair)
+    }
+
+    /// Visits a page of fields that is the same on all peers. Returns the next cursor, or 0 after the last field.
+    ///
+    /// Positions differ between peers, which remove hidden fields at different times. Ranks by expiry agree, but a
+    /// field whose expiry changes could jump over the cursor. So the order is that of an unseeded hash of the names.
+    /// No index has this order, and each page reads all fields. To keep a full scan linear, the pages of a large hash
+    /// can exceed `count`.
+    pub(super) fn scan(
+        &self,
+        from: u32,
+        count: usize,
+        visit: &mut dyn FnMut(Element<'_>, Element<'_>),
+    ) -> u64 {
+        let count = count.max(self.len() / SCAN_PAGES_MAX).max(1);
+        let hashed = self.visible().map(|pair| (rapidhash_v3(pair.key()) as u32, pair));
+        let mut page: Vec<_> = hashed.filter(|&(hash, _)| hash >= from).collect();
+        let mut next = None;
+        if page.len() > count {
+            let (_, &mut (last, _), _) = page.select_nth_unstable_by_key(count - 1, |&(hash, _)| hash);
+            page.retain(|&(hash, _)| hash <= last);
+            next = last.checked_add(1);
+        }
+        page.sort_unstable_by_key(|&(hash, pair)| (hash, pair.key()));
+        for (_, pair) in page {
+            let (field, value) = elements(pair);
+            visit(field, value);
+        }
+        next.map_or(0, |from| Cursor::Expiring(from).encode())
     }
 
     /// Adds visible fields to a page of a scan.

@@ -3,7 +3,7 @@
 use super::packed::Packed;
 use super::scores::Scores;
 use super::{Encoding, LimitsRef, Tree, ZSetValue};
-use crate::structure::order_tree::{Entry, Members, OrderTree, Slot};
+use crate::structure::order_tree::{Entry, Members, OrderTree};
 use std::cmp::Ordering;
 
 /// Collects members in any order, and sorts them once at the end. The result has the same encoding as a
@@ -88,13 +88,13 @@ fn ascending(scores: &Scores) -> impl ExactSizeIterator<Item = Entry> {
         by_score.then_with(|| scores.member(a.slot).cmp(scores.member(b.slot)))
     };
     let len = scores.len();
-    let mut slots = Vec::new();
+    let mut sorted = Vec::new();
     if !(1..len).all(|slot| compare(entry(slot), entry(slot - 1)).is_lt()) {
-        slots.extend(0..len as Slot);
-        slots.sort_unstable_by(|&a, &b| compare(entry(a as usize), entry(b as usize)));
+        sorted.extend((0..len).map(entry));
+        sorted.sort_unstable_by(|&a, &b| compare(a, b));
     }
-    (0..len).map(move |rank| match slots.get(rank) {
-        Some(&slot) => entry(slot as usize),
+    (0..len).map(move |rank| match sorted.get(rank) {
+        Some(&entry) => entry,
         None => entry(len - 1 - rank),
     })
 }

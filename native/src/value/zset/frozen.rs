@@ -4,8 +4,7 @@ use crate::structure::chunks::FrozenChunks;
 use crate::structure::index_map::{Entry as _, FrozenEntries, Member};
 use crate::value::Element;
 
-/// The members and scores that a large sorted set had when it was frozen. They are unordered, and sorted when
-/// they are read.
+/// The members and scores that a large sorted set had when it was frozen.
 #[derive(Debug)]
 pub struct FrozenZSet {
     /// Members by slot.
@@ -23,6 +22,12 @@ impl FrozenZSet {
     /// Whether there is no member.
     pub fn is_empty(&self) -> bool {
         self.members.is_empty()
+    }
+
+    /// Iterates over members and scores by slot.
+    pub fn iter_slots(&self) -> impl Iterator<Item = (Element<'_>, f64)> {
+        let members = self.members.iter().map(|entry| Element::Bytes(entry.key()));
+        members.zip(self.scores.iter().copied())
     }
 
     /// Iterates over members and scores in descending order. Sorts them first.

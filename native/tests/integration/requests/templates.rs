@@ -268,6 +268,7 @@ const KEYS: Commands = &[
         "{hash-max-listpack-entries|set-max-listpack-entries|set-max-intset-entries|zset-max-listpack-entries} {2|128} \
          {hash-max-listpack-value|zset-max-listpack-value|list-max-listpack-size|stream-node-max-entries} {2|64}",
     ),
+    ("holdfast.cache", "<script>"),
     ("holdfast.follow", "[1 2]"),
     ("flushall", "[SYNC|ASYNC]"),
     ("flushdb", "[SYNC|ASYNC]"),

@@ -1,0 +1,34 @@
+import { attempt } from '../../base/attempt.js';
+import { clearInterval, queueMicrotask, setInterval } from '../../base/timers.js';
+import { native } from '../../native/addon.js';
+import type { StoreEmitter } from './emitter.js';
+
+const CHECK_EVERY_MS = 1_000;
+
+/**
+ * Emits `scriptStopped` for each script that was stopped after a write. The event cannot be derived from the reply: the
+ * caller has often timed out by then, and may be on another thread or peer.
+ *
+ * @returns A function that runs `close`, emits the remaining events, and stops watching.
+ */
+export function watchStoppedScripts(
+  keyspaces: readonly number[],
+  events: StoreEmitter,
+): (close: () => Promise<void>) => Promise<void> {
+  const check = (): void => {
+    for (const [shard, id] of keyspaces.entries()) {
+      // A listener that throws must not interrupt `close()`.
+      for (const message of native.takeScriptStops(id))
+        queueMicrotask(() => events.emit('scriptStopped', { shard, code: 'SCRIPT_LIMIT', message }));
+    }
+  };
+  const timer = setInterval(check, CHECK_EVERY_MS).unref();
+  return async (close) => {
+    // A script can still be stopped while the store closes. The handle keeps the keyspaces until the last check.
+    const handle = attempt(() => native.attach(keyspaces, 'local', false));
+    await close();
+    clearInterval(timer);
+    check();
+    handle?.release();
+  };
+}
