@@ -1,10 +1,12 @@
 /** What a light client does when peers close, fail or do not reply. Some peers here only record what they receive. */
 import { once } from 'node:events';
+import { rmSync } from 'node:fs';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import { join } from 'node:path';
 import { HoldfastError, type OpenOptions, open, type Store } from 'holdfast';
 import { afterEach, describe, expect, test } from 'vitest';
 import { failure } from '../api/suite/subject.js';
-import { freeAddress, TestCluster } from '../support/cluster.js';
+import { freeAddress, TestCluster, temporaryDirectory } from '../support/cluster.js';
 
 const closers: (() => unknown)[] = [];
 afterEach(async () => {
@@ -262,3 +264,18 @@ test.each(['before', 'after'])(
     expect(await reply).toBe(1);
   },
 );
+
+test.each([
+  ['healthy', true],
+  ['faulted', false],
+])('when a %s peer closes, isPlanned is %s', async (_, isPlanned) => {
+  using dir = temporaryDirectory();
+  await using peer = await open({ dir: dir.path, resp: { port: 0 } });
+  const store = await opened({ connect: addressOf(peer) });
+  await store.set('k', 'v');
+  const change = new Promise((resolve) => store.on('peer', resolve));
+  peer.on('fault', () => void peer.close());
+  if (isPlanned) await peer.close();
+  else rmSync(join(dir.path, 'shard-0'), { recursive: true });
+  expect(await change).toMatchObject({ isConnected: false, isPlanned });
+});

@@ -183,7 +183,7 @@ export class LightClient {
       onPush: onPush && ((push) => connection === this.#connection && onPush(push)),
       onResult: (call, result) => this.#accept(connection, call, result),
       onClosed: (reason, pending) => {
-        const isPlanned = this.#isClosed || connection.isRefused || connection.isPeerClosing;
+        const isPlanned = this.#isClosed || connection.isPeerClosing;
         if (wasOpen) this.#events.onPeer({ name: address, isConnected: false, isPlanned });
         this.#disconnected(connection, reason, pending);
       },

@@ -13,7 +13,7 @@ import type { TlsSource } from '../../net/tls-files.js';
 import { isSocketPath } from '../../platform/local-sockets.js';
 import { RespClient } from '../../resp/client/resp-client.js';
 import { OK, thrownBy } from '../../resp/codec/encode.js';
-import { GOODBYE } from '../../resp/codec/goodbye.js';
+import { GOODBYE, GOODBYE_AFTER_FAULT } from '../../resp/codec/goodbye.js';
 import { decodeReply } from '../../resp/codec/reply.js';
 import { ReplySplitter } from '../../resp/codec/reply-splitter.js';
 import { encodeCommand } from '../../resp/codec/request-encoder.js';
@@ -69,7 +69,7 @@ export class Connection {
   readonly address: string;
   /** Whether the peer has closed the connection, and ignored all requests without a reply. */
   isRefused = false;
-  /** Whether the peer has answered a call with `CLOSED`. */
+  /** Whether the peer has announced a graceful close, with its goodbye or by answering a call with `CLOSED`. */
   isPeerClosing = false;
   readonly #socket: Socket;
   readonly #events: ConnectionEvents;
@@ -166,7 +166,11 @@ export class Connection {
       this.#events.onPush(reply);
     } else if (reply[0] === WAIT_ID) {
       this.#ended = Number(reply.toString('latin1', 1));
-      if (reply.toString('latin1') === GOODBYE) this.isRefused = true;
+      const text = reply.toString('latin1');
+      if (text === GOODBYE || text === GOODBYE_AFTER_FAULT) {
+        this.isRefused = true;
+        this.isPeerClosing = text === GOODBYE;
+      }
     } else if (this.#ended !== undefined) {
       const call = this.#waits.get(this.#ended);
       this.#waits.delete(this.#ended);

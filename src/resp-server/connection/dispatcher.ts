@@ -10,7 +10,7 @@ import type { EncodedExecutor, ReadStrategy, Request } from '../../commands/exec
 import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.js';
 import type { CommandFact, Encoded } from '../../native/addon.js';
 import * as encode from '../../resp/codec/encode.js';
-import { GOODBYE, GOODBYE_PUSH } from '../../resp/codec/goodbye.js';
+import { GOODBYE, GOODBYE_AFTER_FAULT, GOODBYE_PUSH } from '../../resp/codec/goodbye.js';
 import { ACL_GATE } from '../acl/gate.js';
 import type { Client, ServerContext } from '../client.js';
 import { type ClientRequest, type Dispatched, fitsArity, nameOf, wrongArity } from '../command.js';
@@ -114,7 +114,8 @@ export class Dispatcher {
 
   /** Tells the client that it may resend its requests without a reply. Empty if it would not understand that. */
   get farewell(): string {
-    if (this.client.protocol === 0) return GOODBYE;
+    if (this.client.protocol === 0)
+      return this.server.counters.get('isFaulted') ? GOODBYE_AFTER_FAULT : GOODBYE;
     return this.client.origin.wantsGoodbye ? GOODBYE_PUSH : '';
   }
 

@@ -38,6 +38,8 @@ export class RedisClients {
   constructor(deps: RedisClientsDeps) {
     this.#deps = deps;
     deps.events.on('disk', ({ isFull }) => this.endpoint?.counters.set('isDiskFull', Number(isFull)));
+    // The application's own listener may close the store, and the goodbye to light clients depends on this flag.
+    deps.events.prependListener('fault', () => this.endpoint?.counters.set('isFaulted', 1));
     deps.events.on('quorum', ({ isLost }) => isLost && this.endpoint?.endPortClients());
   }
 

@@ -29,6 +29,7 @@ const NAMES = [
   'lastSaveAtMs',
   'lastSaveMs',
   'isDiskFull',
+  'isFaulted',
   'lastSaveFailed',
 ] as const;
 
