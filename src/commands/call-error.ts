@@ -43,8 +43,10 @@ export function failureOf(call: Request | readonly Request[]): (error: unknown) 
 
 /**
  * Like {@link failureOf}, for calls that are not commands. An error from a timer or another thread has no application code
- * in its stack. Subclasses pass unchanged, because a copy would lose their fields.
+ * in its stack. Subclasses pass unchanged, because a copy would lose their fields. So does the reason of `signal`, because
+ * callers recognize their own abort by comparing the error with it.
  */
-export function throwWithCaller(error: unknown): never {
+export function throwWithCaller(error: unknown, signal?: AbortSignal): never {
+  if (error === signal?.reason) throw error;
   throw error instanceof HoldfastError && error.constructor === HoldfastError ? copyError(error) : error;
 }

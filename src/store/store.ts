@@ -306,7 +306,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
    */
   load(path: string | URL, options: LoadOptions = {}): Promise<LoadResult> {
     const file = checkLoadArguments(path, options);
-    return this.#unlessClosed(() => this.#parts.load(file, options));
+    return this.#unlessClosed(() => this.#parts.load(file, options), options.signal);
   }
 
   /**
@@ -327,7 +327,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
   save(path: string | URL, options: StoreSaveOptions = {}): Promise<StoreSaveResult> {
     const file = checkPath(path);
     checkNames('save', options, ['onProgress', 'signal', 'version', 'compress', 'stale']);
-    return this.#unlessClosed(() => this.#saves.save(file, options));
+    return this.#unlessClosed(() => this.#saves.save(file, options), options.signal);
   }
 
   /**
@@ -428,11 +428,11 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /** Runs `ask`, or rejects with `CLOSED` or the error of a faulted store. Only misuse is thrown at once. */
-  #unlessClosed<T>(ask: () => Promise<T>): Promise<T> {
+  #unlessClosed<T>(ask: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     if (this.#closing !== undefined) return Promise.reject(storeClosed());
     try {
       this.#checkNotFaulted();
-      return ask().catch(throwWithCaller);
+      return ask().catch((error) => throwWithCaller(error, signal));
     } catch (error) {
       if (isMisuse(error)) throw error;
       return Promise.reject(error);

@@ -1,6 +1,7 @@
-import { type HoldfastError, open, type Store } from 'holdfast';
+import { join } from 'node:path';
+import { HoldfastError, open, type Store } from 'holdfast';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { TestCluster } from '../support/cluster.js';
+import { TestCluster, temporaryDirectory } from '../support/cluster.js';
 
 type Call = (store: Store) => Promise<unknown>;
 const CALLS: [name: string, command: string, call: Call][] = [
@@ -61,6 +62,17 @@ test('the error of an administrative method names the caller', async () => {
   await using store = await open({ connect: `127.0.0.1:${peer.respAddress?.port}`, timeoutMs: 100 });
   await peer.close();
   expect((await applicationCode(store, () => store.status())).stack).toContain('applicationCode');
+});
+
+test("an aborted call rejects with the signal's own reason, even if that is a HoldfastError", async () => {
+  using dir = temporaryDirectory();
+  await using store = await open();
+  const file = join(dir.path, 'dump.rdb');
+  await store.save(file);
+  const signal = AbortSignal.abort(new HoldfastError('TIMEOUT', 'from another call'));
+  await expect(open({ signal })).rejects.toBe(signal.reason);
+  await expect(store.save(file, { signal })).rejects.toBe(signal.reason);
+  await expect(store.load(file, { signal })).rejects.toBe(signal.reason);
 });
 
 test('the errors of synchronous reads name the command, the key and the caller', async () => {

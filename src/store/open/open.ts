@@ -89,11 +89,7 @@ export async function open(options: OpenOptions = {}): Promise<Store> {
     warnOfPrivateStore(options, checked);
     warnOfRelativePaths(options, checked);
     return openChecked(await withKeptName(checked), { timeoutMs: checked.openTimeoutMs });
-  }).catch((error) => {
-    // Callers recognize their own abort by comparing the error with the signal's reason.
-    if (error === options?.signal?.reason) throw error;
-    return throwWithCaller(error);
-  });
+  }).catch((error) => throwWithCaller(error, options?.signal));
 }
 
 async function openChecked(checked: CheckedOptions, attempt: Attempt): Promise<Store> {
