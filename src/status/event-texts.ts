@@ -44,16 +44,21 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
   directoryFailed: ({ message }) => `This standby cannot be promoted: ${message}`,
   certificate: ({ option }) => `New connections use the new certificate of ${option}`,
   certificateFailed: ({ option, message }) => `The certificate of ${option} cannot be used: ${message}`,
-  follow: (news) =>
-    news.state === 'cutOver'
-      ? 'The store has cut over from Redis'
-      : `Following ${news.server}: ${news.state}${news.message ? ` (${news.message})` : ''}`,
+  follow: (news) => {
+    if (news.state === 'cutOver') return `The store has cut over from Redis${news.force ? ' (forced)' : ''}`;
+    const skipped = news.moduleData ? `; skipped module records: ${news.moduleData}` : '';
+    return `Following ${news.server}: ${news.state}${news.message ? ` (${news.message})` : ''}${skipped}`;
+  },
   followFailed: ({ message }) => `Following Redis has failed: ${message}`,
   backup: ({ archive: to }) => `Uploads to ${to} are working`,
   backupFailed: ({ message }) => `Uploads to the archive are failing: ${message}`,
   emptyArchive: ({ message }) => message,
-  restore: ({ shard, isDone, lastEntryAt, skippedTimeline }) =>
-    `Shard ${shard} ${isDone ? 'was restored' : 'is being restored'} from the archive${lastEntryAt ? `, up to ${lastEntryAt}` : ''}${skippedTimeline ? `, without the incomplete timeline ${skippedTimeline}` : ''}`,
+  restore: ({ shard, isDone, doneBytes, totalBytes, lastEntryAt, skippedTimeline }) => {
+    const state = isDone
+      ? `was restored from the archive${lastEntryAt ? `, up to ${lastEntryAt}` : ''}`
+      : `is being restored from the archive (${doneBytes} of ${totalBytes} bytes)`;
+    return `Shard ${shard} ${state}${skippedTimeline ? `, without the incomplete timeline ${skippedTimeline}` : ''}`;
+  },
   snapshotFailed: ({ shard, message }) => `A snapshot of shard ${shard} has failed: ${message}`,
   scriptStopped: ({ message }) => message,
   slowEntry: ({ shard, index }) => `Writes to shard ${shard} are waiting for the slow log entry ${index}`,

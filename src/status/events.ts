@@ -7,7 +7,7 @@ import type { CertificateStatus, PeerStatus } from './status.js';
 
 /**
  * Logs store events, with pino's signature. `fields` holds `store`, `event` and the event details, and `message` describes
- * the event in one line. `console` receives only the message.
+ * the event in one line. `console` receives only the store name and the message.
  */
 export type Logger = Record<
   'info' | 'warn' | 'error',

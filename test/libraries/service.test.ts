@@ -34,7 +34,7 @@ test('the commands of its README get an order back after all processes are lost'
   // On a slow machine, the worker may not have numbered the invoice before the loss.
   expect(restore?.replace('"invoice":null', '"invoice":1')).toContain(`\n${textsIn('text')[0]}`);
   expect(end).toMatch(/^archive .*; timeline 2;/m);
-  expect(terminal.output).toMatch(/^holdfast: emptyArchive: /m);
+  expect(terminal.output).toMatch(/\] holdfast: emptyArchive: /);
   expect(terminal.output).not.toContain('may not be listed yet');
 });
 

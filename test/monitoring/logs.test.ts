@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { SOON, Workers } from '../sharing/workers.js';
 import { TestCluster } from '../support/cluster.js';
 
-test('a rolling restart logs no warning, and neither does a leadership transfer', {
+test('a rolling restart logs no warning, and neither does a transfer, but a sole remaining voter does', {
   timeout: 60_000,
 }, async () => {
   const [infos, warnings]: [object[], string[]] = [[], []];
@@ -24,6 +24,9 @@ test('a rolling restart logs no warning, and neither does a leadership transfer'
       .poll(() => infos, SOON)
       .toContainEqual(expect.objectContaining({ store, event: 'failover', leader: name, isPlanned: true }));
   expect(warnings).toEqual([]);
+
+  for (const other of cluster.names) if (other !== name) await cluster.stop(other);
+  await expect.poll(() => warnings, SOON).toContain(`holdfast: voters: 1 of 3 members vote: ${name}`);
 });
 
 test.each([
@@ -43,7 +46,7 @@ test.each([
     await workers.end(active, how);
     await failover;
     const output = streams[stream].read();
-    expect(output).toMatch(/^(holdfast: .*\n)+$/);
+    expect(output).toMatch(/^(\[main\] holdfast: .*\n)+$/);
     expect(output).toMatch(/peer: main \w+ disconnected.*failover: main became the leader/s);
   },
 );

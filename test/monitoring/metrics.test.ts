@@ -136,7 +136,7 @@ test('a fault reaches the metrics, the logger and the diagnostics channel', asyn
   rmSync(join(dir.path, 'shard-0'), { recursive: true });
   const detail = await new Promise((resolve) => store.on('fault', resolve));
   expect(messages).toContainEqual({ store: 'main', event: 'fault', detail });
-  expect(output.read()).toMatch(/^holdfast: fault \(IO\): The store has failed: .*\n$/);
+  expect(output.read()).toMatch(/^\[main\] holdfast: fault \(IO\): The store has failed: .*\n$/);
   const faulted = { fault: { code: 'IO' }, events: { fault: 1 }, cluster: { hasQuorum: false, shards: [] } };
   expect(await store.metrics()).toMatchObject(faulted);
   expect((await store.metrics()).cluster?.fsync.count).toBeGreaterThan(0);

@@ -68,7 +68,7 @@ export class StoreEmitter extends EventEmitter<StoreEvents> {
     const line = printable(`holdfast: ${event}${code}: ${describeEvent(event, detail)}`);
     const fields = detail instanceof HoldfastError ? { code: detail.code, message: detail.message } : detail;
     // A console would print each field on its own line.
-    if (logger instanceof Console) logger[level](line);
+    if (logger instanceof Console) logger[level](`[${store}] ${line}`);
     else await logger[level]({ store, event, ...fields }, line);
   }
 }
@@ -83,6 +83,8 @@ function levelOf({ event, detail }: EventMessage): keyof Logger {
   if (event === 'fault' || (event === 'disk' && detail.isFull)) return 'error';
   if ((event === 'quorum' || event === 'shardQuorum') && detail.isLost) return 'error';
   if ('isPlanned' in detail) return detail.isPlanned ? 'info' : 'warn';
+  // A rolling deploy leaves one vote vacant at a time. With half of them vacant, writes have lost their redundancy.
+  if (event === 'voters') return detail.voters.length * 2 > detail.members.length ? 'info' : 'warn';
   if (event === 'rollCall' || event === 'unlisted' || event === 'listFailed' || event === 'emptyArchive')
     return 'warn';
   if (event === 'optionsDiffer' || event === 'unsafeClose' || event === 'waiting') return 'warn';
