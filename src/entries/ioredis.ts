@@ -27,7 +27,8 @@ export interface StoreConnectionOptions {
  * disconnects the clients.
  *
  * @param store - A store, or the promise from `open()`, so that a module can export its client at import time. Commands
- * wait until the store is open. If `open()` fails, the client emits that error, rejects its commands with it, and ends.
+ * wait until the store is open. If `open()` fails, the client emits an error with that `cause`, rejects its commands
+ * with it, and ends.
  * @param options - Options of ioredis, such as `keyPrefix`. `host`, `port` and `path` are ignored.
  * @throws TypeError if `store` is neither a store nor a promise, or if `options` is not an object, for example a URL.
  * @example

@@ -51,7 +51,8 @@ export interface StoreSocketOptions {
  * has resolved, commands reject, and idle clients do not keep the process alive.
  *
  * @param store - A store, or the promise from `open()`. `connect()` then waits until the store is open, regardless of
- * `connectTimeout`. If `open()` fails, the client emits that error, `connect()` rejects with it, and there is no retry.
+ * `connectTimeout`. If `open()` fails, the client emits an error with that `cause`, `connect()` rejects with it, and
+ * there is no retry.
  * @throws TypeError if `store` is neither a store nor a promise.
  * @example
  * const socket = socketOptions(store); // for node-redis: createClient({ socket })

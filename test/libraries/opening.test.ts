@@ -1,7 +1,7 @@
 /** Redis clients that are created from the promise of `open()`. */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Queue } from 'bullmq';
+import { Queue, Worker } from 'bullmq';
 import { open, type Store } from 'holdfast';
 import { createRedis, redisOptions } from 'holdfast/ioredis';
 import { socketOptions } from 'holdfast/node-redis';
@@ -54,7 +54,7 @@ describe.each<[string, (opening: Promise<Store>) => Client]>([
     const opening = failingOpen();
     const { client, events } = observed(opening);
     const error = await client.incr('n').catch((thrown) => thrown);
-    await expect(opening).rejects.toBe(error);
+    await expect(opening).rejects.toBe((error as Error).cause);
     // A client that is retrying would queue this command.
     await expect(client.incr('n')).rejects.toThrow();
     expect(events).toEqual([error]);
@@ -72,6 +72,27 @@ test('later commands, duplicates and BullMQ also report why open() failed', asyn
   await queue.close();
 });
 
+const closedStore = () => open().then((store) => store.close().then(() => store));
+
+test.each([
+  ['redisOptions after a failed open()', 'IO', () => redisOptions(failingOpen())],
+  [
+    'createRedis after a failed open()',
+    'IO',
+    () => createRedis(failingOpen(), { maxRetriesPerRequest: null }),
+  ],
+  ['a closed store', 'CLOSED', () => redisOptions(closedStore())],
+])('a BullMQ worker does not spin on %s', async (_, code, connection) => {
+  const errorsMax = 100;
+  const errors: Error[] = [];
+  const worker = new Worker('mail', async () => {}, { connection: connection() as never, runRetryDelay: 50 });
+  // Closing ends the loop, so that a regression fails instead of freezing the test runner.
+  worker.on('error', (error) => errors.push(error) === errorsMax && void worker.close());
+  await expect.poll(() => errors[0]).toMatchObject({ code });
+  await worker.close();
+  expect(errors.length).toBeLessThan(errorsMax);
+});
+
 test('a client can disconnect while open() is pending', async () => {
   const redis = createRedis(new Promise<Store>(() => {}));
   const reply = redis.get('k');
@@ -83,7 +104,7 @@ test('an abort reason that is not an error, and a promise of something else, bec
   const errorOf = async (opening: Promise<Store>) => (await once(createRedis(opening), 'error'))[0];
   expect(await errorOf(open({ signal: AbortSignal.abort('SIGTERM') }))).toMatchObject({
     code: 'ABORTED',
-    message: 'SIGTERM',
+    cause: 'SIGTERM',
   });
   expect(await errorOf(Promise.resolve({} as Store))).toBeInstanceOf(TypeError);
   expect(() => socketOptions({} as Store)).toThrow('store must be the result of `open()`');

@@ -4,7 +4,7 @@
 import '../../resp-server/endpoint/endpoint.js';
 import type { Duplex } from 'node:stream';
 import { HoldfastError } from '../../base/errors.js';
-import { codeOf, isError, isMisuse, messageOf } from '../../base/kinds.js';
+import { codeOf, isMisuse, messageOf } from '../../base/kinds.js';
 import { MemorySocket } from '../../resp-server/endpoint/memory-socket.js';
 import type { Store } from '../store.js';
 import { relay } from './relay.js';
@@ -17,7 +17,7 @@ const RETRY_MS_MAX = 2_000;
 export class ClientTarget {
   /** Set while `open()` is pending. Never rejects, because the clients report the failure. */
   opening: PromiseLike<void> | undefined;
-  /** Why `open()` has failed. */
+  /** What the clients report if `open()` has failed. */
   failure: Error | undefined;
   #store: Store | undefined;
 
@@ -53,7 +53,9 @@ export class ClientTarget {
     const dial = () => store.connectClient(followsRestarts);
     const inMemory = (stream: Duplex) =>
       stream instanceof MemorySocket ? stream : relay(stream, { dial, timeoutMs });
-    return clients.addPending(dial().then(inMemory));
+    return clients.addPending(dial().then(inMemory)).catch((error) => {
+      throw this.isFinalFailure(error) ? refusalOf(error) : error;
+    });
   }
 
   /** Returns the milliseconds until a client reconnects after `attempts` failures, and lets `close()` wait for that attempt. */
@@ -78,11 +80,20 @@ export class ClientTarget {
 
   #failed(reason: unknown): void {
     this.opening = undefined;
-    // An aborted `open()` rejects with the signal's reason, which can be any value.
-    this.failure = isError(reason)
-      ? reason
-      : new HoldfastError('ABORTED', messageOf(reason), { cause: reason });
+    this.failure = refusalOf(reason);
   }
+}
+
+/**
+ * Returns the error of a client that will never connect. Its message must contain `ECONNREFUSED`. BullMQ keeps the error of
+ * a failed first connection, and a worker pauses between attempts only if it recognizes a connection error. After any other
+ * error, it loops over the rejected promise and blocks the event loop forever.
+ */
+function refusalOf(cause: unknown): Error {
+  const text = `${messageOf(cause)} (so Redis clients get ECONNREFUSED)`;
+  if (isMisuse(cause)) return new TypeError(text, { cause });
+  // An aborted `open()` rejects with the signal's reason, which can be any value.
+  return new HoldfastError(cause instanceof HoldfastError ? cause.code : 'ABORTED', text, { cause });
 }
 
 /** A store can come from another copy of holdfast, with another class. */
