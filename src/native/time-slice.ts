@@ -17,7 +17,7 @@ class TimeSlice {
   /** The same promise, once the slice is used up. */
   #overdueTurn: Promise<void> | undefined;
 
-  /** Records a read at `nowMs` of `stopwatchMs`. Callers of very fast reads may record only a sample. */
+  /** Records a call at `nowMs` of `stopwatchMs`. Callers of very fast reads may record only a sample. */
   note(nowMs: number): void {
     if (nowMs < this.#endMs || this.#overdueTurn !== undefined) return;
     if (this.#turn === undefined) {

@@ -113,12 +113,7 @@ function defer<R>(
 /** Sends a write to the log, and a read to the read path. Not async, so that a write allocates only one promise. */
 function run<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrategy): R | Promise<R> {
   const writes = operation.requests.some(({ command }) => command.write);
-  if (writes) return sendToLog(deps, operation, true);
-  try {
-    return deps.readPath.read(deps, operation, strategy);
-  } finally {
-    timeSlice.note(stopwatchMs());
-  }
+  return writes ? sendToLog(deps, operation, true) : deps.readPath.read(deps, operation, strategy);
 }
 
 export function sendToLog<R>(deps: ExecutorDeps, operation: Operation<R>, writes: boolean): Promise<R> {
@@ -322,6 +317,7 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
       decode,
       read: (handle, [own = request]) => handle.callEncoded(addressedArgv(own), encoding),
     };
+    timeSlice.note(stopwatchMs());
     return run(this.#deps, operation, strategy);
   }
 
@@ -343,6 +339,7 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
       decode,
       read: (handle, own) => handle.transactionEncoded(own.map(addressedArgv), encoding),
     };
+    timeSlice.note(stopwatchMs());
     return run(this.#deps, operation, strategy);
   }
 }

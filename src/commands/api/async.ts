@@ -24,7 +24,7 @@ import type { Parsed, StandardSchema } from '../json/schema.js';
 import { JsonValues } from '../json/values.js';
 import { checkNames } from '../options.js';
 import type { Async, Bulk } from '../variants.js';
-import { type AsyncFastPathApi, fastAsyncReads, HANDLE, YIELDS } from './fast-path.js';
+import { type AsyncFastPathApi, fastAsyncReads, HANDLE } from './fast-path.js';
 import { Lock, type LockOptions } from './lock.js';
 import { METER, type Meter } from './meter.js';
 import { type TransactionBody, type TransactionOptions, transact } from './optimistic.js';
@@ -40,8 +40,6 @@ export class AsyncCommands<B extends Bulk> {
   /** @internal */
   readonly [HANDLE]: NativeHandle<Bulk> | undefined;
   /** @internal */
-  readonly [YIELDS]: boolean;
-  /** @internal */
   readonly [METER]: Meter;
   /** @internal */
   readonly [COMPUTATIONS]: Computations = new Computations(this);
@@ -56,7 +54,6 @@ export class AsyncCommands<B extends Bulk> {
   /** @internal */
   constructor(executor: Executor, bytes: boolean, meter: Meter) {
     this[HANDLE] = executor.reads;
-    this[YIELDS] = executor.yields ?? false;
     this[METER] = meter;
     this.#executor = meter.around(executor);
     this.#bytes = bytes;

@@ -36,8 +36,6 @@ import { isTraced, METER, type Meter } from './meter.js';
 
 /** The native keyspace handle. A symbol, so that it is not part of the public API. */
 export const HANDLE = Symbol('handle');
-/** See `Executor.yields`. */
-export const YIELDS = Symbol('yields');
 /** The method that throws if this process may not read the key now. */
 export const REFUSE = Symbol('refuse');
 
@@ -268,7 +266,6 @@ function addScored(api: FastPathApi, key: Bytes, score: number, member: Bytes): 
 /** What fast paths need from the client API with promises. */
 export interface AsyncFastPathApi {
   readonly [METER]: Meter;
-  readonly [YIELDS]: boolean;
   /** Its functions return `undefined` if a read cannot run on the memory of this process now. Missing without such a memory. */
   readonly [HANDLE]: ReadHandle<Bulk> | undefined;
   [RUN]<A extends readonly unknown[], R>(definition: Definition<A, R>, args: A): Promise<R>;
@@ -283,21 +280,21 @@ function readAtOnce<A extends readonly unknown[], R>(
   return function (...args) {
     const handle = this[HANDLE];
     if (handle === undefined || isTraced()) return this[RUN](definition, args);
-    const counts = this[METER].of(command);
-    const startedAtMs = counts.start();
-    if (startedAtMs !== 0 && this[YIELDS]) timeSlice.note(startedAtMs);
+    const meter = this[METER];
+    const counts = meter.of(command);
+    const startedAtMs = meter.start(counts);
     try {
       const answer = read(handle, ...args);
       if (answer === undefined) return this[RUN](definition, args);
       counts.end(startedAtMs);
-      return this[YIELDS] ? timeSlice.resolve(answer) : Promise.resolve(answer);
+      return meter.yields ? timeSlice.resolve(answer) : Promise.resolve(answer);
     } catch (error) {
       // Other errors report invalid arguments, and are thrown at once.
       if (!(error instanceof HoldfastError)) throw error;
-      this[METER].fail(counts, error, startedAtMs);
+      meter.fail(counts, error, startedAtMs);
       // Encoding throws for invalid arguments. A promise that was rejected before would then have no handler.
       const request = encodeRequest(definition, args);
-      return (this[YIELDS] ? timeSlice.reject(error) : Promise.reject(error)).catch(failureOf(request));
+      return (meter.yields ? timeSlice.reject(error) : Promise.reject(error)).catch(failureOf(request));
     }
   };
 }

@@ -3,6 +3,7 @@ import { tracingChannel } from 'node:diagnostics_channel';
 import { HoldfastError } from '../../base/errors.js';
 import { addDuration, newDurations, stopwatchMs } from '../../base/histogram.js';
 import type { Argument } from '../../native/addon.js';
+import { timeSlice } from '../../native/time-slice.js';
 import { mayBlock } from '../blocking/blocking-request.js';
 import type { Executor, Request } from '../executor.js';
 
@@ -88,6 +89,8 @@ export class Meter {
   readonly errors = new Map<string, number>();
   /** Calls without a result yet. */
   pending = 0;
+  /** {@link Executor.yields} of the metered executor. */
+  yields = false;
   readonly #store: string;
   readonly #observers = new Set<Observer>();
 
@@ -105,6 +108,13 @@ export class Meter {
     const counts = new CommandCounts();
     this.commands.set(command, counts);
     return counts;
+  }
+
+  /** {@link CommandCounts.start} for a call that returns a promise. The time slice shares its samples of the clock. */
+  start(counts: CommandCounts): number {
+    const startedAtMs = counts.start();
+    if (startedAtMs !== 0 && this.yields) timeSlice.note(startedAtMs);
+    return startedAtMs;
   }
 
   /** Records a call that has failed, as {@link CommandCounts.end} does. */
@@ -130,6 +140,7 @@ export class Meter {
   /** Returns an executor that records the requests for `inner`. */
   around(inner: Executor): Executor {
     const { blockedClients, reads } = inner;
+    this.yields = inner.yields ?? false;
     const newWatch = inner.watch?.bind(inner);
     return {
       reads,
@@ -169,7 +180,9 @@ export class Meter {
   #run<T>(command: string, argv: readonly Argument[], call: () => Promise<T>, blocks = false): Promise<T> {
     if (observerCount > 0) this.#show(argv);
     const counts = this.of(command);
-    const startedAtMs = blocks ? 0 : counts.start();
+    // `XREAD` may block, but can also reply from memory immediately.
+    if (blocks && this.yields) timeSlice.note(stopwatchMs());
+    const startedAtMs = blocks ? 0 : this.start(counts);
     const reply = isTraced() ? tracing.tracePromise(call, { store: this.#store, command, argv }) : call();
     const weight = counts.count(startedAtMs);
     this.pending++;
