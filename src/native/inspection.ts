@@ -6,13 +6,16 @@ import { native } from './addon.js';
 const RETRY_MS = 10;
 
 /**
- * Calls `work`, whose native calls do not wait for a slow command in a store with a log. They throw `BUSY` instead, and
- * taking a snapshot returns nothing.
+ * Calls `work`, whose native calls do not wait for a slow command in a store with a log. Returns `undefined` if one of
+ * them has given up.
  */
-export function inspect<R>(work: () => R): R {
+export function inspect<R>(work: () => R): R | undefined {
   native.setInspecting(true);
   try {
     return work();
+  } catch (error) {
+    if (codeOf(error) !== 'BUSY') throw error;
+    return undefined;
   } finally {
     native.setInspecting(false);
   }
@@ -21,11 +24,8 @@ export function inspect<R>(work: () => R): R {
 /** Retries {@link inspect} until no slow command is in the way. The first attempt is synchronous. */
 export async function inspectWhenUnlocked<R>(work: () => R): Promise<R> {
   for (;;) {
-    try {
-      return inspect(work);
-    } catch (error) {
-      if (codeOf(error) !== 'BUSY') throw error;
-    }
+    const done = inspect(() => ({ result: work() }));
+    if (done !== undefined) return done.result;
     await sleep(RETRY_MS);
   }
 }

@@ -79,7 +79,7 @@ export function saveFile(
 
 /**
  * Takes a snapshot of all keyspaces at a single point in time. Returns `undefined` if a snapshot of any of
- * them exists.
+ * them exists, or inside `inspect` if a slow command has locked keys.
  *
  * @throws HoldfastError as {@link saveFile}.
  */

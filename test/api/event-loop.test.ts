@@ -4,7 +4,6 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { attempt } from '../../dist/base/attempt.js';
 import { DeferredReads } from '../../dist/cluster/app/deferred-reads.js';
 import { insideOf } from '../../dist/console/access.js';
 import { NO_ROWS } from '../../dist/console/keys/local-source.js';
@@ -41,7 +40,7 @@ async function isDeferred(call: () => Promise<unknown>): Promise<boolean> {
 /** Whether another thread holds the lock of `key` in any shard. */
 function isLocked(store: Store, key: string): boolean {
   const browse = (id: number) => native.browseValue(id, 0, Buffer.from(key), NO_ROWS);
-  return attempt(() => inspect(() => keyspacesOf(store).map(browse))) === undefined;
+  return inspect(() => keyspacesOf(store).map(browse)) === undefined;
 }
 
 /**
@@ -70,7 +69,7 @@ test('a read behind a slow write sees all of it, and none of the next one', asyn
   await Promise.all([write, next]);
 });
 
-test('a slow read does not hold back the writes of other peers', async () => {
+test('a slow read does not hold back the writes of other peers to other keys', async () => {
   await using cluster = await TestCluster.open();
   const [leader, [follower]] = [await cluster.leader(), await cluster.followers()];
   const script = leader.call('EVAL_RO', 'while true do end', 0).catch(String);
@@ -154,12 +153,13 @@ describe('while a slow command holds the locks', () => {
     const leaving = new AbortController();
     const first = store.blpop('jobs', { signal: leaving.signal }).catch(() => 'left');
     const second = store.call('BLPOP', 'jobs', 0);
-    await store.set('follows', 'their first attempts');
+    await store.set('jobs', 'another type, which must not end the waits');
     const unlock = await lockKeys(store);
     leaving.abort();
     expect(await first).toBe('left');
+    await store.status();
     await unlock();
-    await store.rpush('jobs', 'job');
+    await store.multi().del('jobs').rpush('jobs', 'job').exec();
     expect(await second).toEqual(['jobs', 'job']);
   });
 
@@ -181,9 +181,22 @@ describe('while a slow command holds the locks', () => {
     await Promise.all([store.set('a', 1), store.set('b', 1)]);
     const unlock = await lockKeys(store, 'a');
     const keys = store.keys('*');
-    expect([await store.incr('b'), await store.get('b')]).toEqual([2, '2']);
+    const slowGet = store.call('EVAL_RO', "for i = 1, 1e6 do end return redis.call('GET', 'b')", 1, 'b');
+    expect(await Promise.all([slowGet, store.incr('b')])).toEqual(['1', 2]);
     await unlock();
     expect(await keys).toEqual(['b', 'a']);
+  });
+
+  test('a slow read does not stop the shard worker when a snapshot is due', async () => {
+    const { store } = await openDurable();
+    await store.set('key', 'value');
+    const redis = await redisOf(store);
+    const unlock = await lockKeys(store);
+    await redis.bgrewriteaof();
+    const snapshotIndex = async () => (await store.status()).shards[0]?.snapshotIndex;
+    for (let asked = 0; asked < 20; asked++) expect(await snapshotIndex()).toBe(0);
+    await unlock();
+    await expect.poll(snapshotIndex).toBeGreaterThan(0);
   });
 
   test('a waiting read rejects after timeoutMs', async () => {
@@ -217,8 +230,8 @@ describe('on large data', () => {
     'sscan set 0 match none count 99999',
     'zscan zset 0 match none count 99999',
     'sinter set other',
-    'sdiff set set',
-    'sintercard 2 set set',
+    'sdiff set other',
+    'sintercard 2 set other',
     'zinter 2 zset other',
     'zdiff 2 zset set',
     'lpos list none',
@@ -278,6 +291,17 @@ describe('on large data', () => {
     const keys = [];
     for await (const { message } of misses) if (keys.push(message) === 2) break;
     expect(keys).toEqual(['first', 'last']);
+  });
+
+  test('a Redis client receives a backlog of replies over several turns', async () => {
+    const redis = await redisOf(store);
+    const replies = Array.from({ length: 100 }, () => redis.lrange('list', 0, 9_999));
+    let received = 0;
+    for (const reply of replies) void reply.then(() => received++);
+    await replies[0];
+    await nextTurn();
+    expect(received).toBeLessThan(replies.length / 2);
+    expect((await Promise.all(replies)).at(-1)).toEqual(store.local.lrange('list', 0, 9_999));
   });
 
   const LOOPS: Record<string, () => Promise<unknown>> = {

@@ -92,10 +92,10 @@ test('a script that is stopped while the store closes is still reported', async 
 
 test('a script that outlasts its caller runs to its end, once', async () => {
   using directory = temporaryDirectory();
-  await using store = await open({ dir: directory.path, timeoutMs: 200 });
-  const script = "redis.call('incr', 'runs') for _ = 1, 2e8 do end redis.call('incr', 'runs')";
+  await using store = await open({ dir: directory.path, timeoutMs: 100 });
+  const script = "redis.call('incr', 'runs') for _ = 1, 1e8 do end redis.call('incr', 'runs')";
   await expect(store.eval(script)).rejects.toMatchObject({ code: 'TIMEOUT', mayTakeEffect: true });
-  await expect.poll(() => store.incrby('runs', 0)).toBe(2);
+  await expect.poll(() => store.get('runs')).toBe('2');
 });
 
 describe('three peers with two shards', () => {

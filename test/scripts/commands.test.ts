@@ -74,24 +74,6 @@ test('every command has the same outcome on a Keyspace, in memory and with a log
   expect(keyspace.eval(TRY, { args: ['nosuchcommand'] })).toMatch(/Unknown Redis command/);
 });
 
-test('a call does not block the application while a long script of the log holds the keys', {
-  timeout: 120_000,
-}, async () => {
-  await using opened = await openStore(true, { timeoutMs: 100_000 });
-  const { store } = opened;
-  await store.set('k', 'v');
-  using started = await store.subscribe('started');
-  const endless = "redis.call('DBSIZE') redis.call('PUBLISH', 'started', 1) while true do end";
-  const long = expect(store.eval(endless)).rejects.toMatchObject({ code: 'SCRIPT_LIMIT' });
-  await started.next();
-  const asking =
-    "return { redis.call('INFO', 'memory', 'keyspace'), redis.call('OBJECT', 'IDLETIME', KEYS[1]) }";
-  // A call that has waited for the long script would have counted the keys.
-  const reply = await store.eval(asking, { keys: ['k'] });
-  expect(reply).toEqual(['# Memory\r\nmaxmemory:0\r\nmaxmemory_policy:noeviction\r\n', 0]);
-  await long;
-});
-
 test('a pipeline for the log ends when the observed facts have made it large', async () => {
   await using opened = await openStore(true);
   const { store } = opened;

@@ -135,7 +135,7 @@ export function folderCycles(files: readonly SourceFile[]): string[] {
  */
 const RUST_LAYERS: readonly (readonly string[])[] = [
   ['platform'],
-  ['clock', 'glob', 'random', 'status', 'sync', 'version'],
+  ['clock', 'glob', 'nonblocking', 'random', 'status', 'sync', 'version'],
   ['heap', 'queue'],
   ['activity', 'lazy_free'],
   ['structure'],

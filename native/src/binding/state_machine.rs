@@ -6,12 +6,13 @@ use super::collection_limits::{CollectionLimits, with_limits};
 use super::memory_limit::{MemoryLimitOptions, limited};
 use super::partial;
 use super::runtime::env::{is_main_thread, thread_state};
-use super::runtime::guard::{Refused, caught, guarded, panicked};
+use super::runtime::guard::{Refused, caught, guarded, keys_locked, panicked};
 use crate::clock::boottime_ns;
 use crate::keyspace::changes::history::{TermStart, Terms};
 use crate::keyspace::registry::{self, Registered};
 use crate::keyspace::{KeyHasher, Keyspace};
 use crate::log::Mailbox;
+use crate::nonblocking;
 use crate::state_machine::{ApplyError, Background, Clocks, EntryPayload, Outcomes, SessionId, StateMachine};
 use crate::version::{NEWEST, OLDEST};
 use napi::Env;
@@ -42,6 +43,7 @@ pub(super) struct Shard {
     background: Executor,
     /// See [`Shard::reader`].
     reader: OnceLock<Executor>,
+    cross_shard_reader: OnceLock<Executor>,
     /// The commit index at the last [`Shard::fence`]. The reads behind that fence were called after the writes up to here.
     fenced_index: AtomicU64,
     pub partial: partial::Extension,
@@ -78,11 +80,13 @@ impl Shard {
 
     /// The thread for deferred reads, and for the slow reads of non-hosts. It starts on first use.
     pub fn reader(&self) -> Result<&Executor, Refused> {
-        if let Some(reader) = self.reader.get() {
-            return Ok(reader);
-        }
-        let started = Executor::new("holdfast-read").map_err(|error| Refused::new(IO, error.to_string()))?;
-        Ok(self.reader.get_or_init(|| started))
+        started(&self.reader)
+    }
+
+    /// The thread for deferred reads of several shards. On [`Shard::reader`], such a read would stall this shard while it
+    /// waits for another.
+    pub fn cross_shard_reader(&self) -> Result<&Executor, Refused> {
+        started(&self.cross_shard_reader)
     }
 
     /// Returns a channel that closes when the deferred reads queued so far have finished, unless the entry at `index`
@@ -157,6 +161,14 @@ impl Shard {
     }
 }
 
+fn started(slot: &OnceLock<Executor>) -> Result<&Executor, Refused> {
+    if let Some(reader) = slot.get() {
+        return Ok(reader);
+    }
+    let reader = Executor::new("holdfast-read").map_err(|error| Refused::new(IO, error.to_string()))?;
+    Ok(slot.get_or_init(|| reader))
+}
+
 fn refused(error: &ApplyError) -> Refused {
     match error {
         ApplyError::Unsupported { version, unknown } => Refused::new(
@@ -196,6 +208,7 @@ pub fn machine_create(
         machine: Mutex::new(StateMachine::new(registered)),
         background: Background::new("holdfast-apply").map_err(|error| Refused::new(IO, error.to_string()))?,
         reader: OnceLock::new(),
+        cross_shard_reader: OnceLock::new(),
         fenced_index: AtomicU64::new(0),
         partial: partial::Extension::default(),
         mailbox: Arc::default(),
@@ -426,12 +439,16 @@ pub fn machine_terms(id: u32) -> Result<Vec<FirstEntry>, Refused> {
 #[napi(catch_unwind)]
 pub fn machine_save(id: u32) -> Result<MachineState, Refused> {
     let terms = machine_terms(id)?;
-    with_machine(id, |machine| MachineState {
-        version: machine.version().into(),
-        time: machine.clocks().into(),
-        sessions: machine.save_state().into(),
-        terms,
-    })
+    // Collecting the watches locks the segments. Giving up there must not count as a panic of the state machine.
+    let state = with_machine(id, |machine| {
+        Some(MachineState {
+            version: machine.version().into(),
+            time: machine.clocks().into(),
+            sessions: nonblocking::catch(|| machine.save_state())?.into(),
+            terms,
+        })
+    })?;
+    state.ok_or_else(keys_locked)
 }
 
 /// Continues from a snapshot. Its keys must have been loaded.

@@ -143,7 +143,7 @@ impl Subscriber {
     /// Ends all subscriptions, and frees the unread messages.
     #[napi(catch_unwind)]
     pub fn close(&mut self) {
-        self.broker.leave(&self.inbox);
+        self.broker.leave_lazily(&self.inbox);
         self.inbox.clear();
         for shard in self.shards.drain(..) {
             shard.keyspace.listeners().history.leave(&self.inbox);

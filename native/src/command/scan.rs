@@ -63,6 +63,12 @@ impl<'a> ScanOptions<'a> {
         Ok((options, has_no_values))
     }
 
+    /// Like [`ScanOptions::filter`], for a collection, which gathers its whole page before the filter counts any steps.
+    pub fn filter_of_collection(&self, db: &Db<'_>, len: usize) -> Filter<'a> {
+        db.expect_work(|| self.count.min(len) * ELEMENT_STEPS);
+        self.filter(db)
+    }
+
     /// Returns the filter for the elements of this scan.
     pub fn filter(&self, db: &Db<'_>) -> Filter<'a> {
         Filter::new(db, self.pattern)

@@ -172,7 +172,9 @@ export class SnapshotUpload {
   #start(): void {
     const { store, machine, driver } = this.#deps;
     if (!this.#deps.mayTake() || !driver.hooks.hasKeys) return;
-    const { entryId, state } = describeApplied(this.#deps);
+    const applied = describeApplied(this.#deps);
+    if (applied === undefined) return;
+    const { entryId, state } = applied;
     const taken = store.stream(machine.id, entryId, state);
     this.#taken = taken && { ...taken, wallMs: state.time.wallMs, endCrc: this.#deps.crcAt(entryId.index) };
   }

@@ -1,5 +1,7 @@
 /** The parts of a shard that its snapshots use. */
+
 import type { ShardId } from '../../engine/router.js';
+import { inspect } from '../../native/inspection.js';
 import type { Raft } from '../../raft/raft.js';
 import type { EntryId, LogIndex, MemberId } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
@@ -71,14 +73,21 @@ export interface SnapshotsDeps {
   readonly guard: (work: () => void) => void;
 }
 
-/** Returns the entry id and the state of a snapshot that starts now. No entry may be executing (rule S1). */
-export function describeApplied({ machine, driver }: SnapshotsDeps): {
-  entryId: EntryId;
-  state: SnapshotState;
-} {
+/**
+ * Returns the entry id and the state of a snapshot that starts now, or undefined while a slow read has locked keys. No
+ * entry may be executing (rule S1).
+ */
+export function describeApplied({ machine, driver }: SnapshotsDeps):
+  | {
+      entryId: EntryId;
+      state: SnapshotState;
+    }
+  | undefined {
+  const saved = inspect(() => machine.save());
+  if (saved === undefined) return undefined;
   const entryId = { index: machine.applied, term: machine.appliedTerm };
   const configuration = driver.raft.configurationAt(entryId.index);
-  return { entryId, state: { ...machine.save(), configuration, ...driver.hooks.snapshotFields() } };
+  return { entryId, state: { ...saved, configuration, ...driver.hooks.snapshotFields() } };
 }
 
 /**

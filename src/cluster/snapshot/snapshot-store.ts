@@ -125,8 +125,7 @@ export class SnapshotStore {
       if (described === undefined) return undefined;
       const { entryId, state } = described;
       const draft = this.draftPath(entryId);
-      // Waiting for the locks of a slow read would stop the heartbeats (rule G4).
-      const snapshot = inspect(() => this.#take(keyspace, entryId, state));
+      const snapshot = this.#take(keyspace, entryId, state);
       if (snapshot === undefined) return undefined;
       saved = { entryId, draft, memoryBytes: snapshot.memoryBytes };
       return { snapshot, path: draft };
@@ -142,7 +141,7 @@ export class SnapshotStore {
     return { entryId, path: await this.publish(draft, entryId), memoryBytes };
   }
 
-  /** Takes a snapshot that is encoded while it is read. Returns undefined while another snapshot exists. */
+  /** Takes a snapshot that is encoded while it is read. Returns undefined during another snapshot or a slow read. */
   stream(keyspace: number, entryId: EntryId, state: SnapshotState): TakenSnapshot | undefined {
     const snapshot = this.#take(keyspace, entryId, state);
     if (snapshot === undefined) return undefined;
@@ -150,7 +149,9 @@ export class SnapshotStore {
   }
 
   #take(keyspace: number, entryId: EntryId, state: SnapshotState): NativeSnapshot | undefined {
-    return takeSnapshot([keyspace], { aux: this.#aux(entryId, state), exact: true });
+    const options = { aux: this.#aux(entryId, state), exact: true };
+    // Waiting for the locks of a slow read would stop the heartbeats (rule G4).
+    return inspect(() => takeSnapshot([keyspace], options));
   }
 
   #aux(entryId: EntryId, state: SnapshotState): [string, string][] {

@@ -105,11 +105,11 @@ export class StreamQueue {
     return this.#deps.driver.raft.status().role === 'leader';
   }
 
-  /** Starts a new stream. Returns undefined if a save has taken the keyspace's only snapshot slot in the meantime. */
+  /** Starts a new stream. Returns undefined if a save has taken the keyspace's only snapshot slot, or keys are locked. */
   #start(): SharedStream | undefined {
     const { store, machine, clock } = this.#deps;
-    const { entryId, state } = describeApplied(this.#deps);
-    const taken = store.stream(machine.id, entryId, state);
+    const applied = describeApplied(this.#deps);
+    const taken = applied && store.stream(machine.id, applied.entryId, applied.state);
     if (taken === undefined) return undefined;
     this.#current = new SharedStream(taken, clock);
     void this.#statistics.observe(this.#current.encoded());

@@ -13,7 +13,7 @@
  */
 
 import { copyError, HoldfastError } from '../../base/errors.js';
-import { setImmediate } from '../../base/timers.js';
+import { setImmediate, setTimeout } from '../../base/timers.js';
 import { unwatchAbort, watchAbort } from '../../base/wait.js';
 import {
   type Argument,
@@ -29,6 +29,10 @@ import { Attempt, type AttemptRunner, type Request, type WaitEnd } from '../exec
 import { type BlockingRequest, parseBlocking, type RunArgv } from './blocking-request.js';
 import { LongTimer } from './long-timer.js';
 import { type Push, pushOf } from './pushes.js';
+
+/** After this many refusals, a slow command has probably locked the key, so the client retries every `RETRY_MS`. */
+const QUICK_RETRIES = 4;
+const RETRY_MS = 2;
 
 /** How long a timeout waits for the first attempt of a read. Without a leader, the wait still has to end. */
 const FIRST_ATTEMPT_MS = 1_000;
@@ -95,6 +99,8 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
   #clock: KeyspaceClock | undefined;
   #timer: { clear(): void } | undefined;
   /** Starts the next attempt of a request with `repeatMs`. */
+  /** The number of consecutive attempts that native code has refused. */
+  #refusals = 0;
   #repetition: { clear(): void } | undefined;
   /** The attempt in progress. */
   #attempt: OwnedAttempt<T> | undefined;
@@ -182,6 +188,7 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
   #try(reason: AttemptReason): boolean {
     if (this.#id === undefined) return false;
     const positions = native.beginAttempt(this.#id, reason);
+    this.#refusals = positions.length === 0 ? this.#refusals + 1 : 0;
     if (positions.length === 0) {
       this.#foundNothing();
       return false;
@@ -261,7 +268,8 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
 
   /** Tries again in another turn of the event loop, so that a key with constant changes does not block the loop. */
   #tryLater(): void {
-    setImmediate(() => this.ready());
+    if (this.#refusals < QUICK_RETRIES) setImmediate(() => this.ready());
+    else setTimeout(() => this.ready(), RETRY_MS);
   }
 
   #attemptFailed(error: unknown, afterPush: boolean): void {

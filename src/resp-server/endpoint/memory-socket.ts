@@ -1,10 +1,16 @@
 import { AsyncResource } from 'node:async_hooks';
 import { Duplex } from 'node:stream';
 import { detached } from '../../base/async-context.js';
+import { stopwatchMs } from '../../base/histogram.js';
 import { nextTick, setImmediate } from '../../base/timers.js';
 
 /** Unread bytes above which the other end waits. */
 const BUFFERED_BYTES_MAX = 64 * 1024;
+/**
+ * A client parses what it receives synchronously. So after this many bytes and this much time, the server's end lets the
+ * event loop turn, as a real socket would.
+ */
+const TURN = { bytes: 128 * 1024, ms: 5 } as const;
 
 /** The code that serves a connection, as `InProcessClients` sees it while the store closes. */
 export interface SocketServer {
@@ -34,6 +40,10 @@ export class MemorySocket extends Duplex {
   /** The callback of a write that waits for capacity. */
   #onCapacity: (() => void) | undefined;
   #isHolding = false;
+  /** The bytes that the server's end has delivered since it last yielded, and when it resumed. */
+  #turnBytes = 0;
+  #resumedAtMs = 0;
+  #isYielding = false;
 
   /** Returns the ends of a client and a server. The server works for all clients, so only the client's end belongs to the caller. */
   static pair(): readonly [client: MemorySocket, server: MemorySocket] {
@@ -56,7 +66,7 @@ export class MemorySocket extends Duplex {
 
   override _write(piece: Buffer, _: BufferEncoding, done: () => void): void {
     this.onWrite?.(piece);
-    if (this.#unsent.push(piece) === 1) this.#defer(() => this.#isHolding || this.flush());
+    if (this.#unsent.push(piece) === 1) this.#defer(this.#deliver);
     this.#unsentBytes += piece.length;
     this.#onCapacity = done;
     this.#continueWriting();
@@ -104,12 +114,41 @@ export class MemorySocket extends Duplex {
     this.#defer(() => this.flush());
   }
 
+  readonly #deliver = (): void => {
+    if (this.#isHolding || this.#isYielding || this.#unsent.length === 0) return;
+    // The server limits its own work per turn, so requests are not split.
+    if (this.#defer === setImmediate) this.flush();
+    else if (this.#turnBytes >= TURN.bytes && stopwatchMs() - this.#resumedAtMs >= TURN.ms) this.#yield();
+    else this.#deliverPiece();
+  };
+
+  #yield(): void {
+    this.#isYielding = true;
+    setImmediate(() => {
+      this.#isYielding = false;
+      this.#turnBytes = 0;
+      this.#resumedAtMs = stopwatchMs();
+      this.#deliver();
+    });
+  }
+
+  #deliverPiece(): void {
+    const all = this.#unsent.length === 1 ? (this.#unsent[0] as Buffer) : Buffer.concat(this.#unsent);
+    const isWhole = all.length <= TURN.bytes;
+    this.#unsent = isWhole ? [] : [all.subarray(TURN.bytes)];
+    if (!isWhole) this.#defer(this.#deliver);
+    this.#turnBytes += Math.min(all.length, TURN.bytes);
+    // The client gets a copy, because it may keep or change the bytes.
+    this.#push(Buffer.from(isWhole ? all : all.subarray(0, TURN.bytes)));
+  }
+
   /** Delivers the written bytes to the other end immediately. */
   flush(): void {
-    if (this.#unsent.length === 0) return;
-    const bytes = Buffer.concat(this.#unsent);
-    this.#unsent = [];
-    this.#unsentBytes = 0;
+    if (this.#unsent.length > 0) this.#push(Buffer.concat(this.#unsent.splice(0)));
+  }
+
+  #push(bytes: Buffer): void {
+    this.#unsentBytes -= bytes.length;
     try {
       if (!this.#other.destroyed) this.#isOtherFull = !this.#other.push(bytes);
     } finally {

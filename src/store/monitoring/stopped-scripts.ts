@@ -26,9 +26,12 @@ export function watchStoppedScripts(
   return async (close) => {
     // A script can still be stopped while the store closes. The handle keeps the keyspaces until the last check.
     const handle = attempt(() => native.attach(keyspaces, 'local', false));
-    await close();
-    clearInterval(timer);
-    check();
-    handle?.release();
+    try {
+      await close();
+    } finally {
+      clearInterval(timer);
+      check();
+      handle?.release();
+    }
   };
 }

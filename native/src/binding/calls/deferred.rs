@@ -89,17 +89,17 @@ pub fn queue<const N: usize>(
         }
         NO_TOUCH.set(false);
     };
-    let owner = machine(numbers[0])?;
-    let reader = owner.reader().map_err(|_| NO_THREAD)?;
-    // Writes do not wait for a read of several shards, because one slow shard would then stall the others.
-    let ordered = (numbers.len() == 1).then(|| all[numbers[0]].clone());
-    ordered
-        .iter()
-        .for_each(|shard| shard.machine.begin_deferred_read());
-    reader.run(move || {
-        job();
-        ordered.iter().for_each(|shard| shard.machine.end_deferred_read());
-    });
+    if let [number] = *numbers {
+        let (owner, shard) = (machine(number)?, all[number].clone());
+        let reader = owner.reader().map_err(|_| NO_THREAD)?;
+        shard.machine.begin_deferred_read();
+        reader.run(move || {
+            job();
+            shard.machine.end_deferred_read();
+        });
+    } else {
+        first.cross_shard_reader().map_err(|_| NO_THREAD)?.run(job);
+    }
     js::boolean(call.env, true)
 }
 

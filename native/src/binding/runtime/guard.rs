@@ -52,7 +52,7 @@ pub fn caught<T>(body: impl FnOnce() -> T) -> Result<T, Unwound> {
 pub fn guarded<T>(body: impl FnOnce() -> Result<T, Refused>) -> Result<T, Refused> {
     caught(body).unwrap_or_else(|unwound| match unwound {
         Unwound::OutOfMemory => Err(Refused::new("OOM", heap::OUT_OF_MEMORY.to_string())),
-        Unwound::GaveUp => Err(Refused::new("BUSY", KEYS_LOCKED.to_string())),
+        Unwound::GaveUp => Err(keys_locked()),
         Unwound::Panic => Err(panicked()),
     })
 }
@@ -74,6 +74,11 @@ macro_rules! finalize {
     )+};
 }
 pub(in crate::binding) use finalize;
+
+/// The error of an inspection that has given up.
+pub fn keys_locked() -> Refused {
+    Refused::new("BUSY", KEYS_LOCKED.to_string())
+}
 
 /// The error that reports a panic. The panic hook has printed the details.
 pub fn panicked() -> Refused {

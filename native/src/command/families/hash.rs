@@ -236,7 +236,7 @@ fn hscan(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let (options, has_no_values) = ScanOptions::parse_for_hash(&argv[3..])?;
     let searched = hash.searched_by_scan(cursor, options.count);
     db.charge(searched.map(|field| 1 + field.len() / READ_BYTES_PER_STEP).sum())?;
-    let mut filter = options.filter(db);
+    let mut filter = options.filter_of_collection(db, hash.len());
     let mut found = Vec::new();
     let next = hash.scan(cursor, options.count, &mut |field, value| {
         if filter.wants(field.as_bytes(&mut itoa::Buffer::new())) {

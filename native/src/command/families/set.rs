@@ -391,7 +391,7 @@ fn sscan(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         return scan::reply(0, Vec::new());
     };
     let options = ScanOptions::parse(&argv[3..])?;
-    let mut filter = options.filter(db);
+    let mut filter = options.filter_of_collection(db, set.len());
     let mut found = Vec::new();
     let next = set.scan(cursor, options.count, &mut |member| {
         if filter.wants(member.as_bytes(&mut itoa::Buffer::new())) {

@@ -414,7 +414,7 @@ fn zscan(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         return scan::reply(0, Vec::new());
     };
     let options = scan::ScanOptions::parse(&argv[3..])?;
-    let mut filter = options.filter(db);
+    let mut filter = options.filter_of_collection(db, zset.len());
     let mut found = Vec::new();
     // Redis prints the scores of a large sorted set in another way here than in all other replies.
     let format = if zset.as_pack().is_some() {

@@ -442,8 +442,12 @@ impl Keyspace {
             let is_next = |name: Box<[u8]>| self.is_next_in_group(id, &keys, &name);
             (found, reason == Reason::First || group.is_none_or(is_next))
         });
-        // If a slow command has locked a key, the attempt goes ahead as for a new waiter, and the log decides.
-        let is_blind = inspected.is_none() || reason == Reason::First;
+        // A slow command has locked a key. Most attempts go ahead, and the log decides. But a woken pop would fail if the
+        // key now has another type, whereas it has to keep waiting. So that waiter tries again later.
+        if inspected.is_none() && reason == Reason::Woken && kind.takes() {
+            self.blocked_clients.table.lock().wake(id);
+            return Vec::new();
+        }
         let (found, is_due) = inspected.unwrap_or_else(|| (smallvec![Found::Nothing; keys.len()], true));
         let mut table = self.blocked_clients.table.lock();
         for (key, found) in keys.iter().zip(&found) {
@@ -465,7 +469,7 @@ impl Keyspace {
             match found.ready_count(kind) {
                 // The result depends on the write that precedes the attempt.
                 _ if reason == Reason::Push => may_take(TRYING_MAX),
-                0 if found == Found::Nothing => is_blind && may_take(TRYING_MAX),
+                0 if found == Found::Nothing => reason == Reason::First && may_take(TRYING_MAX),
                 // The key has another type, so the command returns an error.
                 0 => reason == Reason::First,
                 limit => may_take(limit),

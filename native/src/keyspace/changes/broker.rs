@@ -7,8 +7,9 @@ pub use inbox::Inbox;
 
 use crate::glob;
 use crate::keyspace::blocking::WaiterId;
+use crate::lazy_free::drop_lazily;
 use inbox::encode;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,6 +18,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 const SUBSCRIPTIONS_BYTES_MAX: usize = 128 * 1024 * 1024;
 /// The approximate memory of a subscription in addition to its name.
 const SUBSCRIPTION_BYTES: usize = 256;
+/// Removing subscriptions of this size takes a few milliseconds.
+const IMMEDIATE_LEAVE_BYTES_MAX: usize = 5_000 * SUBSCRIPTION_BYTES;
 
 /// The meaning of the name in a subscription.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -264,9 +267,40 @@ impl Broker {
         }
     }
 
+    /// Like [`Broker::leave`], but removes many subscriptions in the background.
+    pub fn leave_lazily(self: &Arc<Self>, inbox: &Arc<Inbox>) {
+        struct Leaving(Arc<Broker>, Arc<Inbox>);
+        impl Drop for Leaving {
+            fn drop(&mut self) {
+                self.0.leave(&self.1);
+            }
+        }
+        let bytes = self
+            .table
+            .lock()
+            .by_inbox
+            .get(&inbox.id())
+            .map_or(0, |own| own.bytes);
+        match bytes > IMMEDIATE_LEAVE_BYTES_MAX {
+            true => drop_lazily(Leaving(self.clone(), inbox.clone()), bytes),
+            false => self.leave(inbox),
+        }
+    }
+
     /// Sends a message to the subscribers in this process. Returns the number of its receivers on all peers.
     pub fn publish(&self, topic: Topic, channel: &[u8], message: &[u8]) -> usize {
-        let table = self.table.lock();
+        let mut table = self.table.lock();
+        let mut matches = Vec::new();
+        if topic != Topic::ShardChannel && !table.of(Topic::Pattern).is_empty() {
+            let patterns = Vec::from_iter(table.of(Topic::Pattern).keys().cloned());
+            let matched = patterns
+                .into_iter()
+                .map(|pattern| (glob::try_matches(&pattern, channel), pattern));
+            // Matching can be slow, and the application's thread needs this lock too.
+            MutexGuard::unlocked(&mut table, || {
+                matches.extend(matched.filter(|(result, _)| *result != Some(false)))
+            });
+        }
         let send = |subscribers: &Subscribers, parts: &[&[u8]]| {
             subscribers.send(parts);
             subscribers.count()
@@ -276,11 +310,13 @@ impl Broker {
             return named.map_or(0, |all| send(all, &[b"smessage", channel, message]));
         }
         let mut count = named.map_or(0, |all| send(all, &[b"message", channel, message]));
-        for (pattern, subscribers) in table.of(Topic::Pattern) {
-            match glob::try_matches(pattern, channel) {
-                Some(true) => count += send(subscribers, &[b"pmessage", pattern, channel, message]),
-                Some(false) => {}
-                None => subscribers.overflow(),
+        for (result, pattern) in &matches {
+            match (table.of(Topic::Pattern).get(pattern), result) {
+                (Some(subscribers), Some(_)) => {
+                    count += send(subscribers, &[b"pmessage", pattern, channel, message])
+                }
+                (Some(subscribers), None) => subscribers.overflow(),
+                (None, _) => {}
             }
         }
         count

@@ -4,6 +4,7 @@ import { deferred } from '../../../base/wait.js';
 import type { ShardId } from '../../../engine/router.js';
 import { checkCopyIsComplete } from '../../../engine/upstream-status.js';
 import { type NativeSnapshot, native } from '../../../native/addon.js';
+import { inspect } from '../../../native/inspection.js';
 import type { Milliseconds, ReadState, Term } from '../../../raft/types.js';
 import { resultOf, translated } from '../../../rdb/native-jobs.js';
 import type { SaveFormat } from '../../../rdb/partial-files.js';
@@ -102,8 +103,8 @@ export class LeaderSave {
     const refusal = this.#refusal();
     if (refusal !== undefined) return refusal;
     checkCopyIsComplete([machine.id]);
-    const snapshot = takeSnapshot([machine.id], format);
-    if (snapshot === undefined) return replyOf('refused', 'it has started another snapshot');
+    const snapshot = inspect(() => takeSnapshot([machine.id], format));
+    if (snapshot === undefined) return replyOf('refused', 'it has started another snapshot or a slow read');
     this.#writing = this.#write(snapshot)
       .finally(() => snapshot.drop())
       .catch(failureReplyOf)
