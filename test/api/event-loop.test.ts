@@ -27,7 +27,7 @@ async function redisOf(store: Store) {
   return redis;
 }
 
-const keyspacesOf = (store: Store) => insideOf(store.health)?.engine.data?.keyspaces ?? [];
+const keyspacesOf = (store: Store): readonly number[] => insideOf(store.health)?.engine.data?.keyspaces ?? [];
 
 /** Whether a call is handed to a reader thread. */
 async function isDeferred(call: () => Promise<unknown>): Promise<boolean> {

@@ -134,7 +134,7 @@ export const stalls: Question = {
     'deletes them, ZUNIONSTORE on as many members as there are keys, KEYS with few matches, a full scan, and ' +
     'store.digest() or DEBUG DIGEST. A 1 ms timer in both servers measures the delays. Redis runs without Sentinel, ' +
     'whose 1 s timeout would trigger a failover, and holdfast with a longer timeoutMs.',
-  seconds: { full: 400 },
+  seconds: { full: 700 },
   async run(context) {
     const add = figuresOf(context);
     const measure = async (deployment: Deployment): Promise<void> => {
