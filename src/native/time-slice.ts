@@ -8,7 +8,8 @@
 import { nextTurn } from '../base/timers.js';
 import { native } from './addon.js';
 
-const SLICE_MS = 3;
+/** A turn can cost 0.1 ms on a virtual machine, so a shorter slice would noticeably slow a loop of reads. */
+const SLICE_MS = 6;
 
 class TimeSlice {
   #endMs = 0;
