@@ -94,7 +94,7 @@ export function takeSnapshot(
  * Like {@link saveFile}, but the caller takes the snapshot, so that it can read other state at the same time.
  *
  * @param take - Called on this thread, repeatedly while it returns `undefined`, because another snapshot
- * exists.
+ * exists or a slow command has locked keys.
  */
 export async function saveSnapshot(
   keyspaces: readonly number[],

@@ -194,7 +194,8 @@ describe('while a slow command holds the locks', () => {
     const unlock = await lockKeys(store);
     await redis.bgrewriteaof();
     const snapshotIndex = async () => (await store.status()).shards[0]?.snapshotIndex;
-    for (let asked = 0; asked < 20; asked++) expect(await snapshotIndex()).toBe(0);
+    await expect.poll(async () => (await store.status()).shards[0]?.snapshots?.runningMs).toBeGreaterThan(20);
+    expect(await snapshotIndex()).toBe(0);
     await unlock();
     await expect.poll(snapshotIndex).toBeGreaterThan(0);
   });

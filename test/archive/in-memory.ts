@@ -227,6 +227,7 @@ export class MemoryArchive {
       replicated: { native: { excerpt, entry: () => null } },
       snapshots: {},
       store: {
+        unlessLocked: <R>(step: () => R) => step(),
         io: { isSaving: () => false },
         stream: (_: number, entryId: EntryId) => this.#snapshot(entryId),
       },

@@ -150,6 +150,7 @@ const setUp = (overrides: Overrides = {}) => {
       compact: () => {},
     },
     store: {
+      unlessLocked: (step) => step(),
       io: systemIo,
       isDurable,
       pathOf: () => (leads ? file : undefined),

@@ -23,6 +23,9 @@ import { VirtualSnapshotFiles } from './snapshot-files.js';
 import { VirtualStateMachine } from './state-machine.js';
 import type { World } from './world.js';
 
+// Whether an inspection gives up depends on real time and on the real cron thread, so a seed would not replay.
+native.setInspecting = () => {};
+
 /** The phases of an event loop in which callbacks run, in their order after a pause. */
 const PHASES = ['timers', 'io', 'check'] as const;
 type Phase = (typeof PHASES)[number];

@@ -1,4 +1,5 @@
 /** The capacity of a connection in memory. */
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
@@ -32,3 +33,22 @@ test('the writes that wait for capacity end when the reader is destroyed', async
   await once(writer, 'close');
   await expect.poll(() => written.pieces).toBe(PIECES.length);
 });
+
+test.each(['ends', 'fails'])(
+  'large replies arrive in pieces, and whole before the server %s',
+  async (how) => {
+    const [client, server] = MemorySocket.pair();
+    const replies = [9, 3_000_000, 9, 70_000, 60_000, 200_000, 9].map((bytes) => randomBytes(bytes));
+    const received: Buffer[] = [];
+    const over = new Promise((resolve) => client.on('end', resolve).on('error', resolve));
+    client.on('data', (piece) => received.push(piece));
+    await nextTurn();
+    for (const reply of replies) server.write(reply);
+    await once(client, 'data');
+    if (how === 'ends') server.end();
+    else server.failAfterWrites(new Error('reset'));
+    await over;
+    expect(received[0]?.length).toBeLessThan(200_000);
+    expect(Buffer.concat(received).equals(Buffer.concat(replies))).toBe(true);
+  },
+);

@@ -1,7 +1,6 @@
 /** The parts of a shard that its snapshots use. */
 
 import type { ShardId } from '../../engine/router.js';
-import { inspect } from '../../native/inspection.js';
 import type { Raft } from '../../raft/raft.js';
 import type { EntryId, LogIndex, MemberId } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
@@ -77,13 +76,13 @@ export interface SnapshotsDeps {
  * Returns the entry id and the state of a snapshot that starts now, or undefined while a slow read has locked keys. No
  * entry may be executing (rule S1).
  */
-export function describeApplied({ machine, driver }: SnapshotsDeps):
+export function describeApplied({ machine, driver, store }: SnapshotsDeps):
   | {
       entryId: EntryId;
       state: SnapshotState;
     }
   | undefined {
-  const saved = inspect(() => machine.save());
+  const saved = store.unlessLocked(() => machine.save());
   if (saved === undefined) return undefined;
   const entryId = { index: machine.applied, term: machine.appliedTerm };
   const configuration = driver.raft.configurationAt(entryId.index);

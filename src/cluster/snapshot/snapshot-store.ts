@@ -17,6 +17,9 @@ import type { SnapshotIo } from '../shard/platform.js';
 import type { MachineState } from '../shard/state-machine.js';
 import type { TakenSnapshot } from './shared-stream.js';
 
+/** Callers retry every few milliseconds, so these attempts outlast a read-only script with the default limits. */
+const REFUSALS_MAX = 5_000;
+
 /** Identifies a snapshot's cluster and shard in its AUX fields, so that foreign snapshots are rejected. */
 export interface SnapshotOwner {
   readonly clusterId: string;
@@ -72,6 +75,8 @@ export class SnapshotStore {
   /** Undefined without a directory. */
   readonly #files: SnapshotFiles | undefined;
   readonly io: SnapshotIo;
+  /** The failed attempts to take a snapshot since the last successful one. */
+  #refusals = 0;
 
   /** @param dir - The directory of the shard, or undefined for a peer without one. */
   constructor(owner: SnapshotOwner, dir: string | undefined, io: SnapshotIo) {
@@ -150,8 +155,19 @@ export class SnapshotStore {
 
   #take(keyspace: number, entryId: EntryId, state: SnapshotState): NativeSnapshot | undefined {
     const options = { aux: this.#aux(entryId, state), exact: true };
-    // Waiting for the locks of a slow read would stop the heartbeats (rule G4).
-    return inspect(() => takeSnapshot([keyspace], options));
+    const snapshot = this.unlessLocked(() => takeSnapshot([keyspace], options));
+    if (snapshot !== undefined) this.#refusals = 0;
+    return snapshot;
+  }
+
+  /**
+   * Runs a step of taking a snapshot, or returns undefined if a slow read has locked keys, because waiting would stop the
+   * heartbeats (rule G4). Back-to-back slow reads must not prevent compaction forever, so it does wait in the end.
+   */
+  unlessLocked<R>(step: () => R): R | undefined {
+    const result = this.#refusals < REFUSALS_MAX ? inspect(step) : step();
+    if (result === undefined) this.#refusals++;
+    return result;
   }
 
   #aux(entryId: EntryId, state: SnapshotState): [string, string][] {

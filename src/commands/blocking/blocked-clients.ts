@@ -30,9 +30,9 @@ import { type BlockingRequest, parseBlocking, type RunArgv } from './blocking-re
 import { LongTimer } from './long-timer.js';
 import { type Push, pushOf } from './pushes.js';
 
-/** After this many refusals, a slow command has probably locked the key, so the client retries every `RETRY_MS`. */
+/** After this many refusals, a slow command has probably locked the key, so the client backs off. */
 const QUICK_RETRIES = 4;
-const RETRY_MS = 2;
+const RETRY_MS_MAX = 50;
 
 /** How long a timeout waits for the first attempt of a read. Without a leader, the wait still has to end. */
 const FIRST_ATTEMPT_MS = 1_000;
@@ -98,9 +98,9 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
   #id: number | undefined;
   #clock: KeyspaceClock | undefined;
   #timer: { clear(): void } | undefined;
-  /** Starts the next attempt of a request with `repeatMs`. */
   /** The number of consecutive attempts that native code has refused. */
   #refusals = 0;
+  /** Starts the next attempt of a request with `repeatMs`. */
   #repetition: { clear(): void } | undefined;
   /** The attempt in progress. */
   #attempt: OwnedAttempt<T> | undefined;
@@ -269,7 +269,7 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
   /** Tries again in another turn of the event loop, so that a key with constant changes does not block the loop. */
   #tryLater(): void {
     if (this.#refusals < QUICK_RETRIES) setImmediate(() => this.ready());
-    else setTimeout(() => this.ready(), RETRY_MS);
+    else setTimeout(() => this.ready(), Math.min(RETRY_MS_MAX, this.#refusals - QUICK_RETRIES + 1));
   }
 
   #attemptFailed(error: unknown, afterPush: boolean): void {

@@ -10,7 +10,7 @@ const BUFFERED_BYTES_MAX = 64 * 1024;
  * A client parses what it receives synchronously. So after this many bytes and this much time, the server's end lets the
  * event loop turn, as a real socket would.
  */
-const TURN = { bytes: 128 * 1024, ms: 5 } as const;
+const TURN = { bytes: 2 * BUFFERED_BYTES_MAX, ms: 5 } as const;
 
 /** The code that serves a connection, as `InProcessClients` sees it while the store closes. */
 export interface SocketServer {
@@ -115,9 +115,10 @@ export class MemorySocket extends Duplex {
   }
 
   readonly #deliver = (): void => {
-    if (this.#isHolding || this.#isYielding || this.#unsent.length === 0) return;
-    // The server limits its own work per turn, so requests are not split.
-    if (this.#defer === setImmediate) this.flush();
+    if (this.destroyed || this.#isHolding || this.#isYielding || this.#unsent.length === 0) return;
+    // The server limits its own work per turn, so requests are not split. Nor are replies while the store closes, which
+    // has a deadline.
+    if (this.#defer === setImmediate || this.#other.#isHolding) this.flush();
     else if (this.#turnBytes >= TURN.bytes && stopwatchMs() - this.#resumedAtMs >= TURN.ms) this.#yield();
     else this.#deliverPiece();
   };
@@ -133,18 +134,29 @@ export class MemorySocket extends Duplex {
   }
 
   #deliverPiece(): void {
-    const all = this.#unsent.length === 1 ? (this.#unsent[0] as Buffer) : Buffer.concat(this.#unsent);
-    const isWhole = all.length <= TURN.bytes;
-    this.#unsent = isWhole ? [] : [all.subarray(TURN.bytes)];
-    if (!isWhole) this.#defer(this.#deliver);
-    this.#turnBytes += Math.min(all.length, TURN.bytes);
-    // The client gets a copy, because it may keep or change the bytes.
-    this.#push(Buffer.from(isWhole ? all : all.subarray(0, TURN.bytes)));
+    const piece = Buffer.concat(this.#unsent, Math.min(this.#unsentBytes, TURN.bytes));
+    const restBytes = this.#unsentBytes - piece.length;
+    // Backpressure keeps all writes but the last one below `BUFFERED_BYTES_MAX` in total, so the rest is part of that one.
+    this.#unsent = restBytes === 0 ? [] : [(this.#unsent.at(-1) as Buffer).subarray(-restBytes)];
+    if (restBytes > 0) this.#defer(this.#deliver);
+    this.#turnBytes += piece.length;
+    this.#push(piece);
   }
 
   /** Delivers the written bytes to the other end immediately. */
   flush(): void {
     if (this.#unsent.length > 0) this.#push(Buffer.concat(this.#unsent.splice(0)));
+  }
+
+  /** Delivers everything that was written, and then destroys the other end with `error`. */
+  failAfterWrites(error: Error): void {
+    try {
+      // Without backpressure, the stream passes on the writes that it has queued.
+      this.holdWrites();
+      this.flush();
+    } finally {
+      this.#other.destroy(error);
+    }
   }
 
   #push(bytes: Buffer): void {

@@ -39,7 +39,7 @@ export function relay(socket: Duplex, redial: Redial): MemorySocket {
 
 class Relay implements SocketServer {
   readonly #clientEnd: Duplex;
-  readonly #ownEnd: Duplex;
+  readonly #ownEnd: MemorySocket;
   readonly #redial: Redial;
   readonly #session = new Session();
   /** A request has the form of an array reply. */
@@ -53,7 +53,7 @@ class Relay implements SocketServer {
   #hasMoved = false;
   #isEnding = false;
 
-  constructor(clientEnd: Duplex, ownEnd: Duplex, socket: Duplex, redial: Redial) {
+  constructor(clientEnd: Duplex, ownEnd: MemorySocket, socket: Duplex, redial: Redial) {
     this.#clientEnd = clientEnd.on('error', () => {});
     this.#ownEnd = ownEnd;
     this.#redial = redial;
@@ -66,6 +66,7 @@ class Relay implements SocketServer {
 
   get isWorking(): boolean {
     if (!this.#ownEnd.writable) return false;
+    if (this.#ownEnd.unsentBytes + this.#ownEnd.writableLength > 0) return true;
     const [next] = this.#unanswered;
     if (next === undefined) return this.#ownEnd.readableLength > 0 || this.#clientEnd.readableLength > 0;
     return this.#session.isInTransaction || blockingOf(next) === undefined;
@@ -178,7 +179,7 @@ class Relay implements SocketServer {
   #end(failure?: Error): void {
     this.#isEnding = true;
     this.#detach();
-    if (failure !== undefined) setImmediate(() => this.#clientEnd.destroy(failure));
+    if (failure !== undefined) setImmediate(() => this.#ownEnd.failAfterWrites(failure));
     else this.#ownEnd.resume().end();
   }
 

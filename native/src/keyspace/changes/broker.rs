@@ -112,12 +112,18 @@ struct Table {
     reporter: Option<Arc<Inbox>>,
     unreported: HashSet<(Topic, Name)>,
     tracked_items: usize,
+    /// How many pattern subscriptions this process has ever made.
+    pattern_additions: u64,
     partial: partial::Extension,
 }
 
 impl Table {
     fn of(&self, topic: Topic) -> &HashMap<Name, Subscribers> {
         &self.by_name[topic as usize]
+    }
+
+    fn patterns(&self) -> Vec<Name> {
+        self.of(Topic::Pattern).keys().cloned().collect()
     }
 
     fn update(&mut self, topic: Topic, name: Name, change: impl FnOnce(&mut Subscribers)) {
@@ -157,6 +163,7 @@ impl Table {
         let name = Name::from(name);
         if own.names.insert((topic, name.clone())) {
             own.bytes = bytes;
+            self.pattern_additions += u64::from(topic == Topic::Pattern);
             self.update(topic, name, |all| {
                 drop(all.local.insert(inbox.id(), inbox.clone()))
             });
@@ -193,6 +200,14 @@ impl Table {
             subscribers.send(&[]);
         }
     }
+}
+
+/// Returns the patterns that match `channel`, or that need too many steps to tell (`None`).
+fn matching(patterns: Vec<Name>, channel: &[u8]) -> Vec<(Option<bool>, Name)> {
+    let results = patterns
+        .into_iter()
+        .map(|pattern| (glob::try_matches(&pattern, channel), pattern));
+    results.filter(|(result, _)| *result != Some(false)).collect()
 }
 
 /// Delivers published messages and invalidated keys to the subscribers in this process.
@@ -292,14 +307,14 @@ impl Broker {
         let mut table = self.table.lock();
         let mut matches = Vec::new();
         if topic != Topic::ShardChannel && !table.of(Topic::Pattern).is_empty() {
-            let patterns = Vec::from_iter(table.of(Topic::Pattern).keys().cloned());
-            let matched = patterns
-                .into_iter()
-                .map(|pattern| (glob::try_matches(&pattern, channel), pattern));
+            let patterns = table.patterns();
+            let additions = table.pattern_additions;
             // Matching can be slow, and the application's thread needs this lock too.
-            MutexGuard::unlocked(&mut table, || {
-                matches.extend(matched.filter(|(result, _)| *result != Some(false)))
-            });
+            matches = MutexGuard::unlocked(&mut table, || matching(patterns, channel));
+            // A client that has meanwhile replaced one subscription by another must still receive the message.
+            if table.pattern_additions != additions {
+                matches = matching(table.patterns(), channel);
+            }
         }
         let send = |subscribers: &Subscribers, parts: &[&[u8]]| {
             subscribers.send(parts);
