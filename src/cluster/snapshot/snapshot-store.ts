@@ -75,7 +75,7 @@ export class SnapshotStore {
   /** Undefined without a directory. */
   readonly #files: SnapshotFiles | undefined;
   readonly io: SnapshotIo;
-  /** The failed attempts to take a snapshot since the last successful one. */
+  /** How often locked keys have prevented a snapshot since the last one was taken. */
   #refusals = 0;
 
   /** @param dir - The directory of the shard, or undefined for a peer without one. */
@@ -156,13 +156,14 @@ export class SnapshotStore {
   #take(keyspace: number, entryId: EntryId, state: SnapshotState): NativeSnapshot | undefined {
     const options = { aux: this.#aux(entryId, state), exact: true };
     const snapshot = this.unlessLocked(() => takeSnapshot([keyspace], options));
-    if (snapshot !== undefined) this.#refusals = 0;
+    if (snapshot !== undefined || this.io.isSaving(keyspace)) this.#refusals = 0;
     return snapshot;
   }
 
   /**
    * Runs a step of taking a snapshot, or returns undefined if a slow read has locked keys, because waiting would stop the
-   * heartbeats (rule G4). Back-to-back slow reads must not prevent compaction forever, so it does wait in the end.
+   * heartbeats (rule G4). Back-to-back slow reads must not prevent compaction forever, so it waits after
+   * `REFUSALS_MAX` refusals, even though that can cause an election.
    */
   unlessLocked<R>(step: () => R): R | undefined {
     const result = this.#refusals < REFUSALS_MAX ? inspect(step) : step();

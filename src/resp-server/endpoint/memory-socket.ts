@@ -117,7 +117,7 @@ export class MemorySocket extends Duplex {
   readonly #deliver = (): void => {
     if (this.destroyed || this.#isHolding || this.#isYielding || this.#unsent.length === 0) return;
     // The server limits its own work per turn, so requests are not split. Nor are replies while the store closes, which
-    // has a deadline.
+    // has a deadline. During that time, `InProcessClients` holds the client's writes.
     if (this.#defer === setImmediate || this.#other.#isHolding) this.flush();
     else if (this.#turnBytes >= TURN.bytes && stopwatchMs() - this.#resumedAtMs >= TURN.ms) this.#yield();
     else this.#deliverPiece();
@@ -134,6 +134,7 @@ export class MemorySocket extends Duplex {
   }
 
   #deliverPiece(): void {
+    // The client gets a copy, because it may keep or change the bytes.
     const piece = Buffer.concat(this.#unsent, Math.min(this.#unsentBytes, TURN.bytes));
     const restBytes = this.#unsentBytes - piece.length;
     // Backpressure keeps all writes but the last one below `BUFFERED_BYTES_MAX` in total, so the rest is part of that one.
@@ -148,7 +149,7 @@ export class MemorySocket extends Duplex {
     if (this.#unsent.length > 0) this.#push(Buffer.concat(this.#unsent.splice(0)));
   }
 
-  /** Delivers everything that was written, and then destroys the other end with `error`. */
+  /** Delivers everything that was written, and then destroys the other end with `error`. A paused reader loses it. */
   failAfterWrites(error: Error): void {
     try {
       // Without backpressure, the stream passes on the writes that it has queued.

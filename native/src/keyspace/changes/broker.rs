@@ -203,11 +203,12 @@ impl Table {
 }
 
 /// Returns the patterns that match `channel`, or that need too many steps to tell (`None`).
-fn matching(patterns: Vec<Name>, channel: &[u8]) -> Vec<(Option<bool>, Name)> {
-    let results = patterns
-        .into_iter()
-        .map(|pattern| (glob::try_matches(&pattern, channel), pattern));
-    results.filter(|(result, _)| *result != Some(false)).collect()
+fn matching<'a>(patterns: impl Iterator<Item = &'a Name>, channel: &[u8]) -> Vec<(Option<bool>, Name)> {
+    patterns
+        .map(|pattern| (glob::try_matches(pattern, channel), pattern))
+        .filter(|(result, _)| *result != Some(false))
+        .map(|(result, pattern)| (result, pattern.clone()))
+        .collect()
 }
 
 /// Delivers published messages and invalidated keys to the subscribers in this process.
@@ -310,10 +311,12 @@ impl Broker {
             let patterns = table.patterns();
             let additions = table.pattern_additions;
             // Matching can be slow, and the application's thread needs this lock too.
-            matches = MutexGuard::unlocked(&mut table, || matching(patterns, channel));
+            matches = MutexGuard::unlocked(&mut table, || matching(patterns.iter(), channel));
             // A client that has meanwhile replaced one subscription by another must still receive the message.
             if table.pattern_additions != additions {
-                matches = matching(table.patterns(), channel);
+                let checked: HashSet<&Name> = patterns.iter().collect();
+                let current = table.of(Topic::Pattern).keys();
+                matches.extend(matching(current.filter(|name| !checked.contains(name)), channel));
             }
         }
         let send = |subscribers: &Subscribers, parts: &[&[u8]]| {
