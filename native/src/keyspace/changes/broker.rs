@@ -18,8 +18,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 const SUBSCRIPTIONS_BYTES_MAX: usize = 128 * 1024 * 1024;
 /// The approximate memory of a subscription in addition to its name.
 const SUBSCRIPTION_BYTES: usize = 256;
-/// Removing subscriptions of this size takes a few milliseconds.
-const IMMEDIATE_LEAVE_BYTES_MAX: usize = 5_000 * SUBSCRIPTION_BYTES;
+/// Removing this many subscriptions takes a few milliseconds.
+const IMMEDIATE_LEAVE_COUNT_MAX: usize = 5_000;
 
 /// The meaning of the name in a subscription.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -291,13 +291,13 @@ impl Broker {
                 self.0.leave(&self.1);
             }
         }
-        let bytes = self
+        let (count, bytes) = self
             .table
             .lock()
             .by_inbox
             .get(&inbox.id())
-            .map_or(0, |own| own.bytes);
-        match bytes > IMMEDIATE_LEAVE_BYTES_MAX {
+            .map_or((0, 0), |own| (own.names.len(), own.bytes));
+        match count > IMMEDIATE_LEAVE_COUNT_MAX {
             true => drop_lazily(Leaving(self.clone(), inbox.clone()), bytes),
             false => self.leave(inbox),
         }
