@@ -18,7 +18,9 @@ test('a rolling restart logs no warning, and neither does a transfer, but a sole
   const { name } = await cluster.leader();
   await cluster.stop(name);
   await cluster.start(name);
-  await (await cluster.leader()).transfer(0, name);
+  // A transfer is refused until the restarted peer has its vote back.
+  const successor = await cluster.leader();
+  await expect.poll(() => successor.transfer(0, name), SOON).toBe(true);
   for (const store of cluster.names)
     await expect
       .poll(() => infos, SOON)
