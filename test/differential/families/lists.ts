@@ -26,7 +26,11 @@ export const lists: Family = {
     (w) => ['RPOPLPUSH', w.key(), w.key()],
     (w) => ['LRANGE', w.key(), w.number(), w.number()],
     (w) => ['LINDEX', w.key(), w.number()],
-    (w) => ['LSET', w.key(), w.number(), w.word()],
+    {
+      // Redis 8.8 truncates the index to 32 bits, so it overwrites an element where holdfast reports a range error.
+      make: (w) => ['LSET', w.key(), String(w.number()).slice(0, 9), w.word()],
+      fixed: true,
+    },
     (w) => ['LREM', w.key(), w.number(), w.word()],
     (w) => ['LTRIM', w.key(), w.number(), w.pick('-1', '-2', '50', '3')],
     (w) => ['LINSERT', w.key(), w.pick('BEFORE', 'after', 'x'), w.word(), w.word()],
