@@ -35,6 +35,16 @@ pub enum Scope {
     Inspection(Instant),
 }
 
+/// Restores the previous scope when it is dropped.
+pub struct ScopeGuard(Scope);
+
+impl Drop for ScopeGuard {
+    #[inline]
+    fn drop(&mut self) {
+        self.0.enter();
+    }
+}
+
 struct Thread {
     scope: Cell<Scope>,
     /// While the event loop is overdue, the steps that all its calls together have left.
@@ -74,16 +84,16 @@ impl Scope {
         THREAD.with(|thread| thread.scope.replace(self))
     }
 
+    /// Makes this the scope of the thread until the guard is dropped.
+    #[inline]
+    pub fn guard(self) -> ScopeGuard {
+        ScopeGuard(self.enter())
+    }
+
     /// Runs `work` in this scope. Returns `None` if it gave up.
     #[inline]
     pub fn run<T>(self, work: impl FnOnce() -> T) -> Option<T> {
-        struct Restore(Scope);
-        impl Drop for Restore {
-            fn drop(&mut self) {
-                self.0.enter();
-            }
-        }
-        let _outer = Restore(self.enter());
+        let _guard = self.guard();
         catch(work)
     }
 

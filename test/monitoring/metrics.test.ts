@@ -96,7 +96,7 @@ test.each([
   [0.001, 102],
   [1, 6_102],
 ])('of 6102 calls %f ms apart, samples stand for all', (gapMs, samples) => {
-  const counts = new CommandCounts();
+  const counts = new CommandCounts('get');
   const weights = Array.from({ length: 6_102 }, (_, i) => counts.count(counts.start() && 1 + i * gapMs));
   expect(weights.filter((weight) => weight > 0)).toHaveLength(samples);
   expect(weights.reduce((sum, weight) => sum + weight)).toBe(6_102);

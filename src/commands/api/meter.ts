@@ -50,6 +50,7 @@ interface Handlers {
 
 /** The counts of one command. */
 export class CommandCounts {
+  readonly command: string;
   calls = 0;
   failed = 0;
   readonly durations = newDurations();
@@ -59,6 +60,10 @@ export class CommandCounts {
   #sampleAt = 0;
   #weight = 1;
   #sampledAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(command: string) {
+    this.command = command;
+  }
 
   /** Returns the time if the next call is to be timed, and otherwise 0. */
   start(): number {
@@ -93,6 +98,8 @@ export class Meter {
   yields = false;
   readonly #store: string;
   readonly #observers = new Set<Observer>();
+  /** Saves a loop of reads the lookup in `commands`. */
+  #latest: CommandCounts | undefined;
 
   /** `store`: its name, for traces. */
   constructor(store = '') {
@@ -101,11 +108,12 @@ export class Meter {
 
   /** Returns the counts of a command. */
   of(command: string): CommandCounts {
-    return this.commands.get(command) ?? this.#add(command);
+    if (this.#latest?.command !== command) this.#latest = this.commands.get(command) ?? this.#add(command);
+    return this.#latest;
   }
 
   #add(command: string): CommandCounts {
-    const counts = new CommandCounts();
+    const counts = new CommandCounts(command);
     this.commands.set(command, counts);
     return counts;
   }

@@ -219,12 +219,16 @@ unsafe fn run<const N: usize>(
         args,
         count,
     };
-    let outer = handle.deferred.as_ref().map(|_| Scope::call().enter());
-    let result = caught(|| body(&call));
-    outer.map(Scope::enter);
+    // The closure returns a bare pointer, because copying an `Outcome` out of it measurably slows a `GET`.
+    let result = caught(|| {
+        let scope = handle.deferred.as_ref().map(|_| Scope::call().guard());
+        body(&call).unwrap_or_else(|failure| {
+            drop(scope);
+            throw(env, failure)
+        })
+    });
     match result {
-        Ok(Ok(value)) => value,
-        Ok(Err(failure)) => throw(env, failure),
+        Ok(value) => value,
         Err(Unwound::GaveUp) => js::undefined(env).unwrap_or_else(|failure| throw(env, failure)),
         // If data had been half changed, the keyspace would be faulted.
         Err(Unwound::OutOfMemory) if !handle.is_faulted() => throw(env, Unwound::OutOfMemory.into()),
