@@ -7,9 +7,9 @@ import { IS_RECORDING, LIBRARIES, testFiles, tierOf } from './test/support/tiers
 /** These files run one at a time, after all others, because the load from other tests would make them fail. */
 const ALONE = [
   // Saturates the CPUs and expects no election. With more load, followers would rightly replace a starved leader.
-  'test/failover/long-value.test.ts',
+  'test/system/failover/long-value.test.ts',
   // Compares CPU times, which can double when other processes compete for the same cores and caches.
-  'test/scripts/costs.test.ts',
+  'test/native/script/costs.test.ts',
 ];
 
 const FILES = testFiles().filter((path) => IS_LONG || tierOf(path) !== 'long');

@@ -7,7 +7,7 @@ const LUA_FLAGS: &str = "-Isrc/script/lua -DLUA_USER_H=<overrides.h>";
 /// defines. `errors.h` unwinds through Lua's frames, which needs `-fexceptions`.
 const GNU_FLAGS: &str = "-std=gnu11 -fno-fast-math -ffp-contract=off -fsigned-char -fwrapv -fexceptions";
 
-/// MSVC needs no flag for most of that on x64. It has none for `-fwrapv`, so `test/short/corpus.mjs` has the overflows.
+/// MSVC needs no flag for most of that on x64. It has none for `-fwrapv`, so `test/release/short/corpus.mjs` has the overflows.
 const MSVC_FLAGS: &str = "-std:c11 -fp:precise";
 
 const HEADERS: [&str; 6] = [

@@ -92,7 +92,7 @@ jobs:
           merge-multiple: true
       - run: node release/package.mjs --split
       # A stopped script unwinds through Lua's C code, which only this workflow compiles with zig.
-      - run: npm run build:ts && npx vitest run test/versions/golden.test.ts test/scripts/stops.test.ts
+      - run: npm run build:ts && npx vitest run test/release/versions/golden.test.ts test/native/script/stops.test.ts
       - uses: actions/upload-artifact@v4
         with:
           name: tarballs
@@ -110,7 +110,7 @@ jobs:
     env:
       # The project is outside of the checkout, so that it can find nothing but what it has installed.
       SUITE: >-
-        node test/short/install.mjs ../project tarballs/holdfast-[0-9]*.tgz tarballs/holdfast-native-${{ matrix.platform }}-*.tgz
+        node test/release/short/install.mjs ../project tarballs/holdfast-[0-9]*.tgz tarballs/holdfast-native-${{ matrix.platform }}-*.tgz
         && node ../project/main.mjs
     steps:
       - uses: actions/checkout@v4

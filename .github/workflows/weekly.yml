@@ -31,7 +31,7 @@ jobs:
       - run: rustup toolchain install nightly && cargo install --locked cargo-fuzz
       - run: npm ci
       - run: npm run fuzz -- 120
-      - run: HOLDFAST_FUZZ_RUNS=10000 npx vitest run test/resp/fuzz.test.ts
+      - run: HOLDFAST_FUZZ_RUNS=10000 npx vitest run test/resp-server/fuzz.test.ts
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

@@ -1,6 +1,6 @@
 /**
  * The types of the native command table. `native/src/command/flags.rs` and `key_use.rs` explain each name. The names
- * are also values, so that `test/api/table.test.ts` can find one that only Rust knows.
+ * are also values, so that `test/commands/table.test.ts` can find one that only Rust knows.
  */
 
 /** The flags of Redis that a row or an entry can have. */

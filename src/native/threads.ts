@@ -1,4 +1,4 @@
-/** Starts the worker threads of holdfast. `test/tidy.test.ts` keeps other code from starting any. */
+/** Starts the worker threads of holdfast. `test/repo/tidy.test.ts` keeps other code from starting any. */
 import { Worker, type WorkerOptions } from 'node:worker_threads';
 
 /** One flag in `NODE_OPTIONS`, with its value. Double quotes protect spaces. */

@@ -1,7 +1,7 @@
 /**
  * The diagnosis: everything that can be wrong with a store, each with its condition, its text and its remedy. The metrics,
  * the console and `holdfast status` show these problems. The alerts in `docs/operations/alerts.yml` have the same names,
- * severities and thresholds, which `test/monitoring/alerts.test.ts` checks.
+ * severities and thresholds, which `test/status/alerts.test.ts` checks.
  */
 import { bestInformed, type ClusterStatus, isConnectedTo, statusesOf } from './cluster.js';
 import { withDeadNodeAdvice, withReschedulingAdvice } from './kubernetes.js';

@@ -6,7 +6,7 @@ import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { formatNumber } from '../../bench/report/format.js';
-import { HAS_DNSMASQ } from '../discovery/name-server.js';
+import { HAS_DNSMASQ } from '../cluster/discovery/name-server.js';
 import { REDIS_MISSING, redisVersion } from '../support/redis.js';
 import { DEPLOYMENT_KINDS, runDeployments } from './deployments.js';
 import { runDisasters } from './disasters/run.js';

@@ -6,7 +6,7 @@ import { open } from 'holdfast';
 import { type RestoreReport, type SaveReport, writeRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Temporary } from '../rdb/temporary.js';
-import { type Sample, writeSample } from '../remote/files.js';
+import { type Sample, writeSample } from '../rdb/tools/remote/files.js';
 import { freeAddress, TestCluster } from '../support/cluster.js';
 import { run, runLimited, start } from './run-cli.js';
 

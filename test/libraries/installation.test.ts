@@ -7,7 +7,7 @@ import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { LINES, nodeOf } from '../lines/lines.js';
+import { LINES, nodeOf } from '../release/lines/lines.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { IS_LONG, variants } from '../support/effort.js';
 import { ROOT } from '../support/markdown.js';
@@ -85,14 +85,14 @@ test.for(
 /** Returns a project with the short suite, as the release workflow installs it. */
 async function installedSuite() {
   const project = temporaryDirectory();
-  await run(ROOT, process.execPath, 'test/short/install.mjs', project.path, tarball, registry);
+  await run(ROOT, process.execPath, 'test/release/short/install.mjs', project.path, tarball, registry);
   return project;
 }
 
 /** Like {@link installedSuite}, but links the test runners and Redis clients, because installing them takes a minute. */
 async function linkedSuite() {
   const project = await projectOf('npm', ...NPM_INSTALL);
-  cpSync(join(ROOT, 'test/short'), project.path, { recursive: true });
+  cpSync(join(ROOT, 'test/release/short'), project.path, { recursive: true });
   for (const name of ['ioredis', 'redis', 'jest', 'vitest']) {
     const owner = name === 'vitest' ? ROOT : import.meta.dirname;
     symlinkSync(join(owner, 'node_modules', name), join(project.path, 'node_modules', name));

@@ -9,10 +9,10 @@ import { open, type StoreStatus } from 'holdfast';
 import { createClient } from 'redis';
 import { expect, onTestFailed, onTestFinished, test, vi } from 'vitest';
 import { Client } from '../console/support.js';
-import { commandsOf, filesOf, Guide, visit, WAIT, whileCounting } from '../deploy/guide.js';
 import { IS_LONG, repetitions } from '../support/effort.js';
 import { ROOT } from '../support/markdown.js';
 import { isAlive } from '../support/processes.js';
+import { commandsOf, filesOf, Guide, visit, WAIT, whileCounting } from '../system/deploy/guide.js';
 import { closing } from './library.js';
 
 const WORKERS = 4;

@@ -4,9 +4,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { Guide, WAIT } from '../deploy/guide.js';
 import { freeAddress } from '../support/cluster.js';
 import { blocksOf, ROOT } from '../support/markdown.js';
+import { Guide, WAIT } from '../system/deploy/guide.js';
 
 const SERVICE = join(ROOT, 'examples/service');
 

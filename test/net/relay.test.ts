@@ -16,10 +16,10 @@ import { connectTo, connectToPeer } from '../../src/net/tls.js';
 import { checkOpenOptions } from '../../src/options/open.js';
 import type { FolderSocket } from '../../src/platform/local-sockets.js';
 import { pemOf } from '../support/certificates.js';
-import { authorities } from '../tls/support.js';
 import { helloOf } from './hello.js';
 import { makePeer, members, until } from './links.js';
 import { openProxy } from './proxies.js';
+import { authorities } from './tls/support.js';
 
 const secret = 'the secret of the peers';
 const { dir, authority } = authorities();

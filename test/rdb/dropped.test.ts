@@ -8,8 +8,8 @@ import { checkRdb, convertRdb, diffRdb, rdbJson, restoreRdb, writeRdb } from 'ho
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
 import { closePool, loadFile, requests } from '../../dist/rdb/index.js';
 import { run } from '../cli/run-cli.js';
+import { startPrimary } from '../store/upstream/support.js';
 import { freePeers } from '../support/cluster.js';
-import { startPrimary } from '../upstream/support.js';
 import { file, smallFile, stringKey } from './build.js';
 import { Temporary } from './temporary.js';
 

@@ -3,7 +3,7 @@
  * before the tests. With `CI=true`, it fails if anything is missing.
  */
 import { spawnSync } from 'node:child_process';
-import { LINES, nodeOf } from '../lines/lines.js';
+import { LINES, nodeOf } from '../release/lines/lines.js';
 import { chromiumPath } from './chromium.js';
 import { missingServers } from './redis.js';
 import { hasS3, S3_MISSING } from './s3.js';

@@ -39,7 +39,7 @@ export const FILE_SECONDS_MAX = 180;
 const FAST_FILE_SECONDS_MAX = 2;
 
 /** Kills the leader of real processes. Surviving that is the main promise, so `npm test` always checks it. */
-const FAILOVER = 'test/failover/kill.test.ts';
+const FAILOVER = 'test/system/failover/kill.test.ts';
 
 /** These tests have their own `package.json`, which `npm test` does not install. */
 export const LIBRARIES = 'test/libraries/';
@@ -50,10 +50,11 @@ const NEEDS_PORCUPINE = 'test/chaos/history.test.ts';
 /** The files that only `npm run test:long` runs, and why `.ci/run` can do without them. */
 export const LONG_ONLY: Readonly<Record<string, string>> = {
   'test/chaos/breaks.test.ts': 'tests the checkers of the torture test, not the store',
-  'test/libraries/large-queue.test.ts': 'needs millions of jobs; scripts/commands.test.ts checks the limits',
+  'test/libraries/large-queue.test.ts':
+    'needs millions of jobs; native/script/commands.test.ts checks the limits',
   'test/libraries/next.test.ts': 'installs Next.js; package.test.ts checks what its file tracer needs',
   'test/sim/breaks.test.ts': 'tests the checkers of the simulator, not the store',
-  'test/versions/releases.test.ts': 'compiles the crate again, as a future release to upgrade to',
+  'test/release/versions/releases.test.ts': 'compiles the crate again, as a future release to upgrade to',
 };
 
 /** Returns the paths of the test files below `folder`. */

@@ -8,7 +8,7 @@ use crate::keyspace::Db;
 ///
 /// All peers have to count the same, so a count depends only on lengths and on the arguments, never on the
 /// capacity of a table. Removing elements is free, because each of them was added before.
-/// `test/scripts/costs.test.ts` runs each command on large values, and fails if a step takes too long.
+/// `test/native/script/costs.test.ts` runs each command on large values, and fails if a step takes too long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cost {
     /// The work is proportional to the arguments and the reply, and the reply contains no part of the data twice.

@@ -1,5 +1,5 @@
 //! The flags, ACL categories and tips of a row. `src/native/addon-commands.ts` has the same names, which
-//! `test/api/table.test.ts` checks.
+//! `test/commands/table.test.ts` checks.
 
 /// A property of a command. Most are flags of Redis, which `COMMAND INFO` reports. The flags `write`, `readonly`
 /// and `denyoom` of Redis follow from the kind of the row, so a row usually does not list them.

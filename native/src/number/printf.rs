@@ -2,7 +2,7 @@
 //!
 //! C libraries differ in the digits of exponents, in the rounding of long fractions, in the names of infinity and NaN,
 //! and in the width of `long`. They also follow the locale of the process. Scripts store such texts in keys, so all
-//! peers need the same ones. `test/scripts/redis.test.ts` compares random conversions with those of Redis. One defect of
+//! peers need the same ones. `test/native/script/redis.test.ts` compares random conversions with those of Redis. One defect of
 //! glibc is not copied: its `%#g` loses the zeros of `1.00000e+06` if the rounding has added a digit.
 
 use smallvec::SmallVec;

@@ -5,7 +5,7 @@ use crate::command::args::is_option;
 use crate::status::Status;
 
 /// The commands that `src/resp-server/` implements, so that they have no row in the command table.
-/// `test/scripts/commands.test.ts` compares the list with `COMMAND LIST`.
+/// `test/native/script/commands.test.ts` compares the list with `COMMAND LIST`.
 const OF_SERVER: &str = "acl asking auth bgrewriteaof bgsave client cluster command config debug discard exec hello \
     holdfast.waitreplicas lastsave latency lolwut module monitor multi psubscribe psync punsubscribe quit \
     readonly readwrite replconf replicaof reset role save sentinel shutdown slaveof slowlog ssubscribe subscribe \

@@ -1,4 +1,4 @@
-//! Runs the engine without a keyspace. The replies of real commands are compared with Redis in `test/scripts`.
+//! Runs the engine without a keyspace. The replies of real commands are compared with Redis in `test/native/script`.
 
 mod catalog;
 mod engine;

@@ -101,7 +101,7 @@ function pageOf(cursor: string, found: Buffer): Buffer {
   return Buffer.concat([arrayHeader(2), encode.bytesOf(encode.bulk(cursor)), found]);
 }
 
-/** Keyed by command name. `test/partial/all-shards.test.ts` checks that this list is complete. */
+/** Keyed by command name. `test/cluster/partial/all-shards.test.ts` checks that this list is complete. */
 const READS: Readonly<Record<string, Read>> = { dbsize, keys, randomkey, scan };
 
 /** Runs a whole-keyspace read, such as `KEYS`, on the shards of `readers`. `decode` converts the merged reply. */

@@ -1,0 +1,241 @@
+/** Who may write to an archive (rule B4), decided from real objects in a directory. */
+import { appendFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { HoldfastError } from '../../../src/base/errors.js';
+import { Archive, type NewManifest } from '../../../src/cluster/archive/archive.js';
+import { folders, NO_ENTRY, names, type Timeline } from '../../../src/cluster/archive/layout.js';
+import { type Claimant, descends, grantIdOf, judge } from '../../../src/cluster/archive/one-writer.js';
+import { openStorage } from '../../../src/cluster/archive/storage/index.js';
+import { Timelines } from '../../../src/cluster/archive/timelines.js';
+import { Ownership } from '../../../src/cluster/backup/ownership.js';
+import { BackupPeers } from '../../../src/cluster/backup/peers.js';
+import { bootstrapOf, recoveredBootstrap } from '../../../src/cluster/members/bootstrap.js';
+import { TIMERS } from '../../../src/raft/limits.js';
+import { temporaryDirectory } from '../../support/cluster.js';
+
+const INTERVAL_MS = 10_000;
+const newBootstrap = () => bootstrapOf([], { shards: 1, timers: TIMERS, limits: {}, version: 1 });
+const PRODUCTION = newBootstrap();
+const RECOVERED = recoveredBootstrap(recoveredBootstrap(PRODUCTION, []), []);
+const WRITER = { name: 'a', intervalMs: INTERVAL_MS, runId: 'run', directoryId: 'here' };
+
+function timelineOf(number: number, { clusterId, hashSecret, logId } = PRODUCTION): Timeline {
+  const owner = { ...WRITER, clusterId };
+  return { number, owner, start: 'empty', shards: 1, limits: {}, version: 1, hashSecret, logId };
+}
+
+/** Returns an archive whose first timeline belongs to {@link PRODUCTION}. */
+async function ownedArchive() {
+  const dir = temporaryDirectory();
+  onTestFinished(dir.remove);
+  const options = {
+    archive: dir.path,
+    intervalMs: INTERVAL_MS,
+    retentionMs: 1e9,
+    mustExist: false,
+    readOnly: false,
+  };
+  const storage = await openStorage(options);
+  const archive = new Archive(storage, options);
+  const { archiveId } = await archive.readState();
+  await archive.begin(archiveId, timelineOf(1));
+  const renew = (manifest: Partial<NewManifest> = {}) => {
+    const shards = [{ applied: NO_ENTRY, archived: NO_ENTRY }];
+    const usual = { ...WRITER, atMs: 1, leaderlessMs: 0, isClosed: false, shards };
+    return archive.putManifest(
+      { archiveId, timeline: 1 },
+      { ...usual, ...manifest },
+      { runs: [WRITER.runId] },
+    );
+  };
+  const verdictFor = async (claimant: Partial<Claimant>) => {
+    const usual = { directoryId: 'elsewhere', knowsRun: () => false, descendsFrom: () => true };
+    const state = await archive.readState(claimant.bootstrap?.clusterId);
+    return judge(state, { ...usual, bootstrap: undefined, silentMs: 0, renewals: 0, ...claimant });
+  };
+  return { archive, archiveId, storage, options, renew, verdictFor };
+}
+
+const SILENT = { silentMs: 7 * INTERVAL_MS };
+const CLOSED = { isClosed: true };
+
+describe.each([
+  ['an empty process', undefined, 'restore'],
+  ['a store with the same cluster id', PRODUCTION, 'resume'],
+  ['a recovered store', RECOVERED, 'begin'],
+])('%s', (_, bootstrap, success) => {
+  it.each<[string, Partial<NewManifest>, Partial<Claimant>, boolean]>([
+    ['waits for a writer that may be running', {}, {}, false],
+    ['follows a writer that has closed, unless it may be a drill', CLOSED, {}, bootstrap !== RECOVERED],
+    ['waits after a close if it has seen the writer at work', CLOSED, { renewals: 1 }, false],
+    ['follows a silent writer', {}, { ...SILENT, renewals: 1 }, true],
+    ['follows a writer whose directory it has locked', {}, { directoryId: WRITER.directoryId }, true],
+    ['waits for a writer that is electing a leader', { leaderlessMs: 500 }, {}, false],
+  ])('%s', async (_, manifest, claimant, succeeds) => {
+    const { renew, verdictFor } = await ownedArchive();
+    await renew(manifest);
+    expect((await verdictFor({ bootstrap, ...claimant })).kind).toBe(succeeds ? success : 'wait');
+  });
+});
+
+it('only a store with data can succeed a writer that has long been leaderless', async () => {
+  const { renew, verdictFor } = await ownedArchive();
+  await renew({ leaderlessMs: 6 * INTERVAL_MS });
+  expect((await verdictFor({ bootstrap: RECOVERED })).kind).toBe('begin');
+  expect((await verdictFor({})).kind).toBe('wait');
+});
+
+it('a store that ran alongside the writer never succeeds it, however long the writer is silent', async () => {
+  const { verdictFor } = await ownedArchive();
+  for (const bootstrap of [PRODUCTION, RECOVERED])
+    expect(await verdictFor({ bootstrap, ...SILENT, renewals: 2 })).toEqual({
+      kind: 'foreign',
+      why: 'rival',
+    });
+});
+
+it('a stale copy needs a grant, and rerunning the command does not renew it', async () => {
+  const { archive, archiveId, renew, verdictFor } = await ownedArchive();
+  await renew(CLOSED);
+  const copy = { bootstrap: PRODUCTION, descendsFrom: () => false };
+  expect(await verdictFor(copy)).toEqual({ kind: 'foreign', why: 'copy' });
+  const id = grantIdOf(await archive.readState(), PRODUCTION.clusterId);
+  const takeOver = async () => (await Timelines.read(await archive.open())).grant(id);
+  await takeOver();
+  expect((await verdictFor(copy)).kind).toBe('begin');
+  await archive.begin(archiveId, timelineOf(2));
+  await takeOver();
+  expect((await verdictFor(copy)).kind).toBe('wait');
+});
+
+it('a successor is distinguished from an unrelated cluster', async () => {
+  const { archive, archiveId, verdictFor } = await ownedArchive();
+  await archive.begin(archiveId, timelineOf(2, RECOVERED), 0);
+  expect(await verdictFor({ bootstrap: PRODUCTION })).toEqual({ kind: 'foreign', why: 'successor' });
+  expect(await verdictFor({ bootstrap: newBootstrap() })).toEqual({ kind: 'foreign', why: 'stranger' });
+});
+
+it.each([true, false])(
+  'when a returning writer races its successor, only the first wins (writer: %s)',
+  async (isWriterFirst) => {
+    const { archive, archiveId, renew } = await ownedArchive();
+    await renew();
+    if (isWriterFirst) await renew();
+    expect(await archive.begin(archiveId, timelineOf(2, newBootstrap()), 1)).toBe(!isWriterFirst);
+    expect(await renew()).toBe(isWriterFirst ? 'stored' : 'foreign');
+  },
+);
+
+it('a timeline without any upload is restored, but not one whose objects are gone', async () => {
+  const { archive, options, verdictFor } = await ownedArchive();
+  expect(await archive.plan()).toMatchObject({ timeline: { number: 1 } });
+  rmSync(join(options.archive, folders.history(1)), { recursive: true });
+  await expect(archive.plan()).rejects.toThrow(/manifest\/ is missing.*rewind --latest/);
+  expect(await verdictFor({ bootstrap: PRODUCTION, ...SILENT })).toEqual({ kind: 'foreign', why: 'damaged' });
+});
+
+it('a full bucket can be restored with readOnly, and the error says so', async () => {
+  const { archive, storage } = await ownedArchive();
+  vi.spyOn(storage, 'put').mockRejectedValue(new HoldfastError('IO', 'quota exceeded'));
+  await expect(archive.plan(await archive.readState())).rejects.toThrow(/quota exceeded.*backup.readOnly/);
+  expect(await archive.plan()).toBeDefined();
+});
+
+it('a process waiting for the writer polls once per interval, and writes one probe', async () => {
+  const { archive, storage, options, renew } = await ownedArchive();
+  let nowMs = 0;
+  let running: Promise<unknown> = Promise.resolve();
+  let ended = () => {};
+  const network = { bootstrap: undefined, members: undefined, connected: new Map() };
+  const ownership = new Ownership({
+    archive,
+    options,
+    writer: { ...WRITER, runId: 'stray', directoryId: undefined },
+    clock: { now: () => nowMs },
+    network,
+    peers: new BackupPeers(network),
+    shards: () => undefined,
+    onEmpty() {},
+    onChange: () => ended(),
+  });
+  const read = archive.readState.bind(archive);
+  const readState = vi.spyOn(archive, 'readState').mockImplementation(() => {
+    running = new Promise<void>((resolve) => {
+      ended = resolve;
+    });
+    return read();
+  });
+  const put = vi.spyOn(storage, 'put');
+  const runUntil = async (endMs: number, isWriterAlive: boolean) => {
+    for (; nowMs < endMs; nowMs += 250) {
+      if (isWriterAlive && nowMs % (3 * INTERVAL_MS) === 0) await renew();
+      ownership.tick();
+      await running;
+    }
+  };
+  await runUntil(30 * INTERVAL_MS, true);
+  expect(readState.mock.calls.length).toBeLessThanOrEqual(35);
+  expect(put.mock.calls.filter(([name]) => name.startsWith(folders.probes))).toHaveLength(2);
+  expect([ownership.verdict?.kind, ownership.watch.isWriterAlive]).toEqual(['wait', true]);
+  await runUntil(33 * INTERVAL_MS, false);
+  expect([ownership.verdict?.kind, ownership.watch.isWriterAlive]).toEqual(['wait', false]);
+  await runUntil(35 * INTERVAL_MS, false);
+  expect(ownership.verdict?.kind).toBe('restore');
+});
+
+it('only the writer may repair a damaged object in its timeline, and it reports the damage', async () => {
+  const { archive, archiveId, storage, options, renew } = await ownedArchive();
+  await renew();
+  let nowMs = 0;
+  let ended = () => {};
+  const network = { bootstrap: PRODUCTION, members: undefined, connected: new Map() };
+  const ownership = new Ownership({
+    archive,
+    options,
+    writer: WRITER,
+    clock: { now: () => nowMs },
+    network,
+    peers: new BackupPeers(network),
+    shards: () => undefined,
+    onEmpty() {},
+    onChange: () => ended(),
+  });
+  const read = () =>
+    new Promise<void>((resolve) => {
+      ended = resolve;
+      nowMs += 3 * INTERVAL_MS;
+      ownership.tick();
+    });
+  await read();
+  appendFileSync(join(options.archive, names.timeline(1)), 'x');
+  await archive.repairTimeline(archiveId, timelineOf(1), 'another run');
+  vi.spyOn(storage, 'put').mockRejectedValueOnce(new Error('the bucket is full'));
+  await read();
+  expect(ownership.problem?.message).toMatch(/00000001 is damaged.* Put it back/);
+  await read();
+  expect(ownership.problem).toBeUndefined();
+  expect((await archive.plan())?.timeline).toEqual(timelineOf(1));
+});
+
+describe('a shard with entries 1 to 10 in term 1, and 11 to 20 in term 2', () => {
+  const terms = [
+    { index: 1, term: 1, crc: 111 },
+    { index: 11, term: 2, crc: 222 },
+  ];
+  it.each([
+    ['its own past', [10, 1, 111], 5, true, true],
+    ['writes that a power failure has just removed', [14, 1, 111], 9, false, true],
+    ['writes that were due', [14, 1, 111], 12, false, false],
+    ['the last writes before a close', [14, 1, 111], 9, true, false],
+    ['a copy in the same term', [12, 2, 999], 5, false, false],
+    ['a copy in a later term', [12, 3, 333], 5, false, false],
+  ] as const)('compares itself with %s', (_, [index, term, termCrc], dueIndex, isClosed, expected) => {
+    const progress = {
+      applied: { index, term, termCrc },
+      archived: NO_ENTRY,
+      due: { index: dueIndex, term: 1 },
+    };
+    expect(descends(terms, { index: 20, term: 2 }, progress, isClosed)).toBe(expected);
+  });
+});

@@ -1,0 +1,130 @@
+import { describe, expect, it } from 'vitest';
+import type { DriverStatus } from '../../../src/cluster/protocol.js';
+import { type Move, Placement } from '../../../src/cluster/reports/placement.js';
+
+/** The status of shards with these leaders, as member 1 reports it. */
+const shardsOf = (...leaders: number[]): DriverStatus[] =>
+  leaders.map((leader, shard) => ({
+    id: 1,
+    shard,
+    leader,
+    role: leader === 1 ? 'leader' : 'follower',
+    hasLeaderLease: leader === 1,
+    hasReadLease: false,
+    term: 1,
+    commit: 0,
+    applied: 0,
+    lastIndex: 0,
+    barrierUntil: 0,
+    isReady: true,
+    silentMs: 0,
+    logBytes: 0,
+    snapshotIndex: 0,
+    voters: [1, 2, 3],
+    current: [],
+    voteState: 'voter',
+    revision: 0,
+    hasMajority: true,
+    version: { current: 1, available: 1, blockedBy: [] },
+  }));
+
+/** Member 1 of three, connected to both others for a minute. */
+const settled = (): Placement => {
+  const placement = new Placement();
+  for (const peer of [2, 3]) {
+    placement.up(peer, 0);
+    placement.reported(peer, 2);
+  }
+  return placement;
+};
+
+const MINUTE = 60_000;
+
+describe('placement', () => {
+  it('never transfers a shard to a non-voter', () => {
+    const placement = settled();
+    placement.up(4, 0);
+    placement.reported(4, 9);
+    const moves = placement.moves(1, shardsOf(1, 1, 1, 2), MINUTE);
+    expect(
+      moves.concat(placement.moves(1, shardsOf(1, 1, 1, 2), 2 * MINUTE)).map(({ to }) => to),
+    ).not.toContain(4);
+  });
+
+  it('hands a shard to a peer that leads at least two fewer, one at a time', () => {
+    const placement = settled();
+    expect(placement.moves(1, shardsOf(1, 1, 1, 2), MINUTE)).toEqual([{ shard: 2, to: 3 }]);
+    expect(placement.moves(1, shardsOf(1, 1, 1, 2), MINUTE + 1_000)).toEqual([]);
+    expect(placement.moves(1, shardsOf(1, 1, 1, 2), MINUTE + 5_000)).toEqual([{ shard: 2, to: 3 }]);
+    expect(placement.moves(1, shardsOf(3, 1, 1, 2), MINUTE + 10_000)).toEqual([]);
+  });
+
+  it('needs no lease, which a leader on a slow network never has', () => {
+    const shards = shardsOf(1, 1, 1, 2).map((shard) => ({ ...shard, hasLeaderLease: false }));
+    expect(settled().moves(1, shards, MINUTE)).toEqual([{ shard: 2, to: 3 }]);
+  });
+
+  it('distributes shards evenly, independent of the previous leaders', () => {
+    const placement = settled();
+    const leaders = [1, 1, 1, 1, 1, 1];
+    const moves: Move[] = [];
+    for (let now = MINUTE; now < 2 * MINUTE; now += 500) {
+      for (const move of placement.moves(1, shardsOf(...leaders), now)) {
+        leaders[move.shard] = move.to;
+        moves.push(move);
+      }
+    }
+    expect(leaders.toSorted()).toEqual([1, 1, 2, 2, 3, 3]);
+    expect(moves).toHaveLength(4);
+  });
+
+  it('skips a peer that has just connected or is about to close', () => {
+    const placement = settled();
+    placement.down(3);
+    placement.up(3, MINUTE - 5_000);
+    placement.reported(3, 2);
+    placement.reported(2, 0);
+    expect(placement.moves(1, shardsOf(1, 1, 1), MINUTE)).toEqual([]);
+    expect(placement.moves(1, shardsOf(1, 1, 1), MINUTE + 5_000)).toEqual([{ shard: 2, to: 3 }]);
+  });
+
+  it('balances around a peer that is replaying a shard (G9)', () => {
+    const replayed = (...numbers: number[]) =>
+      shardsOf(1, 1, 1).map((status) => ({
+        ...status,
+        replaying: numbers.includes(status.shard) ? [2] : [],
+      }));
+    expect(settled().moves(1, replayed(), MINUTE)).toEqual([{ shard: 2, to: 2 }]);
+    expect(settled().moves(1, replayed(2), MINUTE)).toEqual([{ shard: 1, to: 2 }]);
+    expect(settled().moves(1, replayed(1, 2), MINUTE)).toEqual([{ shard: 2, to: 3 }]);
+  });
+
+  it('hands a shard to a better-connected peer even if it is replaying (G9)', () => {
+    const placement = settled();
+    placement.down(2);
+    const shards = shardsOf(1).map((status) => ({ ...status, replaying: [3] }));
+    placement.moves(1, shards, MINUTE);
+    expect(placement.moves(1, shards, MINUTE + 1_500)).toEqual([{ shard: 0, to: 3 }]);
+  });
+
+  it('hands all shards to a peer that stays better connected', () => {
+    const placement = settled();
+    placement.down(2);
+    expect(placement.moves(1, shardsOf(1, 3), MINUTE)).toEqual([]);
+    expect(placement.moves(1, shardsOf(1, 3), MINUTE + 1_500)).toEqual([{ shard: 0, to: 3 }]);
+    placement.up(2, MINUTE + 1_600);
+    expect(placement.moves(1, shardsOf(1, 3), MINUTE + 1_600)).toEqual([]);
+  });
+});
+
+it('a transfer stays announced until it must have failed', () => {
+  const placement = new Placement();
+  placement.up(2, 0);
+  placement.reported(2, 1);
+  const led = [0, 1].map((shard) => ({ shard, role: 'leader', leader: 1, voters: [1, 2], barrierUntil: 0 }));
+  const announced = [20_000, 20_500, 24_000].map((nowMs) => {
+    placement.moves(1, led as never, nowMs);
+    return [0, 1].filter((shard) => placement.isResigning(shard));
+  });
+  expect(announced).toEqual([[1], [1], []]);
+});

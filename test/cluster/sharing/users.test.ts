@@ -1,0 +1,203 @@
+/** Processes of different users, and symbolic links, in a data directory and in an archive (rule I8). */
+import { execFile, execFileSync } from 'node:child_process';
+import {
+  chmodSync,
+  chownSync,
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { type OpenOptions, open } from 'holdfast';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { grantIdOf } from '../../../dist/cluster/archive/one-writer.js';
+import { openStorage } from '../../../dist/cluster/archive/storage/index.js';
+import { copyAddon } from '../../support/cargo.js';
+import { temporaryDirectory } from '../../support/cluster.js';
+import { PeerProcess } from '../../support/processes.js';
+import { SOON } from './workers.js';
+
+vi.setConfig({ testTimeout: 60_000 });
+
+const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
+const [SERVICE, COLLEAGUE, GROUP] = [4321, 4322, 5000];
+
+/** Returns a new directory with this owner and mode. Every user can reach it. */
+function directoryOf(uid: number, mode = 0o755): string {
+  const parent = temporaryDirectory();
+  onTestFinished(() => parent.remove());
+  chmodSync(parent.path, 0o755);
+  const dir = join(parent.path, 'data');
+  mkdirSync(dir);
+  chownSync(dir, uid, GROUP);
+  chmodSync(dir, mode);
+  return dir;
+}
+
+const namesIn = (dir: string) => readdirSync(dir, { recursive: true, encoding: 'utf8' }).sort();
+const ownersIn = (dir: string) => new Set(namesIn(dir).map((name) => statSync(join(dir, name)).uid));
+
+describe.runIf(process.getuid?.() === 0)('another user (needs root)', () => {
+  // The checkout may be in a home directory that other users cannot enter.
+  const release = temporaryDirectory();
+  beforeAll(() => {
+    for (const part of ['package.json', 'dist', 'test/support/peer-process.mjs', 'test/chaos'])
+      cpSync(join(ROOT, part), join(release.path, part), { recursive: true });
+    copyAddon(release.path);
+    execFileSync('chmod', ['-R', 'a+rX', release.path]);
+  }, 60_000);
+  afterAll(() => release.remove());
+
+  async function openAs(uid: number, options: OpenOptions): Promise<PeerProcess> {
+    const prefix = ['setpriv', `--reuid=${uid}`, `--regid=${uid}`, `--groups=${GROUP}`];
+    const peer = new PeerProcess('/tmp', prefix, release.path);
+    onTestFinished(() => peer.kill());
+    await peer.ask('open', options);
+    return peer;
+  }
+
+  const cli = (...args: string[]) =>
+    promisify(execFile)(process.execPath, [join(ROOT, 'dist/cli/main.js'), ...args], { timeout: 20_000 });
+  const refusal = `belongs to user ${SERVICE}, who could not open`;
+
+  test('root is refused by every program before it leaves a file, whether the service runs or not', async () => {
+    const dir = directoryOf(0, 0o2775);
+    const service = await openAs(SERVICE, { dir });
+    await service.ask('call', 'SET', 'k', 'v');
+    const rdb = join(directoryOf(0), 'dump.rdb');
+    await using own = await open();
+    await own.save(rdb);
+    const before = namesIn(dir);
+    await expect(open({ dir })).rejects.toThrow(refusal);
+    await service.ask('close');
+    await expect(open({ dir })).rejects.toMatchObject({
+      code: 'IO',
+      message: expect.stringContaining('sudo -u'),
+    });
+    await expect(open({ dir, peers: 'localhost:1', insecure: true })).rejects.toThrow(refusal);
+    await expect(own.save(join(dir, 'dump.rdb'))).rejects.toThrow(refusal);
+    for (const args of [
+      ['serve', '--dir', dir, '--resp-port', '0', '--console', '0'],
+      ['dev', '--dir', dir, '--resp-port', '0', '--console', '0'],
+      ['recover', dir],
+      ['rdb', 'convert', rdb, join(dir, 'dump.rdb')],
+    ])
+      await expect(cli(...args), args[0]).rejects.toThrow(refusal);
+    expect(namesIn(dir)).toEqual(before);
+    expect(ownersIn(dir)).toEqual(new Set([SERVICE]));
+    expect(await (await openAs(SERVICE, { dir })).ask('call', 'GET', 'k')).toBe('v');
+  });
+
+  test("root is refused in the service's empty private directory", async () => {
+    const dir = directoryOf(SERVICE, 0o700);
+    await expect(open({ dir })).rejects.toThrow(refusal);
+    expect(namesIn(dir)).toEqual([]);
+  });
+
+  test('root uses a bind mount, which belongs to another user, for its store and its archive', async () => {
+    const options = { dir: directoryOf(SERVICE), backup: { archive: directoryOf(SERVICE) } };
+    const warned = vi.fn();
+    process.on('warning', warned);
+    onTestFinished(() => void process.off('warning', warned));
+    const store = await open(options);
+    await store.set('k', 'v');
+    await store.close();
+    await using again = await open(options);
+    expect(warned.mock.calls.filter(([{ code }]) => code === 'HOLDFAST_ROOT_STORE')).toHaveLength(1);
+    await expect(openAs(SERVICE, { dir: options.dir })).rejects.toThrow(
+      RegExp(`${options.dir}/\\S+ belongs to root.* chown -R ${SERVICE} '${options.dir}'`),
+    );
+    await using restored = await open({ backup: { ...options.backup, readOnly: true } });
+    expect([await again.get('k'), await restored.get('k')]).toEqual(['v', 'v']);
+  });
+
+  test('a root-owned, group-shared volume serves one user, even after a remount', async () => {
+    const dir = directoryOf(0, 0o2770);
+    mkdirSync(join(dir, 'lost+found'), 0o700);
+    const both = [await openAs(SERVICE, { dir }), await openAs(SERVICE, { dir })];
+    await both[1]?.ask('call', 'SET', 'k', 'v');
+    await Promise.all(both.map((peer) => peer.kill()));
+    // Kubernetes does this for `fsGroup`.
+    execFileSync('sh', ['-c', `chgrp -R ${GROUP} "$0" && chmod -R g+rwX "$0"`, dir]);
+    await expect(openAs(COLLEAGUE, { dir })).rejects.toThrow(refusal);
+    expect(await (await openAs(SERVICE, { dir })).ask('call', 'GET', 'k')).toBe('v');
+  });
+
+  test('root-owned files are usable once their group has access, and the error explains how to grant it', async () => {
+    const dir = directoryOf(0, 0o2770);
+    await (await open({ dir })).close();
+    await expect(openAs(SERVICE, { dir })).rejects.toThrow('chown -R');
+    execFileSync('chmod', ['-R', 'g+rwX', dir]);
+    await (await openAs(SERVICE, { dir })).ask('call', 'SET', 'k', 'v');
+  });
+
+  test("root adds no object to the service's archive", async () => {
+    const to = directoryOf(0, 0o2770);
+    const service = await openAs(SERVICE, { backup: { archive: to } });
+    await service.ask('call', 'SET', 'k', 'v');
+    await service.ask('close');
+    const id = grantIdOf({ newest: undefined }, 'a'.repeat(32));
+    await expect(cli('backups', 'take-over', to, '--cluster', id)).rejects.toThrow(refusal);
+    expect(ownersIn(to)).toEqual(new Set([SERVICE]));
+  });
+});
+
+describe('a symbolic link', () => {
+  function victim(): { path: string; folder: string; expectIntact(): void } {
+    const folder = temporaryDirectory();
+    onTestFinished(() => folder.remove());
+    const path = join(folder.path, 'victim');
+    writeFileSync(path, 'precious');
+    const expectIntact = () =>
+      expect([namesIn(folder.path), readFileSync(path, 'utf8')]).toEqual([['victim'], 'precious']);
+    return { path, folder: folder.path, expectIntact };
+  }
+
+  test('is not followed in place of any store file, but may point to the directory', async () => {
+    using parent = temporaryDirectory();
+    const [original, dir] = [join(parent.path, 'original'), join(parent.path, 'copy')];
+    mkdirSync(original);
+    symlinkSync(original, join(parent.path, 'link'));
+    const store = await open({ dir: join(parent.path, 'link'), snapshotLogBytes: 1024 });
+    await store.set('k', 'x'.repeat(4096));
+    await vi.waitFor(() => expect(namesIn(original).join()).toMatch(/snapshot[\d-]*\.rdb(,|$)/), SOON);
+    await store.close();
+    const { path, folder, expectIntact } = victim();
+    const names = namesIn(original).filter((name) => name !== '.gitignore');
+    for (const name of [...names, 'processes', 'identity.tmp']) {
+      rmSync(dir, { recursive: true, force: true });
+      cpSync(original, dir, { recursive: true });
+      rmSync(join(dir, name), { recursive: true, force: true });
+      symlinkSync(['shard-0', 'processes'].includes(name) ? folder : path, join(dir, name));
+      await expect(open({ dir }), name).rejects.toThrow('is a symbolic link');
+      expectIntact();
+    }
+  });
+
+  test('is not followed for a save into a data directory, or for the console token', async () => {
+    using dir = temporaryDirectory();
+    const { path, expectIntact } = victim();
+    await using store = await open({ dir: dir.path });
+    for (const name of ['dump.rdb', 'console-token']) symlinkSync(path, join(dir.path, name));
+    await expect(store.save(join(dir.path, 'dump.rdb'))).rejects.toThrow('is a symbolic link');
+    const { storedToken } = await import('../../../dist/console/token.js');
+    await expect(storedToken(dir.path)).rejects.toThrow('is a symbolic link');
+    expectIntact();
+  });
+
+  test('is not followed inside an archive', async () => {
+    using archive = temporaryDirectory();
+    const { folder, expectIntact } = victim();
+    symlinkSync(folder, join(archive.path, 'timelines'));
+    const put = (await openStorage({ archive: archive.path })).put('timelines/1', Buffer.from('x'));
+    await expect(put).rejects.toThrow('is a symbolic link');
+    expectIntact();
+  });
+});

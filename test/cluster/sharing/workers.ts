@@ -1,0 +1,114 @@
+/** Real processes that open the same directory. */
+import { join } from 'node:path';
+import type { OpenOptions, StoreStatus } from 'holdfast';
+import { expect, vi } from 'vitest';
+import { freePeers, temporaryDirectory } from '../../support/cluster.js';
+import { type HammerResult, PeerProcess } from '../../support/processes.js';
+
+export const SOON = { timeout: 15_000, interval: 10 } as const;
+
+/** The processes of one directory. */
+export class Workers implements AsyncDisposable {
+  readonly dir: string;
+  /** The processes that were started, and were neither killed nor closed. */
+  readonly running = new Set<PeerProcess>();
+  readonly #all: PeerProcess[] = [];
+  readonly #options: OpenOptions;
+  readonly #temporary = temporaryDirectory();
+
+  /** @param folder - The name of the data directory inside a temporary one. */
+  constructor(options: OpenOptions = {}, folder = 'data') {
+    this.#options = options;
+    this.dir = join(this.#temporary.path, folder);
+  }
+
+  /** Starts a process that has not called `open()` yet. */
+  spawn(): PeerProcess {
+    const worker = new PeerProcess(this.#temporary.path);
+    this.#all.push(worker);
+    return worker;
+  }
+
+  async start(own: OpenOptions = {}, worker = this.spawn()): Promise<PeerProcess> {
+    await worker.ask('open', { ...this.#options, ...own, dir: this.dir });
+    this.running.add(worker);
+    return worker;
+  }
+
+  /** Starts processes that call `open()` at the same moment. */
+  async startTogether(count: number): Promise<PeerProcess[]> {
+    const workers = Array.from({ length: count }, () => this.spawn());
+    await Promise.all(workers.map((worker) => worker.ask('hasLock')));
+    return Promise.all(workers.map((worker) => this.start({}, worker)));
+  }
+
+  /** Waits until exactly one running process has the lock, and returns it. */
+  withLock(): Promise<PeerProcess> {
+    return vi.waitFor(async () => {
+      const workers = [...this.running];
+      const locks = await Promise.all(workers.map((worker) => worker.ask<boolean>('hasLock')));
+      expect(locks.filter(Boolean)).toHaveLength(1);
+      return workers[locks.indexOf(true)] as PeerProcess;
+    }, SOON);
+  }
+
+  async end(worker: PeerProcess, how: 'close' | 'kill'): Promise<void> {
+    this.running.delete(worker);
+    await (how === 'kill' ? worker.kill() : worker.ask('close'));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#all.map((worker) => worker.kill()));
+    this.#temporary.remove();
+  }
+}
+
+/** Returns the directories of the members a, b and c, without any process. */
+export async function threeMembers() {
+  const peers = await freePeers(['a', 'b', 'c']);
+  const options: OpenOptions = { peers, secret: 'a secret of the test' };
+  const member = (name: string) => new Workers({ ...options, name });
+  const all = { a: member('a'), b: member('b'), c: member('c') };
+  const end = async () =>
+    void (await Promise.all(Object.values(all).map((one) => one[Symbol.asyncDispose]())));
+  return { ...all, options, peers, [Symbol.asyncDispose]: end };
+}
+
+/** Returns the status of shard 0. */
+export async function firstShard(worker: PeerProcess): Promise<StoreStatus['shards'][number]> {
+  return (await worker.ask<StoreStatus>('status')).shards[0] as StoreStatus['shards'][number];
+}
+
+/** Lets `worker` write without a pause, until {@link expectEachWriteOnce}. */
+export function startWriting(worker: PeerProcess): Promise<void> {
+  return worker.ask('startHammer', {
+    key: '{w}count',
+    list: '{w}ids',
+    width: 4,
+    tag: worker.pid,
+    pauseMs: 1,
+  });
+}
+
+/** Waits until each of `writers` has had a further write applied. */
+export async function untilAllWrite(writers: readonly PeerProcess[]): Promise<void> {
+  const [first] = writers as [PeerProcess];
+  const length = await first.ask<number>('call', 'LLEN', '{w}ids');
+  await vi.waitFor(async () => {
+    const ids = await first.ask<string[]>('call', 'LRANGE', '{w}ids', length, -1);
+    for (const { pid } of writers) expect(ids.some((id) => id.startsWith(`${pid}:`))).toBe(true);
+  }, SOON);
+}
+
+/** Stops the writes. None may have failed, and each one must have taken effect exactly once. */
+export async function expectEachWriteOnce(writers: readonly PeerProcess[]): Promise<void> {
+  const results = await Promise.all(writers.map((worker) => worker.ask<HammerResult>('stopHammer')));
+  expect(results.flatMap(({ unknown, refused }) => [...unknown, ...refused])).toEqual([]);
+  const acknowledged = results.flatMap((result) => result.acknowledged).sort();
+  for (const worker of writers) {
+    const ids = await worker.ask<string[]>('call', 'LRANGE', '{w}ids', 0, -1);
+    const isOfWriter = (id: string) => writers.some(({ pid }) => id.startsWith(`${pid}:`));
+    expect(ids.filter(isOfWriter).sort()).toEqual(acknowledged);
+    expect(await worker.ask('call', 'GET', '{w}count')).toBe(String(ids.length));
+  }
+}

@@ -1,0 +1,214 @@
+/** Scripts with a log: shards, snapshots, failover, files and the memory limit. */
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { Keyspace, open, type Store } from 'holdfast';
+import { createRedis } from 'holdfast/ioredis';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
+import { spendSteps } from './steps.js';
+
+const INCR = "return redis.call('incr', KEYS[1])";
+const LIBRARY = `#!lua name=counters\nredis.register_function('incr', function(KEYS) ${INCR} end)`;
+/** Hash tags of shard 0 and shard 1. */
+const TAGS = ['{b}', '{a}'];
+
+/** Takes a snapshot of each shard, and closes the store. */
+async function closeWithSnapshots(store: Store): Promise<void> {
+  const { shards } = await store.status();
+  const redis = createRedis(store);
+  await redis.bgrewriteaof().finally(() => redis.disconnect());
+  for (const { shard, applied } of shards) {
+    const index = async () => (await store.status()).shards[shard]?.snapshotIndex;
+    await expect.poll(index, { timeout: 30_000 }).toBeGreaterThanOrEqual(applied);
+  }
+  await store.close();
+}
+
+test('a script scans the same pages in another process that has loaded a snapshot', async () => {
+  using directory = temporaryDirectory();
+  await using store = await open({ dir: directory.path });
+  // Snapshots encode small and large sorted sets in different ways.
+  await store.eval(`for i = 1, 20000 do redis.call('zadd', 'large', math.random(99), i) end
+    for i = 1, 900 do
+      local name = 'm' .. math.random(1e9)
+      redis.call('sadd', 'set', name) redis.call('hset', 'hash', name, 1) redis.call('hset', 'timed', name, 1)
+      redis.call('hexpire', 'timed', math.random(1e4, 1e5), 'fields', 1, name)
+      if i < 140 then redis.call('zadd', 'small', math.random(99), name) end
+    end`);
+  const script = `local function page(scan, key) return redis.call(scan, key, 0) end
+    return cjson.encode{ page('zscan', 'large'), page('zscan', 'small'), page('sscan', 'set'), page('hscan', 'hash'),
+      page('hscan', 'timed') }`;
+  const pages = await store.eval(script);
+  await closeWithSnapshots(store);
+  const program = `const store = await (await import('holdfast')).open({ dir: process.argv[1] });
+    process.stdout.write(await store.eval(process.argv[2]));
+    await store.close();`;
+  const args = ['--input-type=module', '-e', program, directory.path, script];
+  expect(execFileSync(process.execPath, args, { encoding: 'utf8' })).toBe(pages);
+});
+
+test('the cache evicts by logged use and loaded scripts last, on each shard and after a snapshot', {
+  timeout: 60_000,
+}, async () => {
+  using directory = temporaryDirectory();
+  const options = { dir: directory.path, shards: 2 };
+  const flood = async (store: Store, names: string) => {
+    for (const name of names) await store.eval(`--${name}`.padEnd(4_000_000));
+  };
+  await using before = await open(options);
+  const evaluated = async (source: string) => {
+    await before.eval(source);
+    return createHash('sha1').update(source).digest('hex');
+  };
+  const loaded = await before.scriptLoad("return 'loaded'");
+  const [busy, read] = [await evaluated("return 'busy'"), await evaluated("return 'read'")];
+  await flood(before, 'a');
+  for (const tag of TAGS) {
+    await before.evalsha(busy, { keys: [tag] });
+    await before.evalshaRo(read, { keys: [tag] });
+  }
+  await closeWithSnapshots(before);
+  await using after = await open(options);
+  await flood(after, 'bcdefghi');
+  for (const tag of TAGS) {
+    const run = (sha: string) => after.evalsha(sha, { keys: [tag] }).catch((error) => error.code);
+    expect(await Promise.all([loaded, busy, read].map(run))).toEqual(['loaded', 'busy', 'NOSCRIPT']);
+  }
+});
+
+test('a script that is stopped while the store closes is still reported', async () => {
+  using directory = temporaryDirectory();
+  const codes: string[] = [];
+  const store = await open({
+    dir: directory.path,
+    on: { scriptStopped: ({ code }) => void codes.push(code) },
+  });
+  const stopped = store.eval(`redis.call('incr', 'runs') ${spendSteps(5001)}`).catch(() => {});
+  await Promise.all([stopped, store.close()]);
+  expect(codes).toEqual(['SCRIPT_LIMIT']);
+});
+
+test('a script that outlasts its caller runs to its end, once', async () => {
+  using directory = temporaryDirectory();
+  await using store = await open({ dir: directory.path, timeoutMs: 100 });
+  const script = "redis.call('incr', 'runs') for _ = 1, 1e8 do end redis.call('incr', 'runs')";
+  await expect(store.eval(script)).rejects.toMatchObject({ code: 'TIMEOUT', mayTakeEffect: true });
+  await expect.poll(() => store.get('runs')).toBe('2');
+});
+
+describe('three peers with two shards', () => {
+  let cluster: TestCluster;
+  beforeAll(async () => {
+    cluster = await TestCluster.open({ shards: 2, durable: true, snapshotLogBytes: 20_000 });
+  });
+  afterAll(() => cluster[Symbol.asyncDispose]());
+  const expectEqualPeers = async () => expect(new Set(await cluster.settled()).size).toBe(1);
+
+  test('EVAL runs on one shard, and loads its script on all', async () => {
+    const store = cluster.store('a');
+    expect(await store.eval(INCR, { keys: ['{b}once'] })).toBe(1);
+    expect(await store.evalsha(createHash('sha1').update(INCR).digest('hex'), { keys: ['{a}once'] })).toBe(1);
+    expect(await store.dbsize()).toBe(2);
+  });
+
+  test.each([
+    ["redis.call('set', '{b}other', 1)", 'CROSSSLOT'],
+    ["redis.call('flushall')", 'CROSSSLOT'],
+    ["redis.call('sort', KEYS[1], 'by', '{b}weight:*')", 'CROSSSLOT'],
+    ['#!lua flags=no-cluster\nreturn 1', 'no-cluster'],
+  ])('%j is refused', async (script, message) => {
+    await expect(cluster.store('a').eval(script, { keys: ['{a}'] })).rejects.toThrow(message);
+  });
+
+  test('SORT accepts patterns with a hash tag of its shard', async () => {
+    const store = cluster.store('a');
+    await store.rpush('{a}ids', ['1', '2']);
+    await store.mset({ '{a}weight:1': 9, '{a}weight:2': 3 });
+    const options = { by: '{a}weight:*', get: '{a}weight:*' };
+    expect(await store.sort_ro('{a}ids', options)).toEqual(['3', '9']);
+    expect(await store.sort('{a}ids', { ...options, store: '{a}sorted' })).toBe(2);
+    const script = "return redis.call('sort', KEYS[1], 'by', '{a}weight:*')";
+    expect(await store.eval(script, { keys: ['{a}ids'] })).toEqual(['2', '1']);
+  });
+
+  test('all peers write the same, although only one has a subscriber', async () => {
+    await using messages = await cluster.store('b').subscribe('news');
+    const popped = cluster.store('c').blpop('{a}jobs', { timeoutMs: 20_000 });
+    const script = `redis.call('set', KEYS[1], cjson.encode{ math.random(), tostring({}), redis.call('time'),
+      redis.call('scan', 0, 'count', 1), redis.call('publish', 'news', 'hello'), redis.call('rpush', '{a}jobs', 'job') })`;
+    await cluster.store('a').eval(script, { keys: ['{a}mixed'] });
+    expect((await messages[Symbol.asyncIterator]().next()).value).toMatchObject({ message: 'hello' });
+    expect(JSON.stringify(await popped)).toContain('"job"');
+    await expectEqualPeers();
+  });
+
+  test('all peers stop a writing script at the same point, and report it', async () => {
+    const reports = cluster.names.map(
+      (name) => new Promise((resolve) => cluster.store(name).on('scriptStopped', resolve)),
+    );
+    const script = `redis.call('incr', KEYS[1]) ${spendSteps(4998)} while true do redis.call('incr', KEYS[1]) end`;
+    await expect(cluster.store('a').eval(script, { keys: ['{a}endless'] })).rejects.toThrow('had written');
+    for (const report of reports) expect(await report).toMatchObject({ shard: 1, code: 'SCRIPT_LIMIT' });
+    await expectEqualPeers();
+  });
+
+  test('scripts and libraries survive a failover, a snapshot from the leader and a restart', async () => {
+    const { name } = await (await cluster.leader()).status();
+    const other = name === 'a' ? 'b' : 'a';
+    const pending = Array.from({ length: 50 }, () =>
+      cluster.store(other).eval(INCR, { keys: ['{b}during'] }),
+    );
+    await cluster.stop(name);
+    expect((await Promise.all(pending)).at(-1)).toBe(50);
+    const sha = await cluster.store(other).scriptLoad(`${INCR} -- loaded`);
+    await cluster.store(other).functionLoad(LIBRARY);
+    for (let i = 0; i < 40; i++) await cluster.store(other).set(`${TAGS[i % 2]}filler`, 'x'.repeat(10_000));
+    await expect.poll(() => readdirSync(join(cluster.dir(other), 'shard-0')).join()).toContain('.rdb');
+    const count = async (expected: number): Promise<void> => {
+      for (const tag of TAGS) {
+        await cluster.store(name).evalsha(sha, { keys: [tag] });
+        expect(await cluster.store(name).fcall('incr', { keys: [tag] })).toBe(expected);
+      }
+      await expectEqualPeers();
+    };
+    await cluster.start(name);
+    await count(2);
+    await Promise.all(cluster.names.map((each) => cluster.stop(each)));
+    await Promise.all(cluster.names.map((each) => cluster.start(each)));
+    await count(4);
+  });
+
+  test('RDB files contain the libraries', async () => {
+    using directory = temporaryDirectory();
+    using keyspace = new Keyspace();
+    const [store, path] = [cluster.store('a'), join(directory.path, 'dump.rdb')];
+    await store.functionLoad(LIBRARY, { replace: true });
+    await store.save(path);
+    await store.functionFlush();
+    expect((await store.load(path)).keys).toBe(await store.dbsize());
+    await keyspace.load(path);
+    for (const target of [store, keyspace]) {
+      for (const tag of TAGS) expect(await target.fcall('incr', { keys: [`${tag}loaded`] })).toBe(1);
+    }
+  });
+});
+
+test.each([false, true])(
+  'above the memory limit, scripts can still free memory; with a log: %s',
+  async (hasLog) => {
+    using directory = temporaryDirectory();
+    await using store = await open({ maxMemory: 2_000_000, ...(hasLog && { dir: directory.path }) });
+    await store.setrange('large', 4_000_000, 'x');
+    const keys = ['n'];
+    await expect(store.eval(INCR, { keys })).rejects.toMatchObject({ code: 'OOM' });
+    await expect(store.eval('#!lua\nreturn 1')).rejects.toMatchObject({ code: 'OOM' });
+    for (const name of ['publish', 'spublish']) {
+      const script = `redis.call('${name}', 'n', 'message') ${INCR}`;
+      await expect(store.eval(script, { keys })).rejects.toMatchObject({ code: 'OOM' });
+    }
+    expect(await store.eval(`#!lua flags=allow-oom\n${INCR}`, { keys })).toBe(1);
+    expect(await store.eval(`redis.call('del', 'large') ${INCR}`, { keys })).toBe(2);
+  },
+);

@@ -1,0 +1,24 @@
+import type { Store, StoreEvents } from 'holdfast';
+import { afterAll } from 'vitest';
+import { Authority } from '../../support/certificates.js';
+import { temporaryDirectory } from '../../support/cluster.js';
+
+export const WITHIN = { timeout: 90_000 };
+
+/** Returns a directory for a test file, and two authorities in it. */
+export function authorities() {
+  const { path: dir, remove } = temporaryDirectory();
+  afterAll(remove);
+  return { dir, authority: new Authority(dir), other: new Authority(dir) };
+}
+
+/** Resolves to the argument of the next event. */
+export function next<E extends keyof StoreEvents>(store: Store, event: E): Promise<StoreEvents[E][0]> {
+  return new Promise((resolve) => {
+    const listener = (...args: StoreEvents[E]): void => {
+      store.off(event, listener);
+      resolve(args[0]);
+    };
+    store.on(event, listener);
+  });
+}

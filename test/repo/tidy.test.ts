@@ -1,0 +1,444 @@
+/** Source rules that no linter checks. Each rule comes with an example that breaks it. */
+import { readFileSync } from 'node:fs';
+import { describe, expect, test } from 'vitest';
+import {
+  addonLoaders,
+  folderCycles,
+  importDirections,
+  importsAcrossThreads,
+  mixedBuilds,
+  nodeApiUses,
+  privateImports,
+  rustImportDirections,
+  rustPlatformUses,
+  unguardedExports,
+  unreachable,
+} from './tidy/imports.js';
+import { CHOOSERS, partialModeImports } from './tidy/partial-imports.js';
+import {
+  clockReads,
+  handMadeWaits,
+  htmlFromText,
+  machinePaths,
+  platformUses,
+  preloadedThreads,
+  publicFiles,
+  realmChecks,
+  registryAddresses,
+  replaceableTimers,
+  uncodedErrors,
+  vagueCodes,
+} from './tidy/text.js';
+import { readTree, type SourceFile } from './tidy/tree.js';
+
+interface Rule {
+  readonly name: string;
+  check(file: SourceFile): string[];
+  /** Files that break the rule. */
+  readonly broken: readonly SourceFile[];
+  /** Files that look alike, and keep it. */
+  readonly kept: readonly SourceFile[];
+}
+
+const file = (path: string, text: string): SourceFile => ({ path, text });
+
+const RULES: readonly Rule[] = [
+  {
+    name: 'imports go down',
+    check: importDirections,
+    broken: [
+      file('src/raft/log.ts', "import { native } from '../native/addon.js';"),
+      file('src/raft/log.ts', "import { readFileSync } from 'node:fs';"),
+      file('src/commands/families/table.ts', "import type { Store } from '../../store/store.js';"),
+      file('src/store/store.ts', "const { main } = await import('../cli/main.js');"),
+      file('src/novelty/new.ts', ''),
+    ],
+    kept: [
+      file('src/raft/log.ts', "import type { Entry } from './types.js';"),
+      file('src/store/store.ts', "export { x } from '../engine/router.js';"),
+    ],
+  },
+  {
+    name: 'the code of the application and of the workers stays apart',
+    check: importsAcrossThreads,
+    broken: [
+      file('src/cluster/app/peer.ts', "import { Sockets } from '../worker/sockets.js';"),
+      file('src/cluster/worker/worker.ts', "import {\n  Peer,\n} from '../app/peer.js';"),
+      file('src/cluster/partial/app/borrow.ts', "import type { Sockets } from '../../worker/sockets.js';"),
+    ],
+    kept: [
+      file('src/cluster/app/peer.ts', "import { borrow } from '../partial/app/borrow.js';"),
+      file('src/cluster/worker/worker.ts', "import { Session } from '../shard/session.js';"),
+    ],
+  },
+  {
+    name: 'examples use only the public entries',
+    check: privateImports,
+    broken: [
+      file('examples/demo/main.ts', "export { native } from '../../dist/native/addon.js';"),
+      file('examples/demo/live/peer.ts', "import type { Store } from '../../../src/store/store.js';"),
+      file('examples/apps/shop.js', "const { open } = await import('../../dist/index.js');"),
+      file('examples/service/config.cjs', 'require("../../dist/index.cjs");'),
+      file('examples/demo/page/main.tsx', "import { codeOf } from '../../../src/base/kinds.js';"),
+    ],
+    kept: [
+      file('examples/demo/live/server.ts', "import { consoleHandler } from 'holdfast/console';"),
+      file('examples/demo/live/peer.ts', "import { codeOf } from '../failure.js';"),
+      file('examples/demo/page/main.tsx', "import { App } from '../../../src/console/page/shell/app.js';"),
+    ],
+  },
+  {
+    name: 'the default path does not import the code for partial replication',
+    check: partialModeImports,
+    broken: [
+      file('src/cluster/app/peer.ts', "import { SaveJob } from '../partial-protocol.js';"),
+      file('src/cluster/protocol.ts', "import { OWN_ROWS } from './partial/vote-rules.js';"),
+      file('src/store/store.ts', "import type { Borrower } from './cluster/partial/app/borrow.js';"),
+      file('src/cli/status.ts', "const { Moves } = await import('../cluster/partial/moves.js');"),
+    ],
+    kept: [
+      file('src/store/open/open.ts', "await import('../cluster/partial/app/partial-engine.js');"),
+      file('src/cli/status.ts', "import { moveText } from '../status/partial.js';"),
+      file('src/cluster/protocol.ts', "import type { PartialModeNotice } from './partial-protocol.js';"),
+    ],
+  },
+  {
+    name: 'Rust modules use lower layers',
+    check: rustImportDirections,
+    broken: [
+      file('native/src/structure/listpack.rs', 'use crate::value::Element;'),
+      file('native/src/heap.rs', 'use crate::{clock, keyspace::{Db, Keyspace}};'),
+      file('native/src/rdb/filter.rs', 'let all = crate::command::parse(text);'),
+      file('native/src/novelty.rs', ''),
+    ],
+    kept: [
+      file('native/src/keyspace/mod.rs', 'use crate::{clock, value::{Value, hash}};'),
+      file('native/src/value/mod.rs', '/// See [`crate::keyspace`].'),
+      file(
+        'native/src/keyspace/cron.rs',
+        '#[cfg(test)]\nmod tests {\n    use crate::command::execute_now;\n}',
+      ),
+      file('native/src/rdb/tests/files.rs', 'use crate::command::execute_now;'),
+    ],
+  },
+  {
+    name: 'one file loads the addon',
+    check: addonLoaders,
+    broken: [file('src/rdb/reader.ts', "require('../../build/holdfast.linux-x64-gnu.node')")],
+    kept: [file('src/native/addon.ts', "require('../../build/holdfast.linux-x64-gnu.node')")],
+  },
+  {
+    name: 'one folder names Node-API',
+    check: nodeApiUses,
+    broken: [file('native/src/keyspace/mod.rs', 'use napi::Env;')],
+    kept: [file('native/src/binding/mod.rs', 'use napi::Env;')],
+  },
+  {
+    name: 'one Rust module depends on the operating system',
+    check: rustPlatformUses,
+    broken: [
+      file('native/src/clock.rs', 'unsafe { libc::clock_gettime(clock, &mut time) };'),
+      file('native/src/rdb/write/file.rs', 'use std::os::unix::fs::OpenOptionsExt;'),
+      file('native/src/heap.rs', '#[cfg(all(not(fuzzing), target_os = "linux"))]'),
+      file('native/src/binding/mod.rs', 'if cfg!(windows) {'),
+    ],
+    kept: [
+      file('native/src/platform/unix/clock.rs', 'unsafe { libc::clock_gettime(clock, &mut time) };'),
+      file('native/src/rdb/tests/file.rs', 'assert_eq!(code, libc::EINVAL);'),
+      file('native/src/structure/bits.rs', '#[cfg(target_arch = "x86_64")]\nfn pairs() { bytes.windows(2) }'),
+      file('native/src/heap.rs', '#[cfg_attr(target_env = "msvc", link_name = "?_mi_thread_id@@YA_KXZ")]'),
+    ],
+  },
+  {
+    name: 'exported functions catch panics',
+    check: unguardedExports,
+    broken: [
+      file('native/src/binding/files/rdb.rs', '#[napi]\npub fn load() {}'),
+      file('native/src/binding/files/rdb.rs', '    #[napi(getter)]\n    pub fn keys(&self) -> f64 {'),
+      file('native/src/binding/files/rdb.rs', '#[napi]\npub struct Loader;'),
+    ],
+    kept: [
+      file('native/src/binding/files/rdb.rs', '#[napi(getter, catch_unwind)]\npub fn keys(&self) -> f64 {'),
+      file('native/src/binding/files/rdb.rs', '#[napi(custom_finalize)]\npub struct Loader;'),
+    ],
+  },
+  {
+    name: 'clocks and random numbers are injected',
+    check: clockReads,
+    broken: [
+      file('src/raft/core.ts', 'const now = Date.now();'),
+      file('src/store/store.ts', 'Math.random()'),
+      file('src/store/store.ts', 'new Date()'),
+    ],
+    kept: [file('test/commands/keys.test.ts', 'Date.now()'), file('src/store/store.ts', 'new Date(0)')],
+  },
+  {
+    name: 'library code uses no timer that a test runner replaces',
+    check: replaceableTimers,
+    broken: [
+      file('src/commands/api/lock.ts', 'const now = Date.now();'),
+      file('src/store/store.ts', 'process.nextTick(flush);'),
+      file('src/store/store.ts', 'AbortSignal.timeout(5)'),
+      file('src/store/store.ts', 'globalThis.setTimeout(flush, 5)'),
+      file('src/store/store.ts', "import { setTimeout as sleep } from 'node:timers/promises';"),
+    ],
+    kept: [
+      file('src/cli/main.ts', 'Date.now()'),
+      file('src/store/store.ts', 'new Date(0); nextTick(flush);'),
+    ],
+  },
+  {
+    name: 'one module knows how to wait',
+    check: handMadeWaits,
+    broken: [
+      file('src/store/store.ts', 'await Promise.race([reply, late]);'),
+      file('src/cli/new.ts', 'new Promise((resolve) => setTimeout(resolve, 5));'),
+      file('src/store/store.ts', 'new Promise((resolve) => clock.after(POLL_MS, resolve));'),
+      file('src/store/store.ts', 'new Promise((resolve) => {\n  this.#wake = resolve;\n});'),
+      file('src/store/store.ts', 'this.#pending = { resolve, reject };'),
+    ],
+    kept: [
+      file(
+        'src/store/store.ts',
+        'new Promise((resolve) => server.close(resolve));\nconst path = resolve(dir);',
+      ),
+      file('src/store/store.ts', 'const { resolve, reject } = deferred();'),
+      file('src/engine/light-client/call.ts', 'this.#resolve = resolve;'),
+    ],
+  },
+  {
+    name: 'kinds are checked for all realms',
+    check: realmChecks,
+    broken: [
+      file('src/store/store.ts', 'if (value instanceof Map) return;'),
+      file('src/store/upstream/link.ts', '  using source = await connect();'),
+    ],
+    kept: [
+      file('src/store/store.ts', 'if (value instanceof HoldfastError || value instanceof Mapping) return;'),
+      file('src/cli/main.ts', 'if (value instanceof Error) return;'),
+    ],
+  },
+  {
+    name: 'no thread runs the preloaded modules of the application',
+    check: preloadedThreads,
+    broken: [
+      file('src/disk/new.ts', 'new Worker(url, { execArgv: [] });'),
+      file('src/rdb/new.ts', 'new Piscina<Job, void>({});'),
+      file('src/cli/new.ts', 'fork(path);'),
+    ],
+    kept: [file('src/rdb/new.ts', 'startThread(url, {});\nnew Piscina({ ...withoutPreloads() });')],
+  },
+  {
+    name: 'one file creates files and directories',
+    check: publicFiles,
+    broken: [
+      file('src/disk/new.ts', 'mkdirSync(dir);'),
+      file('src/disk/new.ts', "await writeFile(path, '');"),
+      file('src/disk/new.ts', "openSync(join(dir, 'log'), 'a+');"),
+    ],
+    kept: [file('src/disk/new.ts', "openSync(path, 'r+');\nopenPrivate(path, 'w'); handle.writeFile(text);")],
+  },
+  {
+    name: 'one folder knows the platforms',
+    check: platformUses,
+    broken: [
+      file('src/disk/new.ts', "if (process.platform === 'win32') return;"),
+      file('src/disk/new.ts', 'const { platform, arch } = process;'),
+      file('src/disk/new.ts', "import { platform } from 'node:os';"),
+      file('src/disk/new.ts', "readFileSync('/proc/self/stat');"),
+      file('src/disk/new.ts', 'errno === -constants.errno.EWOULDBLOCK'),
+      file('src/disk/new.ts', "import {\n  renameSync,\n  rmSync,\n} from 'node:fs';"),
+    ],
+    kept: [
+      file('src/platform/system.ts', "process.platform === 'win32'"),
+      file('src/disk/new.ts', "import { renameSync } from '../platform/files.js';\nthis.#platform.clock;"),
+    ],
+  },
+  {
+    name: 'the page of the console makes no HTML from text',
+    check: htmlFromText,
+    broken: [
+      file('src/console/page/a.tsx', '<p dangerouslySetInnerHTML={{ __html: key }} />'),
+      file('src/console/page/a.ts', 'cell.innerHTML = key;'),
+      file('src/console/page/a.tsx', '<p style="color: red" />'),
+    ],
+    kept: [file('src/console/page/a.tsx', '<p style={{ width }}>{key}</p>')],
+  },
+  {
+    name: 'an error of ours has a specific code',
+    check: vagueCodes,
+    broken: [
+      file('src/store/store.ts', "throw new HoldfastError(\n  'ERR',\n  'no member',\n);"),
+      file('src/store/store.ts', "new HoldfastError(codeOf(cause) ?? 'ERR', text)"),
+      file('src/store/store.ts', "new HoldfastError('UNHEARD_OF', text)"),
+    ],
+    kept: [
+      file('src/store/store.ts', "new HoldfastError('NOT_FOUND', text); errorOfLine('ERR syntax error');"),
+    ],
+  },
+  {
+    name: 'no error reaches an application without a code',
+    check: uncodedErrors,
+    broken: [file('src/store/store.ts', "throw new Error('no member');")],
+    kept: [
+      file('src/store/store.ts', "throw new TypeError('no name');\n * if (late) throw new Error('late');"),
+    ],
+  },
+  {
+    name: 'a test uses either the sources or the build',
+    check: mixedBuilds,
+    broken: ['../dist/b.js', 'holdfast', 'holdfast/rdb'].map((build) =>
+      file('test/a.test.ts', `import { a } from '../src/a.js';\nimport { b } from '${build}';`),
+    ),
+    kept: [
+      file('test/a.test.ts', "import type { A } from '../src/a.js';\nimport { b } from '../dist/b.js';"),
+    ],
+  },
+  {
+    name: 'lock files name no registry',
+    check: registryAddresses,
+    broken: [
+      file('package-lock.json', '"resolved": "https://registry.example/x.tgz"'),
+      file('native/Cargo.lock', 'source = "registry+https://crates.example/index"'),
+    ],
+    kept: [file('native/Cargo.lock', 'source = "registry+https://github.com/rust-lang/crates.io-index"')],
+  },
+  {
+    name: 'nothing names a machine',
+    check: machinePaths,
+    broken: [file('src/store/store.ts', "const dir = '/home/ann/data';"), file('README.md', 'see /root/x')],
+    kept: [file('src/store/store.ts', "import x from './work/home.js'; // https://example.org/home/page")],
+  },
+];
+
+const tree = readTree();
+
+describe.each(RULES)('$name', ({ check, broken, kept }) => {
+  test('in every file', () => {
+    expect(tree.flatMap(check)).toEqual([]);
+  });
+
+  test('is noticed when it is broken', () => {
+    for (const example of broken) expect(check(example), example.text.slice(0, 60)).not.toEqual([]);
+    for (const example of kept) expect(check(example), example.text.slice(0, 60)).toEqual([]);
+  });
+});
+
+test('each file that may choose the code for partial replication does so', () => {
+  const choosing = tree.filter(
+    ({ path, text }) => path in CHOOSERS && partialModeImports({ path: 'src/other.ts', text }).length > 0,
+  );
+  expect(choosing.map(({ path }) => path).sort()).toEqual(Object.keys(CHOOSERS).sort());
+});
+
+describe('no folders import each other', () => {
+  test('holds at every depth', () => {
+    expect(folderCycles(tree)).toEqual([]);
+  });
+
+  test('is noticed when it is broken, also by a type or by way of a third folder', () => {
+    const open = [
+      file('src/resp-server/client.ts', "import type { User } from './acl/rules.js';"),
+      file('src/resp-server/acl/rules.ts', "import { GEO } from '../reference/groups/geo.js';"),
+      file('src/resp-server/reference/groups/geo.ts', "import { entry } from '../entry.js';"),
+    ];
+    expect(folderCycles(open)).toEqual([]);
+    const closedBy = (text: string) =>
+      folderCycles([...open, file('src/resp-server/reference/catalog.ts', text)]);
+    expect(closedBy("import type { Run } from '../command.js';")).toHaveLength(3);
+    expect(closedBy("export { GEO } from './groups/geo.js';")).toHaveLength(2);
+  });
+});
+
+describe('everything is in use', () => {
+  test('every source file is reached from an entry', () => {
+    expect(unreachable(tree)).toEqual([]);
+  });
+
+  test('is noticed when it is broken', () => {
+    const files = [
+      file('src/index.ts', "export { a } from './a.js';"),
+      file('src/a.ts', "new Worker(new URL('./worker.js', import.meta.url))"),
+      file('src/worker.ts', ''),
+      file('src/forgotten.ts', ''),
+    ];
+    expect(unreachable(files)).toEqual(['src/forgotten.ts: nothing imports it']);
+  });
+});
+
+test('the tree has been read', () => {
+  const paths = tree.map(({ path }) => path);
+  for (const path of [
+    'src/index.ts',
+    'src/console/page/main.tsx',
+    'src/console/page/styles/main.css',
+    'native/src/lib.rs',
+    'package-lock.json',
+    'native/Cargo.lock',
+    '.ci/run',
+  ]) {
+    expect(paths).toContain(path);
+  }
+});
+
+test('the table of folders in docs/design.md is complete', () => {
+  const page = tree.find(({ path }) => path === 'docs/design.md')?.text ?? '';
+  const firstColumn = page.match(/^\| `src\/[^|]+/gm)?.join() ?? '';
+  const listed: string[] = firstColumn.match(/src\/[\w/-]+\/(?=`)/g) ?? [];
+  const sources = tree.map(({ path }) => path).filter((path) => path.startsWith('src/'));
+  const folders = [...new Set(sources.map((path) => path.replace(/[^/]+$/, '')))];
+  // A row also describes the subfolders of its folder, unless one of them has its own row.
+  const leaves = listed.filter((row) => !listed.some((other) => other !== row && other.startsWith(row)));
+  const isDescribed = (folder: string) =>
+    listed.includes(folder) || leaves.some((row) => folder.startsWith(row));
+  expect(folders.filter((folder) => folder !== 'src/' && !isDescribed(folder))).toEqual([]);
+  expect(listed.filter((row) => !sources.some((path) => path.startsWith(row)))).toEqual([]);
+});
+
+test('docs/correctness.md names tests that exist', () => {
+  const rows = readFileSync(new URL('../../docs/correctness.md', import.meta.url), 'utf8').matchAll(
+    /`(\S+\.(?:ts|mjs|rs))`: ([^|]+) \|$/gm,
+  );
+  const named = [...rows].map(([, path = '', name = '']) => ({
+    path: path.endsWith('.rs') ? path : `test/${path}`,
+    name,
+  }));
+  expect(named.length).toBeGreaterThan(20);
+  const missing = named.filter(
+    ({ path, name }) => !tree.some((file) => file.path === path && file.text.includes(name)),
+  );
+  expect(missing).toEqual([]);
+});
+
+describe('the rules of the protocol', () => {
+  const pages = tree.filter(({ path }) => /^docs\/consensus(\/.*)?\.md$/.test(path));
+  const code = tree.filter(({ path }) => /^(src|native|test)\/.*\.(ts|rs)$/.test(path));
+  /** Returns each text that a group of `pattern` captures in `files`. */
+  const captured = (files: readonly SourceFile[], pattern: RegExp) =>
+    files.flatMap(({ text }) =>
+      [...text.matchAll(pattern)].flatMap((match) => match.slice(1).filter(Boolean)),
+    );
+  const rules = captured(pages, /<a id="([a-z]+\d+)"/g).map((id) => id.toUpperCase());
+
+  test('are each on one page', () => {
+    expect(pages.length).toBeGreaterThan(1);
+    expect(rules.filter((id, at) => rules.indexOf(id) !== at)).toEqual([]);
+  });
+
+  test('exist if the code or a page of the protocol cites them', () => {
+    const cited = [
+      ...captured(code, /\b(?:rules?|and|to) ([A-Z]{1,2}\d+)\b/g),
+      ...captured(pages, /\b([A-Z]\d+|T[A-Z]\d+)\b/g),
+    ];
+    expect(cited.length).toBeGreaterThan(50);
+    expect(cited.filter((id) => !rules.includes(id))).toEqual([]);
+  });
+
+  // Only docs/consensus.md numbers its sections. Other numbers in comments refer to papers.
+  test('have the sections that the code cites', () => {
+    const sections = captured(pages, /^#+ ([\d.]*\d)/gm);
+    const cited = captured(code, /\b[Ss]ections? (2\.[\d.]*\d)(?: and (2\.[\d.]*\d))?/g);
+    expect(cited.length).toBeGreaterThan(20);
+    expect(cited.filter((number) => !sections.includes(number))).toEqual([]);
+  });
+});

@@ -1,0 +1,133 @@
+/** Runs the shell commands of a guide in a project of its own, with free ports. */
+import { type ChildProcess, execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { get } from 'node:http';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { promisify } from 'node:util';
+import { expect } from 'vitest';
+import { blocksOf, makeProject, ROOT } from '../../support/markdown.js';
+import { freePort } from '../../support/ports.js';
+import { type Running, startProgram } from '../../support/program.js';
+
+/** Options for `expect.poll`. */
+export const WAIT = { timeout: 60_000, interval: 10 };
+
+/** Returns the lines of the `sh` blocks in a section of a page, including its subsections. */
+export function commandsOf(heading: string, page = 'reference/deployment.md'): string[] {
+  const sections = readFileSync(join(ROOT, 'docs', page), 'utf8').split(/^## /m);
+  const section = sections.find((found) => found.startsWith(`${heading}\n`)) ?? '';
+  const blocks = blocksOf(section).filter(({ language }) => language === 'sh');
+  if (blocks.length === 0) throw new Error(`${page} has no commands under "${heading}"`);
+  return blocks.flatMap((block) => block.text.trim().split('\n'));
+}
+
+/** Returns the files that a page tells the reader to save, keyed by name. */
+export function filesOf(page: string): Map<string, string> {
+  const markdown = readFileSync(join(ROOT, 'docs', page), 'utf8');
+  const found = markdown.matchAll(/Save [^\n]* as `([\w.]+)`:\n\n```\w+\n(.*?)^```$/gms);
+  return new Map([...found].map(([, name = '', content = '']) => [name, content]));
+}
+
+/** A command that keeps running. */
+export class Terminal {
+  /** Resolves to the exit code. */
+  readonly ended: Promise<number | null>;
+  readonly child: ChildProcess;
+  readonly #running: Running;
+
+  constructor(line: string, options: { cwd: string; env: NodeJS.ProcessEnv }) {
+    this.#running = startProgram('sh', ['-c', `exec ${line}`], { ...options, detached: true });
+    this.child = this.#running.child;
+    this.ended = this.#running.ended.then(({ exitCode }) => exitCode);
+  }
+
+  get output(): string {
+    return this.#running.output();
+  }
+
+  /** Sends a signal to all processes of the command, as a terminal does. Resolves to the exit code. */
+  signal(signal: NodeJS.Signals): Promise<number | null> {
+    const { pid, exitCode, signalCode } = this.child;
+    if (pid !== undefined && exitCode === null && signalCode === null) process.kill(-pid, signal);
+    return this.ended;
+  }
+}
+
+/** A directory with holdfast and the files of `deploy/node`. */
+export class Guide implements AsyncDisposable {
+  readonly cwd = makeProject();
+  readonly env: NodeJS.ProcessEnv;
+  /** Texts of the page, and what replaces them in commands. */
+  readonly replaced = new Map<string, string>();
+  readonly #terminals: Terminal[] = [];
+
+  constructor() {
+    const bin = join(this.cwd, 'bin');
+    mkdirSync(bin);
+    // The real npx needs a second for each command.
+    const npx = `#!/bin/sh\nshift\nexec '${process.execPath}' '${ROOT}dist/cli/main.js' "$@"\n`;
+    writeFileSync(join(bin, 'npx'), npx, { mode: 0o755 });
+    cpSync(join(ROOT, 'deploy/node'), this.cwd, { recursive: true });
+    this.env = { ...process.env, PATH: `${bin}:${process.env.PATH}`, no_proxy: '127.0.0.1', NO_COLOR: '1' };
+  }
+
+  /** Replaces a port of the page with a free one, and returns that. */
+  async movePort(port: number): Promise<number> {
+    const free = await freePort();
+    this.replaced.set(String(port), String(free));
+    return free;
+  }
+
+  /** Runs a command, which must succeed. Its output must contain the text of a comment `# prints ...`. */
+  async run(line: string): Promise<string> {
+    const { cwd, env } = this;
+    const { stdout } = await promisify(execFile)('sh', ['-c', this.localize(line)], { cwd, env });
+    expect(stdout, line).toContain(line.split('# prints ')[1] ?? '');
+    return stdout;
+  }
+
+  /** Starts a command in a new terminal. */
+  start(line: string, env: NodeJS.ProcessEnv = {}): Terminal {
+    const terminal = new Terminal(this.localize(line), { cwd: this.cwd, env: { ...this.env, ...env } });
+    this.#terminals.push(terminal);
+    return terminal;
+  }
+
+  /** Applies {@link replaced} to a command or file from the page. */
+  localize(line: string): string {
+    return line.replaceAll(/[\d.]+:\d+|\d+|\b[A-Z]+_ID\b/g, (found) => {
+      return this.replaced.get(found) ?? found.replace(/\d+$/, (port) => this.replaced.get(port) ?? port);
+    });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#terminals.map((terminal) => terminal.signal('SIGKILL')));
+    rmSync(this.cwd, { recursive: true, force: true });
+  }
+}
+
+/** Returns the body of a request to `app.mjs`, over a new connection. */
+export async function visit(port: number): Promise<string> {
+  const signal = AbortSignal.timeout(WAIT.timeout);
+  const [response] = await once(get({ host: '127.0.0.1', port, agent: false, signal }), 'response');
+  return text(response);
+}
+
+/** Repeats `increment` while `work` runs. No call may fail, and each must count once. */
+export async function whileCounting(
+  increment: () => Promise<unknown>,
+  work: () => Promise<unknown>,
+): Promise<void> {
+  let isDone = false;
+  const count = async () => {
+    for (let next = Number(await increment()) + 1; !isDone; next++)
+      expect(Number(await increment())).toBe(next);
+  };
+  const working = work().finally(() => {
+    isDone = true;
+  });
+  for (const result of await Promise.allSettled([count(), working]))
+    if (result.status === 'rejected') throw result.reason;
+}

@@ -1,0 +1,75 @@
+/** Data directories that cannot be used, or that disappear while a store uses them. */
+import { spawnSync } from 'node:child_process';
+import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { type HoldfastError, open } from 'holdfast';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { temporaryDirectory } from '../../support/cluster.js';
+import { PeerProcess } from '../../support/processes.js';
+
+let directory: ReturnType<typeof temporaryDirectory>;
+beforeEach(() => {
+  directory = temporaryDirectory();
+});
+afterEach(() => directory.remove());
+
+describe("an open store's directory", () => {
+  const losses: Record<string, (dir: string) => void> = {
+    removed: (dir) => rmSync(dir, { recursive: true }),
+    emptied: (dir) => {
+      for (const name of readdirSync(dir)) rmSync(join(dir, name), { recursive: true });
+    },
+    moved: (dir) => renameSync(dir, `${dir}-moved`),
+    'replaced by a copy': (dir) => {
+      renameSync(dir, `${dir}-moved`);
+      cpSync(`${dir}-moved`, dir, { recursive: true });
+    },
+  };
+
+  test.each(Object.entries(losses))('is %s: the store is faulted', async (_, lose) => {
+    const dir = join(directory.path, 'store');
+    const store = await open({ dir });
+    await store.set('k', 'v');
+    const fault = new Promise<HoldfastError>((resolve) => store.on('fault', resolve));
+    lose(dir);
+    const error = await fault;
+    expect(error).toMatchObject({
+      code: 'IO',
+      message: expect.stringMatching(/was removed, moved or replaced/),
+    });
+    expect(error.message).toContain(dir);
+    await expect(store.set('k', 'w')).rejects.toMatchObject({ code: 'IO' });
+    await store.close();
+  });
+});
+
+describe('a store does not open', () => {
+  test.each(['/proc/x', '/proc/self/x/y', '/dev/null', '/dev/null/x', `/tmp/${'x'.repeat(300)}`])(
+    'in %s',
+    async (dir) => {
+      await expect(open({ dir })).rejects.toMatchObject({
+        code: 'IO',
+        message: expect.stringContaining(dir),
+      });
+    },
+  );
+
+  const unshare = ['unshare', '--user', '--map-root-user', '--mount'];
+  const canMount = spawnSync(unshare[0] ?? '', [...unshare.slice(1), 'true']).status === 0;
+
+  test.skipIf(!canMount).each(['new', '.'])(
+    'on a read-only file system (%s; needs unshare)',
+    async (name) => {
+      const script = 'mount -t tmpfs -o ro tmpfs "$0" && exec "$@"';
+      const peer = new PeerProcess('/tmp', [...unshare, 'sh', '-c', script, directory.path]);
+      try {
+        await expect(peer.ask('open', { dir: join(directory.path, name) })).rejects.toMatchObject({
+          code: 'IO',
+          message: expect.stringMatching(/read-only file system/),
+        });
+      } finally {
+        await peer.kill();
+      }
+    },
+  );
+});

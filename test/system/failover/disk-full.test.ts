@@ -1,0 +1,111 @@
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
+import type { StoreStatus } from 'holdfast';
+import { describe, expect, test } from 'vitest';
+import { limits } from '../../../src/base/limits.js';
+import { freePeers, temporaryDirectory } from '../../support/cluster.js';
+import { variants } from '../../support/effort.js';
+import { PeerProcess } from '../../support/processes.js';
+import { canMount, SmallDisk } from '../../support/small-disk.js';
+
+const value = 'x'.repeat(100_000);
+/** The unit in which a file system assigns space. */
+const BLOCK_BYTES = 4_096;
+
+describe.skipIf(!canMount)('a full disk (needs unshare)', { timeout: 60_000 }, () => {
+  test('delays writes but not reads in a store without peers', async () => {
+    await using disk = await SmallDisk.create();
+    const { peer, dir } = disk;
+    await peer.ask('open', { dir, timeoutMs: 4_000 });
+    await peer.ask('call', 'SET', 'k', 'v');
+    disk.fill();
+    await expect(peer.ask('call', 'SET', 'late', value)).rejects.toMatchObject({
+      code: 'TIMEOUT',
+      message: expect.stringContaining(`The log in ${dir} cannot be written, because the disk is full`),
+    });
+    expect(await peer.ask('leased', 'GET', 'k')).toBe('v');
+    expect(await peer.ask('diskEvents')).toEqual([{ isFull: true, shortage: 'space' }]);
+    await peer.ask('begin', 'last', 'set', 'last', value);
+    disk.free();
+    await peer.ask('outcome', 'last');
+    expect(await peer.ask('call', 'MGET', 'k', 'late', 'last')).toEqual(['v', value, value]);
+    expect(await peer.ask('diskEvents')).toEqual([{ isFull: true, shortage: 'space' }, { isFull: false }]);
+  });
+
+  test.each(variants(['always'], ['everysec']))(
+    'prevents neither a shutdown nor a start (fsync: %s)',
+    async (fsync) => {
+      await using disk = await SmallDisk.create();
+      await disk.peer.ask('open', { dir: disk.dir, fsync, timeoutMs: 1_000 });
+      await disk.peer.ask('call', 'SET', 'k', 'v');
+      disk.fill();
+      for (const end of ['close', 'crash']) {
+        await expect(disk.peer.ask('call', 'SET', 'late', value)).rejects.toMatchObject({ code: 'TIMEOUT' });
+        expect(await disk.peer.ask('diskEvents')).toEqual([{ isFull: true, shortage: 'space' }]);
+        if (end === 'close') await disk.peer.ask('close');
+        await disk.restart();
+        await disk.peer.ask('open', { dir: disk.dir, fsync, timeoutMs: 1_000 });
+        expect(await disk.peer.ask('call', 'GET', 'k')).toBe('v');
+      }
+      await disk.peer.ask('begin', 'last', 'set', 'last', value);
+      await expect
+        .poll(() => disk.peer.ask('diskEvents'), { timeout: 10_000 })
+        .toEqual([{ isFull: true, shortage: 'space' }]);
+      disk.free();
+      await disk.peer.ask('outcome', 'last');
+    },
+  );
+
+  test('leaves room for the startup records, even if the log needs another block', async () => {
+    await using disk = await SmallDisk.create();
+    const { peer, dir, root } = disk;
+    await peer.ask('open', { dir });
+    const log = () => statSync(join(root, dir, 'shard-0/0000000000000001.log')).size;
+    while (log() < BLOCK_BYTES - 128) await peer.ask('call', 'SET', 'k', 'v');
+    disk.fill();
+    await peer.ask('close');
+    await peer.ask('open', { dir });
+    expect(log()).toBeGreaterThan(BLOCK_BYTES);
+    expect(await peer.ask('call', 'GET', 'k')).toBe('v');
+  });
+
+  test('prevents the first start, with an error', async () => {
+    await using disk = await SmallDisk.create();
+    disk.fill();
+    await expect(disk.peer.ask('open', { dir: disk.dir })).rejects.toMatchObject({
+      code: 'IO',
+      message: expect.stringMatching(/no space left/),
+    });
+    disk.free();
+    await disk.peer.ask('open', { dir: disk.dir });
+  });
+
+  test('on the leader does not stop the other peers', async () => {
+    await using disk = await SmallDisk.create();
+    const directory = temporaryDirectory();
+    const others = ['b', 'c'].map((name) => ({ name, peer: new PeerProcess(directory.path) }));
+    try {
+      const peers = await freePeers(['a', 'b', 'c']);
+      await Promise.all([
+        disk.peer.ask('open', { name: 'a', peers, dir: disk.dir, snapshotLogBytes: 2 ** 30 }),
+        ...others.map(({ name, peer }) => peer.ask('open', { name, peers, dir: join(directory.path, name) })),
+      ]);
+      const leader = async () => (await disk.peer.ask<StoreStatus>('status')).shards[0]?.leader;
+      const transferred = async () => {
+        for (const { peer } of others) await peer.ask('transfer', 0, 'a');
+        return leader();
+      };
+      await expect.poll(transferred, { timeout: 10_000 }).toBe('a');
+      disk.fill();
+      const large = Buffer.alloc(2 ** 20);
+      for (let i = 0; i * large.length < 1.2 * limits.logQueueBytesMax; i++) {
+        await others[0]?.peer.ask('call', 'SET', 'k', large);
+      }
+      expect(await disk.peer.ask('diskEvents')).toEqual([{ isFull: true, shortage: 'space' }]);
+      expect(await disk.peer.ask('local', 'STRLEN', 'k')).toBe(large.length);
+    } finally {
+      await Promise.all(others.map(({ peer }) => peer.kill()));
+      directory.remove();
+    }
+  });
+});
