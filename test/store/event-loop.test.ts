@@ -264,6 +264,23 @@ describe('on large data', () => {
     await expect.poll(() => isDeferred(() => store.call(name, ...args))).toBe(false);
   });
 
+  test.each(['hscan hash', 'sscan set', 'zscan zset'])(
+    '%s is deferred before it gathers a large page',
+    async (line) => {
+      const [name = '', key = ''] = line.split(' ');
+      // Few elements follow this cursor, so only the estimate from COUNT can exceed the budget.
+      const [cursor] = (await store.call(name, key, 0, 'MATCH', 'none', 'COUNT', SIZE - 2_000)) as [string];
+      expect(cursor).not.toBe('0');
+      expect(await isDeferred(() => store.call(name, key, cursor, 'COUNT', SIZE))).toBe(true);
+    },
+  );
+
+  test('a scan for one key counts the whole page that it sorts', async () => {
+    const transaction = store.multi();
+    for (let i = 0; i < 300; i++) transaction.scan('0', { count: 1 });
+    expect(await isDeferred(() => transaction.exec())).toBe(true);
+  });
+
   test('the commands of a transaction share one budget', async () => {
     const transaction = store.multi();
     for (let i = 0; i < 100; i++) transaction.scan('0', { count: 1000, match: 'none' });
@@ -326,6 +343,28 @@ describe('on large data', () => {
       expect(hasTurned).toBe(true);
     },
   );
+});
+
+test('a client can subscribe while a message is matched against slow patterns, and receives it', async () => {
+  const { store } = await openDurable();
+  await store.psubscribe(Array.from({ length: 300 }, (_, i) => `*aaaaaaaa${i}`));
+  const started = await store.subscribe('started');
+  const receivers = store.multi().publish('started', '').publish('a'.repeat(100_000), 'slow').exec();
+  await started.next();
+  const late = await store.psubscribe('a*');
+  expect(await receivers).toEqual([1, 1]);
+  expect((await late.next()).value).toMatchObject({ message: 'slow' });
+});
+
+test('many subscriptions are removed on a background thread', async () => {
+  await using store = await open();
+  const redis = await redisOf(store);
+  const freed = async () => Number(/lazyfreed_objects:(\d+)/.exec(await redis.info('memory'))?.[1]);
+  const feed = await store.subscribe(Array.from({ length: 6_000 }, (_, i) => `channel:${i}`));
+  const before = await freed();
+  feed.close();
+  await expect.poll(freed).toBeGreaterThan(before);
+  await expect.poll(() => redis.pubsub('CHANNELS')).toEqual([]);
 });
 
 test('an iterator yields, even in a store without a log', async () => {

@@ -4,9 +4,10 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Keyspace } from 'holdfast';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { systemIo } from '../../../dist/cluster/shard/platform.js';
 import { SnapshotStore } from '../../../dist/cluster/snapshot/snapshot-store.js';
+import { native } from '../../../dist/native/addon.js';
 import { takeSnapshot } from '../../../dist/rdb/index.js';
 
 const entryId = { index: 7, term: 2 };
@@ -36,6 +37,28 @@ test('a snapshot contains keys, clocks, terms and long sessions', async () => {
   expect([state.time, state.configuration]).toEqual([time, configuration]);
   expect(state.terms).toEqual(terms);
   expect(state.sessions.equals(sessions)).toBe(true);
+});
+
+test('locked keys postpone a snapshot a limited number of times, and another snapshot does not count', async () => {
+  const store = new SnapshotStore({ clusterId: 'c', shard: 0 }, undefined, systemIo);
+  using keyspace = new Keyspace();
+  const configuration = { members: [], outgoing: [] };
+  const state = { version: 1, time, terms: [], configuration, sessions: Buffer.alloc(0) };
+  using setInspecting = vi.spyOn(native, 'setInspecting');
+  // Like a step behind a slow read, this gives up in an inspection, and otherwise succeeds.
+  const step = () => (setInspecting.mock.lastCall?.[0] ? undefined : 'waited');
+  const countRefusals = () => {
+    let refusals = 0;
+    while (refusals < 10_000 && store.unlessLocked(step) === undefined) refusals++;
+    return refusals;
+  };
+  expect(countRefusals()).toBe(5_000);
+  await store.stream(keyspace.id, entryId, state)?.stream.close();
+  expect(countRefusals()).toBe(5_000);
+  const other = takeSnapshot([keyspace.id], {});
+  expect(store.stream(keyspace.id, entryId, state)).toBeUndefined();
+  expect(countRefusals()).toBe(5_000);
+  other?.drop();
 });
 
 test('a snapshot replaces one with the same entry id, and older ones stay until removed', async () => {
