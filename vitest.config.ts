@@ -1,8 +1,52 @@
 import { fileURLToPath } from 'node:url';
-import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
-import { DurationRecorder, LongestFirst } from './test/support/durations.js';
+import { defaultExclude, defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { IS_LONG } from './test/support/effort.js';
-import { IS_RECORDING, LIBRARIES, testFiles, tierOf } from './test/support/tiers.js';
+
+/**
+ * `npm test`: the code that everything else depends on. These files take about a minute together on two cores, and need
+ * no reference server. `.ci/run` adds all other files, except for `LONG_ONLY`.
+ */
+const FAST = [
+  // Every command, and the interfaces through which applications call them.
+  'test/commands/{keyspace,table}.test.ts',
+  'test/store/keyspace.test.ts',
+  'test/options/table.test.ts',
+  'test/resp/*.test.ts',
+  'test/resp-server/connection/{connection,dispatcher}.test.ts',
+  // Consensus, and the path of a write through a peer.
+  'test/raft/*.test.ts',
+  'test/cluster/*.test.ts',
+  'test/cluster/app/client.test.ts',
+  'test/cluster/shard/{barriers,compaction,proposals,session,shard-driver}.test.ts',
+  'test/cluster/members/{membership,member-changes}.test.ts',
+  'test/cluster/snapshot/{snapshots,snapshot-store}.test.ts',
+  // Durability, and the formats on disk and on the wire.
+  'test/disk/{log-file,power}.test.ts',
+  'test/net/{frame,handshake,message-codec}.test.ts',
+  'test/rdb/{own-fixtures,reading}.test.ts',
+  'test/release/versions/golden.test.ts',
+  // No acknowledged write is lost, in the simulator or when real processes are killed.
+  'test/sim/known-seeds.test.ts',
+  'test/system/failover/kill.test.ts',
+  // Import layers and documentation links, which any change can break.
+  'test/repo/{tidy,reference}.test.ts',
+];
+
+/** Only `npm run test:long` runs these files. */
+const LONG_ONLY = [
+  // These two test the checkers, not the store.
+  'test/chaos/breaks.test.ts',
+  'test/sim/breaks.test.ts',
+  // Needs millions of jobs. test/native/script/commands.test.ts checks the same limits.
+  'test/libraries/large-queue.test.ts',
+  // Installs Next.js. test/release/package.test.ts checks what its file tracer needs.
+  'test/libraries/next.test.ts',
+  // Compiles the crate again, as a future release to upgrade to.
+  'test/release/versions/releases.test.ts',
+];
+
+/** These tests have their own `package.json`, which `npm test` does not install. */
+const LIBRARIES = ['test/libraries/**/*.test.ts'];
 
 /** These files run one at a time, after all others, because the load from other tests would make them fail. */
 const ALONE = [
@@ -12,20 +56,8 @@ const ALONE = [
   'test/native/script/costs.test.ts',
 ];
 
-const FILES = testFiles().filter((path) => IS_LONG || tierOf(path) !== 'long');
-
-function projectOf(path: string): string {
-  if (path.startsWith(LIBRARIES)) return 'libraries';
-  if (ALONE.includes(path)) return 'alone';
-  return tierOf(path) === 'fast' ? 'fast' : 'slow';
-}
-
-function project(
-  name: string,
-  options: TestProjectInlineConfiguration['test'] = {},
-): TestProjectInlineConfiguration {
-  const include = FILES.filter((path) => projectOf(path) === name);
-  return { extends: true, test: { name, include, ...options } };
+function project(test: NonNullable<TestProjectInlineConfiguration['test']>): TestProjectInlineConfiguration {
+  return { extends: true, test };
 }
 
 // Node.js would parse these certificates at each start, and the tests start thousands of processes.
@@ -49,21 +81,23 @@ export default defineConfig({
     pool: 'forks',
     // Tests of clusters wait for about a third of their time, so two workers would leave two processors partly idle.
     maxWorkers: 3,
-    sequence: { sequencer: LongestFirst },
-    reporters: IS_RECORDING ? ['default', new DurationRecorder()] : [],
+    exclude: [...defaultExclude, '**/target/**', ...(IS_LONG ? [] : LONG_ONLY)],
     testTimeout: 15_000,
     hookTimeout: 30_000,
     expect: { poll: { timeout: 10_000 } },
     server: { deps: { external: [/\/dist\//] } },
+    // vitest starts projects in alphabetical order, so the longest files, which are in `libraries`, never run last.
     projects: [
-      project('fast'),
-      project('slow'),
-      project('libraries', {
+      project({ name: 'fast', include: FAST }),
+      project({
+        name: 'libraries',
+        include: LIBRARIES,
         globalSetup: 'test/libraries/global-setup.ts',
         testTimeout: 30_000,
         expect: { poll: { timeout: 20_000, interval: 10 } },
       }),
-      project('alone', { maxWorkers: 1, sequence: { groupOrder: 1 } }),
+      project({ name: 'slow', include: ['test/**/*.test.ts'], exclude: [...FAST, ...LIBRARIES, ...ALONE] }),
+      project({ name: 'alone', include: ALONE, maxWorkers: 1, sequence: { groupOrder: 1 } }),
     ],
   },
 });

@@ -6,11 +6,12 @@ on:
 jobs:
   linux:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 40
     strategy:
       fail-fast: false
       matrix:
-        part: [node, rust, lint]
+        # Each job should take about 15 minutes, including its build. Add a shard when they outgrow that.
+        part: [node, 'slow:1/5', 'slow:2/5', 'slow:3/5', 'slow:4/5', 'slow:5/5', rust, lint]
     # Debian 12 has Redis 7.0. The tests of network and disk faults create namespaces, which needs privileges.
     container:
       image: rust:1-bookworm
@@ -19,5 +20,5 @@ jobs:
       - uses: actions/checkout@v4
       - uses: ./.github/actions/tools
         with:
-          cache-key: ${{ matrix.part }}
+          cache-key: ${{ startsWith(matrix.part, 'slow') && 'slow' || matrix.part }}
       - run: .ci/run ${{ matrix.part }}

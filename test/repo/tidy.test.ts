@@ -395,6 +395,16 @@ test('the table of folders in docs/design.md is complete', () => {
   expect(listed.filter((row) => !sources.some((path) => path.startsWith(row)))).toEqual([]);
 });
 
+// A renamed file would otherwise silently drop out of its tier.
+test('vitest.config.ts names tests that exist', () => {
+  const config = tree.find(({ path }) => path === 'vitest.config.ts')?.text ?? '';
+  const named = [...config.matchAll(/'(test\/[\w/-]+\/)\{?([\w,-]+)\}?\.test\.ts'/g)].flatMap(
+    ([, folder, names = '']) => names.split(',').map((name) => `${folder}${name}.test.ts`),
+  );
+  expect(named.length).toBeGreaterThan(20);
+  expect(named.filter((name) => !tree.some(({ path }) => path === name))).toEqual([]);
+});
+
 test('docs/correctness.md names tests that exist', () => {
   const rows = readFileSync(new URL('../../docs/correctness.md', import.meta.url), 'utf8').matchAll(
     /`(\S+\.(?:ts|mjs|rs))`: ([^|]+) \|$/gm,

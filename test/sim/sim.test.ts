@@ -29,10 +29,6 @@ async function started(swarm: Partial<Swarm>) {
 }
 
 describe('simulated clusters', UNTIMED, () => {
-  it('keep every promise in schedules with known seeds', async () => {
-    expect(explain(await search(1, repetitions(2, 30)))).toBe('nothing');
-  });
-
   it('let a deposed leader apply its commits while its read leases run', async () => {
     const { world, leader } = await started({ readers: { thinkMs: 30, writeShare: 0.5 } });
     const process = leader.process ?? expect.fail('no process');

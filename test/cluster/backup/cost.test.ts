@@ -3,7 +3,7 @@ import { randomBytes, randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { ROOT } from '../../support/tiers.js';
+import { ROOT } from '../../support/markdown.js';
 import { TestArchive } from '../archive/support.js';
 
 const WRITES = 2_000;

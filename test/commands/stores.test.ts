@@ -1,20 +1,11 @@
-/** The command suites on a keyspace of this process, and on each kind of store without peers. */
+/** The command suites on each kind of store without peers. */
 import { join } from 'node:path';
-import { Keyspace, type OpenOptions, open } from 'holdfast';
+import { type OpenOptions, open } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { temporaryDirectory } from '../support/cluster.js';
 import { describeBlocking } from './suite/blocking.js';
 import { describeCommands } from './suite/index.js';
 import { type Subject, surfaceOf } from './suite/subject.js';
-
-async function openKeyspace(): Promise<Subject> {
-  const keyspace = new Keyspace();
-  return {
-    strings: surfaceOf(keyspace),
-    buffers: surfaceOf(keyspace.bytes),
-    close: async () => keyspace.close(),
-  };
-}
 
 async function openStore(options: OpenOptions): Promise<Subject> {
   const store = await open(options);
@@ -45,11 +36,6 @@ async function openLogged(): Promise<Subject> {
   };
   return { ...subject, close };
 }
-
-describe('Keyspace', () => {
-  describeCommands(openKeyspace);
-  describeBlocking(openKeyspace);
-});
 
 describe('Store in memory', () => {
   describeCommands(() => openStore({}));
