@@ -7,14 +7,15 @@ import { clearTimeout, setTimeout } from './timers.js';
 
 /** A source of timers. Code that the simulator runs passes its `Clock`. */
 export interface TimerSource {
-  /** Runs `work` after `ms`. Returns a function that cancels it. */
-  after(ms: number, work: () => void): () => void;
+  /** Runs `work` after `ms`. Returns a function that cancels it. With `ref: false`, the process may exit meanwhile. */
+  after(ms: number, work: () => void, options?: { readonly ref: boolean }): () => void;
 }
 
-/** The real timers. They keep the process alive. */
+/** The real timers. */
 export const realTimers: TimerSource = {
-  after(ms, work) {
+  after(ms, work, options) {
     const timer = setTimeout(work, ms);
+    if (options?.ref === false) timer.unref();
     return () => clearTimeout(timer);
   },
 };

@@ -22,7 +22,7 @@ export interface Clock extends TimerSource {
   wall(): number;
   /** Whether the wall clock can be trusted: it is synchronized, or the system has been up for 10 minutes (rule D3). */
   isWallAccepted(): boolean;
-  /** Returns 32 random bits. */
+  /** Returns 32 cryptographically random bits. */
   random32(): number;
   /** Runs `work` after the I/O phase of the current event loop iteration, like `setImmediate`. */
   defer(work: () => void): void;

@@ -70,9 +70,7 @@ export interface WorkerCalls {
   setTls(tls: TlsMaterial): void;
   /** Announces the address of the RESP server, or undefined when the server is about to close. */
   setResp(resp: RespPort | undefined): void;
-  /** Tells the worker that this peer has caught up in all shards. */
-  caughtUp(): void;
-  /** Resolves once this process is a voter, or is not in line to become one (rule C13). */
+  /** Called once all shards have caught up. Resolves when this process is a voter, or is not in line to become one (C13). */
   joined(): Promise<void>;
   /**
    * Makes this in-memory replica take over the identity and log files in its data directory, now that it has the
@@ -93,21 +91,26 @@ export interface WorkerCalls {
   setOptionDifferences(differences: readonly string[]): void;
   /** Rewrites the `identity` file after it was deleted (rule I8). */
   restoreIdentity(): void;
-  /** Records why `promote` failed (rule W3). Call errors cite `reason` until another process holds the lock. */
-  declined(reason: string): void;
   /** First step of `close()`. Resolves once leadership is transferred where possible and no request is pending. */
   drain(): Promise<void>;
   /**
    * Waits until the cluster no longer needs this process (rule C12). Resolves to undefined if exiting is safe, and
    * otherwise to the reason why it is not.
    */
-  leave(isShared: boolean, timeoutMs: number): Promise<string | undefined>;
+  leave(timeoutMs: number): Promise<UnsafeClose | undefined>;
   /** Uploads the last writes to the archive on close (rule B8). Resolves to the reason if the upload is incomplete. */
   flush(timeoutMs: number, isLastCopy: boolean): Promise<string | undefined>;
   /** Faults the store because another thread has failed. */
   fault(failure: Failure): void;
   /** Shuts the worker down. The worker posts `stopped` before it exits. */
   stop(): void;
+}
+
+/** Why the cluster still needs a process that is about to exit. */
+export interface UnsafeClose {
+  readonly reason: string;
+  /** C19: set if no other process is known to have the data. */
+  readonly isLastCopy?: boolean;
 }
 
 /** The functions of the application's thread, which the shard worker calls. */
@@ -359,6 +362,7 @@ export interface Failure {
 /** What the shard worker receives at startup: the store's options and the peer's resources. */
 export interface WorkerSetup {
   readonly settings: WorkerSettings;
+  readonly pid: number;
   /** A random id that changes each time the process starts (rule I3). */
   readonly runId: string;
   /**

@@ -213,6 +213,11 @@ export class DirectoryLock {
   }
 }
 
+/** The interface of {@link DirectoryLock}. */
+export interface Lock extends Omit<DirectoryLock, 'unlock'> {
+  unlock(): Lock;
+}
+
 /** Describes the process that has the lock of `dir`, for the text of an error. Never throws. */
 export function activeProcessOf(dir: string): string {
   return processNamedIn(attempt(() => readNote(lockPath(dir))) ?? '');
@@ -267,8 +272,8 @@ function writeNote(fd: number, note: string): void {
  * Returns the name of this process. Two containers can have the same pid and host name. So on Linux, a second line contains
  * the namespace of the pid.
  */
-export function ownNote(): string {
-  const owner = `process ${process.pid} on ${hostname()}\n`;
+export function ownNote(pid = process.pid): string {
+  const owner = `process ${pid} on ${hostname()}\n`;
   const namespace = pidNamespace();
   return namespace === undefined ? owner : `${owner}${namespace}\n`;
 }

@@ -33,7 +33,7 @@ import {
   syncDirectory,
   unlessCorrupt,
 } from './durable-file.js';
-import { versionError } from './entry-version.js';
+import { type VersionRange, versionError } from './entry-version.js';
 import { LogFile, readWatermark } from './log-file.js';
 import { lostName, moveLostFiles } from './lost-files.js';
 
@@ -95,6 +95,10 @@ export interface IdentityOptions {
   };
   /** The id of this system start. Default: {@link readBootId}. */
   readonly bootId?: string;
+  /** The incarnation of a new identity. Default: a random one. */
+  readonly incarnation?: string;
+  /** The cluster versions that this process supports. Default: those of the addon. */
+  readonly versions?: VersionRange;
   /** Accepts that acknowledged data is lost. Only for `holdfast recover`, which calls {@link checkLogEnd} itself. */
   readonly isLossy?: boolean;
 }
@@ -188,18 +192,18 @@ export class Identity {
     refuseUnfinishedRecovery(dir);
     const path = join(dir, IDENTITY_FILE);
     const found = readRecord(path);
-    const bootId = options.bootId ?? readBootId();
+    const { bootId = readBootId(), versions = native.clusterVersions } = options;
     if (found === undefined) refuseLogs(dir, `${path} is missing`, () => true);
     else {
       const { version = 0 } = found;
-      if (version > native.clusterVersions.newest) throw versionError(version, native.clusterVersions, dir);
+      if (version > versions.newest) throw versionError(version, versions, dir);
       refuseForeign(dir, found, options);
       // A single voter has no peer from which it could repair itself, so it continues with the data that it
       // has.
       if (!options.isLossy) checkLogs(dir, found, isOnlyVoter(found));
     }
-    const { name } = options;
-    const made = newRecord({ name, incarnation: randomBytes(16).toString('hex'), bootId });
+    const { name, incarnation = randomBytes(16).toString('hex') } = options;
+    const made = newRecord({ name, incarnation, bootId });
     const incomplete = found !== undefined && isIncomplete(dir, found, bootId);
     const record: IdentityRecord = { ...(found ?? made), name, bootId, incomplete, settledTerms: undefined };
     try {
@@ -236,6 +240,10 @@ export class Identity {
     const identity = new Identity(path, newRecord({ name, incarnation, bootId: readBootId() }), undefined);
     identity.bootstrapCluster(bootstrap);
     return { identity, lostPath };
+  }
+
+  get dir(): string {
+    return dirname(this.#path);
   }
 
   /** 32 hexadecimal digits, created with the directory. */
@@ -337,13 +345,13 @@ export class Identity {
     const before = this.#record.bootstrap;
     if (before !== null) {
       if (before.clusterId === bootstrap.clusterId) return;
-      throw otherCluster(dirname(this.#path), before, bootstrap);
+      throw otherCluster(this.dir, before, bootstrap);
     }
     // The logs come first. After a crash in between, the identity has no bootstrap record, and the unused logs
     // are accepted and replaced. In the other order, the directory would look as if it had lost its logs.
     const { logId, shards } = bootstrap;
     for (let shard = 0; shard < shards; shard += 1) {
-      LogFile.create(shardDirectory(dirname(this.#path), shard), { shard, clusterId: logId });
+      LogFile.create(shardDirectory(this.dir, shard), { shard, clusterId: logId });
     }
     const record = { ...this.#record, bootstrap, members: bootstrap.members, version: bootstrap.version };
     writeRecord(this.#path, record);
@@ -389,7 +397,7 @@ export class Identity {
     if (!clean || bootstrap === null) return;
     try {
       if (readRecord(this.#path)?.incarnation !== this.incarnation) return;
-      const dir = dirname(this.#path);
+      const { dir } = this;
       const ends = shardsOf(bootstrap).map((shard) => readWatermark(shardDirectory(dir, shard)).position);
       writeRecord(this.#path, { ...this.#record, ends, settledTerms });
     } catch (error) {

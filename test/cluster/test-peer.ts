@@ -157,6 +157,7 @@ export class TestPeer {
     const given = { name: 'a', peers: { a: '127.0.0.1:1' }, rollbackWindowMs: 0, timeoutMs: TIMEOUT_MS };
     this.#setup = {
       settings: { ...workerSettingsOf(checkOpenOptions(given)), shards, copies },
+      pid: 1,
       runId: 'run',
       lockedAtMs,
       shards: machines.map((keyspace, shard) => ({ shard, keyspace })),

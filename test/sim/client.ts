@@ -24,7 +24,7 @@ export class Client {
     this.#world = world;
     this.#peer = peer;
     this.#process = process;
-    this.#name = `${peer.id}.${peer.runs}.${name}`;
+    this.#name = `${peer.id}.${process.pid}.${name}`;
   }
 
   /** A call that waits for its outcome, if any. A process that has ended takes its callers with it. */

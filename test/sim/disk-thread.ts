@@ -53,6 +53,11 @@ export class VirtualDiskThread extends DiskThread {
     return opened;
   }
 
+  /** Whether any log is open. */
+  get isRunning(): boolean {
+    return this.#native !== undefined;
+  }
+
   /** The process has stopped. It writes and syncs nothing more. */
   end(): void {
     this.#native?.close();

@@ -12,6 +12,7 @@ import {
 import { join } from 'node:path';
 import { shardDirectory } from '../../src/disk/identity.js';
 import { DurableLog } from './durable-log.js';
+import type { Process } from './process.js';
 import type { Random } from './random.js';
 import type { World } from './world.js';
 
@@ -34,6 +35,11 @@ export class Disk {
   /** Mean time of a sync. */
   syncMs: number;
   bytesPerMs: number;
+  /** The directory's lock, and the messages in its file. */
+  lock: { holder: Process | undefined; messages: Record<string, string | undefined> } = {
+    holder: undefined,
+    messages: {},
+  };
   readonly #logs: readonly DurableLog[];
   /** By inode, also of processes that have ended. */
   readonly #unsynced = new Map<number, Write[]>();
@@ -45,6 +51,11 @@ export class Disk {
     this.bytesPerMs = swarm.disk.bytesPerMs;
     this.#logs = Array.from({ length: swarm.shards }, () => new DurableLog());
     mkdirSync(dir, { recursive: true });
+  }
+
+  /** The kernel releases the lock of a process that has ended. */
+  get isLocked(): boolean {
+    return this.lock.holder?.hasEnded === false;
   }
 
   /** What of a shard's log is durable. */

@@ -6,16 +6,10 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../src/base/errors.js';
-import { FixedList } from '../../src/cluster/discovery/peer-list.js';
-import { KnownMembers } from '../../src/cluster/members/known-members.js';
-import { joined, type LifeCycleDeps, leave } from '../../src/cluster/members/life-cycle.js';
-import { Mesh, type MeshDeps } from '../../src/cluster/members/mesh.js';
-import { OWN_ROWS } from '../../src/cluster/partial/vote-rules.js';
 import type { MemberChange, MemberReply, MemberRequest } from '../../src/engine/member-requests.js';
-import type { MemberId } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
 import type { Peer } from './peer.js';
-import { type Process, TIMEOUT_MS } from './process.js';
+import type { Process } from './process.js';
 import type { World } from './world.js';
 
 /**
@@ -25,8 +19,6 @@ import type { World } from './world.js';
 export type Storage = 'memory' | 'keptDirectories' | 'newDirectories';
 
 const PROCESSES_MAX = 7;
-const DRAIN_MS = 3_000;
-const NO_LEADER: MemberReply = { done: false, reason: 'shard 0 has no leader' };
 
 /** The operator of a cluster, and the applications that call `open()` and `close()`. */
 export class LifeCycles {
@@ -178,24 +170,13 @@ export class LifeCycles {
   async #opened(peer: Peer): Promise<void> {
     const process = peer.process as Process;
     this.#states.set(peer, 'opening');
-    const deps = this.#depsOf(peer, process);
-    await Promise.race([joined(deps), process.closing]);
-    if (!process.isClosing) this.#states.set(peer, 'open');
+    if ((await process.opened) === 'open') this.#states.set(peer, 'open');
   }
 
-  /** The steps of `Peer.close` in `src/cluster/app/peer.ts`. */
   async #close(peer: Peer): Promise<void> {
     const process = peer.process as Process;
-    const isDurable = this.#storage !== 'memory';
     this.#states.set(peer, 'closing');
-    process.close();
-    await Promise.race([process.worker.drain(), this.#sleep(DRAIN_MS)]);
-    const limits = { timeoutMs: TIMEOUT_MS, isolatedMs: this.#world.swarm.timers.electionTimeoutMs };
-    const unsafe = await leave(
-      this.#depsOf(peer, process),
-      { id: peer.id, runId: peer.runId, isDurable },
-      limits,
-    );
+    const unsafe = await process.close();
     check(unsafe === undefined, 'liveness', () => `${peer.id} cannot leave: ${unsafe}`);
     const holds = process.machines.some((_, shard) => process.hasReadLease(shard));
     check(
@@ -210,39 +191,7 @@ export class LifeCycles {
     peer.isGone = this.#storage !== 'keptDirectories';
   }
 
-  #depsOf(peer: Peer, process: Process): LifeCycleDeps {
-    const { network, worker, clock } = process;
-    const self = { id: peer.id, name: peer.name, address: '' };
-    const known = new KnownMembers(self, new FixedList([], self, clock), this.#world.bootstrap.members);
-    return {
-      rules: this.#world.partialMode && OWN_ROWS,
-      clock,
-      status: async () => worker.status(),
-      peers: () => {
-        known.committed = network.members;
-        return known.describe([self, ...network.connected.values()], () => undefined);
-      },
-      mesh: () => new Mesh({ self: peer.id, connected: this.#linksSeenBy(peer), sharesCluster: () => true }),
-      ask: (request) => this.#ask(peer, request),
-    };
-  }
-
-  /** These processes exchange no reports, so each one is shown the connections that its neighbours have now. */
-  #linksSeenBy({ process }: Peer): MeshDeps['connected'] {
-    const neighbours = [...(process?.network.connected.values() ?? [])];
-    const linksOf = (id: MemberId) => [...(this.#world.peer(id).process?.network.connected.values() ?? [])];
-    return new Map(neighbours.map((other) => [other.id, { ...other, links: linksOf(other.id) }]));
-  }
-
-  /** Sends a request to the process that `asker` takes for the leader of shard 0. */
-  async #ask(asker: Peer, request: MemberRequest): Promise<MemberReply> {
-    const { network, random, swarm } = this.#world;
-    const id = asker.driver(0)?.raft.status().leader ?? 0;
-    if (id === 0 || (id !== asker.id && !network.isUp(asker.id, id))) return NO_LEADER;
-    const leader = this.#world.peer(id);
-    await this.#sleep(random.around(swarm.network.delayMs));
-    const reply = leader.driver(0)?.leads ? leader.process?.worker.change(request) : undefined;
-    await this.#sleep(random.around(swarm.network.delayMs));
-    return reply ?? NO_LEADER;
+  async #ask({ process }: Peer, request: MemberRequest): Promise<MemberReply> {
+    return process?.engine.changeMembers(request) ?? { done: false, reason: 'the process has ended' };
   }
 }

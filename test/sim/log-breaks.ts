@@ -1,5 +1,6 @@
 /** Deliberate defects in the rules of the native log, and in what the Raft core and that log tell each other. */
 import { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
+import { LogDriver } from '../../src/cluster/worker/log-driver.js';
 import { ByteReader, ByteWriter } from '../../src/disk/byte-cursor.js';
 import { FrameKind } from '../../src/net/codec/frame.js';
 import { Core } from '../../src/raft/core.js';
@@ -12,7 +13,6 @@ import type { MemberId } from '../../src/raft/types.js';
 import { encodeControl } from '../support/payloads.js';
 import { type Defect, eachLog, replace, replaceGetter, rules, together, withoutCondition } from './defect.js';
 import { VirtualDiskThread } from './disk-thread.js';
-import { Process } from './process.js';
 import { SCENARIOS } from './scenarios.js';
 import { only } from './swarm.js';
 import { switchOn } from './switches.js';
@@ -56,9 +56,11 @@ function forgetfulLeader(): () => void {
     return [run, encodeControl('HOLDFAST.SESSION', 'OPEN', session, 0), copy];
   };
   return together(
-    replace(Process.prototype, 'takes', (original) => {
-      return function (this: Process, from, frame) {
-        return frame.readUInt8(5) !== FrameKind.propose && original.call(this, from, frame);
+    replace(LogDriver.prototype, 'receive', (original) => {
+      return function (this: LogDriver, from, frame, start, end) {
+        return frame.readUInt8(5) === FrameKind.propose
+          ? start
+          : original.call(this, from, frame, start, end);
       };
     }),
     replace(ShardDriver.prototype, 'proposal', (original) => {

@@ -1,7 +1,6 @@
 /** Schedules with partial replication (rules H1 to H13): the reports of the leaders, faults that concern moves, and their checks. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { shardReportOf } from '../../src/cluster/reports/reports.js';
 import type { MemberRequest } from '../../src/engine/member-requests.js';
 import {
   type Configuration,
@@ -20,7 +19,6 @@ import { plannedMoves } from '../support/planned-moves.js';
 import { check } from './checkers/violation.js';
 import { checkMemory, type MemorySwarm } from './memory.js';
 import type { Peer } from './peer.js';
-import type { Process } from './process.js';
 import type { World } from './world.js';
 
 /** How a schedule spreads its data. */
@@ -45,7 +43,6 @@ export interface PartialModeSwarm {
   readonly scripted?: { readonly table: PlacementTable; readonly request: MemberRequest };
 }
 
-const REPORT_EVERY_MS = 150;
 /** H7: a process keeps a shard for at least this time after the loss of its vote. */
 const KEPT_MS = 1_000;
 
@@ -79,26 +76,6 @@ export class PartialMode {
   /** The committed members and table of shard 0. */
   get decided(): Configuration {
     return this.#committed[0] as Configuration;
-  }
-
-  /** Sends the reports of a process regularly, as `Sockets` does. */
-  report(peer: Peer, process: Process): void {
-    const { network, random } = this.#world;
-    process.after(random.between(0.5, 1.5) * REPORT_EVERY_MS, 'timers', () => {
-      this.report(peer, process);
-      if (!process.clients.some((_, shard) => peer.driver(shard)?.leads)) return;
-      const led = process.worker
-        .status()
-        .filter(({ role }) => role === 'leader')
-        .map(shardReportOf);
-      process.worker.reported(led);
-      for (const other of this.#world.peers) {
-        if (other === peer || other.isGone) continue;
-        network.send(peer.id, other.id, 'control', 200, () => {
-          other.process?.enter('io', () => other.process?.worker.reported(led));
-        });
-      }
-    });
   }
 
   /** Returns a request that changes the members, and starts a process for it if necessary. */

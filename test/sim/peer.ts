@@ -1,10 +1,11 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { HoldfastError } from '../../src/base/errors.js';
-import type { Bootstrapped } from '../../src/cluster/protocol.js';
 import type { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
+import { identityOptionsOf } from '../../src/cluster/sharing/settings.js';
+import { unlessCorrupt } from '../../src/disk/durable-file.js';
+import type { VersionRange } from '../../src/disk/entry-version.js';
 import { Identity, type SettledTerms, shardDirectory } from '../../src/disk/identity.js';
-import type { PeerKind } from '../../src/net/handshake.js';
+import type { WorkerSettings } from '../../src/options/open.js';
 import { electorateOf } from '../../src/raft/configuration.js';
 import type { Raft } from '../../src/raft/raft.js';
 import type { LogIndex, MemberId, Term } from '../../src/raft/types.js';
@@ -51,7 +52,6 @@ export class Peer {
   readonly hasDirectory: boolean;
   /** Set for a replica that waits for the lock of this other peer. It has only one process, on the same host. */
   readonly sharesWith: Peer | undefined;
-  readonly peerKind: PeerKind;
   /** The id in its directory. It differs from `id` in a copy of the directory of another peer. */
   memberId: MemberId;
   /** The platform that runs it, in a schedule with a list of peers. */
@@ -76,7 +76,6 @@ export class Peer {
   constructor(world: World, id: MemberId, name: string, sharesWith?: Peer, hasDirectory?: boolean) {
     this.#world = world;
     this.sharesWith = sharesWith;
-    this.peerKind = sharesWith === undefined ? 'member' : 'replica';
     this.id = id;
     this.memberId = id;
     this.name = name;
@@ -86,6 +85,7 @@ export class Peer {
     this.hasDirectory =
       hasDirectory ??
       (sharesWith === undefined &&
+        world.swarm.storage !== 'memory' &&
         (withoutDirectory === undefined || !world.random.chance(withoutDirectory)));
   }
 
@@ -113,65 +113,59 @@ export class Peer {
     return this.#runs;
   }
 
-  get runId(): string {
-    return `${this.id}.${this.#runs}`;
+  get runId(): string | undefined {
+    return this.process?.run?.setup.runId;
   }
 
-  /** Starts a process, unless it refuses to run without a log that was lost. */
-  start(): void {
-    const identity = this.#identity();
-    if (identity === undefined) return;
-    const bootstrapped = this.#bootstrapCluster(identity);
+  /** The peer whose clocks and disk this one uses. */
+  get host(): Peer {
+    return this.sharesWith ?? this;
+  }
+
+  /** The first 48 bits are the member id (rule I2). */
+  get incarnation(): string {
+    return this.memberId.toString(16).padStart(12, '0').padEnd(32, '0');
+  }
+
+  get versions(): VersionRange {
+    return { oldest: 1, newest: this.newest };
+  }
+
+  /** Starts a process, which calls `open()`. */
+  start(): Process {
     this.#world.releases.install(this);
-    this.newProcess().start(bootstrapped);
+    const process = new Process(this.#world, this);
+    this.adopt(process);
+    process.start();
+    return process;
   }
 
-  /** Creates a process. Its shards open when it belongs to a cluster. */
-  newProcess(): Process {
-    this.#runs++;
-    this.process = new Process(this.#world, this);
-    return this.process;
-  }
-
-  /** W4: makes a process that has got or handed over the lock the next run of this peer. Returns what it finds in the directory. */
-  adopt(process: Process): Bootstrapped {
-    const bootstrapped = this.#bootstrapCluster(this.#identity() as Identity);
+  /** Makes a process the next run of this peer. */
+  adopt(process: Process): void {
     this.#runs++;
     this.process = process;
-    return bootstrapped;
+    process.peer = this;
   }
 
-  #bootstrapCluster(identity: Identity): Bootstrapped {
-    const { bootstrap } = this.#world;
-    identity.bootstrapCluster(bootstrap);
-    const { restarted, isSameBoot, incomplete } = identity;
-    const settledTerms = this.#settledTerms;
-    return {
-      type: 'bootstrapped',
-      bootstrap,
-      self: this.id,
-      restarted,
-      settledTerms,
-      isSameBoot,
-      incomplete,
-    };
-  }
-
-  #identity(): Identity | undefined {
-    try {
-      const identity = Identity.open(this.disk.dir, { name: this.name, bootId: this.clocks.bootId });
-      check(!this.hasLostLog, 'durable log', () => `${this.id} starts without its log`);
-      return identity;
-    } catch (error) {
-      if (this.hasLostLog && error instanceof HoldfastError && error.code === 'CORRUPT') return undefined;
-      throw error;
-    }
+  /** Without a deployment, each member starts with the bootstrap record of the schedule, even if it has no directory. */
+  openIdentity(settings: WorkerSettings): Identity | undefined {
+    const { incarnation, versions, clocks, deployment } = this;
+    if (!this.hasDirectory && (deployment ?? this.sharesWith) !== undefined) return undefined;
+    const options = { ...identityOptionsOf(settings), incarnation, versions, bootId: clocks.bootId };
+    const identity = Identity.open(this.disk.dir, options);
+    if (deployment !== undefined) return identity;
+    identity.bootstrapCluster(this.#world.bootstrap);
+    return Object.assign(identity, { settledTerms: this.#settledTerms });
   }
 
   /** The directory of a shard disappears. Only while no process runs. */
   loseLog(shard: number): void {
     this.hasLostLog = true;
     rmSync(shardDirectory(this.disk.dir, shard), { recursive: true });
+    const identity = unlessCorrupt(() =>
+      Identity.open(this.disk.dir, { name: this.name, versions: this.versions }),
+    );
+    check(identity === undefined, 'durable log', () => `${this.id} would start without its log`);
   }
 
   /** The newest configuration in the log of a shard, also while no process runs. */
@@ -198,7 +192,8 @@ export class Peer {
       this.#termsAtEnd = this.process.machines.map((_, shard) => copyTerms(this.driver(shard)?.raft));
     this.#membersAtEnd = Array.from({ length: this.#world.swarm.shards }, (_, shard) => this.members(shard));
     this.#servedBeforeMs = this.servedMs;
-    if (this.#runs % 2 === 1) this.#settledTerms = this.process?.worker.settledTerms() ?? this.#settledTerms;
+    if (this.#runs % 2 === 1)
+      this.#settledTerms = this.process?.run?.worker.settledTerms() ?? this.#settledTerms;
     this.process = undefined;
   }
 
@@ -223,7 +218,7 @@ export class Peer {
 
   /** The host of a shard; undefined while there is none. */
   driver(shard: number): ShardDriver | undefined {
-    return this.process?.worker.driver(shard);
+    return this.process?.run?.worker.driver(shard);
   }
 
   /** Calls `work` with the host of a shard, as other callbacks of the process are called. */

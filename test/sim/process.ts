@@ -1,25 +1,24 @@
+import { EventEmitter } from 'node:events';
+import { deferred } from '../../src/base/wait.js';
 import type { ShardClient } from '../../src/cluster/app/client.js';
+import { PeerEngine } from '../../src/cluster/app/peer-engine.js';
 import type { Clock } from '../../src/cluster/clock.js';
-import type { PartialModePlatform } from '../../src/cluster/partial/worker/partial-machine.js';
-import type { Bootstrapped, FromWorker, ToShard, WorkerSetup } from '../../src/cluster/protocol.js';
-import type { Platform } from '../../src/cluster/shard/platform.js';
-import type { KeptShard } from '../../src/cluster/sharing/promotion.js';
-import type { ConnectedPeer, Network } from '../../src/cluster/transport.js';
-import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
+import { OrphanedError } from '../../src/cluster/members/repair.js';
+import { PartialModeEngine } from '../../src/cluster/partial/app/partial-engine.js';
+import type { FromWorker, WorkerSetup } from '../../src/cluster/protocol.js';
+import type { Run } from '../../src/cluster/worker/run.js';
 import { type NativeHandle, native } from '../../src/native/addon.js';
-import { type FrameKind, frameHeaderBytes, shardOfFrame, splitFrames } from '../../src/net/codec/frame.js';
-import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.js';
-import type { Configuration } from '../../src/raft/configuration.js';
-import type { MemberId, Message } from '../../src/raft/types.js';
+import { type CheckedOptions, checkOpenOptions } from '../../src/options/open.js';
+import type { Message } from '../../src/raft/types.js';
+import type { StoreEvents } from '../../src/status/events.js';
 import { check } from './checkers/violation.js';
-import { VirtualDiskThread } from './disk-thread.js';
 import { ProcessEvents } from './events/process-events.js';
-import { ListedProcess } from './lists/listed-process.js';
-import { VirtualMailbox } from './mailbox.js';
+import type { VirtualLink } from './link.js';
+import { watchLineage } from './lists/watch.js';
 import { memoryOf } from './memory.js';
 import type { Peer } from './peer.js';
+import { VirtualPlatform } from './platform.js';
 import { generationIn, generationOfKey } from './recoveries.js';
-import { VirtualSnapshotFiles } from './snapshot-files.js';
 import { VirtualStateMachine } from './state-machine.js';
 import type { World } from './world.js';
 
@@ -33,23 +32,26 @@ type Phase = (typeof PHASES)[number];
 /** How long a call may take, as users choose it with `timeoutMs`. */
 export const TIMEOUT_MS = 10_000;
 
-/** One run of a peer: its real shards, with the time, disk and network of the simulation. */
+/** A store with a logger prints no warnings. */
+const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
+
+/** `abandoned`: `open()` would start again with a new peer. `ended`: the store has faulted or begun to close. */
+type OpenOutcome = 'open' | 'abandoned' | 'ended';
+
+/** A process with its own event loop, which runs the production peer on a {@link VirtualPlatform}. */
 export class Process {
-  readonly #world: World;
-  /** The peer, its worker and its connections are replaced in a promotion. */
-  #peer: Peer;
-  worker: ShardWorker;
-  network: Network;
-  /** The simulated connections. With a list of peers, the real `Sockets` of `listed` lie between them and the shards. */
-  readonly wire: Network;
-  readonly listed: ListedProcess | undefined;
+  readonly world: World;
+  /** Changes in a promotion or a handover. */
+  peer: Peer;
+  readonly pid: number;
   readonly clock: Clock;
-  /** Resolves when the application calls `close()`. Its callers make no further calls then. */
-  readonly closing: Promise<void>;
-  close = (): void => {};
+  readonly engine: PeerEngine;
+  /** Emits the public events of the store. */
+  readonly store = new EventEmitter<StoreEvents>();
+  /** Whether `open()` has resolved. */
+  isOpen = false;
+  /** Whether the application has called `close()`. Its callers make no further calls then. */
   isClosing = false;
-  /** The shards for which `open()` no longer waits. With `copies`, these include the ones that the process does not hold. */
-  readonly readyShards = new Set<number>();
   readonly clients: readonly ShardClient[];
   readonly machines: readonly VirtualStateMachine[];
   readonly reads: readonly NativeHandle<string>[];
@@ -62,82 +64,55 @@ export class Process {
   readonly startedAt: number;
   /** Its publisher and subscribers, in schedules with events. */
   readonly events: ProcessEvents | undefined;
-  readonly #mailbox: VirtualMailbox;
-  #disk: VirtualDiskThread | undefined;
-  #files: VirtualSnapshotFiles;
+  readonly #platform: VirtualPlatform;
+  readonly #opening = deferred<OpenOutcome>();
   /** While the process is held back: continues each shard that has begun an entry. */
   #heldBack: (() => void)[] | undefined;
-  /** During a promotion: the messages of the application for the next worker. */
-  #postponed: ToShard[] | undefined;
-  #hasBegun = false;
-  #isFaulted = false;
+  /** Whether the shards are running, so that their alarm must be set. */
+  #isTicking = false;
   #hasEnded = false;
   #waiting: Record<Phase, (() => void)[]> | undefined;
 
   constructor(world: World, peer: Peer) {
-    this.#world = world;
-    this.#peer = peer;
+    this.world = world;
+    this.peer = peer;
+    this.pid = ++world.lastPid;
     this.startedAt = world.scheduler.now;
-    const shards = Array.from({ length: world.swarm.shards }, (_, shard) => shard);
-    this.freshness = new Float64Array(shards.length);
-    this.#files = new VirtualSnapshotFiles(this, peer.disk);
+    this.clock = this.#clock();
     this.events = world.messages && new ProcessEvents(world, world.messages, peer, this);
-    this.machines = shards.map((shard) => this.#newMachine(shard));
+    this.machines = world.truths.map((_, shard) => this.#newMachine(shard));
     this.reads = this.machines.map(({ id }) => native.attach([id], 'local', false));
     this.linearizable = this.machines.map(({ id }) => native.attach([id], 'linearizable', false));
     this.plain = this.machines.map(({ id }) => native.attach([id], 'plain', false));
-    this.#mailbox = new VirtualMailbox(
-      this,
-      this.machines.map(({ id }) => id),
-      this.#copies !== undefined,
-    );
-    this.clients = this.#mailbox.clients;
-    this.closing = new Promise((resolve) => {
-      this.close = () => {
-        this.isClosing = true;
-        resolve();
-      };
-    });
-    this.wire = this.#network();
-    this.clock = this.#clock();
-    const setup = this.#setup();
-    this.listed = peer.deployment && new ListedProcess(world, peer.deployment, peer, this, setup);
-    this.network = this.listed?.sockets ?? this.wire;
-    this.worker = new ShardWorker(
-      setup,
-      this.network,
-      (message) => this.after(0, 'io', () => this.#receive(message)),
-      () => {
-        this.#isFaulted = true;
-      },
-      {
-        clock: this.clock,
-        io: this.#files,
-        openArchive: () => {
-          if (world.archive === undefined) throw new Error('this schedule has no archive');
-          return world.archive.open(peer, this);
-        },
-        directoryIdOf: () => `${peer.id}/${peer.clocks.bootId}`,
-        archiveKeptBytesMax: world.swarm.archive?.keptBytesMax,
-        wakeUps: this.events?.wakeUps,
-        readsWaitForSyncs: peer.id % 3 !== 0,
-        versions: { oldest: 1, newest: peer.newest },
-        raft: { rules: world.rules, limits: world.swarm.limits },
-        logs: (machine) => native.logsOpen(machine, true),
-        disk: this.#newDisk,
-        machine: (id) => this.machines.find((machine) => machine.id === id) as VirtualStateMachine,
-      } satisfies PartialModePlatform as Platform,
-    );
+    this.#platform = new VirtualPlatform(this);
+    const options = this.#options();
+    const Engine = options.copies === undefined ? PeerEngine : PartialModeEngine;
+    const attempt = { timeoutMs: options.openTimeoutMs };
+    this.engine = new Engine(options, this.store, attempt, this.#platform.ofApplication());
+    this.clients = this.engine.peer.worker.mailbox.clients;
+    this.freshness = this.engine.peer.shards.freshness;
+  }
+
+  /** Undefined until the shard worker has started, which takes `open()` a few microtasks. */
+  get run(): Run | undefined {
+    return this.#platform.thread?.run;
+  }
+
+  get worker(): Run['worker'] {
+    return (this.run as Run).worker;
+  }
+
+  get link(): VirtualLink | undefined {
+    return this.#platform.link;
+  }
+
+  get hasOpenLogs(): boolean {
+    return this.#platform.disk?.isRunning === true;
   }
 
   /** Lease clock. */
   get now(): number {
-    return this.#peer.clocks.lease(this.#world.scheduler.now);
-  }
-
-  get #copies(): number | undefined {
-    const { partialMode, lists } = this.#world.swarm;
-    return (partialMode ?? lists)?.copies;
+    return this.peer.clocks.lease(this.world.scheduler.now);
   }
 
   get hasEnded(): boolean {
@@ -159,98 +134,108 @@ export class Process {
 
   /** The real time at which the lease clock showed `leaseMs`. */
   realTime(leaseMs: number): number {
-    return this.#peer.clocks.real(leaseMs);
+    return this.peer.clocks.real(leaseMs);
   }
 
-  start(bootstrapped: Bootstrapped, kept?: readonly KeptShard[]): void {
-    void this.worker.begin(bootstrapped, kept).then(() => {
-      // B5: a process that has lost the race for the archive never starts its shards, and is faulted a moment later.
-      this.#hasBegun = this.worker.backups.report?.outdated === undefined;
-    });
-  }
-
-  /** Passes a message of the application to the worker. */
-  application(message: ToShard): void {
-    if (this.#postponed === undefined) this.worker.application(message);
-    else this.#postponed.push(message);
-  }
-
-  /** W4: continues as another peer after a promotion or a hand-over. `adopt` returns that peer when the shards have stopped. */
-  async continueAs(adopt: () => Peer): Promise<void> {
-    const [lockedAtMs, postponed] = [this.now, [] as ToShard[]];
-    this.#postponed = postponed;
-    this.#hasBegun = false;
-    const previous = await this.worker.suspend();
-    if (previous === undefined || this.#hasEnded) return;
-    this.#files.end();
-    this.#disk?.end();
-    const peer = adopt();
-    const bootstrapped = peer.adopt(this);
-    this.#world.network.started(peer.id);
-    this.#world.onRare(peer);
-    this.#peer = peer;
-    this.#files = new VirtualSnapshotFiles(this, peer.disk);
-    this.network = this.#network();
-    this.worker = new ShardWorker(
-      { ...this.#setup(), lockedAtMs },
-      this.network,
-      (message) => this.after(0, 'io', () => this.#receive(message)),
-      () => {},
-      { ...previous.platform, io: this.#files, disk: this.#newDisk },
+  /** Calls `open()`. */
+  start(): void {
+    const { resolve, reject } = this.#opening;
+    this.engine.start().then(
+      () => {
+        this.isOpen = !this.isClosing;
+        resolve('open');
+      },
+      (error) => (error instanceof OrphanedError ? resolve('abandoned') : reject(error)),
     );
-    this.start(bootstrapped, previous.kept);
-    this.#postponed = undefined;
-    for (const message of postponed) this.application(message);
+  }
+
+  /** Settles with `open()`, unless the process is killed first. */
+  get opened(): Promise<OpenOutcome> {
+    return this.#opening.promise;
+  }
+
+  /** Calls `close()`. Resolves to its warning, if there is one. Never resolves if the process is killed meanwhile. */
+  async close(): Promise<string | undefined> {
+    const warnings: string[] = [];
+    this.store.on('unsafeClose', ({ message }) => warnings.push(message));
+    this.isClosing = true;
+    this.#opening.resolve('ended');
+    await this.engine.close(Promise.resolve());
+    return warnings[0];
+  }
+
+  /** Asks as `store.safeToStop()` does. */
+  async safeToStop(): Promise<boolean> {
+    return (await this.engine.changeMembers({ action: 'stop', name: this.peer.name })).done;
+  }
+
+  /** Called just before the shard worker creates a run. */
+  beginRun({ joined }: WorkerSetup): void {
+    if ((joined === undefined) !== (this.peer === this.peer.host)) this.world.sharing?.switched(this);
+    queueMicrotask(() => this.#watch(this.run as Run));
+  }
+
+  #watch(run: Run): void {
+    const { deployment } = this.peer;
+    if (deployment !== undefined) watchLineage(this.world, deployment, this.peer, run);
+    const { alarm } = run.worker;
+    for (const step of ['start', 'stop'] as const) {
+      const original = alarm[step].bind(alarm);
+      alarm[step] = () => {
+        this.#isTicking = step === 'start';
+        original();
+      };
+    }
+  }
+
+  /** Shows the checkers a message from the shard worker, just before the application's thread handles it. */
+  overhear(message: FromWorker): void {
+    const { world, peer } = this;
+    // B6: an outdated process is faulted a moment later.
+    if (message.type === 'fault' || (message.type === 'event' && message.event.event === 'outdated'))
+      this.#opening.resolve('ended');
+    if (message.type === 'fault') world.faulted(peer, message.failure);
+    else if (message.type === 'ready') this.events?.ready(message.shard);
+    else if (message.type === 'event') world.event(peer, message.event);
   }
 
   /** Runs `work` in this process after `ms`. After its end nothing runs; in a pause, callbacks wait. */
   after(ms: number, phase: Phase, work: () => void): () => void {
-    return this.#world.scheduler.after(ms, () => this.enter(phase, work));
+    return this.world.scheduler.after(ms, () => this.enter(phase, work));
   }
 
   /** Runs `work` in this process now, or after its pause. */
   enter(phase: Phase, work: () => void): void {
     if (this.#hasEnded) return;
-    if (this.#waiting === undefined) {
+    if (this.#waiting !== undefined) this.#waiting[phase].push(work);
+    else {
       work();
-      this.#disk?.serve();
-      this.#checkAlarm();
-      if (!this.#hasEnded) this.#mailbox.takeReplies();
-      if (!this.#hasEnded) this.events?.stepped();
-      if (!this.#hasEnded) this.#world.archive?.stepped(this.#peer, this);
-    } else this.#waiting[phase].push(work);
+      if (this.run !== undefined) this.#stepped();
+    }
   }
 
-  /** Offers a frame to the native log, as a connection does. Returns whether the log has handled it. */
-  takes(from: MemberId, frame: Buffer): boolean {
-    return this.worker.logDriver.receive(from, frame, 0, frame.length) > 0;
-  }
-
-  /** Handles a frame that is no Raft message. */
-  frame(from: MemberId, frame: Buffer): void {
-    const [kind, body] = [frame.readUInt8(5) as FrameKind, frame.subarray(frameHeaderBytes)];
-    if (this.listed !== undefined) this.listed.link?.receive(from, frame);
-    else if (!this.takes(from, frame)) this.worker.frame(from, kind, shardOfFrame(frame), Buffer.from(body));
-  }
-
-  /** The connections to a peer have closed. */
-  down(peer: MemberId): void {
-    (this.listed?.link ?? this.worker).down(peer);
+  #stepped(): void {
+    this.#platform.disk?.serve();
+    this.#checkAlarm();
+    if (this.engine.peer.ended.aborted) return;
+    if (!this.#hasEnded) this.engine.peer.worker.mailbox.takeReplies();
+    if (!this.#hasEnded) this.events?.stepped();
+    if (!this.#hasEnded) this.world.archive?.stepped(this.peer, this);
   }
 
   /** Handles a Raft message. Heartbeats have no `frame` of their own. */
   message(shard: number, message: Message, frame: Buffer | undefined): void {
-    if (this.listed?.accepts(message.from) === false) return;
-    if (frame === undefined || !this.takes(message.from, frame)) this.worker.message(shard, message);
+    if (frame !== undefined) this.link?.receive(message.from, frame);
+    else if (this.run?.membership.sharesCluster(message.from)) this.worker.message(shard, message);
   }
 
-  /** No shard sleeps beyond one of its timers. A fault stops them all. */
+  /** No shard sleeps beyond one of its timers. */
   #checkAlarm(): void {
-    if (this.#hasEnded || this.#isFaulted || !this.#hasBegun || this.#world.violation !== undefined) return;
+    if (this.#hasEnded || !this.#isTicking || this.world.violation !== undefined) return;
     const { atMs } = this.worker.alarm;
     for (const shard of this.clients.keys()) {
       const wakeAt = this.worker.driver(shard)?.wakeAt ?? atMs;
-      check(atMs <= wakeAt, 'wake-up', () => `${this.#peer.id}/${shard} sleeps ${atMs - wakeAt} ms too long`);
+      check(atMs <= wakeAt, 'wake-up', () => `${this.peer.id}/${shard} sleeps ${atMs - wakeAt} ms too long`);
     }
   }
 
@@ -278,51 +263,41 @@ export class Process {
 
   end(): void {
     this.#hasEnded = true;
-    this.worker.logDriver.stop();
-    this.worker.logDriver.logs.close();
-    this.#files.end();
-    this.#disk?.end();
+    this.#platform.end();
     this.events?.wakeUps.end();
     for (const handle of [...this.reads, ...this.linearizable, ...this.plain]) handle.release();
     for (const { id } of this.machines) native.machineClose(id);
   }
 
-  readonly #newDisk: Platform['disk'] = (options) => {
-    this.#disk = new VirtualDiskThread(this, this.#peer, options);
-    return this.#disk;
-  };
-
   #newMachine(shard: number): VirtualStateMachine {
-    const { state } = this.#world.truths[shard] ?? {};
+    const { state } = this.world.truths[shard] ?? {};
     const term = () => this.worker.driver(shard)?.raft.status().term ?? 0;
     return new VirtualStateMachine(this.events?.createMachine() ?? native.machineCreate(), {
-      onApplied: (entry, machine) => this.#world.applied(this.#peer, shard, entry, machine),
+      onApplied: (entry, machine) => this.world.applied(this.peer, shard, entry, machine),
       onRestored: (entryId, machine) => {
         this.events?.restored(shard, entryId.index);
-        this.#world.checked(() => this.#world.archive?.restored(this.#peer, shard, entryId, machine));
-        this.#world.onRare(this.#peer);
+        this.world.checked(() => this.world.archive?.restored(this.peer, shard, entryId, machine));
+        this.world.onRare(this.peer);
       },
       onDropped: (machine) => {
-        this.#world.partialMode?.dropped(this.#peer, shard);
-        this.#world.archive?.dropped(this.#peer, shard, machine);
+        this.world.partialMode?.dropped(this.peer, shard);
+        this.world.archive?.dropped(this.peer, shard, machine);
       },
-      memory: () => memoryOf(this.#world, shard),
+      memory: () => memoryOf(this.world, shard),
       onLease: (untilMs, begins) => {
-        if (this.#peer.isNeighbour) return;
+        if (this.peer.isNeighbour) return;
         // No read lease may rely on the long lease of rule E14.
         if (this.worker.driver(shard)?.raft.followers().length !== 0)
           state?.leased(term(), this.realTime(untilMs));
         if (begins) this.#readAll(shard);
       },
       onReadLease: (untilMs) => {
-        if (this.#peer.isNeighbour) return;
-        this.#world.checked(() =>
-          state?.granted(`${this.#peer.id}/${shard}`, term(), this.realTime(untilMs)),
-        );
-        this.#world.checkReadLease(this.#peer, shard);
+        if (this.peer.isNeighbour) return;
+        this.world.checked(() => state?.granted(`${this.peer.id}/${shard}`, term(), this.realTime(untilMs)));
+        this.world.checkReadLease(this.peer, shard);
       },
       victim: () => {
-        const { swarm, random } = this.#world;
+        const { swarm, random } = this.world;
         return swarm.readers !== undefined && random.chance(0.05) ? random.pick(['a', 'c', 'h']) : undefined;
       },
       execute: (finished) => this.#execute(finished),
@@ -331,18 +306,18 @@ export class Process {
 
   /** A lease may serve any read from its first instant on. */
   #readAll(shard: number): void {
-    const { scheduler } = this.#world;
-    for (const [name, list] of this.#world.lists) {
+    const { scheduler } = this.world;
+    for (const [name, list] of this.world.lists) {
       const [of, key = ''] = name.split('/');
       const isServed = of === String(shard) && generationOfKey(key) <= generationIn(this, shard);
       const length = isServed ? this.reads[shard]?.llen(key) : undefined;
       if (length === undefined) continue;
-      this.#world.checked(() => list.read('leased', scheduler.now, scheduler.now, length));
+      this.world.checked(() => list.read('leased', scheduler.now, scheduler.now, length));
     }
   }
 
   #execute(finished: () => void): boolean {
-    const { random, swarm, isCalm } = this.#world;
+    const { random, swarm, isCalm } = this.world;
     if (this.#heldBack !== undefined) {
       this.#heldBack.push(finished);
       return true;
@@ -353,8 +328,8 @@ export class Process {
   }
 
   #clock(): Clock {
-    const { random, scheduler } = this.#world;
-    const { clocks } = this.#peer;
+    const { random, scheduler } = this.world;
+    const { clocks } = this.peer;
     return {
       now: () => clocks.lease(scheduler.now),
       awake: () => clocks.awake(scheduler.now),
@@ -366,95 +341,36 @@ export class Process {
     };
   }
 
-  #setup(): WorkerSetup {
-    const { swarm } = this.#world;
-    const self = { name: this.#peer.name, address: `${this.#peer.name}:1` };
+  #options(): CheckedOptions {
+    const { swarm, archive, sharing } = this.world;
+    const { host } = this.peer;
+    const self = { name: host.name, address: `${host.name}:1` };
+    const given = host.deployment?.optionsOf(host);
     return {
-      settings: {
-        ...workerSettingsOf(checkOpenOptions({})),
+      ...checkOpenOptions({ insecure: true, closeTimeoutMs: TIMEOUT_MS, logger: SILENT, ...given }),
+      // Without a deployment, the schedule connects the processes, and has bootstrapped their cluster.
+      ...(!given && {
         self,
-        peerKind: this.#peer.peerKind,
+        listen: self.address,
         peers: [],
-        timers: swarm.timers,
-        shards: swarm.shards,
-        copies: this.#copies,
-        ...this.#world.zoneOf(self.name),
-        timeoutMs: TIMEOUT_MS,
-        dir: this.#peer.hasDirectory ? this.#peer.disk.dir : undefined,
-        snapshotLogBytes: swarm.snapshotLogBytes,
-        readLeases: swarm.readers !== undefined,
-        failFast: swarm.failFast ?? false,
-        rollbackWindowMs: swarm.rollbackWindowMs ?? 0,
-        fsync: swarm.fsync ?? 'always',
-        backup: this.#world.archive?.options,
-        ...this.#peer.deployment?.settingsOf(this.#peer),
-      },
-      runId: this.#peer.runId,
-      lockedAtMs: this.now,
-      shards: this.machines.map(({ id }, shard) => ({ shard, keyspace: id })),
-      freshness: this.freshness,
-      lostData: false,
+        autoHeal: false,
+        ...this.world.zoneOf(self.name),
+      }),
+      // The name server of the deployment takes the place of a function in `peers`.
+      listPeers: undefined,
+      timers: swarm.timers,
+      shards: swarm.shards,
+      copies: (swarm.partialMode ?? swarm.lists)?.copies,
+      timeoutMs: TIMEOUT_MS,
+      openTimeoutMs: 1e9,
+      dir: host.hasDirectory ? host.disk.dir : undefined,
+      snapshotLogBytes: swarm.snapshotLogBytes,
+      readLeases: swarm.readers !== undefined,
+      failFast: swarm.failFast ?? false,
+      rollbackWindowMs: swarm.rollbackWindowMs ?? 0,
+      fsync: swarm.fsync ?? 'always',
+      backup: archive?.options,
+      storeOptions: sharing?.drawOptions() ?? {},
     };
   }
-
-  #network(): Network {
-    const { network, swarm } = this.#world;
-    const { id } = this.#peer;
-    const hasCapacity: Network['hasCapacity'] = (to, connection) =>
-      network.isUp(id, to) && network.backlog(id, to, connection) < swarm.network.queueBytesMax;
-    const zoneOf = (name: string) => this.#world.zoneOf(name);
-    let members: Configuration | undefined;
-    const others = () => this.#world.peers.filter((other) => other.id !== id && network.isUp(id, other.id));
-    return {
-      get connected() {
-        return new Map(
-          others().map((other) => [other.id, { ...connectedPeer(other), ...zoneOf(other.name) }]),
-        );
-      },
-      get members() {
-        return members;
-      },
-      setMembers: (changed) => {
-        members = changed;
-      },
-      isUp: (peer: MemberId) => network.isUp(id, peer),
-      hasCapacity,
-      send: (to, connection, frame) => {
-        if (!hasCapacity(to, connection)) return false;
-        this.#world.sendFrame(id, to, connection, Buffer.from(frame));
-        return true;
-      },
-      sendFrames: (to, bytes, length) => {
-        if (!network.isUp(id, to)) return false;
-        for (const frame of splitFrames(Buffer.from(bytes.subarray(0, length))))
-          this.#world.sendFrame(id, to, 'bulk', frame);
-        return hasCapacity(to, 'bulk');
-      },
-      sendHeartbeat: (shard, message) => {
-        if (!network.isUp(id, message.to)) return false;
-        this.#world.sendMessage('control', shard, message);
-        return true;
-      },
-    };
-  }
-
-  #ready(shard: number): void {
-    this.readyShards.add(shard);
-    this.events?.ready(shard);
-  }
-
-  /** What `src/cluster/app/peer.ts` does with the messages of a worker. */
-  #receive(message: FromWorker): void {
-    const world = this.#world;
-    // No reader of the simulator asks whether its process holds a shard.
-    if ('shard' in message && message.type !== 'hosting' && this.clients[message.shard]?.receive(message))
-      return;
-    if (message.type === 'fault') world.faulted(this.#peer, message.failure);
-    else if (message.type === 'ready') this.#ready(message.shard);
-    else if (message.type === 'event') world.event(this.#peer, message.event);
-  }
-}
-
-function connectedPeer({ id, runId, name, newest, peerKind }: Peer): ConnectedPeer {
-  return { id, runId, name, address: `${name}:1`, peerKind, newest };
 }

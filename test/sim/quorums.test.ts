@@ -1,5 +1,6 @@
 /** Whether a process takes itself for connected to a quorum, when a peer is lost in the middle of a change (rule C1). */
 import { describe, expect, it, onTestFinished } from 'vitest';
+import type { Run } from '../../src/cluster/worker/run.js';
 import { refuseIfWorking } from '../../src/cluster/worker/survivor.js';
 import { type Configuration, revisionOf, rowOf, withOnlyVoter } from '../../src/raft/configuration.js';
 import { TIMERS } from '../../src/raft/limits.js';
@@ -52,7 +53,7 @@ it('the source of a move is needed until its removal is committed (C5)', UNTIMED
   expect(source.members(1)?.committed).toBe(false);
   const leader = world.leader(1) as Peer;
   kill(world, leader);
-  await world.run(world.scheduler.now + 1_000, () => !source.process?.network.isUp(leader.id));
+  await world.run(world.scheduler.now + 1_000, () => !source.process?.run?.network.isUp(leader.id));
   expect(status()).toMatchObject({ voteState: 'nonHost', isEligible: true });
 });
 
@@ -60,7 +61,7 @@ describe('recover()', UNTIMED, () => {
   const three = () => started({ peers: 3, shards: 1, partialMode: undefined });
   const recoverOn = ({ id, name, process }: Peer, shards = (process as Process).worker.status()) => {
     return () =>
-      refuseIfWorking(name, shards, (other) => other === id || process?.network.isUp(other) === true);
+      refuseIfWorking(name, shards, (other) => other === id || process?.run?.network.isUp(other) === true);
   };
 
   /** The leader begins to remove `removed`, and is lost before it has received a reply. Returns its two followers. */
@@ -98,7 +99,7 @@ describe('recover()', UNTIMED, () => {
       const { world, ...peers } = await interruptedRemoval(true);
       const survivor = peers[which];
       for (const peer of Object.values(peers)) if (peer !== survivor) kill(world, peer);
-      const { network, worker } = survivor.process as Process;
+      const { network, worker } = survivor.process?.run as Run;
       const previous = network.members as Configuration;
       const members = withOnlyVoter(previous.members, { id: survivor.id, name: survivor.name, address: '' });
       survivor.run(0, () => worker.recover({ ...previous, members, revision: revisionOf(previous) + 1 }));
@@ -136,7 +137,7 @@ it(
     for (const { id } of others) world.network.cut(id, leader.id);
     remove(world, source);
     const knowsMove = ({ process }: Peer) =>
-      !rowOf(process?.network.members as Configuration, 1).includes(source.name);
+      !rowOf(process?.run?.network.members as Configuration, 1).includes(source.name);
     await world.run(world.scheduler.now + 500, () => others.every(knowsMove));
     expect(others.every(knowsMove)).toBe(true);
     const [target, nonHost] = others.sort(
@@ -145,9 +146,9 @@ it(
     expect(row()).toContain(target);
     const isIsolatedAfter = async (...lost: Peer[]) => {
       for (const peer of lost) kill(world, peer);
-      const hasNoticed = () => lost.every(({ id }) => !nonHost.process?.network.isUp(id));
+      const hasNoticed = () => lost.every(({ id }) => !nonHost.process?.run?.network.isUp(id));
       await world.run(world.scheduler.now + 5_000, hasNoticed);
-      expect(nonHost.process?.network.isUp(nonHost.driver(1)?.raft.status().leader ?? 0)).toBe(false);
+      expect(nonHost.process?.run?.network.isUp(nonHost.driver(1)?.raft.status().leader ?? 0)).toBe(false);
       return nonHost.driver(1)?.hooks.isIsolated;
     };
     expect(await isIsolatedAfter(leader, target)).toBe(false);

@@ -148,8 +148,8 @@ export class Recoveries {
     const { random, scheduler, peers, isCalm } = this.#world;
     if (isCalm || (this.#haveReturned && this.#isOver)) return;
     const asked = random.pick(peers.filter((peer) => this.#isReachable(peer)));
-    const decided = asked.process?.network.members;
-    const ids = [asked.id, ...(asked.process?.network.connected.keys() ?? [])];
+    const decided = asked.process?.run?.network.members;
+    const ids = [asked.id, ...(asked.process?.run?.network.connected.keys() ?? [])];
     const surveys: Survey[] = [];
     const tookMs = random.around(random.pick([2, 150]));
     for (const id of ids)
@@ -167,7 +167,7 @@ export class Recoveries {
     const shards = process.worker
       .status()
       .flatMap(({ shard, term, logEnd }) => (logEnd ? { ...logEnd, shard, term } : []));
-    const connected = [...process.network.connected.keys()];
+    const connected = [...(process.run?.network.connected.keys() ?? [])];
     return shards.length < this.#world.swarm.shards ? [] : [{ id, name, mayVote: true, connected, shards }];
   }
 
@@ -219,7 +219,7 @@ export class Recoveries {
 
   /** Checks regularly that a process has left each generation of which it knows the end. */
   watch(peer: Peer, process: Process): void {
-    const { recoveries = [] } = process.network.members ?? {};
+    const { recoveries = [] } = process.run?.network.members ?? {};
     process.after(FENCE_MS, 'timers', () => {
       for (const { shard, generation } of recoveries) {
         const isFenced = generationIn(process, shard) >= generation;

@@ -2,7 +2,6 @@
  * Schedules in which one follower stores the log but applies nothing, while a leader chooses its successor (rule G9).
  * Nothing else goes wrong, so no call of the other processes may wait for that follower.
  */
-import { Placement } from '../../src/cluster/reports/placement.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import { check } from './checkers/violation.js';
 import type { Peer } from './peer.js';
@@ -58,26 +57,12 @@ export async function runReplay(world: World, handOver: HandOver): Promise<Peer[
 
 /** Each one resolves when `leader` has passed on what it has to. */
 const ACTS: Readonly<Record<HandOver, (world: World, leader: Peer) => Promise<void>>> = {
-  /** Runs the real balance of `leader`, as `Sockets` does. */
-  async balance(world, leader) {
-    const { worker, network, clock } = leader.process as Process;
-    const placement = new Placement();
-    for (const id of network.connected.keys()) placement.up(id, 0);
-    for (const id of network.connected.keys()) placement.reported(id, placement.reach);
-    await until(world, 'the balance', () => {
-      for (const move of placement.moves(leader.id, worker.status(), clock.now()))
-        leader.run(move.shard, () => worker.transfer(move.shard, move.to));
-      return ledBy(world, leader).length < world.swarm.shards;
-    });
-  },
+  balance: (world, leader) =>
+    until(world, 'the balance', () => ledBy(world, leader).length < world.swarm.shards),
   async close(world, leader) {
     const process = leader.process as Process;
-    let isDrained = false;
-    process.close();
-    void process.worker.drain().then(() => {
-      isDrained = true;
-    });
-    await until(world, 'close()', () => isDrained);
+    void process.close();
+    await until(world, 'close()', () => process.engine.peer.state.is('closed'));
     leader.end('kill');
     world.network.ended(leader.id);
   },

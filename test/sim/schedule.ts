@@ -67,6 +67,7 @@ export function runSchedule(seed: number, options: WorldOptions = {}): Promise<R
     world.sharing?.start();
     if (scenario !== undefined) await new Stage(world).play(scenario);
     else await (world.recoveries?.run() ?? world.run(world.swarm.faultsMs));
+    await world.sharing?.settle();
     const healthy = heal(world, faults);
     await finishMoves(world, healthy);
     await settle(world, healthy);
@@ -206,13 +207,13 @@ function heal(world: World, faults: Faults): Peer[] {
   if (
     world.partialMode?.unfinished !== undefined ||
     (world.swarm.partialMode?.copies ?? 3) < 3 ||
-    world.swarm.sharing?.isGentle ||
     world.swarm.partialMode?.isFaultless
   )
     return peers;
   // A peer in trouble would not learn that an added member gets its vote.
   if (peers.some((peer) => peer.members(0)?.configuration.members.some(({ id }) => id === 0))) return peers;
-  if (!world.random.chance(0.3)) return peers;
+  // A standby would take the place of a dead peer.
+  if (world.sharing !== undefined || !world.random.chance(0.3)) return peers;
   const lame = cripple(world, world.random.pick(peers));
   return peers.filter((peer) => !lame.includes(peer.id));
 }

@@ -31,6 +31,8 @@ export class Scheduler {
 
   /** Runs all events up to `until`, each with the promise callbacks that it causes. Ends early if `stop` returns true. */
   async run(until: number, stop: () => boolean = () => false): Promise<void> {
+    // The caller may just have started processes.
+    await Promise.resolve().then(promisesSettled);
     for (;;) {
       const next = this.#heap[0];
       if (next === undefined || next.at > until || stop()) break;

@@ -9,7 +9,7 @@ import { Raft } from '../../src/raft/raft.js';
 import { type Defect, replace, replaceGetter, rules } from './defect.js';
 import { SCENARIOS } from './scenarios.js';
 
-const SINGLE = { peers: 1, sharing: { waiting: 2, noticeMs: 1, isGentle: false } } as const;
+const SINGLE = { peers: 1, sharing: { waiting: 2, isGentle: false } } as const;
 
 export const SHARING_DEFECTS = {
   'promotion-without-barrier': {
@@ -70,7 +70,7 @@ export const SHARING_DEFECTS = {
       }),
     flavour: 'sharing',
     // The reads pile up while no process has the lock.
-    swarm: { peers: 1, pendingMax: 8, faultsMs: 1_000, sharing: { ...SINGLE.sharing, noticeMs: 50 } },
+    swarm: { ...SINGLE, pendingMax: 8 },
   },
   'promotion-forgets-vote': {
     text: 'W3: the member continues with the term of the replica, even if the disk has a higher one with a vote',

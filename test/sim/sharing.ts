@@ -1,4 +1,8 @@
 /** Processes that share the directory of a peer, and take over when its process has ended (rules W1 to W7). */
+import { HoldfastError } from '../../src/base/errors.js';
+import type { DirectoryAccess } from '../../src/cluster/sharing/directory-access.js';
+import type { StoreOptions } from '../../src/options/store-options.js';
+import { check } from './checkers/violation.js';
 import type { Death } from './disk.js';
 import { Peer } from './peer.js';
 import type { Process } from './process.js';
@@ -10,8 +14,6 @@ import type { World } from './world.js';
 export interface SharingSwarm {
   /** The number of processes that wait for the lock of each directory. */
   readonly waiting: number;
-  /** Mean time until a waiting process notices that the lock is free. */
-  readonly noticeMs: number;
   /** Whether the faults are so short that no call of a surviving process may fail. */
   readonly isGentle: boolean;
 }
@@ -45,24 +47,22 @@ export function sharing(
     faultEveryMs: random.pick([40, 150]),
     buggify: isGentle ? 0 : random.pick([0, 0.3]),
     weights: only({ kill: 2, pause: isGentle ? 0.3 : 1, ...(!isGentle && harsh) }),
-    sharing: { waiting: random.pick([1, 2]), noticeMs: random.pick([1, 5, 50]), isGentle },
+    sharing: { waiting: random.pick([1, 2]), isGentle },
   };
 }
 
-/** Mean time until a member hands its lock to a waiting process. */
-const HAND_OVER_EVERY_MS = 700;
+/** Mean time until the process manager checks a directory, and until it closes one of its processes. */
+const CHECK_EVERY_MS = 20;
+const CLOSE_EVERY_MS = 1_000;
+/** How long promotions, handovers and `close()` may take once the faults have ended. */
+const PATIENCE_MS = 40_000;
 
-/** The kernel's locks of all directories, and the process manager that keeps some processes waiting for each. */
+/** The process manager, which keeps some standbys running in each directory, and reloads processes at random. */
 export class Sharing {
   promotions = 0;
   handOvers = 0;
   readonly #world: World;
   readonly #swarm: SharingSwarm;
-  /** By member: the process that has the lock, but still ends its run as a replica. */
-  readonly #switching = new Map<Peer, Process>();
-
-  /** The members that have closed their connections, and still end their run in order to hand over the lock. */
-  readonly handingOver = new Set<Peer>();
 
   constructor(world: World, swarm: SharingSwarm) {
     this.#world = world;
@@ -71,100 +71,114 @@ export class Sharing {
 
   /** Called when the first processes have started. */
   start(): void {
-    for (const member of [...this.#world.peers]) this.#watch(member);
+    for (const member of [...this.#world.peers]) this.#manage(member);
   }
 
-  /** Whether a waiting process has got the lock of `member`, so that no new process can start with its directory. */
-  isLocked(member: Peer): boolean {
-    return this.#switching.has(member);
+  /** Returns the store-wide options of a new process. The one that sets more of them is handed the lock (rule I7). */
+  drawOptions(): StoreOptions {
+    return this.#world.random.chance(0.2) ? { notifyKeyspaceEvents: { digest: 'E' } } : {};
+  }
+
+  /**
+   * A handover by rule I7 needs a candidate that survives for seconds, which is rare here. So the active process also hands
+   * over at random, as if its candidate had exited just after the decision.
+   */
+  started({ engine }: Process): void {
+    const world = this.#world;
+    const { options } = engine.peer.directory as DirectoryAccess;
+    const isDue = options.beginHandOver.bind(options);
+    options.beginHandOver = (how) =>
+      !world.isCalm && (isDue(how) || (how.isServing && world.random.chance(0.4)));
+  }
+
+  /** Makes some promotions fail while they are being prepared (rule W3). */
+  checkCanListen(): void {
+    const { random, isCalm } = this.#world;
+    if (!isCalm && random.chance(0.1)) throw new HoldfastError('IO', 'cannot listen');
+  }
+
+  /** A standby continues as the member of its directory, or that member as a new standby. */
+  switched(process: Process): void {
+    const { peer: before } = process;
+    const after = before.sharesWith ?? this.#addStandby(before);
+    this.#world.trace(() => `${before.id} continues as ${after.id}`);
+    check(!after.isAlive, 'one writer', () => `${after.id} already has a process`);
+    before.detach();
+    before.isGone = before.sharesWith !== undefined;
+    if (before.isGone) this.promotions++;
+    else this.handOvers++;
+    after.adopt(process);
+    this.#world.network.started(after.id);
+    this.#world.onRare(after);
   }
 
   /** The process of `peer` ends. A power failure ends all processes of its host. */
   ended(peer: Peer, death: Death): void {
-    this.#switching.get(peer)?.end();
-    this.#switching.delete(peer);
-    this.handingOver.delete(peer);
-    if (death === 'kill') return;
-    for (const waiting of this.#waitingFor(peer)) {
-      waiting.end('kill');
-      this.#world.network.ended(waiting.id);
-    }
+    if (death !== 'kill') for (const standby of this.#standbysOf(peer)) this.#exit(standby);
   }
 
-  #waitingFor(member: Peer): Peer[] {
+  /** Ends the faults, and waits until each directory that has any process has an active one. */
+  async settle(): Promise<void> {
+    const world = this.#world;
+    const isUnsettled = ({ process, host }: Peer) =>
+      process !== undefined && (process.isClosing || !host.process?.engine.peer.state.is('active'));
+    world.isCalm = true;
+    world.network.heal();
+    for (const { disk } of world.peers) disk.syncMs = world.swarm.disk.syncMs;
+    await world.run(world.scheduler.now + PATIENCE_MS, () => !world.peers.some(isUnsettled));
+    const { id, process } = world.peers.find(isUnsettled) ?? {};
+    check(id === undefined, 'liveness', () => `${id} stays ${process?.engine.peer.state.role.name}`);
+  }
+
+  #standbysOf(member: Peer): Peer[] {
     return this.#world.peers.filter((peer) => peer.sharesWith === member && !peer.isGone);
   }
 
-  #watch(member: Peer): void {
-    const { scheduler, random } = this.#world;
-    scheduler.after(random.around(this.#swarm.noticeMs), () => {
-      if (this.#world.isCalm) return;
-      this.#watch(member);
-      const waiting = this.#waitingFor(member);
-      if (member.isAlive && waiting.length < this.#swarm.waiting) this.#launch(this.#addWaiting(member));
-      else if (!member.isAlive && waiting.length > 0) {
-        const peer = random.pick(waiting);
-        peer.process?.enter('timers', () => this.#tryLock(peer, member));
-      } else if (random.chance(this.#swarm.noticeMs / HAND_OVER_EVERY_MS))
-        member.process?.enter('timers', () => this.#handOver(member));
+  #manage(member: Peer): void {
+    const world = this.#world;
+    const { scheduler, random } = world;
+    scheduler.after(random.around(CHECK_EVERY_MS), () => {
+      if (world.isCalm) return;
+      this.#manage(member);
+      const standbys = this.#standbysOf(member);
+      const { process } = random.pick([member, ...standbys]);
+      if (member.isAlive && standbys.length < this.#swarm.waiting) this.#launch(this.#addStandby(member));
+      else if (!member.isAlive && standbys.length === 0) this.#launch(member);
+      else if (random.chance(CHECK_EVERY_MS / CLOSE_EVERY_MS))
+        process?.enter('io', () => this.#close(process));
     });
   }
 
   #launch(peer: Peer): void {
-    if (peer.isAlive) return;
-    this.#world.start(peer);
+    const process = peer.start();
+    this.started(process);
     this.#world.network.started(peer.id);
+    process.opened
+      .then((outcome) => {
+        if (outcome === 'open') this.#world.startCallers(process.peer, process);
+        if (outcome === 'abandoned') this.#close(process);
+      })
+      .catch((error) => this.#world.failed(error));
   }
 
-  #addWaiting(member: Peer): Peer {
+  #close(process: Process): void {
+    if (process.isClosing) return;
+    this.#world.trace(() => `${process.peer.id} closes`);
+    process
+      .close()
+      .then(() => this.#exit(process.peer))
+      .catch((error) => this.#world.failed(error));
+  }
+
+  #exit(peer: Peer): void {
+    peer.end('kill');
+    this.#world.network.ended(peer.id);
+  }
+
+  #addStandby(member: Peer): Peer {
     const { peers } = this.#world;
     const peer = new Peer(this.#world, peers.length + 1, `${member.name}-${peers.length + 1}`, member);
     peers.push(peer);
     return peer;
-  }
-
-  #hasData(peer: Peer): boolean {
-    return this.#world.truths.every((_, shard) => peer.driver(shard)?.ready);
-  }
-
-  /** W7: the process of `member` continues as a replica. Leadership is not transferred first, as if that had timed out. */
-  #handOver(member: Peer): void {
-    const { process } = member;
-    if (this.#world.isCalm || process === undefined || !this.#hasData(member) || this.handingOver.has(member))
-      return;
-    this.#world.trace(() => `${member.id} hands its lock over`);
-    this.handingOver.add(member);
-    this.#world.network.started(member.id);
-    const switched = process.continueAs(() => {
-      this.handOvers++;
-      this.handingOver.delete(member);
-      member.detach();
-      // A slow sync can delay the handover until the faults have stopped. By then `heal` has already restarted the
-      // dead members, and `#watch` promotes nobody, so the directory would stay unused.
-      if (this.#world.isCalm) this.#world.scheduler.after(0, () => this.#launch(member));
-      return this.#addWaiting(member);
-    });
-    switched.catch((error) => this.#world.failed(error));
-  }
-
-  /** Does what `src/cluster/app/peer.ts` and `src/cluster/worker/worker.ts` do around the real promotion of the shards. */
-  #tryLock(replica: Peer, member: Peer): void {
-    const { network, isCalm } = this.#world;
-    const { process } = replica;
-    const hasData = this.#hasData(replica);
-    if (isCalm || process === undefined || !hasData || member.isAlive || this.isLocked(member)) return;
-    this.#world.trace(() => `${replica.id} takes over from ${member.id}`);
-    this.promotions++;
-    this.#switching.set(member, process);
-    process.worker.endReadLeases();
-    // Both ends notice at once that the connections are closed. They do not return, because the replica is gone.
-    network.started(replica.id);
-    replica.process = undefined;
-    replica.isGone = true;
-    const switched = process.continueAs(() => {
-      this.#switching.delete(member);
-      return member;
-    });
-    switched.catch((error) => this.#world.failed(error));
   }
 }

@@ -33,21 +33,21 @@ export class VirtualSnapshotFiles implements SnapshotIo {
     for (const job of this.#loads) job.cancel();
   }
 
-  open(path: string, flags: 'r' | 'w'): Promise<OpenFile> {
+  readonly open = (path: string, flags: 'r' | 'w'): Promise<OpenFile> => {
     return this.#work(0, () => this.#opened(openSync(path, flags)));
-  }
+  };
 
-  rename(from: string, to: string): Promise<void> {
+  readonly rename = (from: string, to: string): Promise<void> => {
     return this.#work(0, () => renameSync(from, to));
-  }
+  };
 
-  remove(path: string): Promise<void> {
+  readonly remove = (path: string): Promise<void> => {
     return this.#work(0, () => rmSync(path, { force: true }));
-  }
+  };
 
-  syncDirectory(_path: string): Promise<void> {
+  readonly syncDirectory = (_path: string): Promise<void> => {
     return this.#work(0, () => {});
-  }
+  };
 
   readonly save: typeof saveSnapshot = async (_keyspaces, take, { signal } = {}) => {
     let taken = take();
@@ -69,9 +69,9 @@ export class VirtualSnapshotFiles implements SnapshotIo {
     return this.#work(0, () => resultOf(native.loadJob(keyspace, path), path));
   }
 
-  isSaving(keyspace: number): boolean {
+  readonly isSaving = (keyspace: number): boolean => {
     return native.snapshotBusy([keyspace]);
-  }
+  };
 
   /** All keys are encoded at one instant, because the pace of native threads does not follow from the seed. */
   saveStream(snapshot: NativeSnapshot): SaveStream {

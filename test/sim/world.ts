@@ -94,6 +94,7 @@ export class World {
   readonly #restore: (() => void) | undefined;
   /** Of everything that was sent, and when: equal for equal seeds. */
   hash = 0;
+  lastPid = 0;
   /** Voters that lost their data, so that another process took their place. */
   replaced = 0;
   /** Reads that were served under a read lease, and compared with the newest state. */
@@ -153,9 +154,9 @@ export class World {
         return [...idsOf(), ...neighbours.map(({ id }) => id)];
       },
       isDialed: this.deployment !== undefined,
-      alive: (id) => this.peer(id).isAlive && !this.sharing?.handingOver.has(this.peer(id)),
-      down: (id, other) => this.peer(id).process?.enter('io', () => this.peer(id).process?.down(other)),
-      up: (id, other) => this.peer(id).process?.enter('io', () => this.peer(id).process?.worker.up(other)),
+      alive: (id) => this.peer(id).process?.link?.isListening === true,
+      down: (id, other) => this.peer(id).process?.link?.lost(other),
+      up: (id, other) => this.peer(id).process?.link?.greet(other),
     });
     for (const { id, name } of bootstrap) this.peers.push(new Peer(this, id, name));
   }
@@ -215,11 +216,10 @@ export class World {
 
   /** Starts a process of a peer, with its callers. */
   start(peer: Peer): void {
-    if (peer.isGone || this.sharing?.isLocked(peer)) return;
-    peer.start();
-    const { process } = peer;
-    if (process === undefined) return;
-    this.partialMode?.report(peer, process);
+    if (peer.isGone || peer.hasLostLog || peer.disk.isLocked) return;
+    const process = peer.start();
+    process.opened.catch((error) => this.failed(error));
+    this.sharing?.started(process);
     this.recoveries?.watch(peer, process);
     this.startCallers(peer, process);
   }
@@ -345,7 +345,7 @@ export class World {
       const { process } = this.peer(to);
       process?.enter('io', () => {
         this.trace(() => `${to}/${shard} <- frame ${kind} from ${from}, ${body.length} bytes`);
-        process.frame(from, frame);
+        process.link?.receive(from, frame);
       });
     };
     // Sessions cope with any loss (X2, X3). The transfer of a snapshot relies on its connection.
@@ -402,6 +402,7 @@ export class World {
   }
 
   event(peer: Peer, event: WorkerEvent): void {
+    if (event.event !== 'role') this.trace(() => `${peer.id} reports ${JSON.stringify(event)}`);
     if (peer.isNeighbour) return;
     this.archive?.event(peer, event);
     if (event.event !== 'role' || this.archive !== undefined) return;

@@ -2,8 +2,17 @@ import type { ShardId } from '../../engine/router.js';
 import { native } from '../../native/addon.js';
 import type { CheckedOptions } from '../../options/open.js';
 import type { MemberId } from '../../raft/types.js';
+import type { Clock } from '../clock.js';
 import { limitFreshness, stalenessOf } from '../freshness.js';
 import { newTimings, type ShardTimings } from '../timings.js';
+
+/** Creates the keyspace of each shard, and returns their ids. */
+export function createKeyspaces({ shards, memoryLimit, limits }: CheckedOptions): readonly number[] {
+  const ids: number[] = [];
+  while (ids.length < shards) ids.push(native.machineCreate(memoryLimit, ids[0], limits));
+  for (const [shard, id] of ids.entries()) native.machineSetShard(id, shard, shards);
+  return ids;
+}
 
 /** The local shards, and the state that the application thread can read without asking the shard worker. */
 export class LocalShards {
@@ -17,17 +26,16 @@ export class LocalShards {
   readonly leaders: MemberId[];
   /** The shards in which this process has caught up, and with `copies` also those that it does not host. */
   readonly ready = new Set<ShardId>();
-  readonly #createdAtMs = native.boottimeMs();
+  readonly #clock: Clock;
+  readonly #createdAtMs: number;
 
-  constructor(options: CheckedOptions) {
-    const { shards: count, memoryLimit, limits } = options;
-    const shards = Array.from({ length: count }, (_, shard) => shard);
-    const first = native.machineCreate(memoryLimit, undefined, limits);
-    this.keyspaces = [first, ...shards.slice(1).map(() => native.machineCreate(memoryLimit, first, limits))];
-    for (const [shard, id] of this.keyspaces.entries()) native.machineSetShard(id, shard, count);
-    this.timings = shards.map(newTimings);
-    this.freshness = new Float64Array(new SharedArrayBuffer(8 * count));
-    this.leaders = shards.map(() => 0);
+  constructor(keyspaces: readonly number[], clock: Clock) {
+    this.keyspaces = keyspaces;
+    this.#clock = clock;
+    this.#createdAtMs = clock.now();
+    this.timings = keyspaces.map(newTimings);
+    this.freshness = new Float64Array(new SharedArrayBuffer(8 * keyspaces.length));
+    this.leaders = keyspaces.map(() => 0);
   }
 
   /** Whether this process has caught up in all shards. */
@@ -41,7 +49,7 @@ export class LocalShards {
    */
   staleness(shards: readonly ShardId[]): number {
     const freshMs = Math.min(...shards.map((shard) => this.#freshAtMs(shard)));
-    return stalenessOf(freshMs, native.boottimeMs()) ?? Number.POSITIVE_INFINITY;
+    return stalenessOf(freshMs, this.#clock.now()) ?? Number.POSITIVE_INFINITY;
   }
 
   /**
@@ -57,7 +65,7 @@ export class LocalShards {
   revokeLeases(): void {
     for (const [shard, id] of this.keyspaces.entries()) {
       native.machineSetLease(id, 0);
-      limitFreshness(this.freshness, shard, native.boottimeMs());
+      limitFreshness(this.freshness, shard, this.#clock.now());
       native.machineSetReady(id, false);
     }
   }

@@ -1,7 +1,5 @@
 import { HoldfastError } from '../../base/errors.js';
-import { clearInterval, setInterval } from '../../base/timers.js';
 import { deferred, untilAborted } from '../../base/wait.js';
-import { native } from '../../native/addon.js';
 import type { CheckedOptions } from '../../options/open.js';
 import type { StoreEvents } from '../../status/events.js';
 import { reasonOfWaiting } from '../../status/opening.js';
@@ -9,6 +7,7 @@ import type { AwaitedShard } from '../../status/partial.js';
 import { missingMembers } from '../../status/peers.js';
 import type { PeerStatus } from '../../status/status.js';
 import { checkSdk } from '../archive/storage/sdk.js';
+import { repeat } from '../clock.js';
 import { type Attempt, OrphanedError } from '../members/repair.js';
 import type { ArchiveWait, ListWait, PeerInfo, WorkerEvent } from '../protocol.js';
 import { peerStatusOf } from '../store-status.js';
@@ -63,23 +62,23 @@ export class Opening {
 
   /** Resolves once this peer has caught up and, if it is in line for a vote, has become a voter. */
   async start(): Promise<void> {
-    const { signal } = this.#options;
+    const [{ signal }, { clock }] = [this.#options, this.peer];
     // The signal may have been aborted while this module was loading. In that case, do not start any thread.
     signal?.throwIfAborted();
     if (this.#options.backup !== undefined) checkSdk(this.#options.backup.archive);
     const { promise, resolve, reject } = this.#outcome;
-    const timer = new OpenTimer(this.#attempt.timeoutMs, () => reject(this.#notJoined()));
+    const timer = new OpenTimer(clock, this.#attempt.timeoutMs, () => reject(this.#notJoined()));
     timer.setRunning(true);
     this.#timer = timer;
     let reports = 0;
-    const reporter = setInterval(() => this.#reportWaiting(++reports === 1), WAITING_EVERY_MS);
+    const stopReporting = repeat(clock, WAITING_EVERY_MS, () => this.#reportWaiting(++reports === 1));
     // Abandon this `open()` attempt only if all other voters are unreachable in two checks in a row, not on a brief
     // reconnect.
     let wasOrphaned = false;
-    const watcher = setInterval(() => {
+    const stopWatching = repeat(clock, ORPHANED_MS, () => {
       if (wasOrphaned && this.#isOrphaned) this.abandon();
       wasOrphaned = this.#isOrphaned;
-    }, ORPHANED_MS);
+    });
     this.peer
       .start()
       .then(() => this.#warnIfUnlisted())
@@ -89,7 +88,8 @@ export class Opening {
     } finally {
       timer.setRunning(false);
       this.#timer = undefined;
-      for (const interval of [reporter, watcher]) clearInterval(interval);
+      stopReporting();
+      stopWatching();
     }
     this.isOpen = true;
     this.#quorum.opened();
@@ -172,7 +172,10 @@ export class Opening {
       return 'this peer has not finished starting. If its machine is slow, raise openTimeoutMs';
     const wait = this.#listWait;
     return reasonOfWaiting({
-      listWait: wait && { ...wait, leftMs: wait.untilMs && Math.max(0, wait.untilMs - native.boottimeMs()) },
+      listWait: wait && {
+        ...wait,
+        leftMs: wait.untilMs && Math.max(0, wait.untilMs - this.peer.clock.now()),
+      },
       name: this.#options.self.name,
       id: this.peer.id,
       peers: this.#known,

@@ -1,22 +1,23 @@
 import type { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
-import { storeClosed } from '../../base/errors.js';
+import { HoldfastError, storeClosed } from '../../base/errors.js';
 import { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import type { Executor } from '../../commands/executor.js';
 import type { Bulk } from '../../commands/variants.js';
 import { type Cluster, type Engine, type LocalData, StoreReads, type Why } from '../../engine/engine.js';
 import { loadKeys } from '../../engine/load.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
-import { type HandleMode, type NativeHandle, native } from '../../native/addon.js';
+import { shardOfSlot } from '../../engine/router.js';
+import { type Argument, type HandleMode, type NativeHandle, native } from '../../native/addon.js';
 import type { PeerCredentials } from '../../net/tls.js';
 import type { CheckedOptions } from '../../options/open.js';
 import type { StoreEvents } from '../../status/events.js';
 import type { ClusterMetrics } from '../../status/metrics.js';
 import type { RespPort, StoreStatus } from '../../status/status.js';
-import { LAST_COPY } from '../members/life-cycle.js';
+import type { Clock } from '../clock.js';
 import { type Attempt, nextAttempt } from '../members/repair.js';
-import type { WorkerEvent } from '../protocol.js';
-import { decodeText } from './client.js';
+import type { UnsafeClose, WorkerEvent } from '../protocol.js';
+import { decodeText, type ShardClient } from './client.js';
 import {
   type ExecutorDeps,
   LOCAL_READS,
@@ -27,6 +28,7 @@ import {
 import { PeerMetrics } from './metrics.js';
 import { Opening } from './opening.js';
 import { Peer } from './peer.js';
+import { processPeerPlatform } from './platform.js';
 import { QuorumWatch } from './quorum-watch.js';
 import { Reporter } from './reporter.js';
 
@@ -39,7 +41,7 @@ export class PeerEngine implements Engine, Cluster {
   readonly load: Engine['load'];
   protected readonly options: CheckedOptions;
   protected readonly reporter: Reporter;
-  protected readonly peer: Peer;
+  readonly peer: Peer;
   readonly #metrics: PeerMetrics;
   protected readonly quorum: QuorumWatch;
   readonly #blockedClients = new BlockedClients();
@@ -56,21 +58,28 @@ export class PeerEngine implements Engine, Cluster {
   readonly #attempt: Attempt;
   protected readonly opening: Opening;
 
-  constructor(options: CheckedOptions, events: EventEmitter<StoreEvents>, attempt: Attempt) {
+  constructor(
+    options: CheckedOptions,
+    events: EventEmitter<StoreEvents>,
+    attempt: Attempt,
+    platform = processPeerPlatform,
+  ) {
     this.options = options;
     this.dir = options.dir;
     this.reporter = new Reporter(events, options.logger !== undefined);
     this.#attempt = attempt;
     this.kind = options.peerKind;
-    this.quorum = this.newQuorumWatch((isLost) =>
-      this.reporter.deliver('quorum', { isLost, missing: this.opening.missing }),
+    this.quorum = this.newQuorumWatch(
+      (isLost) => this.reporter.deliver('quorum', { isLost, missing: this.opening.missing }),
+      platform.clock,
     );
     this.peer = new Peer({
       options,
+      platform,
       Client: this.readPath.Client,
       lostData: attempt.lost !== undefined,
       onEvent: (event) => this.emit(event),
-      onUnsafeClose: (reason) => this.#warnOfUnsafeClose(reason),
+      onUnsafeClose: (unsafe) => this.#warnOfUnsafeClose(unsafe),
       onNotUploaded: (reason) => {
         const text = `peer ${options.self.name} is closing without sending its last writes to ${options.backup?.archive}: ${reason}`;
         this.reporter.warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', {
@@ -89,7 +98,7 @@ export class PeerEngine implements Engine, Cluster {
     this.opening = this.newOpening(options, attempt, this.peer, this.quorum, this.reporter);
     this.#metrics = new PeerMetrics(this.peer);
     for (const id of this.peer.shards.keyspaces) native.setKeyspaceEvents(id, options.notifyKeyspaceEvents);
-    const send = (shard: number, resp: Buffer) => this.peer.client(shard).encoded(resp);
+    const send = (shard: number, resp: Buffer) => this.#client(shard).encoded(resp);
     this.load = (path, watched) => loadKeys(path, options.shards, send, watched);
     this.data = this.localData();
   }
@@ -98,8 +107,8 @@ export class PeerEngine implements Engine, Cluster {
     return LOCAL_READS;
   }
 
-  protected newQuorumWatch(onChange: (isLost: boolean) => void): QuorumWatch {
-    return new QuorumWatch(this.options.shards, this.options.timers, onChange);
+  protected newQuorumWatch(onChange: (isLost: boolean) => void, clock: Clock): QuorumWatch {
+    return new QuorumWatch(this.options.shards, this.options.timers, onChange, clock);
   }
 
   protected newOpening(...parts: ConstructorParameters<typeof Opening>): Opening {
@@ -113,17 +122,33 @@ export class PeerEngine implements Engine, Cluster {
       keyspaces: peer.shards.keyspaces,
       local: this.#reads(
         'local',
-        () => peer.notReady(),
+        () =>
+          peer.ended.reason ??
+          new HoldfastError('NOT_READY', 'this peer has not caught up with the others yet'),
         () => peer.shards.staleness(shards),
       ),
       leased: this.#reads(
         'leased',
-        (key) => peer.notLeased(key),
+        (key) => peer.ended.reason ?? this.#notLeased(key),
         () => 0,
       ),
       encodedExecutor: () => new ReplicatedEncodedExecutor(this.#executorDeps('lasting', false)),
-      writeShard: (shard, argv) => peer.client(shard).request(argv, decodeText),
+      writeShard: (shard, argv) => this.#client(shard).request(argv, decodeText),
     };
+  }
+
+  #client(shard: number): ShardClient {
+    const client = this.peer.worker.mailbox.clients[shard];
+    if (client === undefined) throw new RangeError(`there is no shard ${shard}`);
+    return client;
+  }
+
+  /** Returns the error for a refused `store.leased` read of `key`. */
+  #notLeased(key: Argument | undefined): HoldfastError {
+    const slot = key === undefined ? 0 : native.slotOf(typeof key === 'object' ? key : String(key));
+    const leader = this.peer.nameOf(this.peer.shards.leaders[shardOfSlot(slot, this.options.shards)] ?? 0);
+    const where = leader === undefined ? 'its shard has no leader' : `${leader} leads its shard`;
+    return new HoldfastError('NOT_LEASED', `this peer holds no lease for the key: ${where}`);
   }
 
   get shardPort(): MessagePort | undefined {
@@ -255,15 +280,15 @@ export class PeerEngine implements Engine, Cluster {
     return handle;
   }
 
-  #warnOfUnsafeClose(reason: string): void {
-    const message = `peer ${this.options.self.name} closes ${this.#describeUnsafeClose(reason)}`;
+  #warnOfUnsafeClose(unsafe: UnsafeClose): void {
+    const message = `peer ${this.options.self.name} closes ${this.#describeUnsafeClose(unsafe)}`;
     // Print no process warning when closing after a failed `open()`, because the caller already gets that error.
     if (this.opening.isOpen) this.reporter.warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', { message });
     else this.reporter.deliver('unsafeClose', { message });
   }
 
-  #describeUnsafeClose(reason: string): string {
-    if (reason.startsWith(LAST_COPY)) {
+  #describeUnsafeClose({ reason, isLastCopy }: UnsafeClose): string {
+    if (isLastCopy) {
       const { isDiscovered, closeTimeoutMs } = this.options;
       const remedy = isDiscovered
         ? `set backup, or stop one process at a time, or set closeTimeoutMs (now ${closeTimeoutMs}) to the time that a new process needs to start and to appear in peers`

@@ -1,53 +1,63 @@
 /**
- * The application thread's side of a cluster peer. Opens the data directory, starts the threads, acquires the directory
- * lock when another process releases it, and runs the steps of `close()`.
+ * The lifecycle of a peer: opening, promotion, handover, closing and faults. `peer-state.ts` lists the states. This class runs
+ * on the application's thread and makes every transition. `PeerWorker` executes the steps that involve the shards.
  */
 
+import { attempt } from '../../base/attempt.js';
 import { HoldfastError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
-import { deferred, within } from '../../base/wait.js';
+import { deferred, delay, within } from '../../base/wait.js';
 import type { StoredIdentity } from '../../disk/identity.js';
-import type { SharedRespAddress } from '../../engine/engine.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
-import { type ShardId, shardOfSlot } from '../../engine/router.js';
-import { type Argument, native } from '../../native/addon.js';
 import { type CheckedOptions, workerSettingsOf } from '../../options/open.js';
 import type { MemberId } from '../../raft/types.js';
 import type { StoreStatus } from '../../status/status.js';
+import type { Clock } from '../clock.js';
 import { serveListPeers } from '../discovery/function-reader.js';
 import { newId } from '../members/bootstrap.js';
-import { hasSuccessor, LAST_COPY } from '../members/life-cycle.js';
+import { hasSuccessor } from '../members/life-cycle.js';
+import { LOST_CODES } from '../members/repair.js';
 import {
-  type Bootstrapped,
   CallerId,
   type Failure,
   type FromWorker,
   type OpenedStatus,
   type PeerInfo,
   type ShardVoteState,
+  type UnsafeClose,
   type WorkerEvent,
   type WorkerSetup,
 } from '../protocol.js';
-import { DirectoryAccess, type DirectoryUser } from '../sharing/directory-access.js';
-import { replicaSettingsOf } from '../sharing/settings.js';
+import { ActiveWait } from '../sharing/active-wait.js';
+import { DirectoryAccess, POLL_MS } from '../sharing/directory-access.js';
+import type { OptionListener } from '../sharing/option-watch.js';
+import { standbySetupOf } from '../sharing/settings.js';
+import { Standby } from '../sharing/standby.js';
 import { nameAmong, storeStatusOf } from '../store-status.js';
 import type { ShardClient } from './client.js';
 import { LocalShards } from './local-shards.js';
-import { portsOf, Threads, unlessHung } from './threads.js';
+import { PeerState, type Role } from './peer-state.js';
+import type { PeerPlatform } from './platform.js';
+import { portsOf, Threads } from './threads.js';
 import { WorkerLink } from './worker-link.js';
 
-/** The options of the store, and what a {@link Peer} needs beyond them. */
+/** Errors that mean that this process can never be promoted. */
+const FINAL_CODES: ReadonlySet<unknown> = new Set(['FOREIGN', 'VERSION']);
+/** How often a faulted process checks whether another process wants its lock. */
+const WANTED_EVERY_MS = 100;
+
+/** The options of the store, and what a {@link Peer} needs beyond them. The callbacks must not throw. */
 export interface PeerDeps {
   readonly options: CheckedOptions;
+  readonly platform: PeerPlatform;
   readonly Client?: typeof ShardClient | undefined;
   /** Whether the files in `dir` have lost data, which must then be copied from other peers. */
   readonly lostData: boolean;
-  /** Reports an event to the application. Must not throw. */
   readonly onEvent: (event: WorkerEvent) => void;
-  /** Called if `close()` could not leave the cluster safely. Must not throw. */
-  readonly onUnsafeClose: (reason: string) => void;
-  /** Called if `close()` could not upload the last writes to the archive. Must not throw. */
+  /** Called if `close()` could not leave the cluster safely. */
+  readonly onUnsafeClose: (unsafe: UnsafeClose) => void;
+  /** Called if `close()` could not upload the last writes to the archive. */
   readonly onNotUploaded: (reason: string) => void;
   /** Restarts `open()`: another process has held the directory lock, so this attempt's view of the files is stale. */
   readonly onAbandoned: () => void;
@@ -55,144 +65,386 @@ export interface PeerDeps {
   readonly onFault: (error: HoldfastError) => void;
 }
 
-/** The lifecycle of one peer, from `open()` to `close()` or a fault. */
+/** One peer, from `open()` to `close()`. */
 export class Peer {
+  readonly state = new PeerState();
+  readonly clock: Clock;
   readonly shards: LocalShards;
   /** For requests and calls to the shard worker. */
   readonly worker: WorkerLink;
   readonly threads: Threads;
+  readonly directory: DirectoryAccess | undefined;
+  /** The member id of this process, or 0 while it belongs to no cluster. */
+  id: MemberId = 0;
   /** The size of the send queues to other peers, as of the last {@link status} call. */
   sendQueueBytes = 0;
   readonly #options: CheckedOptions;
   readonly #deps: PeerDeps;
-  readonly #ready = deferred();
+  readonly #caughtUp = deferred();
   readonly #ending = new AbortController();
-  /** Aborted on a fault, or when `close()` stops the threads. The reason is the error that later calls get. */
+  /** Aborted in the phases `faulted` and `closed`. The reason is the error that later calls get. */
   readonly ended: AbortSignal = this.#ending.signal;
-  /** Set when this process belongs to a cluster. */
-  #cluster: Bootstrapped | undefined;
-  readonly #directory: DirectoryAccess | undefined;
-  /** The replica name that this process uses while another process holds the directory lock. */
-  #replicaName: string | undefined;
   #isDiskFull = false;
   #stopping: Promise<void> | undefined;
-  #isClosing = false;
-  #failure: HoldfastError | undefined;
-  /** Set when `close()` stops the threads. */
-  #hasEnded = false;
+  /** Cancels the timer of `#tryLock` or `#releaseWhenWanted`. */
+  #cancelPoll: (() => void) | undefined;
 
   constructor(deps: PeerDeps) {
-    const { options } = deps;
+    const { options, platform, Client } = deps;
+    const { dir, timeoutMs, tls } = options;
     this.#options = options;
     this.#deps = deps;
-    this.#directory =
-      options.dir === undefined
-        ? undefined
-        : new DirectoryAccess(options.dir, options, this.#directoryUser());
-    this.shards = new LocalShards(options);
-    this.worker = new WorkerLink(
-      this.shards.keyspaces,
-      CallerId.application,
-      deps.options.timeoutMs,
-      deps.Client,
-    );
-    this.threads = new Threads(options, this.worker);
-    if (options.tls !== undefined) options.tls.onChange = (tls) => this.worker.tell('setTls', tls);
+    this.clock = platform.clock;
+    const listener: OptionListener = {
+      onDifferences: (differences) => this.worker.tell('setOptionDifferences', differences),
+      onWarning: (warning) => this.#event({ event: 'optionsDiffer', ...warning }),
+    };
+    this.directory = dir === undefined ? undefined : new DirectoryAccess(dir, options, listener, platform);
+    const keyspaces = platform.createKeyspaces(options);
+    this.shards = new LocalShards(keyspaces, this.clock);
+    this.worker = new WorkerLink(keyspaces, CallerId.application, timeoutMs, Client, platform.mailbox);
+    this.threads = new Threads(options, this.worker, platform);
+    if (tls !== undefined) tls.onChange = (material) => this.worker.tell('setTls', material);
   }
 
   /** Starts the threads. Resolves once this peer has caught up and, if it is in line for a vote, has become a voter. */
   async start(): Promise<void> {
     this.worker.mailbox.listen((error) => this.#fault(error));
-    const directory = this.#directory;
-    // This process found data missing from the directory (`lostData`), but another process has the directory lock and
-    // may repair the files. Restart `open()` to check again, or this process could later discard the repaired files.
-    if (this.#deps.lostData && directory?.tryEnter() === false) {
-      this.#deps.onAbandoned();
-      return this.#ready.promise;
-    }
-    const identity = await directory
-      ?.enter((wait) => this.#event({ event: 'archiveWait', wait }))
-      .catch((error: unknown) => this.#faultBy(error));
-    if (this.#failure !== undefined || this.#isClosing) return this.#ready.promise;
-    this.#startWorker(identity);
-    await Promise.all([this.#ready.promise, directory?.reachSocket()]);
-    this.worker.tell('caughtUp');
+    const role = await this.#enter().catch((error) => this.#fault(failureOf(error, 'FAULTED')));
+    if (role === undefined || !this.state.is('opening')) return this.#caughtUp.promise;
+    this.#become(role);
+    const { standby } = this.state;
+    const setup = { ...this.#newSetup(standby), lostData: this.#deps.lostData };
+    this.threads.startWorker(setup, (notice) => this.#receive(notice));
+    this.worker.tell('setOptionDifferences', this.directory?.options.differences ?? []);
+    if (standby !== undefined) this.#event({ event: 'directory', hasLock: false });
+    await Promise.all([this.#caughtUp.promise, standby && this.#reachActive(standby)]);
     await this.worker.call('joined');
-    if (this.hasLock) await directory?.removeLeftRdbFiles();
-    directory?.opened();
+    if (this.hasLock) await this.directory?.removeLeftRdbFiles();
+    if (!this.state.is('opening')) return;
+    this.state.enter('open');
+    this.directory?.opened(() => this.#upkeep());
+    this.#upkeep();
   }
 
-  /** False while another process holds the directory lock, and this process runs as a standby replica (rule W1). */
-  get hasLock(): boolean {
-    return this.#replicaName === undefined;
-  }
-
-  get directory(): SharedRespAddress | undefined {
-    return this.#directory;
-  }
-
-  /** Set while this process can neither lock the directory nor reach the process that has locked it. Explains why. */
-  get reasonOfWaiting(): string | undefined {
-    return this.#directory?.reasonOfWaiting;
-  }
-
-  /**
-   * Makes this in-memory replica take over the identity and log files in its data directory, after it acquired the
-   * directory lock (rule W3). Resolves to the reason if that fails.
-   */
-  async #promote(): Promise<Failure | undefined> {
-    const setup = this.#newSetup();
-    const failure = await this.worker.callWith(portsOf(setup), 'promote', setup);
-    if (failure !== undefined) {
-      this.worker.tell('declined', failure.message);
-      return failure;
+  /** Resolves to the role in which the worker starts (rule W1), or to undefined if this attempt to open has ended. */
+  async #enter(): Promise<Role | undefined> {
+    const { directory, clock } = this;
+    const activeWait = new ActiveWait(clock, (wait) => this.#event({ event: 'archiveWait', wait }));
+    for (; this.state.is('opening'); await delay(clock, POLL_MS)) {
+      if (directory === undefined || directory.tryEnter()) {
+        activeWait.read(undefined);
+        return { name: 'active' };
+      }
+      // The active process may repair the files. Restart `open()` to check again, or this process could later discard them.
+      if (this.#deps.lostData) return void this.#deps.onAbandoned();
+      const found = directory.findActive(activeWait);
+      if (typeof found !== 'string') return { name: 'joining', standby: this.#newStandby(directory, found) };
+      this.state.become({ name: 'entering', reason: found });
     }
-    this.#replicaName = undefined;
-    this.worker.tell('caughtUp');
-    this.#event({ event: 'directory', hasLock: true });
-    void this.#directory?.removeLeftRdbFiles();
     return undefined;
   }
 
-  /** Demotes this member to a replica and closes its files, so that another process can lock the directory (rule W7). */
-  async #handOver(member: StoredIdentity): Promise<void> {
-    const setup = { ...this.#newSetup(), ...this.#asReplicaOf(member) };
-    await this.worker.callWith(portsOf(setup), 'handOver', setup);
+  /**
+   * Waits for the connection to the active process (rule W2). Other members can supply the data, but without that connection
+   * this process could not reach the leader whenever the active process leads.
+   */
+  async #reachActive(standby: Standby): Promise<void> {
+    for (; this.state.is('joining'); await delay(this.clock, POLL_MS)) {
+      // The active process only listens on the socket once it finds a presence file.
+      this.#restoreFiles();
+      const reason = standby.directory.whyUnreached(standby.member, this.peers);
+      if (reason === undefined) return this.state.become({ name: 'standby', standby });
+      this.state.become({ name: 'joining', standby, reason });
+    }
+  }
+
+  #newStandby(directory: DirectoryAccess, member: StoredIdentity): Standby {
+    // Process ids repeat between containers, so the name also has a random part.
+    const name = `${this.#options.self.name}-${this.#deps.platform.pid}-${newId(this.clock).slice(0, 4)}`;
+    return new Standby(directory, member, name, this.clock);
+  }
+
+  /** Describes the worker's next run. Each call generates a new `runId`, so that peers see a restarted process. */
+  #newSetup(standby?: Standby): WorkerSetup {
+    const settings = workerSettingsOf(this.#options);
+    return {
+      ...(standby ? standbySetupOf(settings, standby.member, standby.name) : { settings }),
+      pid: this.#deps.platform.pid,
+      runId: newId(this.clock),
+      lockedAtMs: this.clock.now(),
+      shards: this.shards.keyspaces.map((keyspace, shard) => ({ shard, keyspace })),
+      syncDurations: this.threads.syncDurations,
+      freshness: this.shards.freshness,
+      timings: this.shards.timings,
+      secret: this.#options.secret,
+      tls: this.#options.tls?.current,
+      listPort: this.#options.listPeers && serveListPeers(this.#options.listPeers),
+      lostData: false,
+    };
+  }
+
+  /** Changes the role, and starts or stops polling the lock. */
+  #become(role: Role): void {
+    this.state.become(role);
+    this.#cancelPoll?.();
+    this.#pollLock();
+  }
+
+  #pollLock(): void {
+    const { role } = this.state;
+    if (role.name !== 'joining' && role.name !== 'standby') return;
+    this.#cancelPoll?.();
+    this.#cancelPoll = this.clock.after(role.standby.delayMs, () => this.#tryLock(role.standby));
+  }
+
+  #tryLock(standby: Standby): void {
+    const isReady = this.state.is('standby') && this.shards.isReady;
+    try {
+      if (!standby.tryLock(isReady)) this.#pollLock();
+      else if (isReady) this.#switch('promoting', standby, () => this.#promote(standby));
+      else {
+        // The lock became free before this process had the data. It must start again, and load the directory itself.
+        this.#become({ name: 'withdrawn', standby });
+        standby.directory.release();
+        this.#deps.onAbandoned();
+      }
+    } catch (error) {
+      standby.directory.release();
+      this.#fault(failureOf(error));
+    }
+  }
+
+  /** Runs a promotion or a handover. `steps` must move on to the next role, or reject, which faults the store. */
+  #switch(name: 'promoting' | 'handingOver', standby: Standby, steps: () => Promise<void>): void {
+    const { promise: done, resolve } = deferred();
+    this.#become({ name, standby, done });
+    void steps()
+      .catch((error) => this.#fault(failureOf(error)))
+      .finally(resolve);
+  }
+
+  /** Makes this standby, which has just acquired the lock, continue with the directory's identity and logs (rule W3). */
+  async #promote(standby: Standby): Promise<void> {
+    const { directory, member } = standby;
+    try {
+      directory.checkCluster(member);
+    } catch (error) {
+      return this.#decline(standby, failureOf(error));
+    }
+    const setup = this.#newSetup();
+    const failure = await this.worker.callWith(portsOf(setup), 'promote', setup);
+    if (failure !== undefined) return this.#decline(standby, failure);
+    this.#become({ name: 'active', promotedAtMs: this.clock.now() });
+    this.#event({ event: 'directory', hasLock: true });
+    void directory.removeLeftRdbFiles();
+    directory.activate();
   }
 
   /**
-   * Releases the directory after a fault (rule W7). The application may never close a faulted store, which would
-   * otherwise keep the lock from the processes that are waiting for it.
+   * Releases the lock after a promotion has failed while this process was still a replica. Another standby may have the
+   * resources to succeed, and a process that opens the directory afresh repairs it (rule C10). Damage is fatal if there are
+   * no other members: nothing can repair the files, and a replica has no leader to follow.
    */
-  async #giveUpDirectory(): Promise<void> {
-    this.#event({ event: 'directory', hasLock: false });
+  #decline(standby: Standby, failure: Failure): void {
+    const isAlone = this.peers.filter(({ isMember }) => isMember).length <= 1;
+    if (FINAL_CODES.has(failure.code) || (LOST_CODES.has(failure.code) && isAlone)) {
+      standby.directory.release();
+      this.#fault(failure);
+      return;
+    }
+    const isNews = standby.decline(failure.code);
+    this.#become({ name: 'standby', standby });
+    if (isNews) this.#event({ event: 'directoryFailed', ...failure });
+  }
+
+  /** Recreates deleted files and compares options. After an error, such as a lack of descriptors, the next round retries. */
+  #upkeep(): void {
+    const { directory } = this;
+    if (directory === undefined || !this.#restoreFiles()) return;
+    attempt(() => {
+      directory.compareOptions();
+      this.#handOverIfDue(directory);
+    });
+  }
+
+  /** Returns whether the directory is intact, and this process is settled in it. */
+  #restoreFiles(): boolean {
+    if (this.state.is('closing', 'promoting', 'handingOver', 'withdrawn')) return false;
+    return attempt(() => this.directory?.restoreFiles(() => this.worker.tell('restoreIdentity'))) === true;
+  }
+
+  /** Makes this process a standby, and releases the lock, if another standby sets more store-wide options (rules W7, I7). */
+  #handOverIfDue(directory: DirectoryAccess): void {
+    // A handover would disconnect the RESP server's clients. It also closes the logs, which a full disk would delay.
+    const isPossible = this.state.is('open') && this.#options.resp === undefined && !this.#isDiskFull;
+    if (!isPossible || !this.state.is('active') || !directory.options.beginHandOver({ isServing: true }))
+      return;
+    const member = directory.readIdentity();
+    if (member === undefined) return;
+    directory.presence.announce();
+    const standby = this.#newStandby(directory, member);
+    this.#switch('handingOver', standby, async () => {
+      const setup = this.#newSetup(standby);
+      this.#event({ event: 'directory', hasLock: false });
+      await this.worker.callWith(portsOf(setup), 'handOver', setup);
+      standby.handOver();
+      this.#become({ name: 'standby', standby });
+    });
+  }
+
+  /**
+   * Called when a log write starts waiting for a resource. During a promotion or a handover, no shard is running that could
+   * time out the pending calls. So if it has not finished after `timeoutMs`, this faults the store to reject them.
+   */
+  #limitSwitch(): void {
+    const [{ switching }, { dir, timeoutMs }] = [this.state, this.#options];
+    if (switching === undefined) return;
+    const action = this.state.is('handingOver') ? 'hand over' : 'become the active process of';
+    const message = `cannot ${action} ${dir}: its log could not be written for ${timeoutMs} ms; check the disk, and open the store again`;
+    void switching.then(this.clock.after(timeoutMs, () => this.#fault({ code: 'IO', message })));
+  }
+
+  /** Transfers leadership, drains pending requests, hands off the vote, and stops all threads. Never rejects. */
+  async close(error: HoldfastError): Promise<void> {
+    if (this.state.is('closing', 'closed')) return;
+    this.#restoreFiles();
+    if (!this.state.is('faulted')) this.state.enter('closing');
+    this.directory?.beginClose();
+    for (const client of this.worker.mailbox.clients) client.close(error);
+    // A standby keeps polling the lock during the drain: pending calls may get no leader unless it is promoted.
+    const drained = this.worker.call('drain').then(() => this.worker.deferredReads.drain());
+    await within(drained, limits.closeDrainMs, { clock: this.clock }).catch(() => {});
+    const notPromoted = await this.#settleRole();
+    const deadlineMs = this.clock.now() + this.#options.closeTimeoutMs;
+    const unsafe = this.hasLock ? await this.#leave() : notPromoted;
+    const { isLastCopy = false } = unsafe ?? {};
+    // With backups, exiting with the last copy of the data loses nothing, unless the final upload fails.
+    const isArchived = isLastCopy && this.#options.backup?.readOnly === false;
+    if (unsafe !== undefined && !isArchived) this.#deps.onUnsafeClose(unsafe);
+    await this.#flush(deadlineMs, isLastCopy);
+    this.state.enter('closed');
+    this.#refuse(error);
     await this.#stopThreads();
+    this.shards.close();
   }
 
-  /** The id of this process, or 0 while it belongs to no cluster. */
-  get id(): MemberId {
-    return this.#cluster?.self ?? 0;
+  /** Makes a closing standby end up `active` or `withdrawn`. Resolves to a warning if it was due for promotion, but failed. */
+  async #settleRole(): Promise<UnsafeClose | undefined> {
+    const { state, clock } = this;
+    const deadlineMs = clock.now() + this.#options.closeTimeoutMs;
+    const isDue = () =>
+      state.is('handingOver') || (state.is('standby', 'promoting') && state.standby?.isPromotionDue);
+    while (isDue() && !state.standby?.hasDeclined && clock.now() < deadlineMs) await delay(clock, POLL_MS);
+    const hasFailed = isDue();
+    // Stop retrying disk writes, or a promotion or a handover would take as long as the disk stays full.
+    if (state.switching !== undefined) this.worker.tell('stopWaiting');
+    await state.switching;
+    this.#withdraw();
+    const reason = `it is the last process in ${this.#options.dir}, but could not become the active process`;
+    return hasFailed ? { reason } : undefined;
   }
 
-  /** Returns the client of a shard. */
-  client(shard: ShardId): ShardClient {
-    const client = this.worker.mailbox.clients[shard];
-    if (client === undefined) throw new RangeError(`there is no shard ${shard}`);
-    return client;
+  #withdraw(): void {
+    const { standby } = this.state;
+    if (standby !== undefined) this.#become({ name: 'withdrawn', standby });
   }
 
-  /** Returns the error for a refused `store.local` read. */
-  notReady(): HoldfastError {
-    return this.#failure ?? new HoldfastError('NOT_READY', 'this peer has not caught up with the others yet');
+  /** Leaves the cluster (rule C12), unless a standby inherits the vote along with the lock (W7). */
+  async #leave(): Promise<UnsafeClose | undefined> {
+    const [{ role }, { peerKind, isDiscovered, closeTimeoutMs: timeoutMs }] = [this.state, this.#options];
+    if (role.name !== 'active' || this.id === 0 || peerKind === 'replica') return undefined;
+    const isAwaited = () => hasSuccessor(this.peers, isDiscovered);
+    if (await this.directory?.leaveVoteToOthers(isAwaited, role.promotedAtMs)) return undefined;
+    const unsafe = await this.threads.unlessHung(this.worker.call('leave', timeoutMs), timeoutMs);
+    return typeof unsafe === 'string' ? { reason: unsafe } : unsafe;
   }
 
-  /** Returns the error for a refused `store.leased` read of `key`. */
-  notLeased(key: Argument | undefined): HoldfastError {
-    if (this.#failure !== undefined) return this.#failure;
-    const slot = key === undefined ? 0 : native.slotOf(typeof key === 'object' ? key : String(key));
-    const leader = this.nameOf(this.shards.leaders[shardOfSlot(slot, this.#options.shards)] ?? 0);
-    const where = leader === undefined ? 'its shard has no leader' : `${leader} leads its shard`;
-    return new HoldfastError('NOT_LEASED', `this peer holds no lease for the key: ${where}`);
+  /** Uploads the last writes (rule B8). That gets a minimum of time even if leaving the cluster has taken until the deadline. */
+  async #flush(deadlineMs: number, isLastCopy: boolean): Promise<void> {
+    const { backup, closeTimeoutMs } = this.#options;
+    if (backup === undefined || this.id === 0) return;
+    const leastMs = Math.min(closeTimeoutMs, limits.closeDrainMs);
+    const timeoutMs = Math.round(Math.max(deadlineMs - this.clock.now(), leastMs));
+    const reason = await this.threads.unlessHung(this.worker.call('flush', timeoutMs, isLastCopy), timeoutMs);
+    if (reason !== undefined) this.#deps.onNotUploaded(reason);
+  }
+
+  /** Stops the threads that use the directory, and then releases its lock. Idempotent. */
+  #stopThreads(): Promise<void> {
+    this.#cancelPoll?.();
+    this.#stopping ??= this.threads.stop().then(() => {
+      // A sole voter holds an extra-long leader lease (rule E14), which a terminated worker may not have revoked.
+      // Revoke it before another process can lock the directory and accept writes.
+      this.shards.revokeLeases();
+      this.directory?.release();
+    });
+    return this.#stopping;
+  }
+
+  #fault({ code, message }: Failure): undefined {
+    if (this.state.is('faulted', 'closed')) return;
+    const error = new HoldfastError(code, message);
+    this.state.enter('faulted');
+    this.#withdraw();
+    this.shards.revokeLeases();
+    // If another thread has failed, the worker must stop too.
+    this.worker.tell('fault', { code, message });
+    this.#refuse(error);
+    this.#deps.onFault(error);
+    if (this.directory?.isLocked) this.#releaseWhenWanted(this.directory);
+    // A standby may hold a part of the lock, which would block all other processes.
+    else this.directory?.release();
+  }
+
+  /** The application may never close a faulted store, which must not keep the lock from other processes (rule W7). */
+  #releaseWhenWanted(directory: DirectoryAccess): void {
+    if (directory.isWanted) {
+      this.#event({ event: 'directory', hasLock: false });
+      void this.#stopThreads();
+    } else
+      this.#cancelPoll = this.clock.after(WANTED_EVERY_MS, () => this.#releaseWhenWanted(directory), {
+        ref: false,
+      });
+  }
+
+  #refuse(error: HoldfastError): void {
+    this.#ending.abort(error);
+    this.worker.refuse(error);
+    this.#caughtUp.reject(error);
+  }
+
+  #receive(notice: FromWorker): void {
+    if (notice.type === 'bootstrapped') this.id = notice.self;
+    else if (notice.type === 'event') this.#event(notice.event);
+    else if (notice.type === 'fault') this.#fault(notice.failure);
+    else if (notice.type === 'ready') {
+      this.shards.ready.add(notice.shard);
+      if (this.shards.isReady) this.#caughtUp.resolve();
+    }
+  }
+
+  /** Tracks an event, and forwards it to the application. */
+  #event(event: WorkerEvent): void {
+    if (event.event === 'leader') this.shards.leaders[event.shard] = event.leader;
+    if (event.event === 'disk') this.#isDiskFull = event.isFull;
+    if (event.event === 'disk' && event.isFull) this.#limitSwitch();
+    if (event.event === 'archiveWait') this.directory?.tellWait(event.wait);
+    if (event.event === 'peer' && !event.isConnected) {
+      this.state.standby?.alert();
+      this.#pollLock();
+    }
+    if (!this.state.is('closed')) this.#deps.onEvent(event);
+  }
+
+  /** False while this process runs as a replica of its directory's member (rule W1). */
+  get hasLock(): boolean {
+    return this.state.standby === undefined;
+  }
+
+  /** Set while this process can neither lock the directory nor reach the active process. Explains why. */
+  get reasonOfWaiting(): string | undefined {
+    return 'reason' in this.state.role ? this.state.role.reason : undefined;
   }
 
   /** The members, and the connected replicas. */
@@ -202,28 +454,22 @@ export class Peer {
 
   /** Returns the name of a process, or undefined if it is neither a member nor connected. */
   nameOf(id: MemberId): string | undefined {
-    return nameAmong(this.worker.peers, id);
+    return nameAmong(this.peers, id);
   }
 
   /** Asks the leader of shard 0 for a membership change. */
-  changeMembers(request: MemberRequest): Promise<MemberReply> {
-    // This process is acquiring or releasing the directory lock, so wait. The worker would handle the request only
-    // afterwards, when the `#replicaName` read below would be stale.
-    const transition = this.#directory?.transition;
-    if (transition !== undefined) return transition.then(() => this.changeMembers(request));
-    const name = this.#replicaName;
-    // `stop` asks whether a process is safe to stop. Without the directory lock, this process is a non-voting replica,
-    // so ask about its replica name. Its configured name would refer to the process that has the lock.
-    const own = name !== undefined && request.action === 'stop' ? { ...request, name } : request;
-    if (name !== undefined && request.action === 'recover') {
+  async changeMembers(request: MemberRequest): Promise<MemberReply> {
+    // The worker would handle the request only after the promotion or handover, when `standby` below would be stale.
+    while (this.state.switching !== undefined) await this.state.switching;
+    const { standby } = this.state;
+    if (standby !== undefined && request.action === 'recover') {
       const text = `${this.#options.dir} is locked by another process, and only that one can recover the cluster`;
-      return Promise.reject(
-        new HoldfastError(
-          'NOT_ALLOWED',
-          `${text}; call recover() there, or stop all and run \`holdfast recover\``,
-        ),
-      );
+      const step = 'call recover() there, or stop all and run `holdfast recover`';
+      throw new HoldfastError('NOT_ALLOWED', `${text}; ${step}`);
     }
+    // `stop` asks whether this process is safe to stop. A standby's configured name would refer to the active process.
+    const own =
+      standby !== undefined && request.action === 'stop' ? { ...request, name: standby.name } : request;
     return this.worker.call('changeMembers', own);
   }
 
@@ -243,171 +489,8 @@ export class Peer {
   voteStates(): Promise<readonly ShardVoteState[]> {
     return this.worker.call('voteStates');
   }
+}
 
-  /** Transfers leadership, drains pending requests, hands off the vote, and stops all threads. Never rejects. */
-  async close(error: HoldfastError): Promise<void> {
-    if (this.#hasEnded) return;
-    this.#isClosing = true;
-    this.#directory?.beginClose();
-    for (const client of this.worker.mailbox.clients) client.close(error);
-    // Keep polling the directory lock during the drain: pending calls may get no leader unless this process acquires
-    // it.
-    if (this.#failure === undefined && this.threads.hasWorker) {
-      const drained = this.worker.call('drain').then(() => this.worker.deferredReads.drain());
-      await within(drained, limits.closeDrainMs).catch(() => {});
-    }
-    const notPromoted = await this.#directory?.promoteForDueVote(this.#options.closeTimeoutMs);
-    // If this process is acquiring or releasing the directory lock, stop retrying disk writes. Otherwise `close()`
-    // would wait for that switch for as long as the disk stays full.
-    if (this.#directory?.transition !== undefined) this.worker.tell('stopWaiting');
-    await this.#directory?.transition;
-    const beganAtMs = native.boottimeMs();
-    const unsafe = this.hasLock ? await this.#leave() : notPromoted;
-    // If backups are being uploaded, exiting with the cluster's last copy of the data loses nothing, so do not warn. A
-    // failed final upload is reported below.
-    const isLastCopy = unsafe?.startsWith(LAST_COPY) === true;
-    const isArchived = isLastCopy && this.#options.backup?.readOnly === false;
-    if (unsafe !== undefined && !isArchived) this.#deps.onUnsafeClose(unsafe);
-    const leftMs = this.#options.closeTimeoutMs - (native.boottimeMs() - beganAtMs);
-    const notUploaded = await this.#flush(leftMs, isLastCopy);
-    if (notUploaded !== undefined) this.#deps.onNotUploaded(notUploaded);
-    this.#hasEnded = true;
-    this.#refuse(error);
-    await this.#stopThreads();
-    this.shards.close();
-  }
-
-  /** Stops the threads that use the directory, and then releases its lock. Idempotent. */
-  #stopThreads(): Promise<void> {
-    this.#stopping ??= this.threads.stop().then(() => {
-      // A sole voter holds an extra-long leader lease (rule E14), which a terminated worker may not have revoked.
-      // Revoke it before another process can lock the directory and accept writes.
-      this.shards.revokeLeases();
-      this.#directory?.release();
-    });
-    return this.#stopping;
-  }
-
-  /** Builds the worker's setup. Each call generates a new `runId`, so that peers see a restarted process. */
-  #newSetup(): WorkerSetup {
-    const lockedAtMs = native.boottimeMs();
-    return {
-      settings: workerSettingsOf(this.#options),
-      runId: newId(),
-      lockedAtMs,
-      shards: this.shards.keyspaces.map((keyspace, shard) => ({ shard, keyspace })),
-      syncDurations: this.threads.syncDurations,
-      freshness: this.shards.freshness,
-      timings: this.shards.timings,
-      secret: this.#options.secret,
-      tls: this.#options.tls?.current,
-      listPort: this.#options.listPeers && serveListPeers(this.#options.listPeers),
-      lostData: false,
-    };
-  }
-
-  /** Makes this process a replica of `member`, which has the directory lock, and returns the worker settings for that. */
-  #asReplicaOf(member: StoredIdentity): Pick<WorkerSetup, 'settings' | 'joined'> {
-    const own = workerSettingsOf(this.#options);
-    const settings = replicaSettingsOf(own, member);
-    this.#replicaName = settings.self.name;
-    this.#event({ event: 'directory', hasLock: false });
-    return { settings, joined: { dir: this.#options.dir ?? '', identity: member, backup: own.backup } };
-  }
-
-  #directoryUser(): DirectoryUser {
-    return {
-      hasData: () => this.shards.isReady,
-      peers: () => this.worker.peers,
-      promote: () => this.#promote(),
-      // Giving the directory lock to another process would disconnect the RESP server's clients. It also requires
-      // closing the logs, which a full disk would delay.
-      canHandOver: () => this.#failure === undefined && this.#options.resp === undefined && !this.#isDiskFull,
-      handOver: (member) => this.#handOver(member),
-      restoreIdentity: () => this.worker.tell('restoreIdentity'),
-      onDifferences: (differences) => this.worker.tell('setOptionDifferences', differences),
-      onWarning: (warning) => this.#event({ event: 'optionsDiffer', ...warning }),
-      onDeclined: (failure) => this.#event({ event: 'directoryFailed', ...failure }),
-      onAbandoned: () => this.#deps.onAbandoned(),
-      onError: (failure) => this.#fault(failure),
-    };
-  }
-
-  /** `identity` is the directory's stored identity. It is set if another process holds the lock (rule W1). */
-  #startWorker(identity: StoredIdentity | undefined): void {
-    if (identity !== undefined) this.#directory?.watch();
-    const setup = {
-      ...this.#newSetup(),
-      ...(identity && this.#asReplicaOf(identity)),
-      lostData: this.#deps.lostData,
-    };
-    this.threads.startWorker(setup, (notice) => this.#receive(notice));
-    this.worker.tell('setOptionDifferences', this.#directory?.optionDifferences ?? []);
-  }
-
-  #receive(notice: FromWorker): void {
-    if (notice.type === 'bootstrapped') this.#cluster = notice;
-    else if (notice.type === 'event') this.#event(notice.event);
-    else if (notice.type === 'fault') this.#fault(notice.failure);
-    else if (notice.type === 'ready') {
-      this.shards.ready.add(notice.shard);
-      if (this.shards.isReady) this.#ready.resolve();
-    }
-  }
-
-  /** Tracks an event, and forwards it to the application unless `close()` is already stopping the threads. */
-  #event(event: WorkerEvent): void {
-    if (event.event === 'leader') this.shards.leaders[event.shard] = event.leader;
-    if (event.event === 'disk') this.#isDiskFull = event.isFull;
-    if (event.event === 'disk' && event.isFull) this.#directory?.limitPromotion();
-    if (event.event === 'archiveWait') this.#directory?.tellWait(event.wait);
-    if (event.event === 'peer' && !event.isConnected) this.#directory?.alert();
-    if (!this.#hasEnded) this.#deps.onEvent(event);
-  }
-
-  #fault({ code, message }: Failure): void {
-    if (this.#failure !== undefined || this.#hasEnded) return;
-    this.#failure = new HoldfastError(code, message);
-    this.shards.revokeLeases();
-    // If another thread has failed, the worker must stop too.
-    this.worker.tell('fault', { code, message });
-    this.#refuse(this.#failure);
-    this.#deps.onFault(this.#failure);
-    this.#directory?.stopWatching();
-    // A faulted process can never run the store, so it stops waiting for the directory lock. If it has the lock, it
-    // releases it as soon as another process wants it.
-    if (!this.#directory?.isLocked) this.#directory?.withdraw();
-    else this.#directory.awaitSharing(() => void this.#giveUpDirectory());
-  }
-
-  #faultBy(error: unknown): undefined {
-    this.#fault(error instanceof HoldfastError ? error : { code: 'FAULTED', message: messageOf(error) });
-  }
-
-  #refuse(error: HoldfastError): void {
-    this.worker.refuse(error);
-    this.#ready.reject(error);
-    this.#ending.abort(error);
-  }
-
-  /** Leaves the cluster (rule C12). Returns undefined if exiting is safe, and otherwise the reason why it is not. */
-  async #leave(): Promise<string | undefined> {
-    const { peerKind, isDiscovered, closeTimeoutMs: timeoutMs } = this.#options;
-    if (this.#cluster === undefined || peerKind === 'replica') return undefined;
-    const isShared = await this.#directory?.leaveVoteToOthers(() =>
-      hasSuccessor(this.worker.peers, isDiscovered),
-    );
-    return unlessHung(this.worker.call('leave', isShared === true, timeoutMs), timeoutMs);
-  }
-
-  /**
-   * Uploads the last writes to the archive (rule B8), and returns the reason if that fails. The upload gets a minimum
-   * of time even if leaving the cluster has used up `closeTimeoutMs`.
-   */
-  async #flush(leftMs: number, isLastCopy: boolean): Promise<string | undefined> {
-    const { backup, closeTimeoutMs } = this.#options;
-    if (backup === undefined || this.#cluster === undefined) return undefined;
-    const timeoutMs = Math.round(Math.max(leftMs, Math.min(closeTimeoutMs, limits.closeDrainMs)));
-    return unlessHung(this.worker.call('flush', timeoutMs, isLastCopy), timeoutMs);
-  }
+function failureOf(error: unknown, code = 'IO'): Failure {
+  return { code: error instanceof HoldfastError ? error.code : code, message: messageOf(error) };
 }

@@ -1,6 +1,6 @@
-import { clearTimeout, setImmediate, setTimeout } from '../../base/timers.js';
 import type { ShardId } from '../../engine/router.js';
 import type { Timers } from '../../raft/types.js';
+import { type Clock, processClock } from '../clock.js';
 
 /** A shard may be leaderless for the longer of these two durations. Even an election with split votes takes less. */
 const LEADERLESS_MS = 2_000;
@@ -12,7 +12,9 @@ const LEADERLESS_TIMEOUTS = 3;
  */
 export class QuorumWatch {
   protected readonly waitMs: number;
-  protected readonly timers = new Map<ShardId, NodeJS.Timeout>();
+  protected readonly clock: Clock;
+  /** The function that cancels each timer. */
+  protected readonly timers = new Map<ShardId, () => void>();
   protected isStopped = false;
   readonly #onChange: (isLost: boolean) => void;
   /** The shards that have never had a leader, or have been leaderless for `waitMs`. */
@@ -20,7 +22,13 @@ export class QuorumWatch {
   #isReported = false;
 
   /** `onChange` is not called for the initial elections. */
-  constructor(shards: number, { electionTimeoutMs }: Timers, onChange: (isLost: boolean) => void) {
+  constructor(
+    shards: number,
+    { electionTimeoutMs }: Timers,
+    onChange: (isLost: boolean) => void,
+    clock = processClock,
+  ) {
+    this.clock = clock;
     this.#onChange = onChange;
     this.#unavailable = new Set(Array(shards).keys());
     this.waitMs = Math.max(LEADERLESS_MS, LEADERLESS_TIMEOUTS * electionTimeoutMs);
@@ -48,24 +56,24 @@ export class QuorumWatch {
   /** Called when the store faults or closes. */
   stop(): void {
     this.isStopped = true;
-    for (const timer of this.timers.values()) clearTimeout(timer);
+    for (const cancel of this.timers.values()) cancel();
     this.timers.clear();
   }
 
   protected regained(shard: ShardId): void {
-    clearTimeout(this.timers.get(shard));
+    this.timers.get(shard)?.();
     this.timers.delete(shard);
     this.#unavailable.delete(shard);
     if (this.hasQuorum) this.report(false);
   }
 
   protected startTimer(shard: ShardId): void {
-    clearTimeout(this.timers.get(shard));
+    this.timers.get(shard)?.();
     // After the event loop was blocked, timers run before messages. The message that announces the new leader may
     // already be queued, so let I/O run first. Otherwise a long stall could be reported as quorum loss.
-    const expire = () => this.timers.get(shard) === timer && this.expired(shard);
-    const timer: NodeJS.Timeout = setTimeout(() => setImmediate(expire), this.waitMs);
-    this.timers.set(shard, timer);
+    const expire = () => this.timers.get(shard) === cancel && this.expired(shard);
+    const cancel: () => void = this.clock.after(this.waitMs, () => this.clock.defer(expire));
+    this.timers.set(shard, cancel);
   }
 
   protected expired(shard: ShardId): void {

@@ -3,9 +3,9 @@ import { MessageChannel, type MessagePort, type Transferable, type Worker } from
 import { newDurations } from '../../base/histogram.js';
 import { limits } from '../../base/limits.js';
 import { deferred, firstEvent, within } from '../../base/wait.js';
-import { startThread } from '../../native/threads.js';
 import type { CheckedOptions } from '../../options/open.js';
 import type { FromWorker, WorkerSetup } from '../protocol.js';
+import type { PeerPlatform } from './platform.js';
 import type { WorkerLink } from './worker-link.js';
 
 /** How long the worker gets to exit, and its grace period for replying after a step of `close()` times out. */
@@ -19,17 +19,15 @@ export class Threads {
   shardPort: MessagePort | undefined;
   readonly #options: CheckedOptions;
   readonly #link: WorkerLink;
+  readonly #platform: PeerPlatform;
   #worker: Worker | undefined;
   /** Resolves when the worker no longer uses the directory or the keys. */
   readonly #stopped = deferred();
 
-  constructor(options: CheckedOptions, link: WorkerLink) {
+  constructor(options: CheckedOptions, link: WorkerLink, platform: PeerPlatform) {
+    this.#platform = platform;
     this.#options = options;
     this.#link = link;
-  }
-
-  get hasWorker(): boolean {
-    return this.#worker !== undefined;
   }
 
   /**
@@ -39,7 +37,7 @@ export class Threads {
     const channel = this.#options.resp && new MessageChannel();
     this.shardPort = channel?.port1;
     const workerData: WorkerSetup = { ...setup, respPort: channel?.port2 };
-    const worker = startThread(new URL('../worker/worker.js', import.meta.url), {
+    const worker = this.#platform.startThread(new URL('../worker/worker.js', import.meta.url), {
       name: `holdfast-${this.#options.self.name}-shards`,
       workerData,
       transferList: portsOf(workerData),
@@ -57,6 +55,14 @@ export class Threads {
     this.#worker = worker;
   }
 
+  /** Waits for a step of `close()` that enforces `timeoutMs` itself. Resolves to a message if the worker hangs. */
+  unlessHung<T>(step: Promise<T>, timeoutMs: number): Promise<T | string | undefined> {
+    const onLate = () => 'its worker threads are not responding';
+    const limitMs = Math.min(timeoutMs + STOP_MS, limits.timerMsMax);
+    // A rejection means that the store has faulted, which is already reported. To its peers, that looks like a crash.
+    return within(step, limitMs, { clock: this.#platform.clock, onLate }).catch(() => undefined);
+  }
+
   /** Resolves when no thread uses the directory or the keys any more. */
   async stop(): Promise<void> {
     if (this.#worker !== undefined && this.#worker.threadId !== -1) await this.#stopWorker(this.#worker);
@@ -70,7 +76,8 @@ export class Threads {
   async #stopWorker(worker: Worker): Promise<void> {
     this.#link.tell('stopWaiting');
     this.#link.tell('stop');
-    await within(firstEvent(worker, 'exit'), STOP_MS, { onLate: () => void worker.terminate() });
+    const { clock } = this.#platform;
+    await within(firstEvent(worker, 'exit'), STOP_MS, { clock, onLate: () => void worker.terminate() });
     await this.#stopped.promise;
   }
 }
@@ -78,18 +85,4 @@ export class Threads {
 /** Returns the ports that have to be transferred with `setup`. */
 export function portsOf({ respPort, listPort }: WorkerSetup): Transferable[] {
   return [respPort, listPort].filter((port) => port !== undefined);
-}
-
-/**
- * Waits for a step of `close()` that enforces `timeoutMs` itself, and guards against a hung worker. Resolves to the
- * reason if the step failed.
- */
-export function unlessHung(
-  step: Promise<string | undefined>,
-  timeoutMs: number,
-): Promise<string | undefined> {
-  const onLate = () => 'its worker threads are not responding';
-  const limitMs = Math.min(timeoutMs + STOP_MS, limits.timerMsMax);
-  // A rejection means that the store has faulted, which is already reported. To its peers, that looks like a crash.
-  return within(step, limitMs, { onLate }).catch(() => undefined);
 }

@@ -24,6 +24,7 @@ export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
     caller: CallerId,
     timeoutMs: number,
     Client?: typeof ShardClient,
+    newMailbox = (...parts: ConstructorParameters<typeof Mailbox>) => new Mailbox(...parts),
   ) {
     // Each pending `WAITAOF` requests the status, so allow as many pending calls here as the application may have.
     super(
@@ -31,7 +32,7 @@ export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
       { metrics: () => this.ownMetrics() },
       limits.pendingCallsMax,
     );
-    this.mailbox = new Mailbox(keyspaces, caller, this.post.bind(this), Client);
+    this.mailbox = newMailbox(keyspaces, caller, this.post.bind(this), Client);
     this.deferredReads = new DeferredReads(keyspaces, this.mailbox, timeoutMs);
   }
 

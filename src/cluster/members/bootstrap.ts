@@ -1,5 +1,4 @@
 /** Creates and validates the `BootstrapRecord`: the cluster id, initial members and settings fixed at bootstrap. */
-import { randomBytes } from 'node:crypto';
 import { HoldfastError } from '../../base/errors.js';
 import {
   boolean,
@@ -24,18 +23,19 @@ import { processClock } from '../clock.js';
 const ANCESTORS_MAX = 8;
 
 /** Returns 128 random bits as a hex string. */
-export function newId(): string {
-  return randomBytes(16).toString('hex');
+export function newId(clock = processClock): string {
+  return Array.from({ length: 4 }, () => clock.random32().toString(16).padStart(8, '0')).join('');
 }
 
 /** Creates the bootstrap record of a new cluster, with a fresh cluster id. */
 export function bootstrapOf(
   members: readonly Member[],
   settings: Pick<BootstrapRecord, 'shards' | 'timers' | 'limits' | 'version' | 'isDurable'>,
+  clock = processClock,
 ): BootstrapRecord {
-  const clusterId = newId();
-  const bootstrappedAtMs = Math.floor(processClock.wall());
-  return { clusterId, logId: clusterId, hashSecret: newId(), bootstrappedAtMs, members, ...settings };
+  const clusterId = newId(clock);
+  const bootstrappedAtMs = Math.floor(clock.wall());
+  return { clusterId, logId: clusterId, hashSecret: newId(clock), bootstrappedAtMs, members, ...settings };
 }
 
 /**

@@ -1,7 +1,6 @@
 /**
  * The conditions that `open()` and `close()` wait for, so that a rollout needs no signal besides readiness and process
- * exit (rules C12 to C14, C17 and C19). Both waits run on the shard worker. They reach the shards only through
- * `LifeCycleDeps`, so the simulator can run the same code.
+ * exit (rules C12 to C14, C17 and C19). Both waits run on the shard worker.
  */
 
 import { delay, within } from '../../base/wait.js';
@@ -9,14 +8,17 @@ import type { LeaveRequest, MemberReply } from '../../engine/member-requests.js'
 import type { Departure } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
-import type { PeerInfo, ShardVoteState, VoteState } from '../protocol.js';
+import type { PeerInfo, ShardVoteState, UnsafeClose, VoteState } from '../protocol.js';
 import { describeSplit, type Mesh } from './mesh.js';
 
 const ASK_EVERY_MS = 10;
 const NO_REPLY: MemberReply = { done: false, reason: 'the leader has not replied' };
 
-/** C19: prefix of the reason that {@link leave} returns if no other process is known to have the data. */
-export const LAST_COPY = 'no successor has taken over the data';
+/** C19: the result of {@link leave} if no other process is known to have the data. */
+const lastCopy = (cause?: string): UnsafeClose => ({
+  reason: `no successor has taken over the data${cause ? `: ${cause}` : ''}`,
+  isLastCopy: true,
+});
 
 /** Access to the shards of this process. The promises reject if the store has faulted or closed. */
 export interface LifeCycleDeps {
@@ -69,15 +71,6 @@ const ALL_SHARDS: VoteRules = {
   waiting: (shards, _, revision) => shards.filter((shard) => shard.revision < revision),
 };
 
-/** A process that is closing. */
-export interface Leaving extends Departure {
-  /**
-   * Whether another process has the directory open. That process inherits the Raft vote along with the lock, so no
-   * membership change is needed (W7).
-   */
-  readonly isShared?: boolean;
-}
-
 /** The time limits of {@link leave}. */
 export interface LeaveLimits {
   readonly timeoutMs: Milliseconds;
@@ -115,17 +108,16 @@ export async function joined(deps: LifeCycleDeps): Promise<void> {
  */
 export async function leave(
   deps: LifeCycleDeps,
-  { isShared = false, ...self }: Leaving,
+  self: Departure,
   limits: LeaveLimits,
-): Promise<string | undefined> {
-  if (isShared) return undefined;
+): Promise<UnsafeClose | undefined> {
   const { timeoutMs } = limits;
   const deadlineMs = deps.clock.now() + timeoutMs;
   if (self.isDurable) {
     const unsafe = await passVoteOn(deps, self, limits, deadlineMs);
     if (unsafe !== undefined) return unsafe;
     const split = await othersConnected(deps, self, deadlineMs);
-    return split && `${split} after ${timeoutMs} ms`;
+    return split === undefined ? undefined : { reason: `${split} after ${timeoutMs} ms` };
   }
   // When a voter without a directory leaves, the leader may also demote the voters that it cannot reach. So wait for
   // the other voters to connect to each other first, reserving half of the timeout for the departure itself.
@@ -163,15 +155,15 @@ async function passLastVoteOn(
   self: Departure,
   limits: LeaveLimits,
   deadlineMs: Milliseconds,
-): Promise<string | undefined> {
+): Promise<UnsafeClose | undefined> {
   for (let isFirst = true; ; isFirst = false) {
     const unsafe = await passVoteOn(deps, self, limits, deadlineMs);
     const own = (await deps.status()).filter(({ voters }) => voters.includes(self.id));
     if (unsafe !== undefined)
-      return own.some(({ voters }) => voters.length === 1) ? `${LAST_COPY}: ${unsafe}` : unsafe;
+      return own.some(({ voters }) => voters.length === 1) ? lastCopy(unsafe.reason) : unsafe;
     // A process that is still replaying its log may only appear to be a voter, in an old configuration.
     if (!own.some(({ isReady }) => isReady)) return undefined;
-    if (limits.onAwaitingSuccessor === undefined || deps.clock.now() >= deadlineMs) return LAST_COPY;
+    if (limits.onAwaitingSuccessor === undefined || deps.clock.now() >= deadlineMs) return lastCopy();
     if (isFirst) limits.onAwaitingSuccessor();
     await delay(deps.clock, ASK_EVERY_MS);
   }
@@ -186,7 +178,7 @@ async function passVoteOn(
   self: Departure,
   { timeoutMs, isolatedMs }: LeaveLimits,
   deadlineMs: Milliseconds,
-): Promise<string | undefined> {
+): Promise<UnsafeClose | undefined> {
   const { clock, rules = ALL_SHARDS } = deps;
   let reachedAtMs = clock.now();
   let reply: MemberReply = NO_REPLY;
@@ -219,7 +211,7 @@ async function passVoteOn(
       return self.isDurable ? undefined : lossWithoutMajority(deps, late, hasVote);
     if (clock.now() >= deadlineMs) {
       const reason = reply.done ? `shard ${late.shard} has a membership change in progress` : reply.reason;
-      return hasVote ? `${reason} after ${timeoutMs} ms` : undefined;
+      return hasVote ? { reason: `${reason} after ${timeoutMs} ms` } : undefined;
     }
     if (!reply.done) reply = (await askUntil(deps, self, deadlineMs)) ?? reply;
   }
@@ -234,10 +226,10 @@ function lossWithoutMajority(
   deps: LifeCycleDeps,
   { isReady }: ShardVoteState,
   hasVote: boolean,
-): string | undefined {
-  if (hasVote) return 'no majority of the voters is connected';
-  const reason = `${LAST_COPY}: no majority of the voters is connected`;
-  return deps.guardsLastCopy && isReady ? reason : undefined;
+): UnsafeClose | undefined {
+  const reason = 'no majority of the voters is connected';
+  if (hasVote) return { reason };
+  return deps.guardsLastCopy && isReady ? lastCopy(reason) : undefined;
 }
 
 /**

@@ -9,7 +9,7 @@ import { codeOf } from '../../base/kinds.js';
 import type { CheckedOptions } from '../../options/open.js';
 
 /** Error codes which mean that a peer may have lost acknowledged data. */
-const LOST_CODES: ReadonlySet<unknown> = new Set(['CORRUPT', 'LOST_STATE']);
+export const LOST_CODES: ReadonlySet<unknown> = new Set(['CORRUPT', 'LOST_STATE']);
 
 /** One attempt to start a peer within a call of `open()`. */
 export interface Attempt {

@@ -11,6 +11,7 @@ import { RespPorts } from './resp-ports.js';
 export interface RosterDeps {
   /** Returns this process. Its address can change. */
   readonly self: () => Member;
+  readonly pid: number;
   readonly isReplica: boolean;
   /** Whether another process holds the lock on the data directory. */
   readonly isStandby: boolean;
@@ -35,11 +36,11 @@ export class Roster {
 
   /** W8: this process and those waiting for its directory lock. Undefined if none is waiting. */
   get processes(): PeerInfo['processes'] {
-    const { self, connected } = this.#deps;
+    const { self, pid, connected } = this.#deps;
     const others = [...connected.values()].flatMap(({ waiting }) =>
       waiting?.active === self().id ? { pid: waiting.pid, hasLock: false } : [],
     );
-    return others.length === 0 ? undefined : [{ pid: process.pid, hasLock: true }, ...others];
+    return others.length === 0 ? undefined : [{ pid, hasLock: true }, ...others];
   }
 
   list(): PeerInfo[] {

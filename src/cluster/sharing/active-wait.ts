@@ -5,7 +5,7 @@
  * waits to see that the cluster that last wrote to the archive has stopped.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { native } from '../../native/addon.js';
+import type { Clock } from '../clock.js';
 import type { ArchiveWait } from '../protocol.js';
 
 /**
@@ -25,10 +25,12 @@ export function messageOfWait({ reason, endsByItself }: ArchiveWait): string {
 /** Tracks why the process with the directory lock is waiting for the backup archive, as seen from another process. */
 export class ActiveWait {
   readonly #onChange: (wait: ArchiveWait | undefined) => void;
+  readonly #clock: Clock;
   #wait: ArchiveWait | undefined;
   #changedAtMs = 0;
 
-  constructor(onChange: (wait: ArchiveWait | undefined) => void) {
+  constructor(clock: Clock, onChange: (wait: ArchiveWait | undefined) => void) {
+    this.#clock = clock;
     this.#onChange = onChange;
   }
 
@@ -37,7 +39,7 @@ export class ActiveWait {
    * `onChange` if it has changed.
    */
   read(message: string | undefined): ArchiveWait | undefined {
-    const [before, nowMs, reason] = [this.#wait, native.boottimeMs(), message?.slice(1)];
+    const [before, nowMs, reason] = [this.#wait, this.#clock.now(), message?.slice(1)];
     if (reason !== before?.reason) this.#changedAtMs = nowMs;
     const endsByItself = message?.[0] === ENDS.byItself && nowMs - this.#changedAtMs < STALE_MS;
     this.#wait = reason === undefined ? undefined : { reason, endsByItself };

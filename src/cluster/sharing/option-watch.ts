@@ -11,9 +11,7 @@ import { basename, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { attempt } from '../../base/attempt.js';
 import { backoffMs } from '../../base/backoff.js';
-import { ownNote } from '../../disk/directory-lock.js';
 import { replaceFile } from '../../disk/durable-file.js';
-import { native } from '../../native/addon.js';
 import {
   destructiveOptions,
   differingOptions,
@@ -23,7 +21,8 @@ import {
   shouldReplace,
 } from '../../options/store-options.js';
 import { openPrivateSync, readPrivateSync } from '../../platform/private-files.js';
-import { otherProcesses, ownFile, processesFolder } from './presence.js';
+import type { Clock } from '../clock.js';
+import { type Presence, processesFolder } from './presence.js';
 import { comparable, type SecretProofs, SecretProver } from './secret-comparison.js';
 
 const PREFIX = 'options-';
@@ -73,6 +72,8 @@ export interface OptionListener {
  */
 export class OptionWatch {
   readonly #dir: string;
+  readonly #presence: Presence;
+  readonly #clock: Clock;
   readonly #listener: OptionListener;
   readonly #prover: SecretProver | undefined;
   #own: Published;
@@ -96,10 +97,18 @@ export class OptionWatch {
     | { readonly to: StoreOptions; readonly count: number; readonly retryAtMs: number }
     | undefined;
 
-  constructor(dir: string, options: StoreOptions, secrets: StoreSecrets, listener: OptionListener) {
-    this.#dir = dir;
+  constructor(
+    presence: Presence,
+    options: StoreOptions,
+    secrets: StoreSecrets,
+    listener: OptionListener,
+    clock: Clock,
+  ) {
+    this.#dir = presence.dir;
+    this.#presence = presence;
+    this.#clock = clock;
     this.#listener = listener;
-    this.#own = { process: ownNote().split('\n')[0] ?? '', options, isOpen: false };
+    this.#own = { process: presence.label, options, isOpen: false };
     if (Object.keys(secrets).length > 0) this.#prover = attempt(() => new SecretProver(secrets));
     this.#proveTo([]);
   }
@@ -234,7 +243,7 @@ export class OptionWatch {
    * @param isServing - Whether this process is running the store, so that a hand-over costs a failover.
    */
   beginHandOver({ isServing }: { isServing: boolean }): boolean {
-    const [candidate, nowMs] = [this.betterCandidate(), native.boottimeMs()];
+    const [candidate, nowMs] = [this.betterCandidate(), this.#clock.now()];
     if (candidate?.process !== this.#candidate?.process)
       this.#candidate = candidate && { process: candidate.process, sinceMs: nowMs };
     if (candidate === undefined || (isServing && nowMs < (this.#candidate?.sinceMs ?? 0) + CANDIDATE_AGE_MS))
@@ -256,7 +265,7 @@ export class OptionWatch {
 
   /** Removes the file in which this process has published its options. */
   withdraw(): void {
-    if (this.#hasFile) attempt(() => rmSync(this.#fileOf(ownFile(this.#dir)), { force: true }));
+    if (this.#hasFile) attempt(() => rmSync(this.#fileOf(this.#presence.path), { force: true }));
     this.#hasFile = false;
   }
 
@@ -280,7 +289,7 @@ export class OptionWatch {
 
   #publish(): void {
     this.#hasFile = true;
-    const path = this.#fileOf(ownFile(this.#dir));
+    const path = this.#fileOf(this.#presence.path);
     const text = JSON.stringify(this.#own);
     if (attempt(() => readPrivateSync(path)) === text) return;
     attempt(() => {
@@ -292,10 +301,10 @@ export class OptionWatch {
 
   #waiters(): Published[] {
     const read = (file: string) => parse(attempt(() => readPrivateSync(this.#fileOf(file))));
-    return otherProcesses(this.#dir).flatMap((file) => read(file) ?? []);
+    return this.#presence.others().flatMap((file) => read(file) ?? []);
   }
 
-  /** Removes the option files of killed processes, whose presence files {@link otherProcesses} has already removed. */
+  /** Removes the option files of killed processes, whose presence files {@link Presence.others} has already removed. */
   #removeLeftFiles(): void {
     const folder = processesFolder(this.#dir);
     if (!existsSync(folder)) return;

@@ -9,9 +9,9 @@ import { devNull } from 'node:os';
 import { HoldfastError } from '../../base/errors.js';
 import type { DiskThread } from '../../disk/disk-thread.js';
 import { fileError, freeBytesOf } from '../../disk/durable-file.js';
-import { Identity, shardDirectory } from '../../disk/identity.js';
+import { type Identity, shardDirectory } from '../../disk/identity.js';
 import { native } from '../../native/addon.js';
-import { checkCanListen, retryWhileInUse } from '../../net/address-in-use.js';
+import { retryWhileInUse } from '../../net/address-in-use.js';
 import type { WorkerSetup } from '../protocol.js';
 import { type BytesAfter, DiskLog, type StoredLog } from '../shard/log-storage.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
@@ -38,6 +38,8 @@ export interface Prepared {
 /** What {@link preparePromotion} needs from the running replica. */
 export interface RunningStandby {
   readonly disk: DiskThread;
+  openIdentity(settings: WorkerSetup['settings']): Identity | undefined;
+  checkCanListen(address: string): Promise<void>;
   /** Returns the in-memory log, which is still changing. */
   logOf(shard: number): ReplicatedLog | undefined;
   /** Receives the error of a log that has failed after it was opened. */
@@ -45,23 +47,22 @@ export interface RunningStandby {
 }
 
 /**
- * Opens the identity and the logs in `dir`, and checks the address, the free space and the descriptors. After a
+ * Opens the identity and the logs, and checks the address, the free space and the descriptors. After a
  * rejection, the replica is unchanged, and the caller has to close the logs on `standby.disk`.
  *
  * @throws HoldfastError The errors of `Identity.open` and `LogFile.open`. `IO` for the other checks.
  */
 export async function preparePromotion(
-  dir: string,
-  setup: WorkerSetup,
+  { settings, shards }: WorkerSetup,
   standby: RunningStandby,
 ): Promise<Prepared> {
-  const { self, isUnnamed, shards, copies, limits, listen } = setup.settings;
-  const expected = { shards, copies, limits: { ...limits } };
-  const identity = Identity.open(dir, { name: self.name, isUnnamed, expected });
-  const opened = await Promise.all(
-    setup.shards.map((parts) => openLog(dir, parts, identity.bootstrap?.logId, standby)),
-  );
-  if (listen !== undefined) await retryWhileInUse(() => checkCanListen(listen), true);
+  const { dir = '', listen } = settings;
+  const identity = standby.openIdentity(settings);
+  if (identity?.bootstrap === undefined)
+    throw new HoldfastError('FOREIGN', `${dir} belongs to no cluster; open the store again`);
+  const { logId } = identity.bootstrap;
+  const opened = await Promise.all(shards.map((parts) => openLog(dir, parts, logId, standby)));
+  if (listen !== undefined) await retryWhileInUse(() => standby.checkCanListen(listen), true);
   const neededBytes = opened.reduce((sum, log) => sum + log.missingBytes(), 0);
   checkSpace(dir, neededBytes);
   checkDescriptors(dir);
@@ -71,11 +72,9 @@ export async function preparePromotion(
 async function openLog(
   dir: string,
   { shard, keyspace }: WorkerSetup['shards'][number],
-  clusterId: string | undefined,
+  clusterId: string,
   standby: RunningStandby,
 ) {
-  if (clusterId === undefined)
-    throw new HoldfastError('FOREIGN', `${dir} belongs to no cluster; open the store again`);
   let bytesAfter: BytesAfter = () => 0;
   const location = { dir: shardDirectory(dir, shard), shard, clusterId, versions: native.clusterVersions };
   const { writer, content } = await standby.disk.open(location, standby.onLogError);

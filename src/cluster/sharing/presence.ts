@@ -22,7 +22,7 @@ import { openedTwice, ownNote } from '../../disk/directory-lock.js';
 import { fileError, isStillThere, makeDirectory } from '../../disk/durable-file.js';
 import { native } from '../../native/addon.js';
 import { lockUnlessTaken } from '../../native/file-lock.js';
-import { userId } from '../../platform/files.js';
+import { OPEN_OR_CREATE, userId } from '../../platform/files.js';
 import { FolderSocket, socketsAreFiles } from '../../platform/local-sockets.js';
 import { checkDataDirectory, mayWriteBeside } from '../../platform/ownership.js';
 import { openPrivateSync } from '../../platform/private-files.js';
@@ -124,22 +124,6 @@ export function presenceFiles(dir: string): string[] {
   }
 }
 
-/** Returns the path of this process's presence file. */
-export function ownFile(dir: string): string {
-  return join(processesFolder(dir), `${PREFIX}${process.pid}-${digestOf(ownNote()).slice(0, 8)}`);
-}
-
-/** Whether another process has `dir` open and is not closing. Also removes the presence files of killed processes. */
-export function hasOtherProcesses(dir: string): boolean {
-  return otherProcesses(dir).length > 0;
-}
-
-/** Returns the files of the processes that {@link hasOtherProcesses} counts. */
-export function otherProcesses(dir: string): string[] {
-  const own = ownFile(dir);
-  return presenceFiles(dir).filter((path) => path !== own && stateOf(path) === State.open);
-}
-
 function stateOf(path: string): number | undefined {
   let fd: number | undefined;
   try {
@@ -156,60 +140,87 @@ function stateOf(path: string): number | undefined {
   return undefined;
 }
 
-/** The marker file that tells other processes that this process has the data directory open. */
+/** This process's presence file, and its view of the other processes of a directory. */
 export class Presence {
-  readonly #path: string;
-  readonly #fd: number;
+  readonly dir: string;
+  readonly path: string;
+  /** This process in messages, such as `process 12 on web-1`. */
+  readonly label: string;
+  /** Undefined while this process is not announced. */
+  #fd: number | undefined;
+
+  constructor(dir: string, pid = process.pid) {
+    const note = ownNote(pid);
+    this.dir = dir;
+    this.path = join(processesFolder(dir), `${PREFIX}${pid}-${digestOf(note).slice(0, 8)}`);
+    this.label = note.split('\n')[0] ?? '';
+  }
+
+  /** Returns the files of the other processes that have the directory open and are not closing. */
+  others(): string[] {
+    return presenceFiles(this.dir).filter((path) => path !== this.path && stateOf(path) === State.open);
+  }
+
+  hasOthers(): boolean {
+    return this.others().length > 0;
+  }
+
+  /** Removes the files of killed processes, as each call of {@link others} does. */
+  removeStale(): void {
+    this.others();
+  }
 
   /**
-   * A visitor, such as `holdfast status`, only needs the socket. It is marked as closing, so that no other process
-   * expects it to acquire the directory lock.
+   * Creates the file, unless this object already has. A visitor, such as `holdfast status`, only needs the socket. It is marked
+   * as closing, so that no other process expects it to acquire the directory lock.
    *
-   * @throws HoldfastError `IO` if this process already has `dir` open, or if the folder or file is unusable.
+   * @throws HoldfastError `IO` if another store of this process has the directory open, or if the folder or file is unusable.
    */
-  constructor(dir: string, { isVisitor = false } = {}) {
-    makeDirectory(processesFolder(dir));
-    protectProcessesFolder(dir);
-    protectSecret(dir);
-    this.#path = ownFile(dir);
+  announce({ isVisitor = false } = {}): void {
+    this.#fd ??= this.#create(isVisitor ? State.closing : State.open);
+  }
+
+  #create(state: number): number {
+    makeDirectory(processesFolder(this.dir));
+    protectProcessesFolder(this.dir);
+    protectSecret(this.dir);
+    let fd: number;
     try {
-      closeSync(openPrivateSync(this.#path, 'a'));
-      this.#fd = openPrivateSync(this.#path, 'r+');
+      fd = openPrivateSync(this.path, OPEN_OR_CREATE);
     } catch (error) {
-      throw fileError('open', this.#path, error);
+      throw fileError('open', this.path, error);
     }
-    if (!lockUnlessTaken(this.#fd)) {
-      closeSync(this.#fd);
-      throw openedTwice(dir);
+    if (!lockUnlessTaken(fd)) {
+      closeSync(fd);
+      throw openedTwice(this.dir);
     }
-    this.#write(isVisitor ? State.closing : State.open);
+    setState(fd, state);
+    return fd;
   }
 
-  /** Whether the file was deleted, so that the other processes no longer see this one. */
-  get isDeleted(): boolean {
-    return !isStillThere({ path: this.#path, fd: this.#fd });
-  }
-
-  /** Closes the file after it was deleted. A new file may already have its name. */
-  abandon(): void {
-    closeSync(this.#fd);
+  /** Recreates the file if it was deleted. */
+  restore(): void {
+    const fd = this.#fd;
+    if (fd === undefined || isStillThere({ path: this.path, fd })) return;
+    this.#fd = this.#create(State.open);
+    closeSync(fd);
   }
 
   /** Marks this process as closing, so that no other process expects it to acquire the directory lock. */
   beginClose(): void {
-    this.#write(State.closing);
+    if (this.#fd !== undefined) setState(this.#fd, State.closing);
   }
 
-  /** Removes the file. Must be called only once. */
   remove(): void {
+    if (this.#fd === undefined) return;
     // If this fails, the next process to lock the directory removes the file.
-    attempt(() => rmSync(this.#path, { force: true }));
+    attempt(() => rmSync(this.path, { force: true }));
     closeSync(this.#fd);
+    this.#fd = undefined;
   }
+}
 
-  #write(state: number): void {
-    // This can fail on a full file system without sparse files. The process can still join and acquire the lock; the
-    // other processes just do not count on it.
-    attempt(() => ftruncateSync(this.#fd, state));
-  }
+/** Can fail on a full file system without sparse files. The other processes then just do not count on this one. */
+function setState(fd: number, state: number): void {
+  attempt(() => ftruncateSync(fd, state));
 }

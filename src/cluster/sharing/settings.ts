@@ -1,18 +1,29 @@
-/** The settings of a process while another process holds its directory's lock (rule W1). */
-import { randomBytes } from 'node:crypto';
-import type { StoredIdentity } from '../../disk/identity.js';
+import type { IdentityOptions, StoredIdentity } from '../../disk/identity.js';
 import type { WorkerSettings } from '../../options/open.js';
+import type { WorkerSetup } from '../protocol.js';
+
+/** Returns what a process with these settings expects of its directory's identity. */
+export function identityOptionsOf({
+  self,
+  isUnnamed,
+  shards,
+  copies,
+  limits,
+}: WorkerSettings): IdentityOptions {
+  return { name: self.name, isUnnamed, expected: { shards, copies, limits: { ...limits } } };
+}
 
 /**
- * Returns the settings for running as an in-memory replica, with no listening address, while another process has the
- * directory lock. `readLeases` keeps a member's default rather than a replica's, because this process runs the same
- * application as the lock holder.
+ * Describes a standby: an in-memory replica called `name`, with no listening address (rule W1). `readLeases` keeps a member's
+ * default rather than a replica's, because a standby runs the same application as the active process.
  */
-export function replicaSettingsOf(settings: WorkerSettings, { members }: StoredIdentity): WorkerSettings {
-  // Process ids repeat between containers, so the name also has a random part.
-  const name = `${settings.self.name}-${process.pid}-${randomBytes(2).toString('hex')}`;
-  return {
-    ...settings,
+export function standbySetupOf(
+  own: WorkerSettings,
+  identity: StoredIdentity,
+  name: string,
+): Pick<WorkerSetup, 'settings' | 'joined'> {
+  const settings: WorkerSettings = {
+    ...own,
     self: { name, address: '' },
     peerKind: 'replica',
     dir: undefined,
@@ -22,6 +33,7 @@ export function replicaSettingsOf(settings: WorkerSettings, { members }: StoredI
     autoHeal: false,
     // A sole voter is unreachable whenever the directory lock changes hands. Calls should wait out that failover even
     // with `failFast`.
-    failFast: settings.failFast && members.length > 1,
+    failFast: own.failFast && identity.members.length > 1,
   };
+  return { settings, joined: { dir: own.dir ?? '', identity, backup: own.backup } };
 }

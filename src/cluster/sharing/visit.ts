@@ -22,7 +22,8 @@ const RETRY_MS = 50;
 export async function connectToDirectory(dir: string, timeoutMs: number): Promise<StatusClient> {
   checkVisit(dir);
   const deadlineMs = native.boottimeMs() + timeoutMs;
-  const presence = new Presence(dir, { isVisitor: true });
+  const presence = new Presence(dir);
+  presence.announce({ isVisitor: true });
   try {
     for (; ; await sleep(RETRY_MS)) {
       const socket = socketOf(dir);

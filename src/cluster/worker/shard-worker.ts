@@ -63,7 +63,7 @@ export interface Suspended {
   /** The in-memory state and pending calls of each shard, indexed by shard. */
   readonly kept: readonly KeptShard[];
   /** Provides the existing native logs, which hold the sessions, and the existing disk thread. */
-  readonly platform: Platform;
+  readonly platform: Pick<Platform, 'knownRuns' | 'logs' | 'disk'>;
 }
 
 /** All shards of a process. */
@@ -479,7 +479,7 @@ export class ShardWorker {
     await Promise.all(shards.map((opened) => opened.close()));
     const { logs } = this.logDriver;
     const { knownRuns } = this.backups;
-    const platform = { ...this.#platform, knownRuns, logs: () => logs, disk: () => this.disk };
+    const platform = { knownRuns, logs: () => logs, disk: () => this.disk };
     return this.#faulted ? undefined : { kept, platform };
   }
 

@@ -28,13 +28,13 @@ import { type Move, Placement } from '../reports/placement.js';
 import { Reports, type ReportsOwner } from '../reports/reports.js';
 import { Roster } from '../reports/roster.js';
 import { decodeRollCall } from '../roll-call/messages.js';
-import { type DirectorySocket, directorySocketOf } from '../sharing/directory-socket.js';
+import type { DirectorySocket } from '../sharing/directory-socket.js';
 import { Siblings } from '../sharing/siblings.js';
 import { storeStatusOf } from '../store-status.js';
 import type { ConnectedPeer, Listing, Network } from '../transport.js';
 import { ListedPeers } from './listed-peers.js';
+import type { PeerLinks, WorkerPlatform } from './platform.js';
 import type { ShardWorker } from './shard-worker.js';
-import { type PeerLinks, processSockets, type SocketsPlatform } from './sockets-platform.js';
 
 /** Handles the messages and events of the connections. */
 export interface SocketsOwner
@@ -80,11 +80,11 @@ export class Sockets implements Network {
   readonly #roster: Roster;
   readonly #reports: Reports;
   readonly #placement = new Placement();
-  readonly #subscribers: ReturnType<SocketsPlatform['subscribers']>;
+  readonly #subscribers: ReturnType<WorkerPlatform['subscribers']>;
   readonly #membership: Membership;
   readonly #owner: SocketsOwner;
   readonly #setup: WorkerSetup;
-  readonly #platform: SocketsPlatform;
+  readonly #platform: WorkerPlatform;
   readonly #directory: DirectorySocket | undefined;
   /** Undefined while this process has no peers to dial and accepts no connections. */
   #link: PeerLinks | undefined;
@@ -101,7 +101,7 @@ export class Sockets implements Network {
     setup: WorkerSetup,
     { self, membership, members }: { self: Member; membership: Membership; members: readonly Member[] },
     owner: SocketsOwner,
-    platform: SocketsPlatform = processSockets,
+    platform: WorkerPlatform,
   ) {
     this.#platform = platform;
     this.#self = memberOf(self);
@@ -157,6 +157,7 @@ export class Sockets implements Network {
       ...parts,
       self: () => this.#self,
       isReplica: setup.settings.peerKind === 'replica',
+      pid: setup.pid,
       isStandby: setup.joined !== undefined,
       errorOf: (name) => this.#link?.lastErrors().get(name),
       onChange: (peers) => owner.peers(peers),
@@ -179,7 +180,7 @@ export class Sockets implements Network {
       !setup.settings.isDiscovered &&
       setup.settings.listen === undefined &&
       this.#targets().every(({ address }) => address === '');
-    this.#directory = directorySocketOf(setup);
+    this.#directory = platform.directorySocket(setup);
     this.siblings = new Siblings({
       self: self.id,
       network: this,
@@ -234,7 +235,7 @@ export class Sockets implements Network {
         this.#link = this.#newLink();
         this.#link.start().catch((error) => this.#owner.failed(error));
       }
-      this.#link.admitLocal?.(socket);
+      this.#link.admitLocal(socket);
     });
   }
 
@@ -473,7 +474,7 @@ export class Sockets implements Network {
       random: Math.random,
       hello: () => {
         const { active } = this;
-        const waiting = active === undefined ? undefined : { active, pid: process.pid };
+        const waiting = active === undefined ? undefined : { active, pid: setup.pid };
         return { ...this.#membership.hello(), listeningMs: this.#listeningMs, waiting };
       },
       checkPeer: (hello) => this.#membership.checkPeer(hello),

@@ -4,32 +4,15 @@
  */
 
 import { HoldfastError } from '../../base/errors.js';
-import type { Identity } from '../../disk/identity.js';
 import type { LeaderlessRequest, MemberReply } from '../../engine/member-requests.js';
-import { native } from '../../native/addon.js';
-import { type Member, revisionOf, withOnlyVoter } from '../../raft/configuration.js';
+import { revisionOf, withOnlyVoter } from '../../raft/configuration.js';
 import { hasQuorum } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
 import { stalenessOf } from '../freshness.js';
-import { recoveredBootstrap } from '../members/bootstrap.js';
+import { newId, recoveredBootstrap } from '../members/bootstrap.js';
 import { READING_ARCHIVE } from '../members/member-changes.js';
-import type { Membership } from '../members/membership.js';
-import type { DriverStatus, WorkerSetup } from '../protocol.js';
-import type { ShardWorker } from './shard-worker.js';
-import type { Sockets } from './sockets.js';
-
-/** The components of the process from whose data the cluster is restarted after quorum loss. */
-export interface Survivor {
-  readonly setup: WorkerSetup;
-  readonly self: Member;
-  /** Undefined without a directory. */
-  readonly identity: Identity | undefined;
-  readonly membership: Membership;
-  readonly network: Sockets;
-  readonly worker: ShardWorker;
-  /** Overrides the random id of the new cluster, so that simulator runs are reproducible. */
-  readonly newClusterId?: () => string;
-}
+import type { DriverStatus } from '../protocol.js';
+import type { Run } from './run.js';
 
 /**
  * Whether all shards have a quorum. Being connected to a quorum of the voters is enough, because a shard that is merely
@@ -67,10 +50,10 @@ export function refuseIfWorking(
  * @throws HoldfastError `NOT_READY` if this process has no complete copy; `HAS_QUORUM` if the cluster still has a
  * majority; `IO` if the directory cannot be written. In these cases nothing is changed.
  */
-export function recoverSurvivor(survivor: Survivor, request: LeaderlessRequest): MemberReply {
+export function recoverSurvivor(survivor: Run, request: LeaderlessRequest): MemberReply {
   if (request.action !== 'recover' || request.emptyShards?.length)
     throw new HoldfastError('NOT_ALLOWED', 'emptyShards needs the copies option');
-  const { setup, self, identity, membership, network, worker } = survivor;
+  const { setup, self, identity, membership, network, worker, platform } = survivor;
   const { bootstrap } = membership;
   const previous = network.members;
   const shards = worker.status();
@@ -93,12 +76,12 @@ export function recoverSurvivor(survivor: Survivor, request: LeaderlessRequest):
   });
   if (!request.ignoreArchive && !worker.backups.allowsRecovery(ends)) return READING_ARCHIVE;
   const members = withOnlyVoter(previous.members, self);
-  const recovered = recoveredBootstrap(bootstrap, members, survivor.newClusterId?.());
+  const recovered = recoveredBootstrap(bootstrap, members, newId(platform.clock));
   // Persist the new cluster id first. In the opposite order, a crash in between would restart this peer as the sole
   // voter of the old cluster, alongside that cluster's other members.
   identity?.rebootstrap(recovered, members);
   const configuration = { ...previous, members, revision: revisionOf(previous) + 1 };
-  const stalenessMs = stalenessOf(Math.min(...setup.freshness), native.boottimeMs());
+  const stalenessMs = stalenessOf(Math.min(...setup.freshness), platform.clock.now());
   network.recovered(recovered, configuration);
   worker.recover(configuration);
   return { done: true, ...(stalenessMs !== undefined && { stalenessMs: Math.ceil(stalenessMs) }) };

@@ -5,7 +5,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type OpenOptions, open, type StoreEvents, type StoreStatus } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { expect, test, vi } from 'vitest';
+import { processClock } from '../../../dist/cluster/clock.js';
 import { OptionWatch } from '../../../dist/cluster/sharing/option-watch.js';
+import { Presence } from '../../../dist/cluster/sharing/presence.js';
 import { checkOpenOptions } from '../../../dist/options/open.js';
 import { shouldReplace } from '../../../dist/options/store-options.js';
 import { OPTIONS } from '../../../dist/options/table.js';
@@ -118,7 +120,13 @@ test('a process reports the options of a successor that exited right after the h
   using dir = temporaryDirectory();
   const watchOf = (options: OpenOptions) => {
     const { storeOptions } = checkOpenOptions({ dir: dir.path, ...options });
-    return new OptionWatch(dir.path, storeOptions, {}, { onDifferences() {}, onWarning() {} });
+    return new OptionWatch(
+      new Presence(dir.path),
+      storeOptions,
+      {},
+      { onDifferences() {}, onWarning() {} },
+      processClock,
+    );
   };
   const worker = watchOf({});
   worker.lockAcquired(undefined);

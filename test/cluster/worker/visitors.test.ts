@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { HoldfastError } from '../../../dist/base/errors.js';
 import { Peer } from '../../../dist/cluster/app/peer.js';
+import { processPeerPlatform } from '../../../dist/cluster/app/platform.js';
 import { RespPorts } from '../../../dist/cluster/reports/resp-ports.js';
 import { encodeFrame, FrameKind } from '../../../dist/net/codec/frame.js';
 import { encodeJson } from '../../../dist/net/codec/json-body.js';
@@ -16,6 +17,7 @@ const address = await freeAddress();
 const problems: string[] = [];
 const peer = new Peer({
   options: checkOpenOptions({ name: 'a', peers: { a: address }, shards: 2 }),
+  platform: processPeerPlatform,
   lostData: false,
   onEvent: (event) => event.event === 'refused' && problems.push(event.code),
   onUnsafeClose: () => {},

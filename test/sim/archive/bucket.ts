@@ -113,7 +113,7 @@ export class Bucket {
         : this.#request(peer, process, action, effect);
     return {
       put: (name, bytes) => {
-        const sender = { peer, bootstrap: process.network.bootstrap };
+        const sender = { peer, bootstrap: process.run?.network.bootstrap };
         return request(`put ${name}`, () => this.#put(name, bytes, sender));
       },
       get: (name) => request(`get ${name}`, () => this.#objects.get(name)?.content),

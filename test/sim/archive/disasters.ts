@@ -150,7 +150,7 @@ export class Disasters {
   #copyDirectory(original: Peer): void {
     const { random, scheduler } = this.#world;
     const isSingle = this.#deployment.swarm.processes === 1 && original.hasDirectory;
-    if (!isSingle || !original.process?.listed?.isOpen || this.#clones === CLONES_MAX) return;
+    if (!isSingle || !original.process?.isOpen || this.#clones === CLONES_MAX) return;
     const slot = (this.#watch.swarm.sites + this.#clones++) * SLOTS_PER_SITE + 1;
     const copy = this.#deployment.clone(original, { slot, slots: [slot], isRemote: true });
     this.#watch.copied(original, copy);
@@ -191,7 +191,7 @@ export class Disasters {
   #loseMajority(survivor: Peer): void {
     const { random, scheduler } = this.#world;
     const { processes, copies } = this.#deployment.swarm;
-    if (processes === 1 || this.pending > 0 || !survivor.process?.listed?.isOpen) return;
+    if (processes === 1 || this.pending > 0 || !survivor.process?.isOpen) return;
     const site = this.siteOf(survivor);
     this.#deployment.isolate(survivor);
     this.pending++;
@@ -223,7 +223,8 @@ export class Disasters {
     const isOutdated = /has newer writes than any surviving process|has just started using/.test(message);
     // Without its snapshot, a chain can lead into a timeline that the retention has deleted.
     const isLost = /has expired or is lost/.test(message) && this.#watch.audit.losses.lastAtMs > 0;
-    const isRefused = (/backups rewind/.test(message) || isLost) && process?.network.bootstrap === undefined;
+    const isRefused =
+      (/backups rewind/.test(message) || isLost) && process?.run?.network.bootstrap === undefined;
     const isOvertaken =
       (/cannot be restored|has just started using/.test(message) && this.#isOvertaken(peer)) ||
       (/cannot be restored/.test(message) && this.#hasLostRestorePoint(peer)) ||
@@ -234,7 +235,7 @@ export class Disasters {
       if (isRefused) this.#rewind().catch((error) => this.#world.failed(error));
       if (process?.hasEnded) return;
       this.#troubles.crash([peer], 'kill');
-      if (!peer.hasDirectory || process?.network.bootstrap === undefined) return;
+      if (!peer.hasDirectory || process?.run?.network.bootstrap === undefined) return;
       // The repair of C10 is not simulated, but an empty directory has the same effect. A second one could cost the majority.
       peer.isGone = true;
       if (/recovered without this peer/.test(message)) return;
@@ -262,7 +263,7 @@ export class Disasters {
 
   /** Whether an owner has continued since the bootstrap. It need not keep the restore point for longer than the retention. */
   #isOvertaken({ process }: Peer): boolean {
-    const { timeline = 0, afterManifest = 0 } = process?.network.bootstrap?.origin?.claim ?? {};
+    const { timeline = 0, afterManifest = 0 } = process?.run?.network.bootstrap?.origin?.claim ?? {};
     const { newest } = this.#watch.audit;
     return (newest?.timeline.number ?? 0) >= timeline || (newest?.manifest?.number ?? 0) > afterManifest;
   }

@@ -73,7 +73,7 @@ export class Recovery {
   /** Repeats a request until it is done, as the application's thread does. */
   async #complete(request: MemberRequest) {
     for (; !this.#isOver; await delay(this.#process.clock, ASK_EVERY_MS)) {
-      const reply = await this.#process.listed?.sockets.service.request(request);
+      const reply = await this.#process.run?.network.service.request(request);
       if (reply?.done) return reply;
     }
     throw new HoldfastError('TIMEOUT', `${request.action} has not finished`);

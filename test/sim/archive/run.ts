@@ -47,7 +47,8 @@ export async function runArchived(world: World, deployment: Deployment, watch: A
   const tips = watch.audit.newest?.tips ?? [];
   for (const site of new Set(world.peers.map((peer) => disasters.siteOf(peer)))) disasters.lose(site);
   await script.require(unsettled);
-  const { points = [] } = ownersOf(deployment, watch)[0]?.process?.network.bootstrap?.origin?.restored ?? {};
+  const { points = [] } =
+    ownersOf(deployment, watch)[0]?.process?.run?.network.bootstrap?.origin?.restored ?? {};
   for (const [shard, tip] of tips.entries()) {
     const [end, wanted] = [newestEntryId(points[shard]?.end), newestEntryId(tip?.end)];
     const text = () => `shard ${shard} comes back with ${textOf(end)}, not ${textOf(wanted)}`;
@@ -61,7 +62,7 @@ function write(world: World, deployment: Deployment): void {
   scheduler.after(random.around(swarm.thinkMs), () => {
     if (world.isCalm) return;
     write(world, deployment);
-    const { process } = random.shuffle(deployment.running).find((peer) => peer.process?.listed?.isOpen) ?? {};
+    const { process } = random.shuffle(deployment.running).find((peer) => peer.process?.isOpen) ?? {};
     const request = random.pick(WRITES)(String(Math.floor(scheduler.now)));
     const client = process?.isClosing ? undefined : process?.clients[random.int(0, swarm.shards - 1)];
     process?.enter('io', () => void client?.request(request, decodeText).catch(() => {}));
@@ -86,7 +87,7 @@ function unarchived(world: World, deployment: Deployment, watch: ArchiveWatch, d
     const clusterId = clusterOf(peer);
     if (process?.isClosing || process?.isPaused) return `${id} is closing or paused`;
     if (clusterId === undefined && owner && disasters.siteOf(owner) !== disasters.siteOf(peer)) continue;
-    if (clusterId === undefined || !process?.listed?.isOpen) return `${id} does not open`;
+    if (clusterId === undefined || !process?.isOpen) return `${id} does not open`;
     const { error, lagMs = Number.POSITIVE_INFINITY } = process.worker.backups.uploads?.status() ?? {};
     // A power failure or a roll call has removed writes that were due. The operator accepts that loss.
     if (owners.includes(peer) && /has newer writes than this store, from peer/.test(error?.message ?? ''))

@@ -5,7 +5,8 @@ import type { Peer } from '../peer.js';
 export type Store = string;
 
 /** Returns the cluster of a running process. */
-export const clusterOf = ({ process }: Peer): string | undefined => process?.network.bootstrap?.clusterId;
+export const clusterOf = ({ process }: Peer): string | undefined =>
+  process?.run?.network.bootstrap?.clusterId;
 
 /** Returns the store to which `peer` belongs as a process of this cluster. */
 export function storeOf(peer: Peer, clusterId = clusterOf(peer)): Store | undefined {

@@ -154,7 +154,7 @@ export class ArchiveWatch {
   }
 
   #historiesOf(peer: Peer, shard: number): Histories {
-    const { bootstrap } = peer.process?.network ?? {};
+    const { bootstrap } = peer.process?.run?.network ?? {};
     if (bootstrap !== undefined) this.audit.continued(bootstrap);
     return this.audit.historiesOf(storeOf(peer), shard);
   }
@@ -260,7 +260,7 @@ export class ArchiveWatch {
    * B4: a cluster takes the archive only from an owner that has stayed silent since the bootstrap, from an ancestor that
    * has stopped, or with a grant. */
   async #checkClaim(peer: Peer, { number }: Timeline, begin: () => Promise<boolean>): Promise<boolean> {
-    const { clusterId = '', origin, ancestors = [] } = peer.process?.network.bootstrap ?? {};
+    const { clusterId = '', origin, ancestors = [] } = peer.process?.run?.network.bootstrap ?? {};
     const [living, { runId }] = [this.#livingOwner, peer];
     const hasBegun = await begin();
     const previous = this.audit.findings.findLast(
@@ -315,7 +315,7 @@ export class ArchiveWatch {
       for (const shard of this.#world.truths.keys())
         if (peer.driver(shard)?.leads) this.#checkDamage(peer, shard);
       const isWriting = process.worker.backups.uploads?.status().timeline !== undefined;
-      if (!process.listed?.isOpen || process.isClosing || !peer.votes(0) || !isWriting)
+      if (!process.isOpen || process.isClosing || !peer.votes(0) || !isWriting)
         this.#votesSinceMs.delete(process);
       else if (!this.#votesSinceMs.has(process)) this.#votesSinceMs.set(process, scheduler.now);
     }
@@ -338,7 +338,7 @@ export class ArchiveWatch {
   }
 
   applied(peer: Peer, shard: number, entry: Entry, machine: VirtualStateMachine): void {
-    const { origin, ancestors } = peer.process?.network.bootstrap ?? {};
+    const { origin, ancestors } = peer.process?.run?.network.bootstrap ?? {};
     // A recovered cluster keeps the claim of its ancestor, which had to own that timeline before it could have a survivor.
     const claim = ancestors === undefined ? origin?.claim : undefined;
     const text = () => `${peer.id} applies ${textOf(entry)} before it owns timeline ${claim?.timeline}`;
@@ -379,8 +379,8 @@ export class ArchiveWatch {
 
   /** B5: a single store does not serve if the archive has shown a restore or a rewind of its data since before its start. */
   #checkStart(peer: Peer): void {
-    const { startedAt = 0, network } = peer.process ?? {};
-    const { clusterId = '', hashSecret, origin } = network?.bootstrap ?? {};
+    const { startedAt = 0, run } = peer.process ?? {};
+    const { clusterId = '', hashSecret, origin } = run?.network.bootstrap ?? {};
     const { findings } = this.audit;
     if (
       this.#world.swarm.lists?.processes !== 1 ||
@@ -437,7 +437,7 @@ export class ArchiveWatch {
       const who = `${peer.id}/${shard}`;
       const { clusterId = '' } = timeline.owner ?? {};
       // After a recovery, the shards keep their target until the next tick. The application already sees that there is none.
-      const isRecovered = process.network.bootstrap?.ancestors?.includes(clusterId);
+      const isRecovered = process.run?.network.bootstrap?.ancestors?.includes(clusterId);
       if (isRecovered && process.worker.backups.uploads?.status().timeline === undefined) continue;
       const isOwner = clusterId === clusterOf(peer);
       this.#check(

@@ -16,10 +16,10 @@ import { type Member, revisionOf } from '../../../src/raft/configuration.js';
 import { Promises } from '../../../src/raft/lease.js';
 import { Raft } from '../../../src/raft/raft.js';
 import { type Defect, eachLog, replace, replaceGetter, rules } from '../defect.js';
+import { VirtualLink } from '../link.js';
 import { NEIGHBOUR_IDS } from '../peer.js';
 import { Deployment } from './deployment.js';
 import { IDENTITY_SCENARIOS } from './identity.js';
-import { VirtualLink } from './link.js';
 import { LIST_SCENARIOS } from './scenarios.js';
 import { STALE_DNS_SCENARIOS } from './stale-dns.js';
 
@@ -72,7 +72,7 @@ export const LIST_DEFECTS = {
     text: 'L2: a roll call does not wait for listLagMs',
     symptom: OVERRULED,
     install: () =>
-      replace(Deployment.prototype, 'settingsOf', (original) => {
+      replace(Deployment.prototype, 'optionsOf', (original) => {
         return function (this: Deployment, peer) {
           return { ...original.call(this, peer), listLagMs: 0 };
         };

@@ -1,10 +1,11 @@
 /** A platform that runs identical processes: it starts, closes and replaces them, and publishes their addresses. */
 import { cpSync } from 'node:fs';
 import { limits } from '../../../src/base/limits.js';
-import type { Failure, WorkerSetup } from '../../../src/cluster/protocol.js';
+import type { Failure } from '../../../src/cluster/protocol.js';
 import { splitAddress } from '../../../src/net/address.js';
 import type { PeerKind } from '../../../src/net/handshake.js';
 import type { LinkPeer } from '../../../src/net/link.js';
+import type { OpenOptions } from '../../../src/options/open.js';
 import { checkConnectedMajority } from '../checkers/stops.js';
 import { check } from '../checkers/violation.js';
 import type { Death } from '../disk.js';
@@ -92,19 +93,22 @@ export class Deployment {
     return { host, zone: zones === 0 ? undefined : `z${Number(host.split('.')[3]) % zones}` };
   }
 
-  /** Returns what the options of a process say about its peers. */
-  settingsOf(peer: Peer): Partial<WorkerSetup['settings']> {
-    const { isFixed, processes, voters, lagMs } = this.swarm;
-    const { peerKind = 'member', slot, slots } = this.specOf(peer);
-    const listen = this.#addresses.get(peer);
-    const self = { name: peer.name, address: slot === undefined ? '' : this.#peerInSlot(slot).address };
-    const shared = { peerKind, self, listen, zone: this.placeOf(peer).zone };
-    if (!isFixed) return { ...shared, isDiscovered: true, peers: [self], voters, listLagMs: lagMs };
-    const all = Array.from({ length: processes }, (_, at) => at + 1);
-    return {
-      ...shared,
-      peers: (slots ?? [...new Set([...all, slot ?? 1])]).map((one) => this.#peerInSlot(one)),
+  /** Returns the options with which a process finds its peers. */
+  optionsOf(peer: Peer): OpenOptions {
+    const { isFixed, processes, voters, lagMs, dnsName, closeTimeoutMs } = this.swarm;
+    const { peerKind, slot, slots } = this.specOf(peer);
+    const shared = {
+      name: peer.name,
+      replica: peerKind === 'replica',
+      listen: this.#addresses.get(peer),
+      zone: this.placeOf(peer).zone,
+      ...(closeTimeoutMs !== undefined && { closeTimeoutMs }),
     };
+    if (!isFixed)
+      return { ...shared, peers: dnsName ? `${dnsName}:7000` : () => [], voters, listLagMs: lagMs };
+    const all = Array.from({ length: processes }, (_, at) => at + 1);
+    const named = (slots ?? [...all, slot ?? 1]).map((one) => this.#peerInSlot(one));
+    return { ...shared, peers: Object.fromEntries(named.map(({ name, address }) => [name, address])) };
   }
 
   #peerInSlot(slot: number): LinkPeer {
@@ -175,17 +179,15 @@ export class Deployment {
     world.trace(() => `${peer.id} starts as ${peerKind ?? 'member'} at ${this.#addresses.get(peer)}`);
     for (const { id } of [...world.peers, ...world.neighbours]) world.network.close(peer.id, id);
     if (!this.#isolated.includes(peer)) for (const other of this.#isolated) this.cut(peer, other);
-    const process = peer.newProcess();
-    const opened = (isOpen: boolean) => {
-      if (process.hasEnded || process.isClosing) return;
-      world.trace(() => `${peer.id} is ${isOpen ? 'open' : 'orphaned'}`);
-      if (isOpen) return peer.isNeighbour ? undefined : world.startCallers(peer, process);
-      this.crash(peer);
-      this.replace(peer);
-    };
-    process.listed
-      ?.open()
-      .then(opened)
+    const process = peer.start();
+    process.opened
+      .then((outcome) => {
+        if (process.hasEnded || outcome === 'ended') return;
+        world.trace(() => `${peer.id} is ${outcome}`);
+        if (outcome === 'open') return peer.isNeighbour ? undefined : world.startCallers(peer, process);
+        this.crash(peer);
+        this.replace(peer);
+      })
       .catch((error) => world.failed(error));
   }
 
@@ -201,7 +203,7 @@ export class Deployment {
   async close(peer: Peer): Promise<void> {
     const { process } = peer;
     this.#world.trace(() => `${peer.id} closes`);
-    const unsafe = await process?.listed?.close();
+    const unsafe = await process?.close();
     if (process?.hasEnded) return;
     check(unsafe === undefined || !this.swarm.isFaultless, 'safe close', () => `${peer.id}: ${unsafe}`);
     if (this.swarm.isFaultless) checkConnectedMajority(this.#world, peer, 'close()');
@@ -213,7 +215,7 @@ export class Deployment {
     if (!peer.isAlive) return;
     this.#world.trace(() => `${peer.id} ${isCrash ? 'crashes' : 'has closed'}`);
     if (!peer.isNeighbour) this.lineage.ends(peer, isCrash);
-    peer.end(peer.hasDirectory && peer.process?.listed?.membership.hasRecord ? death : 'kill');
+    peer.end(peer.hasDirectory && peer.process?.run?.membership.hasRecord ? death : 'kill');
     peer.isGone = !peer.hasDirectory;
     for (const { id } of [...peers, ...neighbours])
       if (network.isUp(peer.id, id)) network.closeAfter(peer.id, id, noticedAfterMs());

@@ -58,7 +58,7 @@ export class Lineage {
 
   /** Whether a process has data that the cluster has given up. Its callers see another history than all others. */
   isOutdated(process: Process | undefined): boolean {
-    const clusterId = process?.listed?.membership.bootstrap?.clusterId ?? this.#clusterId;
+    const clusterId = process?.run?.membership.bootstrap?.clusterId ?? this.#clusterId;
     return clusterId !== this.#clusterId || this.#outdated.has(process);
   }
 
@@ -70,7 +70,7 @@ export class Lineage {
   /** The running processes of the cluster that counts. */
   get #current(): Peer[] {
     return this.#deployment.running.filter(({ process }) => {
-      return process?.listed?.membership.hasRecord && !this.isOutdated(process);
+      return process?.run?.membership.hasRecord && !this.isOutdated(process);
     });
   }
 
@@ -206,7 +206,7 @@ export class Lineage {
 
   /** Whether a fault is the right end of a process: it has lost entries, or its cluster has ended. */
   expects({ process }: Peer, { code }: Failure): boolean {
-    const hasEnded = process?.listed?.membership.clusterId !== this.#clusterId;
+    const hasEnded = process?.run?.membership.clusterId !== this.#clusterId;
     return this.isOutdated(process) && code === (hasEnded ? 'FOREIGN' : 'LOST_STATE');
   }
 }

@@ -96,7 +96,7 @@ export class Neighbour extends Deployment {
   get unhealed(): string | undefined {
     const { running } = this;
     if (this.swarm.isCloned && running.length !== 1) return `${running.length} copies of one directory run`;
-    const late = running.find(({ process }) => !process?.listed?.isOpen);
+    const late = running.find(({ process }) => !process?.isOpen);
     return late && `${late.id} of the second application does not open`;
   }
 }

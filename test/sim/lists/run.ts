@@ -46,7 +46,7 @@ function unhealed(world: World, deployment: Deployment): string | undefined {
   }
   const shard = world.truths.findIndex((_, at) => world.leader(at) === undefined);
   if (shard >= 0) return `shard ${shard} has no leader`;
-  const late = deployment.running.find(({ process }) => !process?.listed?.isOpen);
+  const late = deployment.running.find(({ process }) => !process?.isOpen);
   if (late !== undefined) return `${late.id} does not open`;
   return world.truths.map((_, at) => misplacedVotes(world, deployment, at)).find(Boolean);
 }

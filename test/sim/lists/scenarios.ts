@@ -46,7 +46,7 @@ export function scenario(lists: Partial<ListSwarm>, swarm: Partial<Swarm> = {}):
   return { ...FAULTLESS, ...plain, ...swarm, lists: { ...PLAIN, ...lists } };
 }
 
-const rollCallWaitOf = ({ process }: Peer) => process?.listed?.sockets.listed.rollCall.wait;
+const rollCallWaitOf = ({ process }: Peer) => process?.run?.network.listed.rollCall.wait;
 const avoids = (peer: Peer) => (message: Message) => message.from !== peer.id && message.to !== peer.id;
 
 /** Waits for a leader of shard 0 among these processes, and lets it commit some writes. */
@@ -65,7 +65,7 @@ async function outgrow(script: Script, hide: (old: readonly Peer[]) => void) {
   const { deployment } = script;
   await script.close(script.byRole.slice(2));
   const old = deployment.listed;
-  const isShort = ({ process }: Peer) => process?.listed?.sockets.listed.list.answer?.addresses.length === 2;
+  const isShort = ({ process }: Peer) => process?.run?.network.listed.list.answer?.addresses.length === 2;
   await script.require(() => (old.every(isShort) ? undefined : 'the list stays long'));
   hide(old);
   deployment.names.hosts = 250;
@@ -91,7 +91,7 @@ async function bootstrapAndDie(script: Script, delayMs: (to: Peer) => number): P
   deployment.onRare = () => {
     for (const other of others) script.stall(bootstrapper, [other], delayMs(other));
   };
-  await script.wait(ROLL_CALL_MS, () => bootstrapper.process?.listed?.membership.hasRecord === true);
+  await script.wait(ROLL_CALL_MS, () => bootstrapper.process?.run?.membership.hasRecord === true);
   deployment.onRare = () => {};
   script.crash(bootstrapper);
   return others;
@@ -213,7 +213,7 @@ export const LIST_SCENARIOS = {
           id === 3 ? 3_000 : 5_000,
         )) as Three;
         names.onQuestion = (peer) => {
-          const { addresses = [] } = peer.process?.listed?.sockets.listed.list.answer ?? {};
+          const { addresses = [] } = peer.process?.run?.network.listed.list.answer ?? {};
           if (peer !== candidate || addresses.length > 3) return;
           // The current round still has the previous list, and must end first.
           names.latencyMs = 50;
@@ -322,9 +322,7 @@ export const LIST_SCENARIOS = {
       const voters = deployment.listed;
       const heirs = voters.map(() => deployment.add());
       script.allow((message) => heirs.every((heir) => avoids(heir)(message)));
-      await script.wait(ROLL_CALL_MS, () =>
-        heirs.every(({ process }) => process?.listed?.membership.hasRecord),
-      );
+      await script.wait(ROLL_CALL_MS, () => heirs.every(({ process }) => process?.run?.membership.hasRecord));
       script.crash(...voters);
     },
   }),

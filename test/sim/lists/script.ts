@@ -37,7 +37,7 @@ export class Script {
   /** Waits until `open()` has resolved in these processes. */
   opened(peers: readonly Peer[]): Promise<void> {
     return this.require(() => {
-      const late = peers.find(({ process }) => !process?.listed?.isOpen);
+      const late = peers.find(({ process }) => !process?.isOpen);
       return late && `${late.id} does not open`;
     });
   }
@@ -53,7 +53,7 @@ export class Script {
   async untilSafe(peer: Peer): Promise<void> {
     let isSafe = false;
     const ask = async () => {
-      isSafe ||= (await peer.process?.listed?.safeToStop()) === true;
+      isSafe ||= (await peer.process?.safeToStop()) === true;
     };
     await this.require(() => {
       peer.process?.after(0, 'io', () => void ask().catch((error) => this.world.failed(error)));

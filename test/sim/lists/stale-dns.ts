@@ -71,7 +71,7 @@ export const STALE_DNS_SCENARIOS = {
         world.isCalm ? all : all.filter((address) => old.includes(deployment.at(address) as Peer));
       const added = deployment.add();
       await script.wait(7_000);
-      check(!added.process?.listed?.isOpen, 'ready means listed', () => `${added.id} cannot get a vote`);
+      check(!added.process?.isOpen, 'ready means listed', () => `${added.id} cannot get a vote`);
     },
   }),
   /** All processes get SIGTERM together. Their replacements start later, and DNS shows them later still. */

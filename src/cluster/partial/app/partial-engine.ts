@@ -1,10 +1,11 @@
 /** The application-thread engine of a peer with partial replication (the `copies` option). */
-import { clearInterval, setInterval } from '../../../base/timers.js';
+
 import type { LocalData } from '../../../engine/engine.js';
 import { shardOfSlot } from '../../../engine/router.js';
 import type { ReadPath } from '../../app/executor.js';
 import { Opening } from '../../app/opening.js';
 import { PeerEngine } from '../../app/peer-engine.js';
+import { type Clock, repeat } from '../../clock.js';
 import type { WorkerEvent } from '../../protocol.js';
 import { Borrower } from './borrow.js';
 import { LeaderPages, PartialModeReader } from './leader-pages.js';
@@ -27,13 +28,14 @@ export class PartialModeEngine extends PeerEngine {
     return LEADER_READS;
   }
 
-  protected override newQuorumWatch(onChange: (isLost: boolean) => void): ShardQuorumWatch {
+  protected override newQuorumWatch(onChange: (isLost: boolean) => void, clock: Clock): ShardQuorumWatch {
     const { shards, timers } = this.options;
     return new ShardQuorumWatch(
       shards,
       timers,
       onChange,
       (shard, lost) => void this.#reportShard(shard, lost),
+      clock,
     );
   }
 
@@ -71,8 +73,7 @@ export class PartialModeEngine extends PeerEngine {
 /** Additionally tracks which shards `open()` is waiting for. */
 class PartialModeOpening extends Opening {
   override start(): Promise<void> {
-    const surveyor = setInterval(() => void this.#noteAwaited(), AWAITED_EVERY_MS);
-    return super.start().finally(() => clearInterval(surveyor));
+    return super.start().finally(repeat(this.peer.clock, AWAITED_EVERY_MS, () => void this.#noteAwaited()));
   }
 
   protected override get hasLeaders(): boolean {

@@ -1,7 +1,7 @@
-import { clearTimeout, setTimeout } from '../../../base/timers.js';
 import type { ShardId } from '../../../engine/router.js';
 import type { Timers } from '../../../raft/types.js';
 import { QuorumWatch } from '../../app/quorum-watch.js';
+import type { Clock } from '../../clock.js';
 
 /**
  * Tracks the quorum under partial replication, where two failed members can take down one shard while the rest work.
@@ -17,7 +17,7 @@ export class ShardQuorumWatch extends QuorumWatch {
   readonly #leaderless: Set<ShardId>;
   /** Shards that have been reported as lost. */
   readonly #isLost = new Set<ShardId>();
-  #cutOffTimer: NodeJS.Timeout | undefined;
+  #cancelCutOff: (() => void) | undefined;
   /** Whether another process has been better connected than this process for at least `waitMs`. */
   #isCutOff = false;
 
@@ -26,8 +26,9 @@ export class ShardQuorumWatch extends QuorumWatch {
     timers: Timers,
     onChange: (isLost: boolean) => void,
     onShardChange: (shard: ShardId, isLost: boolean) => void,
+    clock?: Clock,
   ) {
-    super(1, timers, onChange);
+    super(1, timers, onChange, clock);
     this.#onShardChange = onShardChange;
     this.#leaderless = new Set(Array(shards).keys());
   }
@@ -51,14 +52,14 @@ export class ShardQuorumWatch extends QuorumWatch {
    */
   cutOffChanged(isCutOff: boolean): void {
     if (this.isStopped) return;
-    clearTimeout(this.#cutOffTimer);
+    this.#cancelCutOff?.();
     this.#isCutOff = false;
     if (this.hasQuorum) this.report(false);
     if (!isCutOff) return;
-    this.#cutOffTimer = setTimeout(() => {
+    this.#cancelCutOff = this.clock.after(this.waitMs, () => {
       this.#isCutOff = true;
       if (this.#lacksShardAlone) this.report(true);
-    }, this.waitMs);
+    });
   }
 
   /**
@@ -71,7 +72,7 @@ export class ShardQuorumWatch extends QuorumWatch {
 
   override stop(): void {
     super.stop();
-    clearTimeout(this.#cutOffTimer);
+    this.#cancelCutOff?.();
   }
 
   protected override startTimer(shard: ShardId): void {

@@ -1,4 +1,4 @@
-/** The shard worker's components under partial replication. See `Layout` in `cluster/worker/worker.ts`. */
+/** The shard worker's components under partial replication. See `Layout` in `cluster/worker/layout.ts`. */
 import type { BootstrapRecord } from '../../../disk/identity.js';
 import type { WorkerSettings } from '../../../options/open.js';
 import type { Configuration } from '../../../raft/configuration.js';
@@ -7,7 +7,6 @@ import type { WorkerEvent } from '../../protocol.js';
 import { withPlacement } from '../bootstrap.js';
 import { OWN_ROWS } from '../vote-rules.js';
 import { PartialModeCallers } from './partial-callers.js';
-import { partialModePlatform } from './partial-machine.js';
 import { recoverableMembership } from './recovery.js';
 
 export function partialModeLayout({ self }: WorkerSettings, copies: number) {
@@ -15,7 +14,6 @@ export function partialModeLayout({ self }: WorkerSettings, copies: number) {
   let stayingCount: number | undefined;
   return {
     Callers: PartialModeCallers,
-    platform: partialModePlatform,
     voteRules: OWN_ROWS,
     newMembership: recoverableMembership,
     completeBootstrap: (bootstrap: BootstrapRecord) => withPlacement(bootstrap, copies),

@@ -12,12 +12,11 @@ import type {
   RecoverRequest,
 } from '../../../engine/member-requests.js';
 import type { PlannedRecovery, Survey } from '../../../engine/partial-requests.js';
-import { native } from '../../../native/addon.js';
 import { type Configuration, type Member, revisionOf } from '../../../raft/configuration.js';
 import { generationOf, startOf } from '../../../raft/partial/generation.js';
 import type { MemberId } from '../../../raft/types.js';
 import type { Backups } from '../../backup/backups.js';
-import { type Clock, processClock } from '../../clock.js';
+import type { Clock } from '../../clock.js';
 import { stalenessOf } from '../../freshness.js';
 import { READING_ARCHIVE, waiting } from '../../members/member-changes.js';
 import type { MembershipDeps } from '../../members/membership.js';
@@ -39,6 +38,7 @@ import {
 /** The components of the process that handles the operator's recovery request. */
 interface Survivor {
   readonly setup: WorkerSetup;
+  readonly platform: { readonly clock: Clock };
   readonly self: Member;
   readonly identity: Identity | undefined;
   readonly membership: PartialModeMembership;
@@ -57,17 +57,13 @@ interface Survivor {
  * Creates a process's membership, and the handler for operators' recovery requests and other processes' queries about
  * its logs.
  */
-export function recoverableMembership(
-  deps: MembershipDeps,
-  parts: () => Omit<Survivor, 'membership'>,
-  clock: Pick<Clock, 'now'> = processClock,
-) {
-  const survivor = (): Survivor => ({ ...parts(), membership });
+export function recoverableMembership(deps: MembershipDeps, run: Omit<Survivor, 'membership'>) {
+  const survivor = (): Survivor => ({ ...run, membership });
   const membership = new PartialModeMembership({
     ...deps,
     storeContinued: (bootstrap) => storeContinued(survivor(), bootstrap),
     generations: () => generationsOf(survivor()),
-    now: () => clock.now(),
+    now: () => run.platform.clock.now(),
   });
   const handle = (request: LeaderlessRequest): MemberReply | Promise<MemberReply> =>
     request.action === 'survey' ? { done: true, survey: surveyOf(survivor()) } : recover(survivor(), request);
@@ -152,10 +148,10 @@ async function surveyAll(survivor: Survivor, members: Configuration): Promise<Su
   return gapOf(members, complete, survivor.self.name) ?? complete;
 }
 
-function surveyOf({ self, setup, membership, network, worker }: Survivor): Survey {
+function surveyOf({ self, setup, platform, membership, network, worker }: Survivor): Survey {
   const shards = worker.status().flatMap(({ shard, term, logEnd }) => {
     if (logEnd === undefined) return [];
-    const stalenessMs = stalenessOf(setup.freshness[shard] ?? 0, native.boottimeMs());
+    const stalenessMs = stalenessOf(setup.freshness[shard] ?? 0, platform.clock.now());
     return { ...logEnd, shard, term, stalenessMs: stalenessMs && Math.ceil(stalenessMs) };
   });
   const connected = [...network.connected.values()]

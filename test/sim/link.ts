@@ -1,17 +1,17 @@
 /** The connections of one process, in place of the `Link` with its sockets. The `Network` carries their frames. */
 
-import { HoldfastError } from '../../../src/base/errors.js';
-import { limits } from '../../../src/base/limits.js';
-import type { PeerLinks } from '../../../src/cluster/worker/sockets-platform.js';
-import { type FrameKind, frameHeaderBytes, shardOfFrame } from '../../../src/net/codec/frame.js';
-import type { Hello } from '../../../src/net/handshake.js';
-import type { LinkOptions } from '../../../src/net/link.js';
-import { type LinkTarget, leadsTo } from '../../../src/net/link-targets.js';
-import type { PeerConnection } from '../../../src/net/peer-link.js';
-import type { Heartbeat, HeartbeatReply, MemberId } from '../../../src/raft/types.js';
-import { check } from '../checkers/violation.js';
-import type { Process } from '../process.js';
-import type { World } from '../world.js';
+import { HoldfastError } from '../../src/base/errors.js';
+import { limits } from '../../src/base/limits.js';
+import type { PeerLinks } from '../../src/cluster/worker/platform.js';
+import { type FrameKind, frameHeaderBytes, shardOfFrame, splitFrames } from '../../src/net/codec/frame.js';
+import type { Hello } from '../../src/net/handshake.js';
+import type { LinkOptions } from '../../src/net/link.js';
+import { type LinkTarget, leadsTo } from '../../src/net/link-targets.js';
+import type { PeerConnection } from '../../src/net/peer-link.js';
+import type { Heartbeat, HeartbeatReply, MemberId } from '../../src/raft/types.js';
+import { check } from './checkers/violation.js';
+import type { Process } from './process.js';
+import type { World } from './world.js';
 
 /** The network, as one process sees it. */
 export interface Routes {
@@ -31,16 +31,17 @@ export class VirtualLink implements PeerLinks {
   readonly #world: World;
   readonly #process: Process;
   readonly #options: LinkOptions;
-  readonly #routes: Routes;
+  readonly #routes: Routes | undefined;
   readonly #connected = new Map<MemberId, Hello>();
   /** By address: the real time before which it is not dialed again. */
   readonly #retryAt = new Map<string, number>();
   #targets: readonly LinkTarget[];
   /** Counts the calls of {@link keepOnly}, each of which ends the handshakes in progress. */
   #fences = 0;
-  #isListening = false;
+  isListening = false;
 
-  constructor(world: World, id: MemberId, process: Process, options: LinkOptions, routes: Routes) {
+  /** Without `routes`, the link dials nobody, because the `Network` connects all processes. */
+  constructor(world: World, id: MemberId, process: Process, options: LinkOptions, routes?: Routes) {
     this.id = id;
     this.#world = world;
     this.#process = process;
@@ -50,12 +51,19 @@ export class VirtualLink implements PeerLinks {
   }
 
   async start(): Promise<void> {
-    this.#isListening = true;
-    this.#tick();
+    this.isListening = true;
+    if (this.#routes !== undefined) return this.#tick();
+    // The first processes of a schedule start out connected.
+    for (const { id, process } of this.#world.peers) {
+      if (id === this.id || !process?.link?.isListening || !this.#world.network.isUp(this.id, id)) continue;
+      this.greet(id);
+      process.link.greet(this.id);
+    }
   }
 
   async close(): Promise<void> {
-    this.#isListening = false;
+    this.isListening = false;
+    for (const id of [...this.#connected.keys()]) this.disconnect(id);
   }
 
   setPeers(targets: readonly LinkTarget[]): void {
@@ -64,13 +72,14 @@ export class VirtualLink implements PeerLinks {
   }
 
   setTls(): void {}
+  admitLocal(): void {}
 
   lastErrors(): Map<string, string> {
     return new Map();
   }
 
   hostOf(id: MemberId): string | undefined {
-    return this.#routes.hostOf(id);
+    return this.#routes?.hostOf(id);
   }
 
   isUp(id: MemberId): boolean {
@@ -83,15 +92,16 @@ export class VirtualLink implements PeerLinks {
   }
 
   #dialAll(): void {
+    if (this.#routes === undefined) return;
     const hellos = [...this.#connected.values()];
-    for (const target of this.#isListening ? this.#targets : []) {
+    for (const target of this.isListening ? this.#targets : []) {
       const isDue = this.#world.scheduler.now >= (this.#retryAt.get(target.address) ?? 0);
       if (isDue && !hellos.some((hello) => leadsTo(target, hello))) this.#dial(target);
     }
   }
 
   #reaches(other: VirtualLink): boolean {
-    const replies = other.#isListening && !other.#process.hasEnded && !other.#process.isPaused;
+    const replies = other.isListening && !other.#process.hasEnded && !other.#process.isPaused;
     return replies && !this.#world.network.isCut(this.id, other.id);
   }
 
@@ -101,7 +111,7 @@ export class VirtualLink implements PeerLinks {
 
   #dial({ name, address }: LinkTarget): void {
     const { network, scheduler } = this.#world;
-    const other = this.#routes.linkAt(address);
+    const other = this.#routes?.linkAt(address);
     if (other === undefined || other === this || !this.#reaches(other)) return;
     const [own, theirs] = [this.#options.hello(), other.#options.hello()];
     if (theirs.name !== name && theirs.incarnation !== own.incarnation) return;
@@ -109,7 +119,7 @@ export class VirtualLink implements PeerLinks {
     const tookMs = 2 * this.#roundTripMs();
     this.#retryAt.set(address, scheduler.now + tookMs + limits.linkRetryMsMin);
     this.#process.after(tookMs, 'io', () => {
-      const isEnded = fences !== this.#fences + other.#fences || !this.#reaches(other);
+      const isEnded = fences !== this.#fences + other.#fences || !this.isListening || !this.#reaches(other);
       if (isEnded || network.isUp(this.id, other.id) || this.isUp(other.id) || other.isUp(this.id)) return;
       const refused = other.#options.checkPeer(own);
       const refusal = refused && !refused.isMutual ? refused : (this.#options.checkPeer(theirs) ?? refused);
@@ -130,14 +140,25 @@ export class VirtualLink implements PeerLinks {
     });
   }
 
+  /** The `Network` has connected this process to another one. */
+  greet(id: MemberId): void {
+    const hello = (this.#world.peer(id).process?.link as VirtualLink).#options.hello();
+    this.#process.enter('io', () => this.#up(id, hello));
+  }
+
+  /** The `Network` has closed a connection. */
+  lost(id: MemberId): void {
+    this.#process.enter('io', () => this.#down(id));
+  }
+
   #up(id: MemberId, hello: Hello): void {
+    if (!this.isListening) return this.#world.network.close(this.id, id);
     this.#world.trace(() => `${this.id} is connected to ${id}`);
     this.#connected.set(id, hello);
     this.#options.onUp(id, hello);
   }
 
-  /** The connection to a process has closed. */
-  down(id: MemberId): void {
+  #down(id: MemberId): void {
     if (!this.#connected.delete(id)) return;
     this.#world.trace(() => `${this.id} has lost ${id}`);
     this.#options.onDown(id, undefined);
@@ -148,7 +169,7 @@ export class VirtualLink implements PeerLinks {
     return new Promise((resolve, reject) => {
       const fail = () => reject(new HoldfastError('IO', `no process replies at ${address}`));
       this.#process.after(this.#roundTripMs(), 'io', () => {
-        const other = this.#routes.linkAt(address);
+        const other = this.#routes?.linkAt(address);
         if (other === undefined) fail();
         else if (!this.#reaches(other)) this.#process.after(limits.linkHandshakeMs, 'timers', fail);
         else {
@@ -162,7 +183,7 @@ export class VirtualLink implements PeerLinks {
   disconnect(id: MemberId): void {
     if (!this.isUp(id)) return;
     this.#world.network.closeAfter(this.id, id, this.#roundTripMs());
-    this.down(id);
+    this.#down(id);
   }
 
   keepOnly(ids: readonly MemberId[]): void {
@@ -178,19 +199,31 @@ export class VirtualLink implements PeerLinks {
     this.#options.onFrame(from, { kind, shard: shardOfFrame(frame), body });
   }
 
+  #canSend(to: MemberId): boolean {
+    return this.isUp(to) && this.#world.network.isUp(this.id, to);
+  }
+
   hasCapacity(to: MemberId, connection: PeerConnection): boolean {
-    return this.isUp(to) && this.#process.wire.hasCapacity(to, connection);
+    const { network, swarm } = this.#world;
+    return this.#canSend(to) && network.backlog(this.id, to, connection) < swarm.network.queueBytesMax;
   }
 
   send(to: MemberId, connection: PeerConnection, frame: Uint8Array): boolean {
-    return this.isUp(to) && this.#process.wire.send(to, connection, frame);
+    if (!this.hasCapacity(to, connection)) return false;
+    this.#world.sendFrame(this.id, to, connection, Buffer.from(frame));
+    return true;
   }
 
   sendFrames(to: MemberId, bytes: Buffer, length: number): boolean {
-    return this.isUp(to) && this.#process.wire.sendFrames(to, bytes, length);
+    if (!this.#canSend(to)) return false;
+    for (const frame of splitFrames(Buffer.from(bytes.subarray(0, length))))
+      this.#world.sendFrame(this.id, to, 'bulk', frame);
+    return this.hasCapacity(to, 'bulk');
   }
 
   sendHeartbeat(shard: number, message: Heartbeat | HeartbeatReply): boolean {
-    return this.isUp(message.to) && this.#process.wire.sendHeartbeat(shard, message);
+    if (!this.#canSend(message.to)) return false;
+    this.#world.sendMessage('control', shard, message);
+    return true;
   }
 }

@@ -1,0 +1,78 @@
+/**
+ * The state of a peer, which `docs/design.md` draws. It has two dimensions, because the directory lock can become free at any
+ * time: a standby may be promoted before `open()` has resolved, or after `close()` has begun.
+ */
+import { invariant } from '../../raft/invariant.js';
+import type { Standby } from '../sharing/standby.js';
+
+/** How far the peer is between `open()` and the end of `close()`. */
+export type Phase = 'opening' | 'open' | 'closing' | 'faulted' | 'closed';
+
+/** The peer's part in its data directory. Without a directory, it goes straight from `entering` to `active`. */
+export type Role =
+  /** Has no worker yet. Waits for the lock, or for the active process to belong to a cluster (rule W1). */
+  | { readonly name: 'entering'; readonly reason?: string }
+  /** Runs as an in-memory replica, but has not reached the active process yet (W2). */
+  | { readonly name: 'joining'; readonly standby: Standby; readonly reason?: string }
+  /** Runs as an in-memory replica, and polls the lock. */
+  | { readonly name: 'standby'; readonly standby: Standby }
+  /** Has the lock, while its worker takes over the files (W3) or closes them (W7). `done` never rejects. */
+  | { readonly name: 'promoting' | 'handingOver'; readonly standby: Standby; readonly done: Promise<void> }
+  /** Has the lock, and runs as the directory's member. */
+  | { readonly name: 'active'; readonly promotedAtMs?: number }
+  /** A standby that will never be promoted, because it is faulted, is about to exit, or must start again. */
+  | { readonly name: 'withdrawn'; readonly standby: Standby };
+
+const NEXT_PHASES: Readonly<Record<Phase, readonly Phase[]>> = {
+  opening: ['open', 'closing', 'faulted'],
+  open: ['closing', 'faulted'],
+  closing: ['closed', 'faulted'],
+  faulted: ['closed'],
+  closed: [],
+};
+
+const NEXT_ROLES: Readonly<Record<Role['name'], readonly Role['name'][]>> = {
+  entering: ['active', 'joining'],
+  joining: ['standby', 'withdrawn'],
+  standby: ['promoting', 'withdrawn'],
+  promoting: ['active', 'standby', 'withdrawn'],
+  active: ['handingOver'],
+  handingOver: ['standby', 'withdrawn'],
+  withdrawn: [],
+};
+
+/** Allows only the transitions in the tables above. */
+export class PeerState {
+  #phase: Phase = 'opening';
+  #role: Role = { name: 'entering' };
+
+  get role(): Role {
+    return this.#role;
+  }
+
+  /** Undefined in the roles `entering` and `active`. */
+  get standby(): Standby | undefined {
+    return 'standby' in this.#role ? this.#role.standby : undefined;
+  }
+
+  /** Resolves at the end of the promotion or handover that is in progress, if any. */
+  get switching(): Promise<void> | undefined {
+    return 'done' in this.#role ? this.#role.done : undefined;
+  }
+
+  /** Whether the phase or the role is one of `names`. */
+  is(...names: readonly (Phase | Role['name'])[]): boolean {
+    return names.includes(this.#phase) || names.includes(this.#role.name);
+  }
+
+  enter(phase: Phase): void {
+    invariant(NEXT_PHASES[this.#phase].includes(phase), `a peer cannot go from ${this.#phase} to ${phase}`);
+    this.#phase = phase;
+  }
+
+  become(role: Role): void {
+    const [from, to] = [this.#role.name, role.name];
+    invariant(from === to || NEXT_ROLES[from].includes(to), `a peer cannot go from ${from} to ${to}`);
+    this.#role = role;
+  }
+}

@@ -1,0 +1,102 @@
+import { backoffMs } from '../../base/backoff.js';
+import type { StoredIdentity } from '../../disk/identity.js';
+import type { Clock } from '../clock.js';
+import type { DirectoryAccess } from './directory-access.js';
+
+/**
+ * Polling intervals for the lock. A blocking `flock` would need a thread that cannot be interrupted. A closed
+ * connection is the first sign that a process has exited, so polling speeds up for `ALERT_MS` after one.
+ */
+const TRY_EVERY_MS = { alert: 4, idle: 100 } as const;
+const ALERT_MS = 2_000;
+/**
+ * For this long after a connection closes, a process that is still syncing or whose options could lose data lets other
+ * processes try the lock first.
+ */
+const YIELD_MS = 200;
+/** After releasing the lock for a process with more complete options, how long this process leaves the lock to it. */
+const PASSED_ON_MS = 1_000;
+/** Backoff after a failed promotion. Each attempt reads all logs, and keeps other processes from the lock meanwhile. */
+const RETRY_PAUSES = { minMs: 200, maxMs: 5_000 } as const;
+
+/** One period for which a process waits for its directory's lock. Decides when to try the lock (rules W3 and W7). */
+export class Standby {
+  readonly directory: DirectoryAccess;
+  /** The directory's identity at the start of this period. */
+  readonly member: StoredIdentity;
+  /** The name under which this process runs as a replica. */
+  readonly name: string;
+  readonly #clock: Clock;
+  #alertedAtMs = Number.NEGATIVE_INFINITY;
+  #passedOnAtMs = Number.NEGATIVE_INFINITY;
+  /** What this process has done with the lock since it last saw another process hold it. */
+  #vacancy: { isHandedOver?: true; declined?: { count: number; code: string; retryAtMs: number } } = {};
+
+  constructor(directory: DirectoryAccess, member: StoredIdentity, name: string, clock: Clock) {
+    this.directory = directory;
+    this.member = member;
+    this.name = name;
+    this.#clock = clock;
+  }
+
+  /** How long to wait before the next {@link tryLock}. */
+  get delayMs(): number {
+    const nowMs = this.#clock.now();
+    const everyMs = nowMs - this.#alertedAtMs < ALERT_MS ? TRY_EVERY_MS.alert : TRY_EVERY_MS.idle;
+    return Math.max(everyMs, (this.#vacancy.declined?.retryAtMs ?? 0) - nowMs);
+  }
+
+  get hasDeclined(): boolean {
+    return this.#vacancy.declined !== undefined;
+  }
+
+  /**
+   * Whether this process must be promoted before it exits, because nobody else would look after the directory's vote: it has
+   * handed over a lock that no process has taken, or it is the last one and a replacement peer is waiting for the vote (W7).
+   */
+  get isPromotionDue(): boolean {
+    return this.#vacancy.isHandedOver ?? this.directory.hasInheritedVote;
+  }
+
+  /** Called when a connection has closed, because the lock may become free at any moment. */
+  alert(): void {
+    this.#alertedAtMs = this.#clock.now();
+  }
+
+  /** Returns whether this process has acquired the lock and should keep it. `isReady`: it could be promoted right now. */
+  tryLock(isReady: boolean): boolean {
+    if (this.#yields(isReady)) return false;
+    if (!this.directory.tryLock()) this.#vacancy = {};
+    else if (isReady && this.directory.options.beginHandOver({ isServing: false })) this.#passOn();
+    else return true;
+    return false;
+  }
+
+  /** Whether another process should get the first chance to take a free lock. */
+  #yields(isReady: boolean): boolean {
+    const [{ options, presence }, nowMs] = [this.directory, this.#clock.now()];
+    if (nowMs - this.#passedOnAtMs < PASSED_ON_MS) return options.betterCandidate() !== undefined;
+    if (nowMs - this.#alertedAtMs >= YIELD_MS) return false;
+    return !isReady || (options.isRisky && presence.hasOthers());
+  }
+
+  #passOn(): void {
+    this.directory.unlock();
+    this.#passedOnAtMs = this.#clock.now();
+  }
+
+  /** Releases the lock at the end of a handover. */
+  handOver(): void {
+    this.#vacancy.isHandedOver = true;
+    this.#passOn();
+  }
+
+  /** Releases the lock after a failed promotion. Returns false if the previous attempt failed with the same `code`. */
+  decline(code: string): boolean {
+    const { count = 0, code: before } = this.#vacancy.declined ?? {};
+    const retryAtMs = this.#clock.now() + backoffMs(count, RETRY_PAUSES);
+    this.#vacancy.declined = { count: count + 1, code, retryAtMs };
+    this.directory.unlock();
+    return code !== before;
+  }
+}

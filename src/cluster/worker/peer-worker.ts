@@ -1,0 +1,248 @@
+/** The shard worker's half of a peer. `Peer` in `app/peer.ts` decides on each step of the lifecycle, and this class executes it. */
+
+import type { MessagePort } from 'node:worker_threads';
+import { HoldfastError, storeClosed } from '../../base/errors.js';
+import { type Deferred, deferred } from '../../base/wait.js';
+import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
+import { type LinkMessage, ThreadLink } from '../../native/thread-link.js';
+import { closePreloadedArchive, preloadArchive } from '../archive/thread.js';
+import type { Caller, Callers } from '../callers.js';
+import { failureOf } from '../failure.js';
+import { joined, type LifeCycleDeps, leave } from '../members/life-cycle.js';
+import type {
+  ApplicationCalls,
+  Failure,
+  ToShard,
+  UnsafeClose,
+  WorkerCalls,
+  WorkerSetup,
+} from '../protocol.js';
+import { type Prepared, preparePromotion } from '../sharing/preparation.js';
+import { layoutOf } from './layout.js';
+import type { WorkerPlatform } from './platform.js';
+import { type Lasting, Run } from './run.js';
+
+/** In a handover: the timeout for the leadership transfers, and again for the final backup upload. */
+const HAND_OVER_STEP_MS = 2_000;
+
+/** Serves the calling threads, and replaces its {@link Run} when this process acquires or releases the directory lock. */
+export class PeerWorker {
+  run: Run;
+  /** Resolves when no port, timer or file is left, so that the thread can exit. */
+  readonly stopped = deferred();
+  readonly #ports: readonly (MessagePort | undefined)[];
+  readonly #platformOf: (setup: WorkerSetup) => WorkerPlatform;
+  readonly #callers: Callers;
+  readonly #lasting: Lasting;
+  readonly #archiveLoaded: Promise<void>;
+  /** While `run` is being replaced: the handlers of the messages that have arrived meanwhile. */
+  #postponed: (() => void)[] | undefined;
+  /** Created when `close()` starts. Resolves once leadership is transferred where possible and no request is pending. */
+  #drained: Deferred | undefined;
+
+  constructor(setup: WorkerSetup, port: MessagePort, platformOf: (setup: WorkerSetup) => WorkerPlatform) {
+    const { respPort } = setup;
+    const layout = layoutOf(setup.settings);
+    const toApplication: Caller = (message) => port.postMessage(message);
+    const toRespWorker: Caller = (message) => respPort?.postMessage(message);
+    this.#ports = [respPort, port];
+    this.#platformOf = platformOf;
+    this.#callers = new layout.Callers(toApplication, toRespWorker);
+    const application = this.#serve(port, toApplication);
+    if (respPort !== undefined) this.#serve(respPort, toRespWorker);
+    this.#lasting = {
+      layout,
+      post: (message) => this.#callers.post(message),
+      metrics: () => application.call('metrics'),
+      hasJoined: false,
+      optionDifferences: [],
+    };
+    this.run = new Run(setup, platformOf(setup), this.#lasting);
+    void this.run.start();
+    this.#archiveLoaded = prepareUploads(setup);
+  }
+
+  readonly #calls: WorkerCalls = {
+    status: () => {
+      this.run.worker.disk.recordSyncs();
+      const opened = this.run.openedStatus(this.run.peers);
+      if (opened === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
+      return { ...opened, sendQueueBytes: this.run.network.queuedBytes };
+    },
+    siblingMetrics: () => this.run.network.siblings.metrics(),
+    voteStates: () => this.run.worker.status(),
+    changeMembers: (request) => this.#changeMembers(request),
+    transfer: (shard, to) => this.run.worker.transfer(shard, to),
+    setTls: (tls) => this.run.network.setTls(tls),
+    setResp: (resp) => this.run.network.setResp(resp),
+    joined: () => this.joined(),
+    promote: (setup) => this.promote(setup),
+    handOver: (setup) => this.handOver(setup),
+    stopWaiting: () => this.run.worker.disk.stopWaiting(),
+    setOptionDifferences: (differences) => {
+      this.#lasting.optionDifferences = differences;
+    },
+    restoreIdentity: () => void (this.run.hasEnded || this.run.identity?.restore()),
+    drain: () => {
+      this.#drained = deferred();
+      void this.#drain();
+      return this.#drained.promise;
+    },
+    leave: (timeoutMs) => this.leave(timeoutMs),
+    flush: (timeoutMs, isLastCopy) => this.run.worker.backups.flush(timeoutMs, isLastCopy),
+    fault: (failure) => this.run.worker.fault(failure),
+    stop: () => void this.#stop(),
+  };
+
+  /** Serves the calls and messages of one thread. Both use the same port, which preserves their order. */
+  #serve(from: MessagePort, caller: Caller): ThreadLink<WorkerCalls, ApplicationCalls> {
+    const link = new ThreadLink<WorkerCalls, ApplicationCalls>(
+      (reply) => from.postMessage(reply),
+      this.#calls,
+    );
+    const receive = (message: ToShard | LinkMessage): void => {
+      const isUrgent = 'name' in message && (message.name === 'fault' || message.name === 'stopWaiting');
+      if (this.#postponed !== undefined && !isUrgent) this.#postponed.push(() => receive(message));
+      else if (!('type' in message)) link.receive(message);
+      else {
+        this.#callers.accept(caller, message);
+        this.run.worker.application(message);
+      }
+    };
+    from.on('message', receive);
+    return link;
+  }
+
+  #changeMembers(request: MemberRequest): Promise<MemberReply> {
+    return this.run.network.service.request(request).catch((error) => {
+      const { code, message } = failureOf(error);
+      throw new HoldfastError(code, message);
+    });
+  }
+
+  /** A wait can outlast a promotion, so each function uses the run of that moment. */
+  get #lifeCycle(): LifeCycleDeps {
+    return {
+      ...this.run.setup.settings,
+      clock: this.run.platform.clock,
+      rules: this.#lasting.layout.voteRules,
+      status: async () => {
+        if (this.#postponed !== undefined)
+          await new Promise<void>((resolve) => this.#postponed?.push(resolve));
+        // Abort the caller's polling loop, which would otherwise keep this thread alive.
+        if (this.run.hasEnded) throw storeClosed();
+        return this.run.worker.status();
+      },
+      peers: () => this.run.peers,
+      mesh: () => this.run.network.mesh,
+      ask: (request) => this.#changeMembers(request),
+    };
+  }
+
+  async joined(): Promise<void> {
+    this.run.identity?.caughtUp();
+    await Promise.all([joined(this.#lifeCycle), this.#archiveLoaded]);
+    this.#lasting.hasJoined = true;
+    // In the standbys of this directory, `open()` waits for this report.
+    this.run.network.reportVoters();
+  }
+
+  async promote(next: WorkerSetup): Promise<Failure | undefined> {
+    const { worker, network, platform } = this.run;
+    let failure: Failure | undefined;
+    let prepared: Prepared;
+    // To the other peers, this standby is about to close. Announce that early, or the disconnect could overtake the report.
+    network.leave();
+    try {
+      prepared = await preparePromotion(next, {
+        ...platform,
+        disk: worker.disk,
+        logOf: (shard) => worker.logOf(shard),
+        onLogError: (error) => failure ?? this.run.fail(error),
+      });
+    } catch (error) {
+      failure = failureOf(error);
+      if (this.#drained === undefined) network.stay();
+      await worker.disk.closeLogs();
+      next.listPort?.close();
+      worker.promotionFailure = failure.message;
+      return failure;
+    }
+    await this.#replaceRun(next, prepared);
+    if (!this.run.hasEnded) this.run.identity?.caughtUp();
+    return undefined;
+  }
+
+  /**
+   * Like `close()`, a handover first transfers leadership, which avoids waiting for an election. It also uploads the last
+   * writes, because all processes may stop before the next active process becomes leader.
+   */
+  async handOver(next: WorkerSetup): Promise<void> {
+    const { worker, network } = this.run;
+    network.leave();
+    await worker.transferAll(HAND_OVER_STEP_MS);
+    await worker.backups.uploadLastWrites(HAND_OVER_STEP_MS);
+    await this.#replaceRun(next, undefined);
+    // If the store has faulted, the log files are still open. Close them before the directory lock is released.
+    await worker.disk.closeLogs();
+  }
+
+  /**
+   * Ends the run and starts the next one, which keeps the keys and the client sessions (rule W4). With `prepared`, the next
+   * run uses the directory's identity and logs, and otherwise it is a standby. An error faults the store.
+   */
+  async #replaceRun(next: WorkerSetup, prepared: Prepared | undefined): Promise<void> {
+    const messages: (() => void)[] = [];
+    this.#postponed = messages;
+    try {
+      const previous = await this.run.suspend();
+      if (previous === undefined) next.listPort?.close();
+      else {
+        const kept = previous.kept.map((shard, at) => ({ ...shard, opened: prepared?.logs[at] }));
+        const platform = { ...this.#platformOf(next), ...previous.platform };
+        this.run = new Run(next, platform, this.#lasting, { kept, identity: prepared?.identity });
+        const started = this.run.start();
+        void prepareUploads(next);
+        await started;
+      }
+    } catch (error) {
+      this.run.fail(error);
+    }
+    this.#postponed = undefined;
+    for (const handle of messages) handle();
+    if (this.#drained !== undefined) void this.#drain();
+  }
+
+  /** If the run is replaced meanwhile, its pending requests move to the next run, which `#replaceRun` drains in turn. */
+  async #drain(): Promise<void> {
+    const { run } = this;
+    run.network.leave();
+    await run.worker.drain();
+    if (run === this.run && this.#postponed === undefined) this.#drained?.resolve();
+  }
+
+  async leave(timeoutMs: number): Promise<UnsafeClose | undefined> {
+    const { setup, self, membership } = this.run;
+    if (membership.bootstrap === undefined) return undefined;
+    const departure = { id: self.id, runId: setup.runId, isDurable: setup.settings.dir !== undefined };
+    const announce = () => this.run.emit({ event: 'awaitsSuccessor' });
+    return leave(this.#lifeCycle, departure, {
+      timeoutMs,
+      isolatedMs: membership.bootstrap.timers.electionTimeoutMs,
+      onAwaitingSuccessor: setup.settings.awaitsSuccessor ? announce : undefined,
+    });
+  }
+
+  async #stop(): Promise<void> {
+    closePreloadedArchive();
+    await this.run.stop();
+    this.#callers.post({ type: 'stopped' });
+    for (const port of this.#ports) port?.close();
+    this.stopped.resolve();
+  }
+}
+
+/** A standby preloads the upload code, so that it has no code to load once it gets the lock (rule W3). */
+async function prepareUploads({ joined }: WorkerSetup): Promise<void> {
+  if (joined?.backup !== undefined) await preloadArchive(joined.backup);
+}

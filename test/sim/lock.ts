@@ -1,0 +1,57 @@
+import type { Lock } from '../../src/disk/directory-lock.js';
+import { check } from './checkers/violation.js';
+import type { Disk } from './disk.js';
+import type { Process } from './process.js';
+
+/** One process's handle on the lock of a directory. */
+export class VirtualLock implements Lock {
+  previousOptions: string | undefined;
+  readonly #disk: Disk;
+  readonly #process: Process;
+  #isReleased = false;
+
+  constructor(disk: Disk, process: Process) {
+    this.#disk = disk;
+    this.#process = process;
+  }
+
+  get isHeld(): boolean {
+    return this.#disk.lock.holder === this.#process;
+  }
+
+  tryAcquire(): boolean {
+    if (this.#isReleased || this.#disk.isLocked) return this.isHeld;
+    this.previousOptions = this.message('options');
+    this.#disk.lock = { holder: this.#process, messages: { options: this.previousOptions } };
+    return true;
+  }
+
+  unlock(): Lock {
+    if (!this.isHeld) return this;
+    const { pid, hasOpenLogs, world } = this.#process;
+    world.checked(() => check(!hasOpenLogs, 'one writer', () => `process ${pid} unlocks with open logs`));
+    this.#disk.lock = { holder: undefined, messages: { options: this.message('options') } };
+    return this;
+  }
+
+  release(): void {
+    this.unlock();
+    this.#isReleased = true;
+  }
+
+  setMessage(topic: string, text: string | undefined): void {
+    if (this.isHeld) this.#disk.lock.messages[topic] = text;
+  }
+
+  message(topic: string): string | undefined {
+    return this.#disk.lock.messages[topic];
+  }
+
+  otherProcess(): string {
+    return `process ${this.#disk.lock.holder?.pid}`;
+  }
+
+  /** No schedule deletes the directory or the lock file. */
+  checkDirectory(): void {}
+  restoreFile(): void {}
+}
