@@ -18,6 +18,7 @@ import type { Milliseconds, Timers } from '../../src/raft/types.js';
 import { ARCHIVE_DEFECTS } from './archive/breaks.js';
 import { type Defect, receives, replace, replaceGetter, rules } from './defect.js';
 import { EVENT_DEFECTS } from './events/breaks.js';
+import { LIFECYCLE_DEFECTS } from './lifecycle-breaks.js';
 import { LIST_DEFECTS } from './lists/breaks.js';
 import { LOG_DEFECTS } from './log-breaks.js';
 import { PARTIAL_MODE_DEFECTS } from './partial-breaks.js';
@@ -303,6 +304,7 @@ const defects = {
   ...READ_LEASE_DEFECTS,
   ...REPLAY_DEFECTS,
   ...SHARING_DEFECTS,
+  ...LIFECYCLE_DEFECTS,
   ...PARTIAL_MODE_DEFECTS,
   ...EVENT_DEFECTS,
   ...LIST_DEFECTS,

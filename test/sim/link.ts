@@ -142,7 +142,8 @@ export class VirtualLink implements PeerLinks {
 
   /** The `Network` has connected this process to another one. */
   greet(id: MemberId): void {
-    const hello = (this.#world.peer(id).process?.link as VirtualLink).#options.hello();
+    const other = this.#world.peer(id).process?.link as VirtualLink;
+    const hello = other.#options.hello();
     this.#process.enter('io', () => this.#up(id, hello));
   }
 
@@ -152,7 +153,10 @@ export class VirtualLink implements PeerLinks {
   }
 
   #up(id: MemberId, hello: Hello): void {
-    if (!this.isListening) return this.#world.network.close(this.id, id);
+    if (!this.isListening) {
+      this.#world.network.close(this.id, id);
+      return;
+    }
     this.#world.trace(() => `${this.id} is connected to ${id}`);
     this.#connected.set(id, hello);
     this.#options.onUp(id, hello);

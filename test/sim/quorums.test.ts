@@ -99,7 +99,7 @@ describe('recover()', UNTIMED, () => {
       const { world, ...peers } = await interruptedRemoval(true);
       const survivor = peers[which];
       for (const peer of Object.values(peers)) if (peer !== survivor) kill(world, peer);
-      const { network, worker } = survivor.process?.run as Run;
+      const { network, worker } = (survivor.process as Process).run as Run;
       const previous = network.members as Configuration;
       const members = withOnlyVoter(previous.members, { id: survivor.id, name: survivor.name, address: '' });
       survivor.run(0, () => worker.recover({ ...previous, members, revision: revisionOf(previous) + 1 }));

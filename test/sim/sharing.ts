@@ -63,20 +63,26 @@ export class Sharing {
   handOvers = 0;
   readonly #world: World;
   readonly #swarm: SharingSwarm;
+  #hasStarted = false;
 
   constructor(world: World, swarm: SharingSwarm) {
     this.#world = world;
     this.#swarm = swarm;
   }
 
-  /** Called when the first processes have started. */
+  #disturbs(chance: number): boolean {
+    return this.#hasStarted && !this.#world.isCalm && this.#world.random.chance(chance);
+  }
+
+  /** Begins the random actions. Called when the first processes have started. */
   start(): void {
+    this.#hasStarted = true;
     for (const member of [...this.#world.peers]) this.#manage(member);
   }
 
   /** Returns the store-wide options of a new process. The one that sets more of them is handed the lock (rule I7). */
   drawOptions(): StoreOptions {
-    return this.#world.random.chance(0.2) ? { notifyKeyspaceEvents: { digest: 'E' } } : {};
+    return this.#disturbs(0.2) ? { notifyKeyspaceEvents: { digest: 'E' } } : {};
   }
 
   /**
@@ -87,14 +93,12 @@ export class Sharing {
     const world = this.#world;
     const { options } = engine.peer.directory as DirectoryAccess;
     const isDue = options.beginHandOver.bind(options);
-    options.beginHandOver = (how) =>
-      !world.isCalm && (isDue(how) || (how.isServing && world.random.chance(0.4)));
+    options.beginHandOver = (how) => !world.isCalm && (isDue(how) || (how.isServing && this.#disturbs(0.4)));
   }
 
   /** Makes some promotions fail while they are being prepared (rule W3). */
   checkCanListen(): void {
-    const { random, isCalm } = this.#world;
-    if (!isCalm && random.chance(0.1)) throw new HoldfastError('IO', 'cannot listen');
+    if (this.#disturbs(0.1)) throw new HoldfastError('IO', 'cannot listen');
   }
 
   /** A standby continues as the member of its directory, or that member as a new standby. */
@@ -142,14 +146,18 @@ export class Sharing {
       this.#manage(member);
       const standbys = this.#standbysOf(member);
       const { process } = random.pick([member, ...standbys]);
-      if (member.isAlive && standbys.length < this.#swarm.waiting) this.#launch(this.#addStandby(member));
+      if (member.isAlive && standbys.length < this.#swarm.waiting) this.startStandby(member);
       else if (!member.isAlive && standbys.length === 0) this.#launch(member);
       else if (random.chance(CHECK_EVERY_MS / CLOSE_EVERY_MS))
         process?.enter('io', () => this.#close(process));
     });
   }
 
-  #launch(peer: Peer): void {
+  startStandby(member: Peer): Process {
+    return this.#launch(this.#addStandby(member));
+  }
+
+  #launch(peer: Peer): Process {
     const process = peer.start();
     this.started(process);
     this.#world.network.started(peer.id);
@@ -159,6 +167,7 @@ export class Sharing {
         if (outcome === 'abandoned') this.#close(process);
       })
       .catch((error) => this.#world.failed(error));
+    return process;
   }
 
   #close(process: Process): void {

@@ -1,0 +1,69 @@
+/** Deliberate defects in the steps of a peer's lifecycle. `sharing-breaks.ts` has those in what a promotion stores. */
+
+import { Threads } from '../../src/cluster/app/threads.js';
+import { DirectoryAccess } from '../../src/cluster/sharing/directory-access.js';
+import { Standby } from '../../src/cluster/sharing/standby.js';
+import { PeerWorker } from '../../src/cluster/worker/peer-worker.js';
+import { DiskThread } from '../../src/disk/disk-thread.js';
+import { type Defect, replace, replaceGetter } from './defect.js';
+import { IDENTITY_SCENARIOS } from './lists/identity.js';
+
+const SHARED = { flavour: 'sharing', swarm: { peers: 1 } } as const;
+
+export const LIFECYCLE_DEFECTS = {
+  'open-without-lock': {
+    text: 'W1: a process becomes active although another one has the lock',
+    symptom: /one writer/,
+    install: () =>
+      replace(DirectoryAccess.prototype, 'tryEnter', (original) => {
+        return function (this: DirectoryAccess) {
+          original.call(this);
+          return true;
+        };
+      }),
+    ...SHARED,
+  },
+  'open-before-vote': {
+    text: 'C13: open() resolves as soon as the process has the data',
+    symptom: /ready means voting/,
+    install: () => replace(PeerWorker.prototype, 'joined', () => async () => {}),
+    swarm: IDENTITY_SCENARIOS.killedInRollout,
+  },
+  'declined-promotion-keeps-logs': {
+    text: 'W3: a standby whose promotion has failed releases the lock, but not the logs',
+    symptom: /one writer/,
+    install: () => replace(DiskThread.prototype, 'closeLogs', () => async () => {}),
+    ...SHARED,
+  },
+  'declined-promotion-is-final': {
+    text: 'W3: a standby whose promotion has failed never tries again',
+    symptom: /liveness: \d+ stays standby/,
+    install: () =>
+      replaceGetter(Standby.prototype, 'delayMs', (ms, standby) => (standby.hasDeclined ? 1e9 : ms)),
+    flavour: 'sharing',
+    swarm: { peers: 1, faultEveryMs: 1e9, buggify: 0, sharing: { waiting: 1, isGentle: false } },
+  },
+  'hand-over-unlocks-early': {
+    text: 'W7: the lock is released while the worker is still handing over',
+    symptom: /one writer/,
+    install: () =>
+      replace(PeerWorker.prototype, 'handOver', (original) => {
+        return async function (this: PeerWorker, next) {
+          void original.call(this, next);
+        };
+      }),
+    ...SHARED,
+  },
+  'close-unlocks-early': {
+    text: 'W7: close() releases the lock before the worker has stopped',
+    symptom: /one writer/,
+    install: () => replace(Threads.prototype, 'stop', () => async () => {}),
+    ...SHARED,
+  },
+  'close-keeps-vote': {
+    text: 'C12: close() does not wait until another process has the vote',
+    symptom: /no needless roll call|no failed call|liveness/,
+    install: () => replace(PeerWorker.prototype, 'leave', () => async () => undefined),
+    flavour: 'rollouts',
+  },
+} as const satisfies Readonly<Record<string, Defect>>;
