@@ -176,9 +176,16 @@ export class LifeCycles {
   async #close(peer: Peer): Promise<void> {
     const process = peer.process as Process;
     this.#states.set(peer, 'closing');
+    const { threads } = process.engine.peer;
+    const stop = threads.stop.bind(threads);
+    let holds = false;
+    // Stopping the worker ends a read lease without telling the leader.
+    threads.stop = () => {
+      holds = process.machines.some((_, shard) => process.hasReadLease(shard));
+      return stop();
+    };
     const unsafe = await process.close();
     check(unsafe === undefined, 'liveness', () => `${peer.id} cannot leave: ${unsafe}`);
-    const holds = process.machines.some((_, shard) => process.hasReadLease(shard));
     check(
       !holds,
       'returned read lease',

@@ -4,6 +4,7 @@ import { Threads } from '../../src/cluster/app/threads.js';
 import { DirectoryAccess } from '../../src/cluster/sharing/directory-access.js';
 import { Standby } from '../../src/cluster/sharing/standby.js';
 import { PeerWorker } from '../../src/cluster/worker/peer-worker.js';
+import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { DiskThread } from '../../src/disk/disk-thread.js';
 import { type Defect, replace, replaceGetter } from './defect.js';
 import { IDENTITY_SCENARIOS } from './lists/identity.js';
@@ -59,6 +60,13 @@ export const LIFECYCLE_DEFECTS = {
     symptom: /one writer/,
     install: () => replace(Threads.prototype, 'stop', () => async () => {}),
     ...SHARED,
+  },
+  'close-keeps-read-lease': {
+    text: 'F7: close() does not return the read leases',
+    symptom: /returned read lease/,
+    install: () => replace(ShardWorker.prototype, 'endReadLeases', () => () => {}),
+    flavour: 'lifeCycles',
+    swarm: { readers: { thinkMs: 30, writeShare: 0.02 } },
   },
   'close-keeps-vote': {
     text: 'C12: close() does not wait until another process has the vote',

@@ -33,21 +33,22 @@ describe('a simulated peer', UNTIMED, () => {
   it('starts again if the lock becomes free before it has reached the active process', async () => {
     const { sharing, member, until } = await opened();
     const standby = sharing.startStandby(member);
-    await until(() => stateOf(standby).is('joining'));
+    await until(() => stateOf(standby).isIn('joining'));
     member.end('kill');
-    await until(() => stateOf(standby).is('withdrawn'));
+    await until(() => stateOf(standby).isIn('withdrawn'));
     expect(await standby.opened).toBe('abandoned');
     expect(member.disk.isLocked).toBe(false);
   });
 
   it('hands the lock to a standby that sets more options, and gets it back when that is killed', async () => {
-    const { sharing, member, active, until, addStandby } = await opened();
+    const { world, sharing, member, active, until, addStandby } = await opened();
     sharing.drawOptions = () => ({ notifyKeyspaceEvents: { digest: 'E' } });
     const standby = await addStandby();
-    await until(() => stateOf(standby).is('active'));
-    expect(stateOf(active).role.name).toBe('standby');
+    await until(() => stateOf(standby).isIn('active'));
+    await world.run(world.scheduler.now + 6_000);
+    expect([stateOf(active).role.name, sharing.handOvers]).toEqual(['standby', 1]);
     member.end('kill');
-    await until(() => stateOf(active).is('active'));
+    await until(() => stateOf(active).isIn('active'));
   });
 
   it('is promoted during close() if it is the last process, and a replacement waits for the vote', async () => {
@@ -58,7 +59,7 @@ describe('a simulated peer', UNTIMED, () => {
     world.network.started(replacement.id);
     await until(() => replacement.process?.isOpen === true);
     void active.close().then(() => member.end('kill'));
-    await until(() => stateOf(active).is('closed'));
+    await until(() => stateOf(active).isIn('closed'));
     expect(replacement.votes(0)).toBe(false);
     const closed = standby.close();
     await until(() => standby.run?.hasEnded === true && !member.disk.isLocked);
@@ -71,7 +72,7 @@ describe('a simulated peer', UNTIMED, () => {
     world.faulted = () => {};
     active.enter('io', () => active.run?.fail(new Error('a bug')));
     await world.run(world.scheduler.now + 5_000);
-    expect([stateOf(active).is('faulted'), member.disk.isLocked]).toEqual([true, true]);
+    expect([stateOf(active).isIn('faulted'), member.disk.isLocked]).toEqual([true, true]);
     sharing.startStandby(member);
     await until(() => member.disk.lock.holder !== active);
   });

@@ -201,7 +201,13 @@ export class Process {
 
   /** Runs `work` in this process after `ms`. After its end nothing runs; in a pause, callbacks wait. */
   after(ms: number, phase: Phase, work: () => void): () => void {
-    return this.world.scheduler.after(ms, () => this.enter(phase, work));
+    // A callback that has become due during a pause can still be cancelled.
+    let isCancelled = false;
+    const cancel = this.world.scheduler.after(ms, () => this.enter(phase, () => isCancelled || work()));
+    return () => {
+      isCancelled = true;
+      cancel();
+    };
   }
 
   /** Runs `work` in this process now, or after its pause. */

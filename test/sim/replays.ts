@@ -62,7 +62,7 @@ const ACTS: Readonly<Record<HandOver, (world: World, leader: Peer) => Promise<vo
   async close(world, leader) {
     const process = leader.process as Process;
     void process.close();
-    await until(world, 'close()', () => process.engine.peer.state.is('closed'));
+    await until(world, 'close()', () => process.engine.peer.state.isIn('closed'));
     leader.end('kill');
     world.network.ended(leader.id);
   },

@@ -207,13 +207,13 @@ function heal(world: World, faults: Faults): Peer[] {
   if (
     world.partialMode?.unfinished !== undefined ||
     (world.swarm.partialMode?.copies ?? 3) < 3 ||
+    world.swarm.sharing?.isGentle ||
     world.swarm.partialMode?.isFaultless
   )
     return peers;
   // A peer in trouble would not learn that an added member gets its vote.
   if (peers.some((peer) => peer.members(0)?.configuration.members.some(({ id }) => id === 0))) return peers;
-  // A standby would take the place of a dead peer.
-  if (world.sharing !== undefined || !world.random.chance(0.3)) return peers;
+  if (!world.random.chance(0.3)) return peers;
   const lame = cripple(world, world.random.pick(peers));
   return peers.filter((peer) => !lame.includes(peer.id));
 }
@@ -224,9 +224,13 @@ function cripple(world: World, victim: Peer): MemberId[] {
   const how = random.pick(['dead', 'deaf', 'mute', 'pair'] as const);
   world.trace(() => `${victim.id} stays ${how}`);
   if (how === 'dead') {
-    victim.end('kill');
-    network.ended(victim.id);
-    return [victim.id];
+    // A surviving standby would take the victim's place.
+    const dead = world.peers.filter((peer) => peer === victim || peer.sharesWith === victim);
+    for (const peer of dead) {
+      peer.end('kill');
+      network.ended(peer.id);
+    }
+    return dead.map(({ id }) => id);
   }
   const others = how === 'pair' ? [random.pick(ids)] : ids;
   for (const other of others) {

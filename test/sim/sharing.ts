@@ -125,7 +125,7 @@ export class Sharing {
   async settle(): Promise<void> {
     const world = this.#world;
     const isUnsettled = ({ process, host }: Peer) =>
-      process !== undefined && (process.isClosing || !host.process?.engine.peer.state.is('active'));
+      process !== undefined && (process.isClosing || !host.process?.engine.peer.state.isIn('active'));
     world.isCalm = true;
     world.network.heal();
     for (const { disk } of world.peers) disk.syncMs = world.swarm.disk.syncMs;

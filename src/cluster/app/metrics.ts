@@ -67,8 +67,8 @@ export class PeerMetrics {
    * the directory is not shared.
    */
   async ofSiblings(): Promise<readonly unknown[]> {
-    const { worker, peers, id, hasLock } = this.#peer;
-    if (hasLock && !peers.some((peer) => peer.id === id && peer.processes)) return [];
+    const { worker, peers, id, isStandby } = this.#peer;
+    if (!isStandby && !peers.some((peer) => peer.id === id && peer.processes)) return [];
     return (await within(worker.call('siblingMetrics'), STATUS_MS).catch(() => [])) ?? [];
   }
 

@@ -62,7 +62,8 @@ export class Opening {
 
   /** Resolves once this peer has caught up and, if it is in line for a vote, has become a voter. */
   async start(): Promise<void> {
-    const [{ signal }, { clock }] = [this.#options, this.peer];
+    const { signal } = this.#options;
+    const { clock } = this.peer;
     // The signal may have been aborted while this module was loading. In that case, do not start any thread.
     signal?.throwIfAborted();
     if (this.#options.backup !== undefined) checkSdk(this.#options.backup.archive);
@@ -185,7 +186,7 @@ export class Opening {
       awaited: this.awaited,
       copies: this.#options.copies,
       hasDirectory: this.#options.dir !== undefined,
-      isStandby: !this.peer.hasLock,
+      isStandby: this.peer.isStandby,
       refusal: this.#refusal,
       lost: this.#attempt.lost,
     });

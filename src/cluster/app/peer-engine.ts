@@ -198,7 +198,7 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   get hasLock(): boolean {
-    return this.peer.hasLock;
+    return !this.peer.isStandby;
   }
 
   get directory(): Cluster['directory'] {

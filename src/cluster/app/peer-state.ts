@@ -18,7 +18,7 @@ export type Role =
   | { readonly name: 'standby'; readonly standby: Standby }
   /** Has the lock, while its worker takes over the files (W3) or closes them (W7). `done` never rejects. */
   | { readonly name: 'promoting' | 'handingOver'; readonly standby: Standby; readonly done: Promise<void> }
-  /** Has the lock, and runs as the directory's member. */
+  /** Runs as the directory's member. Has the lock until its worker has stopped. */
   | { readonly name: 'active'; readonly promotedAtMs?: number }
   /** A standby that will never be promoted, because it is faulted, is about to exit, or must start again. */
   | { readonly name: 'withdrawn'; readonly standby: Standby };
@@ -61,16 +61,16 @@ export class PeerState {
   }
 
   /** Whether the phase or the role is one of `names`. */
-  is(...names: readonly (Phase | Role['name'])[]): boolean {
+  isIn(...names: readonly (Phase | Role['name'])[]): boolean {
     return names.includes(this.#phase) || names.includes(this.#role.name);
   }
 
-  enter(phase: Phase): void {
+  setPhase(phase: Phase): void {
     invariant(NEXT_PHASES[this.#phase].includes(phase), `a peer cannot go from ${this.#phase} to ${phase}`);
     this.#phase = phase;
   }
 
-  become(role: Role): void {
+  setRole(role: Role): void {
     const [from, to] = [this.#role.name, role.name];
     invariant(from === to || NEXT_ROLES[from].includes(to), `a peer cannot go from ${from} to ${to}`);
     this.#role = role;

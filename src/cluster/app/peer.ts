@@ -110,8 +110,8 @@ export class Peer {
   /** Starts the threads. Resolves once this peer has caught up and, if it is in line for a vote, has become a voter. */
   async start(): Promise<void> {
     this.worker.mailbox.listen((error) => this.#fault(error));
-    const role = await this.#enter().catch((error) => this.#fault(failureOf(error, 'FAULTED')));
-    if (role === undefined || !this.state.is('opening')) return this.#caughtUp.promise;
+    const role = await this.#enter().catch((error) => this.#fault(asFailure(error, 'FAULTED')));
+    if (role === undefined || !this.state.isIn('opening')) return this.#caughtUp.promise;
     this.#become(role);
     const { standby } = this.state;
     const setup = { ...this.#newSetup(standby), lostData: this.#deps.lostData };
@@ -120,9 +120,9 @@ export class Peer {
     if (standby !== undefined) this.#event({ event: 'directory', hasLock: false });
     await Promise.all([this.#caughtUp.promise, standby && this.#reachActive(standby)]);
     await this.worker.call('joined');
-    if (this.hasLock) await this.directory?.removeLeftRdbFiles();
-    if (!this.state.is('opening')) return;
-    this.state.enter('open');
+    if (!this.isStandby) await this.directory?.removeLeftRdbFiles();
+    if (!this.state.isIn('opening')) return;
+    this.state.setPhase('open');
     this.directory?.opened(() => this.#upkeep());
     this.#upkeep();
   }
@@ -131,7 +131,7 @@ export class Peer {
   async #enter(): Promise<Role | undefined> {
     const { directory, clock } = this;
     const activeWait = new ActiveWait(clock, (wait) => this.#event({ event: 'archiveWait', wait }));
-    for (; this.state.is('opening'); await delay(clock, POLL_MS)) {
+    for (; this.state.isIn('opening'); await delay(clock, POLL_MS)) {
       if (directory === undefined || directory.tryEnter()) {
         activeWait.read(undefined);
         return { name: 'active' };
@@ -140,7 +140,7 @@ export class Peer {
       if (this.#deps.lostData) return void this.#deps.onAbandoned();
       const found = directory.findActive(activeWait);
       if (typeof found !== 'string') return { name: 'joining', standby: this.#newStandby(directory, found) };
-      this.state.become({ name: 'entering', reason: found });
+      this.state.setRole({ name: 'entering', reason: found });
     }
     return undefined;
   }
@@ -150,12 +150,12 @@ export class Peer {
    * this process could not reach the leader whenever the active process leads.
    */
   async #reachActive(standby: Standby): Promise<void> {
-    for (; this.state.is('joining'); await delay(this.clock, POLL_MS)) {
+    for (; this.state.isIn('joining'); await delay(this.clock, POLL_MS)) {
       // The active process only listens on the socket once it finds a presence file.
       this.#restoreFiles();
       const reason = standby.directory.whyUnreached(standby.member, this.peers);
-      if (reason === undefined) return this.state.become({ name: 'standby', standby });
-      this.state.become({ name: 'joining', standby, reason });
+      if (reason === undefined) return this.state.setRole({ name: 'standby', standby });
+      this.state.setRole({ name: 'joining', standby, reason });
     }
   }
 
@@ -186,7 +186,7 @@ export class Peer {
 
   /** Changes the role, and starts or stops polling the lock. */
   #become(role: Role): void {
-    this.state.become(role);
+    this.state.setRole(role);
     this.#cancelPoll?.();
     this.#pollLock();
   }
@@ -199,7 +199,7 @@ export class Peer {
   }
 
   #tryLock(standby: Standby): void {
-    const isReady = this.state.is('standby') && this.shards.isReady;
+    const isReady = this.state.isIn('standby') && this.shards.isReady;
     try {
       if (!standby.tryLock(isReady)) this.#pollLock();
       else if (isReady) this.#switch('promoting', standby, () => this.#promote(standby));
@@ -211,7 +211,7 @@ export class Peer {
       }
     } catch (error) {
       standby.directory.release();
-      this.#fault(failureOf(error));
+      this.#fault(asFailure(error));
     }
   }
 
@@ -220,7 +220,7 @@ export class Peer {
     const { promise: done, resolve } = deferred();
     this.#become({ name, standby, done });
     void steps()
-      .catch((error) => this.#fault(failureOf(error)))
+      .catch((error) => this.#fault(asFailure(error)))
       .finally(resolve);
   }
 
@@ -230,7 +230,7 @@ export class Peer {
     try {
       directory.checkCluster(member);
     } catch (error) {
-      return this.#decline(standby, failureOf(error));
+      return this.#decline(standby, asFailure(error));
     }
     const setup = this.#newSetup();
     const failure = await this.worker.callWith(portsOf(setup), 'promote', setup);
@@ -258,27 +258,30 @@ export class Peer {
     if (isNews) this.#event({ event: 'directoryFailed', ...failure });
   }
 
-  /** Recreates deleted files and compares options. After an error, such as a lack of descriptors, the next round retries. */
-  #upkeep(): void {
+  /** Recreates deleted files and compares options. Returns false if the next round must retry, as after a lack of descriptors. */
+  #upkeep(): boolean {
     const { directory } = this;
-    if (directory === undefined || !this.#restoreFiles()) return;
-    attempt(() => {
+    if (directory === undefined || !this.#restoreFiles()) return false;
+    try {
       directory.compareOptions();
       this.#handOverIfDue(directory);
-    });
+      return true;
+    } catch {
+      return false;
+    }
   }
 
   /** Returns whether the directory is intact, and this process is settled in it. */
   #restoreFiles(): boolean {
-    if (this.state.is('closing', 'promoting', 'handingOver', 'withdrawn')) return false;
+    if (this.state.isIn('closing', 'promoting', 'handingOver', 'withdrawn')) return false;
     return attempt(() => this.directory?.restoreFiles(() => this.worker.tell('restoreIdentity'))) === true;
   }
 
   /** Makes this process a standby, and releases the lock, if another standby sets more store-wide options (rules W7, I7). */
   #handOverIfDue(directory: DirectoryAccess): void {
     // A handover would disconnect the RESP server's clients. It also closes the logs, which a full disk would delay.
-    const isPossible = this.state.is('open') && this.#options.resp === undefined && !this.#isDiskFull;
-    if (!isPossible || !this.state.is('active') || !directory.options.beginHandOver({ isServing: true }))
+    const isPossible = this.state.isIn('open') && this.#options.resp === undefined && !this.#isDiskFull;
+    if (!isPossible || !this.state.isIn('active') || !directory.options.beginHandOver({ isServing: true }))
       return;
     const member = directory.readIdentity();
     if (member === undefined) return;
@@ -298,18 +301,18 @@ export class Peer {
    * time out the pending calls. So if it has not finished after `timeoutMs`, this faults the store to reject them.
    */
   #limitSwitch(): void {
-    const [{ switching }, { dir, timeoutMs }] = [this.state, this.#options];
+    const { switching } = this.state;
+    const { dir, timeoutMs } = this.#options;
     if (switching === undefined) return;
-    const action = this.state.is('handingOver') ? 'hand over' : 'become the active process of';
+    const action = this.state.isIn('handingOver') ? 'hand over' : 'become the active process of';
     const message = `cannot ${action} ${dir}: its log could not be written for ${timeoutMs} ms; check the disk, and open the store again`;
     void switching.then(this.clock.after(timeoutMs, () => this.#fault({ code: 'IO', message })));
   }
 
-  /** Transfers leadership, drains pending requests, hands off the vote, and stops all threads. Never rejects. */
+  /** Transfers leadership, drains pending requests, hands off the vote, and stops all threads. Called once. Never rejects. */
   async close(error: HoldfastError): Promise<void> {
-    if (this.state.is('closing', 'closed')) return;
     this.#restoreFiles();
-    if (!this.state.is('faulted')) this.state.enter('closing');
+    if (!this.state.isIn('faulted')) this.state.setPhase('closing');
     this.directory?.beginClose();
     for (const client of this.worker.mailbox.clients) client.close(error);
     // A standby keeps polling the lock during the drain: pending calls may get no leader unless it is promoted.
@@ -317,13 +320,13 @@ export class Peer {
     await within(drained, limits.closeDrainMs, { clock: this.clock }).catch(() => {});
     const notPromoted = await this.#settleRole();
     const deadlineMs = this.clock.now() + this.#options.closeTimeoutMs;
-    const unsafe = this.hasLock ? await this.#leave() : notPromoted;
+    const unsafe = this.isStandby ? notPromoted : await this.#leave();
     const { isLastCopy = false } = unsafe ?? {};
     // With backups, exiting with the last copy of the data loses nothing, unless the final upload fails.
     const isArchived = isLastCopy && this.#options.backup?.readOnly === false;
     if (unsafe !== undefined && !isArchived) this.#deps.onUnsafeClose(unsafe);
     await this.#flush(deadlineMs, isLastCopy);
-    this.state.enter('closed');
+    this.state.setPhase('closed');
     this.#refuse(error);
     await this.#stopThreads();
     this.shards.close();
@@ -334,7 +337,7 @@ export class Peer {
     const { state, clock } = this;
     const deadlineMs = clock.now() + this.#options.closeTimeoutMs;
     const isDue = () =>
-      state.is('handingOver') || (state.is('standby', 'promoting') && state.standby?.isPromotionDue);
+      state.isIn('handingOver') || (state.isIn('standby', 'promoting') && state.standby?.isPromotionDue);
     while (isDue() && !state.standby?.hasDeclined && clock.now() < deadlineMs) await delay(clock, POLL_MS);
     const hasFailed = isDue();
     // Stop retrying disk writes, or a promotion or a handover would take as long as the disk stays full.
@@ -352,7 +355,8 @@ export class Peer {
 
   /** Leaves the cluster (rule C12), unless a standby inherits the vote along with the lock (W7). */
   async #leave(): Promise<UnsafeClose | undefined> {
-    const [{ role }, { peerKind, isDiscovered, closeTimeoutMs: timeoutMs }] = [this.state, this.#options];
+    const { role } = this.state;
+    const { peerKind, isDiscovered, closeTimeoutMs: timeoutMs } = this.#options;
     if (role.name !== 'active' || this.id === 0 || peerKind === 'replica') return undefined;
     const isAwaited = () => hasSuccessor(this.peers, isDiscovered);
     if (await this.directory?.leaveVoteToOthers(isAwaited, role.promotedAtMs)) return undefined;
@@ -383,9 +387,9 @@ export class Peer {
   }
 
   #fault({ code, message }: Failure): undefined {
-    if (this.state.is('faulted', 'closed')) return;
+    if (this.state.isIn('faulted', 'closed')) return;
     const error = new HoldfastError(code, message);
-    this.state.enter('faulted');
+    this.state.setPhase('faulted');
     this.#withdraw();
     this.shards.revokeLeases();
     // If another thread has failed, the worker must stop too.
@@ -434,12 +438,12 @@ export class Peer {
       this.state.standby?.alert();
       this.#pollLock();
     }
-    if (!this.state.is('closed')) this.#deps.onEvent(event);
+    if (!this.state.isIn('closed')) this.#deps.onEvent(event);
   }
 
-  /** False while this process runs as a replica of its directory's member (rule W1). */
-  get hasLock(): boolean {
-    return this.state.standby === undefined;
+  /** Whether this process runs as a replica of its directory's member (rule W1). */
+  get isStandby(): boolean {
+    return this.state.standby !== undefined;
   }
 
   /** Set while this process can neither lock the directory nor reach the active process. Explains why. */
@@ -491,6 +495,6 @@ export class Peer {
   }
 }
 
-function failureOf(error: unknown, code = 'IO'): Failure {
+function asFailure(error: unknown, code = 'IO'): Failure {
   return { code: error instanceof HoldfastError ? error.code : code, message: messageOf(error) };
 }

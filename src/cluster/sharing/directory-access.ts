@@ -172,7 +172,7 @@ export class DirectoryAccess {
   }
 
   /** Called just before `open()` resolves. From now on, calls `upkeep` whenever the files may have changed. */
-  opened(upkeep: () => void): void {
+  opened(upkeep: () => boolean): void {
     this.options.opened();
     this.#publishOptions();
     this.#scheduleUpkeep(upkeep, [this.#dir], '', 0);
@@ -183,7 +183,7 @@ export class DirectoryAccess {
    * one of the `folders`. It runs one extra round after each change, because a second change within the same tick of the
    * file system's clock leaves the mtime unchanged. `quietRounds` counts the rounds since the mtimes became `lastTimes`.
    */
-  #scheduleUpkeep(upkeep: () => void, folders: string[], lastTimes: string, quietRounds: number): void {
+  #scheduleUpkeep(upkeep: () => boolean, folders: string[], lastTimes: string, quietRounds: number): void {
     const { clock, stat } = this.#platform;
     const run = async () => {
       // On a hung mount, these async calls stall first, so the synchronous calls below never block the application.
@@ -193,8 +193,8 @@ export class DirectoryAccess {
       const rounds = times === lastTimes ? quietRounds : 0;
       if (rounds >= 2) return this.#scheduleUpkeep(upkeep, folders, times, rounds);
       const existing = [this.#dir, processesFolder(this.#dir)].filter(existsSync);
-      this.#scheduleUpkeep(upkeep, existing, times, this.isLocked && !this.isWanted ? rounds + 1 : 0);
-      upkeep();
+      const isQuiet = upkeep() && this.isLocked && !this.isWanted;
+      this.#scheduleUpkeep(upkeep, existing, times, isQuiet ? rounds + 1 : 0);
     };
     this.#cancelUpkeep = clock.after(UPKEEP_EVERY_MS, run, { ref: false });
   }
@@ -254,7 +254,8 @@ export class DirectoryAccess {
     hasSuccessor: () => boolean,
     promotedAtMs = Number.NEGATIVE_INFINITY,
   ): Promise<boolean> {
-    const [dir, { clock }] = [this.#dir, this.#platform];
+    const dir = this.#dir;
+    const { clock } = this.#platform;
     // A `vote-due` file means that the previous active process saw a replacement waiting for this member's vote. Give that
     // replacement a moment to reconnect to this process.
     const reconnectedAtMs = isVoteDue(dir) ? promotedAtMs + RECONNECT_MS : 0;
@@ -272,6 +273,7 @@ export class DirectoryAccess {
     this.options.withdraw();
     this.presence.remove();
     this.#lock?.release();
+    this.#lock = undefined;
   }
 }
 

@@ -74,7 +74,8 @@ export class Standby {
 
   /** Whether another process should get the first chance to take a free lock. */
   #yields(isReady: boolean): boolean {
-    const [{ options, presence }, nowMs] = [this.directory, this.#clock.now()];
+    const { options, presence } = this.directory;
+    const nowMs = this.#clock.now();
     if (nowMs - this.#passedOnAtMs < PASSED_ON_MS) return options.betterCandidate() !== undefined;
     if (nowMs - this.#alertedAtMs >= YIELD_MS) return false;
     return !isReady || (options.isRisky && presence.hasOthers());

@@ -189,7 +189,7 @@ export class PeerWorker {
 
   /**
    * Ends the run and starts the next one, which keeps the keys and the client sessions (rule W4). With `prepared`, the next
-   * run uses the directory's identity and logs, and otherwise it is a standby. An error faults the store.
+   * run uses the directory's identity and logs (see `Promotion`), and otherwise it is a standby. An error faults the store.
    */
   async #replaceRun(next: WorkerSetup, prepared: Prepared | undefined): Promise<void> {
     const messages: (() => void)[] = [];

@@ -66,7 +66,7 @@ export class Run {
   readonly membership: Membership;
   readonly network: Sockets;
   readonly worker: ShardWorker;
-  /** Undefined without a directory, and while a directory that has lost data is waiting to be replaced. */
+  /** Undefined without a usable directory, and while a directory that has lost data is waiting to be replaced. */
   identity: Identity | undefined;
   /** The members and the running processes, as last reported to the application. */
   peers: readonly PeerInfo[] = [];
@@ -153,8 +153,8 @@ export class Run {
     this.worker.endReadLeases();
     await this.network.close();
     const suspended = await this.worker.suspend();
-    if (suspended === undefined) return undefined;
     await this.#servedTime?.close();
+    if (this.hasEnded) return undefined;
     this.identity?.close(true);
     return suspended;
   }
