@@ -68,10 +68,4 @@ export const LIFECYCLE_DEFECTS = {
     flavour: 'lifeCycles',
     swarm: { readers: { thinkMs: 30, writeShare: 0.02 } },
   },
-  'close-without-leaving': {
-    text: 'C12: close() does not wait until another process has the vote',
-    symptom: /no needless roll call|no failed call|liveness/,
-    install: () => replace(PeerWorker.prototype, 'leave', () => async () => undefined),
-    flavour: 'rollouts',
-  },
 } as const satisfies Readonly<Record<string, Defect>>;

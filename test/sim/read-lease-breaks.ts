@@ -159,7 +159,7 @@ export const READ_LEASE_DEFECTS = {
           restore();
         };
       }),
-    flavour: 'leaseholders',
+    scenario: SCENARIOS.writesAfterReturn,
   },
   'return-cancels-later-grants': {
     text: 'F6: a delayed return also cancels the grants for later requests',

@@ -26,6 +26,20 @@ const BUSY = { clients: 1, keys: 1, pendingMax: 50, thinkMs: 20 } as const;
 
 const SHORT_LOG = { snapshotLogBytes: 3_000 } as const;
 
+const SHARED = { sharing: { waiting: 0, isGentle: false } } as const;
+
+async function freezeBesideStandby(stage: Stage, member: Peer): Promise<void> {
+  stage.world.sharing?.startStandby(member);
+  await stage.wait(500);
+  member.process?.pause();
+}
+
+async function promoteStandby(stage: Stage, member: Peer): Promise<void> {
+  member.end('kill');
+  stage.world.network.ended(member.id);
+  await stage.wait(500);
+}
+
 /** Writes until the leader has compacted its present entries. */
 async function outrunLog(stage: Stage, leader: Peer): Promise<void> {
   const { raft } = leader.driver(0) ?? {};
@@ -101,6 +115,37 @@ export const SCENARIOS = {
       stage.allow(among(a, b));
       a.run(0, (driver) => driver.transfer(b.id));
       await stage.wait(300);
+    },
+  },
+  /** The leaseholder `c` returns its lease, and receives none of the next writes. */
+  writesAfterReturn: {
+    swarm: { readers: { thinkMs: 10, writeShare: 0.3 } },
+    async play(stage, _a, _b, c) {
+      c.run(0, (driver) => {
+        driver.raft.wantReadLease(c.process?.now ?? 0, false);
+        driver.tick();
+      });
+      stage.allow(({ from, to, type }) => to !== c.id && (from !== c.id || type === 'leaseReturn'));
+      await stage.wait(300);
+    },
+  },
+  /** The active process of `c` sleeps through an election and some writes, which its standby applies. Then it is killed. */
+  standbyAhead: {
+    swarm: SHARED,
+    async play(stage, _, b, c) {
+      await freezeBesideStandby(stage, c);
+      await stage.elect(b);
+      await stage.write(b, 50);
+      await promoteStandby(stage, c);
+    },
+  },
+  /** The reads of a standby pile up while the only voter is frozen, and are still pending in the promotion. */
+  readsBeforePromotion: {
+    swarm: { ...SHARED, ...BUSY, peers: 1 },
+    async play(stage, a) {
+      await freezeBesideStandby(stage, a);
+      await stage.wait(300);
+      await promoteStandby(stage, a);
     },
   },
   /** A voter restarts between the requests of two candidates of one term. */

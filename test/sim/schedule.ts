@@ -64,7 +64,7 @@ export function runSchedule(seed: number, options: WorldOptions = {}): Promise<R
   return reportOf(seed, world, async () => {
     for (const peer of world.peers) world.start(peer);
     faults.start();
-    world.sharing?.start();
+    if (scenario === undefined) world.sharing?.start();
     if (scenario !== undefined) await new Stage(world).play(scenario);
     else await (world.recoveries?.run() ?? world.run(world.swarm.faultsMs));
     await world.sharing?.settle();

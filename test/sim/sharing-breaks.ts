@@ -68,9 +68,7 @@ export const SHARING_DEFECTS = {
           return { ...original.call(this), barriers: new Barriers(1) };
         };
       }),
-    flavour: 'sharing',
-    // The reads pile up while no process has the lock.
-    swarm: { ...SINGLE, pendingMax: 8 },
+    scenario: SCENARIOS.readsBeforePromotion,
   },
   'promotion-forgets-vote': {
     text: 'W3: the member continues with the term of the replica, even if the disk has a higher one with a vote',
@@ -83,8 +81,7 @@ export const SHARING_DEFECTS = {
     text: 'W5: the term on the disk is not raised to that of the replica',
     symptom: /higher term than the stored/,
     install: () => replace(Promotion.prototype, 'hardStateOf', () => (stored) => stored),
-    flavour: 'sharing',
-    swarm: { peers: 3 },
+    scenario: SCENARIOS.standbyAhead,
   },
   'promotion-drops-later-entries': {
     text: 'W5: the log continues after the last applied entry, although the disk has acknowledged later ones',

@@ -4,12 +4,12 @@ import { Membership } from '../../../src/cluster/members/membership.js';
 import { Mesh } from '../../../src/cluster/members/mesh.js';
 import { Evidence } from '../../../src/cluster/members/own-cluster.js';
 import { Succession } from '../../../src/cluster/members/succession.js';
-import { MemberService } from '../../../src/cluster/reports/member-service.js';
 import { RollCall } from '../../../src/cluster/roll-call/roll-call.js';
 import { Round } from '../../../src/cluster/roll-call/round.js';
 import { RollCallRules } from '../../../src/cluster/roll-call/rules.js';
 import { Barriers } from '../../../src/cluster/shard/barriers.js';
 import { ShardDriver } from '../../../src/cluster/shard/shard-driver.js';
+import { PeerWorker } from '../../../src/cluster/worker/peer-worker.js';
 import { Sockets } from '../../../src/cluster/worker/sockets.js';
 import type { Hello } from '../../../src/net/handshake.js';
 import { type Member, revisionOf } from '../../../src/raft/configuration.js';
@@ -210,7 +210,7 @@ export const LIST_DEFECTS = {
   'unsafe-close-unreported': {
     text: 'C12: close() reports success although the vote was not passed on',
     symptom: /no loss by one crash/,
-    install: () => replace(MemberService.prototype, 'request', () => async () => ({ done: true })),
+    install: () => replace(PeerWorker.prototype, 'leave', () => async () => undefined),
     swarm: LIST_SCENARIOS.closeThenCrash,
   },
   'any-cluster-is-joined': {

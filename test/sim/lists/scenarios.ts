@@ -293,8 +293,10 @@ export const LIST_SCENARIOS = {
       const { deployment } = script;
       const [first, second, survivor] = deployment.listed as Three;
       script.crash(first);
-      const [short] = (await script.open(1, { slot: 1, slots: [1, 2] })) as [Peer];
+      // It must not catch up, because `open()` would then reject its list.
+      const short = deployment.add({ slot: 1, slots: [1, 2] });
       script.allow(avoids(short));
+      await script.require(() => (short.process?.run?.membership.hasRecord ? undefined : 'it does not join'));
       await writeAmong(script, [second, survivor]);
       deployment.isolate(survivor);
       script.crash(second);
