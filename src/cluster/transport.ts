@@ -1,15 +1,17 @@
-/** Sends the messages of a shard to other peers. */
+/** What the shards know about other peers, and how they send messages to them. */
 
 import type { BootstrapRecord } from '../disk/identity.js';
 import type { ShardId } from '../engine/router.js';
 import { encodeFrame, FrameKind } from '../net/codec/frame.js';
 import { encodeMessage } from '../net/codec/message-codec.js';
-import type { Hello, PeerKind } from '../net/handshake.js';
+import type { Hello } from '../net/handshake.js';
 import type { PeerConnection } from '../net/peer-link.js';
-import type { Configuration } from '../raft/configuration.js';
-import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../raft/types.js';
-import type { PeerStatus } from '../status/status.js';
+import { type Configuration, memberIdOf, memberOf } from '../raft/configuration.js';
+import type { Heartbeat, HeartbeatReply, MemberId, Message, Milliseconds } from '../raft/types.js';
+import type { PeerStatus, RespPort } from '../status/status.js';
 import { type DigestReport, encodeDigestReport } from './comparison.js';
+import type { PartialModeReport } from './partial-protocol.js';
+import type { BackupReport, ShardReport } from './protocol.js';
 
 /** What a process reports about its peer list, the addresses that its `peers` option resolves to. */
 export interface Listing {
@@ -44,53 +46,76 @@ export interface ReportedLink {
   readonly host?: string | undefined;
 }
 
-/** A connected process. */
-export interface ConnectedPeer {
-  readonly id: MemberId;
-  /** Changes with every restart, whereas `id` stays with the data directory (rule I3). */
-  readonly runId: string;
-  readonly name: string;
-  /** The peer's advertised address. Empty if the peer does not listen. */
-  readonly address: string;
-  /** The remote IP address of our connection. Absent for the local socket of a shared directory. */
-  readonly host?: string | undefined;
-  /** The peer's own connections. Absent until its first report. */
-  readonly links?: readonly ReportedLink[] | undefined;
-  readonly zone?: string;
-  /** What the peer has reported about its `peers` option. Absent until its first report. */
-  readonly listing?: Listing | undefined;
-  /** The latest membership that the peer has reported. */
+/** What a process reports about itself to all connected ones. */
+export interface Report extends PartialModeReport {
+  /** The sender's current cluster. It may have joined or bootstrapped one since the handshake. */
+  readonly clusterId: string;
+  readonly historyId?: string | undefined;
+  /** C13: whether the sender has finished joining, so that its `open()` may resolve. */
+  readonly hasJoined?: boolean;
+  /** How many other members the sender is connected to. A closing process reports 0. */
+  readonly reach: number;
+  /** Set while the sender closes or hands its directory over. `reach` cannot tell: a sole member always reports 0. */
+  readonly isClosing?: boolean;
+  /** The sender's connections to non-replica processes (rules C17 and C18). */
+  readonly links?: readonly ReportedLink[];
+  /** The shards that the sender leads. */
+  readonly shards: readonly ShardReport[];
+  /** The address of the sender's RESP server. */
+  readonly resp: RespPort | undefined;
+  /** See `MemberService.isStopping`. */
+  readonly isStopping?: boolean;
+  /** The newest members known to the sender. Only in the first report of a connection, and after a change. */
   readonly members?: Configuration | undefined;
-  /**
-   * Whether the peer's `peers` option or membership includes this process. Absent until the peer's first report, and
-   * only meaningful while this process has not joined a cluster.
-   */
-  readonly listsUs?: boolean | undefined;
-  /**
-   * If the peer leads shard 0: the names of the members that have been absent long enough for a non-member to replace
-   * them.
-   */
+  /** The sender's address and peer list. Sent together with `members`. */
+  readonly listing?: Listing | undefined;
+  /** I5: connected processes outside the sender's cluster that appear in its `peers` option or among its members. */
+  readonly listedEmpty?: readonly MemberId[] | undefined;
+  /** C8: from the leader of shard 0, the members that have been disconnected for long enough to be replaced. */
   readonly givenUp?: readonly string[] | undefined;
-  /** Set if the peer is a standby, waiting for the lock of a shared directory. */
-  readonly waiting?: Hello['waiting'];
-  /**
-   * The processes that share the peer's directory. Absent unless the peer holds the lock and other processes wait for
-   * it.
-   */
+  /** Undefined if the sender does not have the `backup` option. */
+  readonly backup?: BackupReport | undefined;
+  /** See `Roster.processes`. */
   readonly processes?: PeerStatus['processes'];
-  /** Whether the peer has reported that it has finished joining, so that its `open()` may resolve (rule C13). */
-  readonly hasJoined?: boolean | undefined;
-  /** Whether the peer has reported that it is closing or handing its directory over. */
-  readonly isClosing?: boolean | undefined;
-  /** Determines whether the peer can become a voter. */
-  readonly peerKind: PeerKind;
-  /** Whether the peer fsyncs each entry before acknowledging it. */
-  readonly syncsFirst?: boolean | undefined;
-  /**
-   * The newest cluster version that the peer's release supports. Frame and message types from later versions must not
-   * be sent to this peer (rule V6).
-   */
-  readonly newest: number;
+  /** S6: the last wall-clock time at which any process had a change feed, if recent. Every process gossips it. */
+  readonly feedReadAtMs?: number | undefined;
+}
+
+/**
+ * A row in the table of connected processes: the hello of a process, and what it has sent since. Its reports update
+ * `clusterId`, `historyId` and `address`.
+ */
+export interface ConnectedPeer extends Hello {
+  readonly id: MemberId;
+  readonly zone?: string;
+  clusterId: string;
+  historyId?: string | undefined;
+  address: string;
+  /** The remote IP address of our connection. Absent for the local socket of a shared directory. */
+  readonly host: string | undefined;
+  /** When the process connected, on the lease clock. */
+  readonly sinceMs: Milliseconds;
+  /** The latest report. Absent until the first one arrives. */
+  report?: Report | undefined;
+  /** From the latest complete report, as is `members`. */
+  listing?: Listing | undefined;
+  members?: Configuration | undefined;
+  /** The bootstrap record that the process has offered us, kept until this process joins a cluster. */
+  offer?: BootstrapRecord | undefined;
+  /** Whether we have sent our bootstrap record to the process. */
+  isAdmitted: boolean;
+}
+
+/** Returns the row for a process that has just connected. */
+export function connectedPeerOf(
+  { zone, ...hello }: Hello,
+  sinceMs: Milliseconds,
+  host?: string,
+): ConnectedPeer {
+  // A hello may have fields that this release does not know. They must not pass for ours.
+  const unset = { report: undefined, listing: undefined, members: undefined, offer: undefined };
+  const member = memberOf({ ...hello, zone, id: memberIdOf(hello.incarnation) });
+  return { ...hello, ...member, ...unset, isAdmitted: false, sinceMs, host };
 }
 
 /** The connections to other peers. Messages can be lost. */
@@ -98,19 +123,13 @@ export interface Network {
   readonly connected: ReadonlyMap<MemberId, ConnectedPeer>;
   /** The cluster's bootstrap record. Undefined until this process belongs to a cluster. */
   readonly bootstrap?: BootstrapRecord | undefined;
-  /**
-   * What this process tells its peers about its `peers` option. If absent, that option does not restrict who can vote.
-   */
-  readonly listing?: Listing | undefined;
-  /** Why the last attempt to resolve the peer list failed. Undefined after a success. */
-  readonly listProblem?: string | undefined;
-  /**
-   * Whether `open()` must keep waiting because this process is not in the peer list yet, or because the process that
-   * has locked its data directory has not finished joining (rule C13).
-   */
-  readonly awaitsListing?: boolean;
-  /** Whether the startup check for a process running from a copy of this data directory is in progress (rule I6). */
-  readonly isCheckingForClones?: boolean;
+  /** The state of the peer list: see `ListedPeers`. If absent, the `peers` option does not restrict who can vote. */
+  readonly listed?: {
+    readonly listing: Listing;
+    readonly list: { readonly problem: string | undefined };
+    readonly awaitsListing: boolean;
+    readonly isCheckingForClones: boolean;
+  };
   /** Whether any process of the cluster has recently had a change feed (rule S6). */
   readonly hasFeeds?: boolean;
   /** The committed membership of shard 0, which the other shards follow (rule C7). Undefined if unknown. */
@@ -122,8 +141,8 @@ export interface Network {
    * the membership change, so they must connect before it commits.
    */
   expectMembers?(members: Configuration): void;
-  /** Immediately sends the report on the shards that this process leads, because another process is waiting for it. */
-  reportVoters?(): void;
+  /** Immediately sends this process's report, because another process is waiting for it. */
+  changed?(): void;
   isUp(peer: MemberId): boolean;
   /** Returns whether fewer than `bytesMax` bytes are queued. Default: the limit of {@link send}. */
   hasCapacity(to: MemberId, connection: PeerConnection, bytesMax?: number): boolean;

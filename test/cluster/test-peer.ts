@@ -164,13 +164,19 @@ export class TestPeer {
       freshness: new Float64Array(shards),
       lostData: false,
     };
-    this.worker = new ShardWorker(this.#setup, this.network, (message) => this.#post(message), undefined, {
-      ...processPlatform,
-      clock: this.clock,
-      logs: (machine) => native.logsOpen(machine, true),
-      machine: (id) => (id === this.machine.id ? this.machine : new SteppedMachine(id)),
-      ...options.platform,
-    });
+    this.worker = new ShardWorker(
+      this.#setup,
+      this.network,
+      (message) => this.#post(message),
+      () => {},
+      {
+        ...processPlatform,
+        clock: this.clock,
+        logs: (machine) => native.logsOpen(machine, true),
+        machine: (id) => (id === this.machine.id ? this.machine : new SteppedMachine(id)),
+        ...options.platform,
+      },
+    );
     const mailboxOf = (caller: CallerId) => new CountingMailbox(this, machines, caller);
     this.mailboxes = [mailboxOf(CallerId.application), mailboxOf(CallerId.respWorker)];
     onTestFinished(async () => {

@@ -437,7 +437,7 @@ export class Backups {
       const report = this.#archive && { ...this.report, manifestNumber: undefined };
       if (isDeepStrictEqual(report, this.#told.report)) return;
       this.#told.report = report;
-      network.reportVoters?.();
+      network.changed?.();
     });
   }
 

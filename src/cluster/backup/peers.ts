@@ -26,8 +26,8 @@ export class BackupPeers {
   /** The cluster id of each known process, keyed by `runId` and ordered from least to most recently heard. */
   readonly #runs: Map<string, string>;
   readonly #network: PeersNetwork;
-  /** The latest report of each peer. The value is undefined for a peer without the `backup` option. */
-  readonly #reports = new Map<MemberId, BackupReport | undefined>();
+  /** The peers whose latest report said that they are closing. A voter stays in here after it disconnects. */
+  readonly #closing = new Set<MemberId>();
 
   constructor(network: PeersNetwork, known: KnownRuns = new Map()) {
     this.#network = network;
@@ -50,15 +50,15 @@ export class BackupPeers {
     return this.#runs;
   }
 
-  /** Records a peer's report. Drops the reports of disconnected peers, except for voters that were closing. */
+  /** Records the parts of a peer's report that must outlast its connection. */
   heard(from: MemberId, report: BackupReport | undefined): void {
-    this.#reports.set(from, report);
+    if (report?.closing === undefined) this.#closing.delete(from);
+    else this.#closing.add(from);
     if (report?.clusterId !== undefined)
       for (const run of [report.runId, report.writer])
         if (run !== undefined) this.#remember(run, report.clusterId);
-    for (const [id, known] of this.#reports)
-      if (!this.#network.connected.has(id) && !(known?.closing && this.otherVoters?.includes(id)))
-        this.#reports.delete(id);
+    for (const id of this.#closing)
+      if (!this.#network.connected.has(id) && !this.otherVoters?.includes(id)) this.#closing.delete(id);
   }
 
   #remember(run: string, clusterId: string): void {
@@ -83,28 +83,25 @@ export class BackupPeers {
    * that has the lock when it exits.
    */
   get hasStandby(): boolean {
-    return [...this.#network.connected].some(
-      ([id, { waiting }]) => waiting && this.#reports.get(id) !== undefined && !this.isClosing(id),
+    return [...this.#network.connected.values()].some(
+      ({ id, waiting, report }) => waiting && report?.backup !== undefined && !this.isClosing(id),
     );
   }
 
   isClosing(id: MemberId): boolean {
-    return this.#reports.get(id)?.closing !== undefined;
+    return this.#closing.has(id);
   }
 
   /** Whether another voter is connected and in one of these steps of its `close()`. */
   isAnyAt(...steps: BackupReport['closing'][]): boolean {
-    const isAt = (id: MemberId) =>
-      this.#network.connected.has(id) && steps.includes(this.#reports.get(id)?.closing);
-    return this.otherVoters?.some(isAt) ?? false;
+    const voters = this.otherVoters?.flatMap((id) => this.#network.connected.get(id) ?? []) ?? [];
+    return voters.some(({ report }) => steps.includes(report?.backup?.closing));
   }
 
   /** Returns the report of a connected process that passes `test`, with its name. */
   find(test: (report: BackupReport) => boolean): (BackupReport & { readonly name: string }) | undefined {
-    for (const [id, report] of this.#reports) {
-      const peer = this.#network.connected.get(id);
-      if (peer !== undefined && report !== undefined && test(report)) return { ...report, name: peer.name };
-    }
+    for (const { name, report } of this.#network.connected.values())
+      if (report?.backup !== undefined && test(report.backup)) return { ...report.backup, name };
     return undefined;
   }
 
@@ -124,12 +121,11 @@ export class BackupPeers {
   agreement(ids: readonly MemberId[], archiveId: string): boolean | string {
     let isKnown = true;
     for (const id of ids) {
-      const name = this.#network.connected.get(id)?.name;
-      const report = this.#reports.get(id);
-      if (name === undefined || !this.#reports.has(id)) isKnown = false;
-      else if (report === undefined) return `peer ${name} has no backup option`;
-      else if (report.archiveId === undefined) isKnown = false;
-      else if (report.archiveId !== archiveId)
+      const { name, report } = this.#network.connected.get(id) ?? {};
+      if (report === undefined) isKnown = false;
+      else if (report.backup === undefined) return `peer ${name} has no backup option`;
+      else if (report.backup.archiveId === undefined) isKnown = false;
+      else if (report.backup.archiveId !== archiveId)
         return `peer ${name} finds another archive at its backup.archive`;
     }
     return isKnown;

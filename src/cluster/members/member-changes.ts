@@ -139,7 +139,7 @@ export class MemberChanges {
   /** This process with its current address, which a discovered process only learns after startup. */
   get #self(): RunningProcess {
     const { self, network } = this.#deps;
-    const { listing } = network;
+    const listing = network.listed?.listing;
     return listing === undefined ? self : { ...self, address: listing.address, listing };
   }
 
@@ -172,13 +172,13 @@ export class MemberChanges {
     const member = members.find(({ name }) => name === self.name);
     // I6: a sole voter can serve on its own, and so could every copy of its directory. Check for copies first.
     const isOnlyVoter = isDeepStrictEqual(votersOf(committed), [self.id]);
-    if (isOnlyVoter && !this.#deps.isVolatile && network.isCheckingForClones) return 'joining';
+    if (isOnlyVoter && !this.#deps.isVolatile && network.listed?.isCheckingForClones) return 'joining';
     // C13: a new voter counts only once the joint configuration has been left, so `open()` must wait until then.
     if (member?.id === self.id)
       return outgoing.length === 0 || outgoing.includes(self.id) ? 'voter' : 'joining';
     // A standalone store that was reopened under a new name is a voter, but the log briefly still has its old name.
     if (votersOf(committed).includes(self.id)) return 'joining';
-    return network.awaitsListing || this.succession(committed).isVoteDue ? 'joining' : 'spare';
+    return network.listed?.awaitsListing || this.succession(committed).isVoteDue ? 'joining' : 'spare';
   }
 
   /**
@@ -390,7 +390,7 @@ export class MemberChanges {
   /** C8: names of the members that have been disconnected for too long. Followers get them from the leader. */
   get #givenUp(): readonly string[] {
     const { driver, network, clock } = this.#deps;
-    if (!driver.leads) return network.connected.get(driver.raft.leader)?.givenUp ?? [];
+    if (!driver.leads) return network.connected.get(driver.raft.leader)?.report?.givenUp ?? [];
     const overdue = [...this.#awaySinceMs].filter(([, sinceMs]) => clock.now() - sinceMs >= this.#patienceMs);
     return overdue.map(([name]) => name);
   }
@@ -402,7 +402,7 @@ export class MemberChanges {
    */
   get #givesUpTheDead(): boolean {
     const { isVolatile = false, voters, network } = this.#deps;
-    return voters !== undefined || (isVolatile && network.listing?.isTrusted === true);
+    return voters !== undefined || (isVolatile && network.listed?.listing.isTrusted === true);
   }
 
   /** C8: how long a member may be disconnected before a non-member may replace it. */

@@ -11,14 +11,15 @@
 
 import { HoldfastError } from '../../base/errors.js';
 import { shortageOf } from '../../base/shortage.js';
-import { type BootstrapLimits, differingLimit } from '../../disk/bootstrap-limits.js';
+import { differingLimit } from '../../disk/bootstrap-limits.js';
 import { versionError } from '../../disk/entry-version.js';
-import { type BootstrapRecord, copiesText } from '../../disk/identity.js';
+import { type BootstrapRecord, copiesText, type Identity } from '../../disk/identity.js';
 import { type ClusterFacts, type Hello, type Served, zeroId } from '../../net/handshake.js';
-import type { LinkPeer, Refusal } from '../../net/link.js';
-import { isNew, type Member, memberIdOf } from '../../raft/configuration.js';
+import type { Refusal } from '../../net/link.js';
+import { isNew, type Member, memberIdOf, memberOf } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
+import type { ConnectedPeer, Network } from '../transport.js';
 import {
   awaitsMajority,
   clonedDirectoryError,
@@ -38,57 +39,36 @@ const OTHER_HISTORY =
 const LISTED_RIVAL =
   ', but has been in peers for longer than listLagMs. If each lists the other, the newer cluster refuses all calls';
 
-/** Dependencies of a {@link Membership}, including the constant fields of its handshakes. */
-export interface MembershipDeps
-  extends Omit<Hello, 'clusterId' | 'name' | 'address' | 'clusterVersion' | 'cluster' | 'served'> {
-  /** Returns this process. A discovered process learns its address only after startup. */
-  readonly self: () => LinkPeer;
-  /** Returns how long the data directory has served with a majority, or undefined without a directory. */
-  readonly served: () => Served | undefined;
-  /** I5: decides whether these connected processes belong to the cluster that the `peers` option describes. */
-  readonly relationTo: (processes: readonly MemberId[], hasSamePeers: boolean) => Relation;
-  /** Whether this process has a directory. */
-  readonly isDurable: boolean;
-  /** Limits for the encodings of collections, by name. */
-  readonly limits: BootstrapLimits;
-  /** Returns the newest known members of the cluster. */
-  readonly members: () => readonly Member[];
-  /** Returns this process and the connected ones, as they would appear in a configuration. */
-  readonly running: () => readonly Member[];
-  /** With discovery: whether a process has been in the peer list for longer than `listLagMs`. */
-  readonly isLongListed: (id: MemberId) => boolean;
-  /** The bootstrap record in the data directory, if there is one. */
-  readonly bootstrap: BootstrapRecord | undefined;
-  /** Called if this process can never take part, for example because the cluster version is too new (rule V5). */
-  readonly fail: (error: HoldfastError) => void;
-  /** C16: reports a process of another cluster that has been in the peer list for longer than `listLagMs`. */
-  readonly reportRival?: (name: string, error: HoldfastError) => void;
-  /** Creates a bootstrap record for these members and this cluster version. */
-  readonly newBootstrap: (members: readonly Member[], version: number) => BootstrapRecord;
-  /** Persists the bootstrap record. Throws if the write fails. */
-  readonly store: (bootstrap: BootstrapRecord) => void;
-  /** Returns the process that has locked our data directory, if that is another process. */
-  readonly active?: () => MemberId | undefined;
-  /** Overwrites the bootstrap record on disk with an updated one for the same cluster. Throws if the write fails. */
-  readonly update: (bootstrap: BootstrapRecord) => void;
-  readonly send: (to: MemberId, bootstrap: BootstrapRecord) => void;
-  /** Closes the connections to a process, with this reason. */
-  readonly disconnect: (id: MemberId, error: HoldfastError) => void;
-  /** Whether every shard (with `copies`, only shard 0) has a leader and a connected majority of voters. */
-  readonly isServing: () => boolean;
-  /** Called once this process has joined or bootstrapped a cluster. */
-  readonly bootstrapped: (bootstrap: BootstrapRecord) => void;
+/** The parts of a `Run` that a {@link Membership} uses. They are documented there. */
+export interface MembershipRun {
+  readonly traits: Omit<Hello, 'clusterId' | 'address' | 'clusterVersion'>;
+  readonly identity: Pick<Identity, 'rebootstrap' | 'members'> | undefined;
+  readonly servedTime: { readonly served: Served | undefined } | undefined;
+  readonly network: Pick<Network, 'connected'> & {
+    readonly sockets: {
+      readonly active: MemberId | undefined;
+      disconnect(id: MemberId, error: HoldfastError): void;
+    };
+    readonly known: { readonly members: readonly Member[] | undefined };
+    readonly service: { isServing(): boolean };
+    readonly listed: {
+      readonly self: Member;
+      readonly list: { readonly ownAddress: string };
+      relationTo(clusterId: string): Relation;
+      isLongListed(id: MemberId): boolean;
+      invite(id: MemberId, bootstrap: BootstrapRecord): void;
+    };
+  };
+  failSoon(error: unknown): void;
+  reportRefusal(name: string, error: HoldfastError): void;
+  newBootstrap(members: readonly Member[], version: number): BootstrapRecord;
+  storeBootstrap(bootstrap: BootstrapRecord): void;
+  openShards(bootstrap: BootstrapRecord): unknown;
 }
 
 /** Tracks which cluster this process belongs to. `PartialModeMembership` extends it for partial replication. */
 export class Membership {
-  readonly #deps: MembershipDeps;
-  /** The connected processes, each with the cluster id that it last reported. */
-  readonly #connected = new Map<MemberId, Hello>();
-  /** The connected processes to which we have sent the bootstrap record. */
-  readonly #admitted = new Set<MemberId>();
-  /** Bootstrap records offered by connected processes, kept until this process joins a cluster. */
-  readonly #offers = new Map<MemberId, BootstrapRecord>();
+  protected readonly run: MembershipRun;
   /** The names of members that belonged to another cluster when they were last reached. */
   readonly #foreignMembers = new Set<string>();
   /** C16: processes refused for belonging to another cluster. `#listedRivals` prunes them. */
@@ -98,9 +78,18 @@ export class Membership {
   #bootstrap: BootstrapRecord | undefined;
   #version = 0;
 
-  constructor(deps: MembershipDeps) {
-    this.#deps = deps;
-    this.#bootstrap = deps.bootstrap;
+  /** @param bootstrap - The bootstrap record in the data directory, if there is one. */
+  constructor(run: MembershipRun, bootstrap: BootstrapRecord | undefined) {
+    this.run = run;
+    this.#bootstrap = bootstrap;
+  }
+
+  get #peers(): ConnectedPeer[] {
+    return [...this.run.network.connected.values()];
+  }
+
+  get #members(): readonly Member[] {
+    return this.run.network.known.members ?? [];
   }
 
   /** The bootstrap record, or undefined until this process belongs to a cluster. */
@@ -122,13 +111,13 @@ export class Membership {
    * dialed a reused address (rule I5).
    */
   get mayBootstrap(): boolean {
-    if (this.hasRecord || !this.#hasListened || this.#deps.lostData) return false;
+    if (this.hasRecord || !this.#hasListened || this.run.traits.lostData) return false;
     return this.#clustersWithVoters().every((clusterId) => this.#relationTo(clusterId) === 'foreign');
   }
 
   /** Returns the ids of the clusters that have a voter connected to this process. */
   #clustersWithVoters(): string[] {
-    const voters = [...this.#connected.values()].filter(({ cluster }) => cluster?.isVoter);
+    const voters = this.#peers.filter(({ cluster }) => cluster?.isVoter);
     return [...new Set(voters.map(({ clusterId }) => clusterId))];
   }
 
@@ -138,17 +127,12 @@ export class Membership {
   }
 
   #relationTo(clusterId: string): Relation {
-    const processes = [...this.#connected].filter(([, hello]) => hello.clusterId === clusterId);
-    const hasSamePeers = processes.some(([, { peersDigest }]) => peersDigest === this.#deps.peersDigest);
-    return this.#deps.relationTo(
-      processes.map(([id]) => id),
-      hasSamePeers,
-    );
+    return this.run.network.listed.relationTo(clusterId);
   }
 
   /** The connected processes that have offered a bootstrap record which this process has not accepted. */
   get offeredBy(): MemberId[] {
-    return [...this.#offers.keys()];
+    return this.#peers.filter(({ offer }) => offer).map(({ id }) => id);
   }
 
   /** I6: whether this process is stopping in favor of one that runs on a copy of the same directory. */
@@ -168,41 +152,27 @@ export class Membership {
 
   /** Returns the identity of this process for a handshake. */
   hello(): Hello {
-    const { self, peerKind, lostData, incarnation, runId, shards, peersDigest, limits } = this.#deps;
-    const { copies, zone, syncsFirst, isDurable, voters } = this.#deps;
-    const { clusterId } = this;
-    const process = { ...self(), peerKind, lostData, incarnation, runId };
-    const clusterVersion = Math.max(this.#version, this.#bootstrap?.version ?? 0);
     return {
-      clusterId,
+      ...this.run.traits,
+      address: this.run.network.listed.list.ownAddress,
+      clusterId: this.clusterId,
       historyId: this.#bootstrap?.historyId,
-      ...process,
-      versions: this.#deps.versions,
-      clusterVersion,
-      shards,
-      copies,
-      ...(zone !== undefined && { zone }),
-      ...(isDurable && { isDurable }),
-      ...(syncsFirst && { syncsFirst }),
-      peersDigest,
-      voters,
-      served: this.#deps.served(),
-      limits,
+      clusterVersion: Math.max(this.#version, this.#bootstrap?.version ?? 0),
+      served: this.run.servedTime?.served,
       cluster: this.#bootstrap && this.#facts(this.#bootstrap),
     };
   }
 
   #facts({ bootstrappedAtMs = 0, ancestors, recovery }: BootstrapRecord): ClusterFacts {
-    const { incarnation, isServing } = this.#deps;
-    const members = this.#deps.members();
-    const isVoter = members.some(({ id }) => id === memberIdOf(incarnation));
+    const members = this.#members;
+    const isVoter = members.some(({ id }) => id === memberIdOf(this.run.traits.incarnation));
     const rivals = this.#listedRivals();
     return {
       ...(rivals.length > 0 && { rivals }),
       bootstrappedAtMs,
       ...(ancestors && { ancestors }),
       ...(recovery && { recovery }),
-      isServing: isServing(),
+      isServing: this.run.network.service.isServing(),
       isVoter,
       members: members.filter((member) => !isNew(member)).map(memberDigest),
     };
@@ -217,19 +187,14 @@ export class Membership {
    */
   #listedRivals(): string[] {
     for (const [id, rival] of this.#rivals) {
-      if (!this.#deps.isLongListed(id)) this.#rivals.delete(id);
+      if (!this.run.network.listed.isLongListed(id)) this.#rivals.delete(id);
       else if (!rival.isReported) {
         rival.isReported = true;
         const { code, message } = foreign(rival.hello, `belongs to another cluster${LISTED_RIVAL}`);
-        this.#deps.reportRival?.(rival.hello.name, new HoldfastError(code, message));
+        this.run.reportRefusal(rival.hello.name, new HoldfastError(code, message));
       }
     }
     return [...new Set([...this.#rivals.values()].map(({ hello }) => hello.clusterId))];
-  }
-
-  /** Returns the handshake of a connected process, updated with the cluster that it last reported. */
-  helloOf(id: MemberId): Hello | undefined {
-    return this.#connected.get(id);
   }
 
   /**
@@ -237,12 +202,21 @@ export class Membership {
    * and then join different ones. So shard messages are only accepted once this is true.
    */
   sharesCluster(id: MemberId): boolean {
-    return this.#bootstrap !== undefined && this.#connected.get(id)?.clusterId === this.#bootstrap.clusterId;
+    return this.hasRecord && this.run.network.connected.get(id)?.clusterId === this.clusterId;
   }
 
   /** Returns why a process is refused, or undefined if it is accepted. */
   checkPeer(hello: Hello): Refusal | undefined {
-    const { shards, copies, limits, peersDigest, voters } = this.#deps;
+    const {
+      name: ownName,
+      peerKind,
+      isDurable,
+      shards,
+      copies,
+      limits,
+      peersDigest,
+      voters,
+    } = this.run.traits;
     // Compare cluster ids before checking for a copied directory. `holdfast recover` changes the cluster id but keeps
     // the directory's id, so an old and a recovered copy must be treated as two competing clusters (C16).
     if (this.#isForeign(hello)) return this.meetRival(hello);
@@ -257,21 +231,14 @@ export class Membership {
       const { name, left, right } = differing;
       return foreign(hello, `has limits.${name}: ${left}, not ${right}`);
     }
-    if (hello.peerKind === 'replica' && this.#deps.members().some(({ name }) => name === hello.name))
+    if (hello.peerKind === 'replica' && this.#members.some(({ name }) => name === hello.name))
       return foreign(hello, `is a replica with the name of a member; ${replicaAdvice(hello.name)}`);
     // After a majority loss, voters without `dir` would presume a stopped voter dead, but one with a directory could
     // return and form a second majority.
-    if (
-      hello.peerKind === 'member' &&
-      this.#deps.peerKind === 'member' &&
-      (hello.isDurable ?? false) !== this.#deps.isDurable
-    )
-      return foreign(
-        hello,
-        `has ${hello.isDurable ? 'dir' : 'no dir'}, unlike ${this.#deps.self().name}. ${SAME_STORAGE}`,
-      );
+    if (hello.peerKind === 'member' && peerKind === 'member' && !hello.isDurable !== !isDurable)
+      return foreign(hello, `has ${hello.isDurable ? 'dir' : 'no dir'}, unlike ${ownName}. ${SAME_STORAGE}`);
     const isBootstrapping = hello.clusterId === zeroId && this.#bootstrap === undefined;
-    const bothBootstrap = isBootstrapping && canBootstrap(hello) && canBootstrap(this.#deps);
+    const bothBootstrap = isBootstrapping && canBootstrap(hello) && canBootstrap(this.run.traits);
     if (bothBootstrap && this.#hasEmptyNamesake(hello))
       return foreign(hello, 'is running twice; at the first start, each process needs its own name');
     if (bothBootstrap && hello.peersDigest !== peersDigest)
@@ -284,19 +251,19 @@ export class Membership {
   /** I6: refuses a process started from a copied directory. Stops this process instead if it is the losing copy. */
   #checkDirectory(hello: Hello): Refusal | undefined {
     const id = memberIdOf(hello.incarnation);
-    if (hello.incarnation === this.#deps.incarnation) {
+    if (hello.incarnation === this.run.traits.incarnation) {
       const own = this.hello();
       if (prevails(own, hello)) return { ...cloneRefusal(hello, own), isMutual: true };
       if (awaitsMajority(own, hello)) return { ...cloneRefusal(own, hello), isMutual: true };
-      this.#deps.fail(clonedDirectoryError(own, hello));
+      this.run.failSoon(clonedDirectoryError(own, hello));
       this.#hasYielded = true;
       // Also stop the processes that would keep serving this losing copy's data: those waiting for our directory lock
       // and, if the two copies have grown into separate clusters (`isFork`), all peers in our cluster.
       const isFork = hello.historyId !== own.historyId;
-      const dependent = [...this.#connected].filter(([other, { waiting }]) => {
+      const dependent = this.#peers.filter(({ id: other, waiting }) => {
         return waiting?.active === id || (isFork && this.sharesCluster(other));
       });
-      for (const [other] of dependent) this.#deps.disconnect(other, followedCloneError(hello));
+      for (const other of dependent) this.run.network.sockets.disconnect(other.id, followedCloneError(hello));
       return { ...cloneRefusal(own, hello), isMutual: true };
     }
     if (this.#hasOtherHistory(hello)) {
@@ -307,13 +274,13 @@ export class Membership {
     }
     // Catches a copy of a member's directory started under another name while the original is down. Only a
     // single-member store may be renamed.
-    const members = this.hasRecord ? this.#deps.members() : [];
+    const members = this.hasRecord ? this.#members : [];
     const member = members.length > 1 ? members.find((one) => one.id === id) : undefined;
     if (member !== undefined && member.name !== hello.name) return cloneRefusal(hello, member);
     // Two processes claim one directory's id. Keep the existing connection until they have settled which one continues.
     // A plain restart looks the same until the old connection closes, so refuse with `IO`, which makes the new process
     // retry soon.
-    const connected = this.#connected.get(id);
+    const connected = this.run.network.connected.get(id);
     if (connected === undefined || connected.runId === hello.runId) return undefined;
     const reason = `another process with the directory of ${hello.name}, or with a copy of it, is still connected`;
     return { code: 'IO', message: reason };
@@ -330,7 +297,7 @@ export class Membership {
   #hasOtherHistory({ clusterId, historyId, runId, waiting }: Hello): boolean {
     const own = this.#bootstrap?.historyId;
     if (own === undefined || clusterId !== this.clusterId || (historyId ?? runId) === own) return false;
-    return historyId !== undefined || waiting?.active !== memberIdOf(this.#deps.incarnation);
+    return historyId !== undefined || waiting?.active !== memberIdOf(this.run.traits.incarnation);
   }
 
   /**
@@ -338,7 +305,8 @@ export class Membership {
    * and so has stored the id there.
    */
   #adoptHistory(from: MemberId, historyId: string | undefined): void {
-    if (this.#bootstrap === undefined || historyId === undefined || from !== this.#deps.active?.()) return;
+    if (this.#bootstrap === undefined || historyId === undefined || from !== this.run.network.sockets.active)
+      return;
     this.#bootstrap = { ...this.#bootstrap, historyId };
   }
 
@@ -351,9 +319,9 @@ export class Membership {
    * bootstrap record must be unique.
    */
   #hasEmptyNamesake({ name, incarnation }: Hello): boolean {
-    const empty = [...this.#connected.values()].filter(({ clusterId }) => clusterId === zeroId);
+    const empty = this.#peers.filter(({ clusterId }) => clusterId === zeroId);
     return (
-      name === this.#deps.self().name ||
+      name === this.run.traits.name ||
       empty.some((other) => other.name === name && other.incarnation !== incarnation)
     );
   }
@@ -365,7 +333,7 @@ export class Membership {
     // so the conflict is reported to the application before either side shuts down.
     this.#rivals.set(memberIdOf(rival.incarnation), { hello: rival, isReported: hasListed(own, rival) });
     const reason = reasonToYield(own, rival) ?? this.#leftBehind(own, rival);
-    if (reason !== undefined) this.#deps.fail(reason);
+    if (reason !== undefined) this.run.failSoon(reason);
     // If the rival is the one that must stop, it will be restarted without a cluster. After a `FOREIGN` refusal we
     // would redial only seconds later, by which time the new process could have bootstrapped yet another cluster. The
     // code `IO` makes us redial soon.
@@ -380,7 +348,7 @@ export class Membership {
    * cluster while it is still running. Without this check, it would serve the old data forever.
    */
   #leftBehind({ cluster }: Hello, rival: Hello): HoldfastError | undefined {
-    const names = this.#deps.members().map(({ name }) => name);
+    const names = this.#members.map(({ name }) => name);
     if (cluster?.isVoter || cluster?.isServing) return undefined;
     if (this.#hasSucceeded(rival)) return leftBehindError([`${rival.name} and the other peers`]);
     if (!names.includes(rival.name)) return undefined;
@@ -395,8 +363,8 @@ export class Membership {
    * cluster without directories only bootstraps when no listed process belongs to another cluster.
    */
   #hasSucceeded(rival: Hello): boolean {
-    const isAlone = [...this.#connected.keys()].every((id) => !this.sharesCluster(id));
-    const isListed = this.#deps.isLongListed(memberIdOf(rival.incarnation));
+    const isAlone = this.#peers.every(({ id }) => !this.sharesCluster(id));
+    const isListed = this.run.network.listed.isLongListed(memberIdOf(rival.incarnation));
     return this.#bootstrap?.isDurable === false && isAlone && isListed && rival.cluster?.isServing === true;
   }
 
@@ -406,13 +374,12 @@ export class Membership {
    * must complete the handshake to verify that we know the secret, and then stops by itself.
    */
   #checkVersions(hello: Hello): Refusal | undefined {
-    const { versions, fail } = this.#deps;
+    const { versions } = this.run.traits;
     if (hello.clusterVersion > versions.newest) {
-      const error = versionError(hello.clusterVersion, versions, `peer ${hello.name}`);
-      fail(error);
+      this.run.failSoon(versionError(hello.clusterVersion, versions, `peer ${hello.name}`));
       return {
         code: 'VERSION',
-        message: `the release of peer ${this.#deps.self().name} does not support cluster version ${hello.clusterVersion}`,
+        message: `the release of peer ${this.run.traits.name} does not support cluster version ${hello.clusterVersion}`,
       };
     }
     const { oldest, newest } = hello.versions;
@@ -423,20 +390,19 @@ export class Membership {
   }
 
   /** Called when a process that passed {@link checkPeer} has connected. */
-  up(hello: Hello): void {
-    const id = memberIdOf(hello.incarnation);
-    this.#connected.set(id, hello);
-    this.#adoptHistory(id, hello.historyId);
-    if (this.sharesCluster(id)) this.#foreignMembers.delete(hello.name);
+  up({ id, name, historyId }: ConnectedPeer): void {
+    this.#adoptHistory(id, historyId);
+    if (this.sharesCluster(id)) this.#foreignMembers.delete(name);
     this.#disconnectForeign();
     this.admit();
   }
 
   /** Called when a connected process reports which cluster it belongs to. */
   stated(id: MemberId, { clusterId, historyId }: Pick<Hello, 'clusterId' | 'historyId'>): void {
-    const hello = this.#connected.get(id);
-    if (hello === undefined || (hello.clusterId === clusterId && hello.historyId === historyId)) return;
-    this.#connected.set(id, { ...hello, clusterId, historyId });
+    const peer = this.run.network.connected.get(id);
+    if (peer === undefined || (peer.clusterId === clusterId && peer.historyId === historyId)) return;
+    peer.clusterId = clusterId;
+    peer.historyId = historyId;
     this.#adoptHistory(id, historyId);
     this.#disconnectForeign();
   }
@@ -449,7 +415,7 @@ export class Membership {
    */
   admit(): void {
     const initialMembers = this.#bootstrap?.members.map(({ id }) => id) ?? [];
-    this.#admit((id) => initialMembers.includes(id) || this.#deps.isServing());
+    this.#admit((id) => initialMembers.includes(id) || this.run.network.service.isServing());
   }
 
   /**
@@ -460,14 +426,14 @@ export class Membership {
     this.#admit((id) => ids.includes(id));
   }
 
-  #admit(isAdmitted: (id: MemberId) => boolean): void {
+  #admit(mayJoin: (id: MemberId) => boolean): void {
     if (!this.hasRecord) return;
-    for (const [id, hello] of this.#connected) {
-      if (hello.clusterId !== zeroId || this.#admitted.has(id) || !isAdmitted(id)) continue;
+    for (const peer of this.run.network.connected.values()) {
+      if (peer.clusterId !== zeroId || peer.isAdmitted || !mayJoin(peer.id)) continue;
       const bootstrap = this.#withHistoryId();
       if (bootstrap === undefined) return;
-      this.#admitted.add(id);
-      this.#deps.send(id, bootstrap);
+      peer.isAdmitted = true;
+      this.run.network.listed.invite(peer.id, bootstrap);
     }
   }
 
@@ -479,24 +445,20 @@ export class Membership {
     if (this.#bootstrap === undefined || this.#bootstrap.historyId !== undefined) return this.#bootstrap;
     // Only the process with the directory lock can persist the id. If a process waiting for the lock chose its own, the
     // two would refuse each other.
-    if (this.#deps.active?.() !== undefined) return undefined;
-    const bootstrap = { ...this.#bootstrap, historyId: this.#deps.runId };
+    if (this.run.network.sockets.active !== undefined) return undefined;
+    const bootstrap = { ...this.#bootstrap, historyId: this.run.traits.runId };
     try {
-      this.#deps.update(bootstrap);
+      this.run.identity?.rebootstrap(bootstrap, this.run.identity.members);
     } catch (error) {
-      if (shortageOf(error) === undefined) this.#deps.fail(error as HoldfastError);
+      if (shortageOf(error) === undefined) this.run.failSoon(error);
       return undefined;
     }
     this.#bootstrap = bootstrap;
     return bootstrap;
   }
 
-  /** Called when a process disconnects. */
-  down(peer: MemberId): void {
-    this.#connected.delete(peer);
-    this.#admitted.delete(peer);
-    this.#offers.delete(peer);
-  }
+  /** Hook for subclasses, called when a process has disconnected. */
+  down(_peer: ConnectedPeer): void {}
 
   /** Allows bootstrapping from now on. Called once an existing cluster has had time to contact this process. */
   start(): void {
@@ -506,7 +468,8 @@ export class Membership {
   /** Remembers a bootstrap record that another process has offered. {@link join} decides whether to accept it. */
   received(from: MemberId, bootstrap: BootstrapRecord): void {
     this.stated(from, bootstrap);
-    if (!this.hasRecord && this.#connected.has(from)) this.#offers.set(from, bootstrap);
+    const peer = this.run.network.connected.get(from);
+    if (!this.hasRecord && peer !== undefined) peer.offer = bootstrap;
   }
 
   /**
@@ -514,9 +477,10 @@ export class Membership {
    * Retried whenever the peer list or a report changes, because an offer can arrive before the evidence for it.
    */
   join(): MemberId | undefined {
-    const accepted = [...this.#offers].find(([, bootstrap]) => this.#mayJoin(bootstrap));
-    if (accepted !== undefined) this.#setBootstrap(accepted[1]);
-    return accepted?.[0];
+    if (this.hasRecord) return undefined;
+    const inviter = this.#peers.find(({ offer }) => offer && this.#mayJoin(offer));
+    if (inviter?.offer) this.#setBootstrap(inviter.offer);
+    return inviter?.id;
   }
 
   #mayJoin({ clusterId, members, ancestors }: BootstrapRecord): boolean {
@@ -526,7 +490,7 @@ export class Membership {
     const relations = others.map((id) => this.#relationTo(id));
     // If this process is among the initial members, it voted to bootstrap the offered cluster, so it needs no further
     // evidence that the cluster is its own.
-    const isInitialMember = members.some(({ id }) => id === memberIdOf(this.#deps.incarnation));
+    const isInitialMember = members.some(({ id }) => id === memberIdOf(this.run.traits.incarnation));
     if (isInitialMember) return relations.every((relation) => relation === 'foreign');
     return this.isOwnCluster(clusterId) && !relations.includes('own');
   }
@@ -536,8 +500,8 @@ export class Membership {
     this.#bootstrap = bootstrap;
     // A process that we admitted before the recovery may not have reported the old cluster id yet. `#disconnectForeign`
     // would assume that it has no cluster, and keep the connection.
-    for (const id of [...this.#admitted])
-      this.#deps.disconnect(id, new HoldfastError('IO', 'the cluster was recovered'));
+    for (const { id } of this.#peers.filter(({ isAdmitted }) => isAdmitted))
+      this.run.network.sockets.disconnect(id, new HoldfastError('IO', 'the cluster was recovered'));
     this.#disconnectForeign();
   }
 
@@ -546,9 +510,9 @@ export class Membership {
    * The new handshake describes both clusters, so it can report the reason and apply rule C16.
    */
   #disconnectForeign(): void {
-    for (const [id, hello] of [...this.#connected]) {
-      if (this.#isForeign(hello) || this.#hasOtherHistory(hello))
-        this.#deps.disconnect(id, new HoldfastError('IO', 'the clusters differ'));
+    for (const peer of this.#peers) {
+      if (this.#isForeign(peer) || this.#hasOtherHistory(peer))
+        this.run.network.sockets.disconnect(peer.id, new HoldfastError('IO', 'the clusters differ'));
     }
   }
 
@@ -557,16 +521,15 @@ export class Membership {
    * disconnected.
    */
   bootstrapCluster(initialMembers: readonly MemberId[]): void {
-    const running = this.#deps.running().filter(({ id }) => initialMembers.includes(id));
+    const self = { ...this.run.network.listed.self, versions: this.run.traits.versions };
+    const running = [self, ...this.#peers].filter(({ id }) => initialMembers.includes(id));
     if (running.length < initialMembers.length) return;
-    const { voters = running.length, newBootstrap } = this.#deps;
-    const members = filledUp([], running, voters).toSorted((one, other) => (one.name < other.name ? -1 : 1));
-    const hellos = initialMembers.flatMap((id) => this.#connected.get(id) ?? []);
-    const bootstrap = newBootstrap(
-      members,
-      Math.min(...[this.#deps, ...hellos].map(({ versions }) => versions.newest)),
-    );
-    this.#setBootstrap(initialMembers.length > 1 ? { ...bootstrap, historyId: this.#deps.runId } : bootstrap);
+    const { voters = running.length, runId } = this.run.traits;
+    const chosen = filledUp([], running.map(memberOf), voters);
+    const members = chosen.toSorted((one, other) => (one.name < other.name ? -1 : 1));
+    const version = Math.min(...[self, ...running].map(({ versions }) => versions.newest));
+    const bootstrap = this.run.newBootstrap(members, version);
+    this.#setBootstrap(initialMembers.length > 1 ? { ...bootstrap, historyId: runId } : bootstrap);
   }
 
   /**
@@ -574,14 +537,14 @@ export class Membership {
    * crashed after sending it would bootstrap a second cluster on restart.
    */
   #setBootstrap(bootstrap: BootstrapRecord): void {
-    const { versions } = this.#deps;
+    const { versions } = this.run.traits;
     if (bootstrap.version > versions.newest) throw versionError(bootstrap.version, versions, 'the cluster');
-    this.#deps.store(bootstrap);
+    this.run.storeBootstrap(bootstrap);
     this.#bootstrap = bootstrap;
-    this.#offers.clear();
+    for (const peer of this.#peers) peer.offer = undefined;
     this.#disconnectForeign();
     this.admit();
-    this.#deps.bootstrapped(bootstrap);
+    this.run.openShards(bootstrap);
   }
 }
 

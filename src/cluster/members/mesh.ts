@@ -19,7 +19,7 @@ import type { ConnectedPeer, ReportedLink } from '../transport.js';
 /** Dependencies of a {@link Mesh}. */
 export interface MeshDeps {
   readonly self: MemberId;
-  readonly connected: ReadonlyMap<MemberId, Pick<ConnectedPeer, 'id' | 'peerKind' | 'host' | 'links'>>;
+  readonly connected: ReadonlyMap<MemberId, ConnectedPeer>;
   /** Whether a connected process belongs to our cluster. The reports of other processes are ignored. */
   readonly sharesCluster: (id: MemberId) => boolean;
 }
@@ -71,7 +71,7 @@ export class Mesh {
     // A process that has just acquired the directory lock has the data, but cannot know which connections are missing
     // until it has reconnected and received a report.
     const hasNoReport = [...connected.values()].every(
-      ({ peerKind, links }) => peerKind === 'replica' || !links,
+      ({ peerKind, report }) => peerKind === 'replica' || !report?.links,
     );
     if (hasNoReport && electorate.voters.length > 1 && electorate.voters.includes(self)) return true;
     const unreached = electorate.voters.filter((id) => this.isOnlyReachedByOthers(id));
@@ -122,7 +122,7 @@ export class Mesh {
 
   #linkOf(from: MemberId, to: MemberId): ReportedLink | undefined {
     const { connected, sharesCluster } = this.#deps;
-    return sharesCluster(from) ? connected.get(from)?.links?.find(({ id }) => id === to) : undefined;
+    return sharesCluster(from) ? connected.get(from)?.report?.links?.find(({ id }) => id === to) : undefined;
   }
 }
 

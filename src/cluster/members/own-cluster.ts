@@ -7,7 +7,7 @@
  */
 import type { LinkTarget } from '../../net/link-targets.js';
 import type { Member } from '../../raft/configuration.js';
-import type { Milliseconds } from '../../raft/types.js';
+import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { PeerList } from '../discovery/peer-list.js';
 import type { ConnectedPeer } from '../transport.js';
 
@@ -20,6 +20,7 @@ export type Relation = 'own' | 'undecided' | 'foreign';
 
 /** The options of the process that wants to join a cluster. */
 export interface Applicant {
+  readonly id: MemberId;
   readonly list: PeerList;
   readonly listLagMs: Milliseconds;
   readonly isReplica: boolean;
@@ -63,8 +64,7 @@ export class Evidence {
   get relation(): Relation {
     if (this.#isOwn) return 'own';
     const { processes } = this.#cluster;
-    // `listsUs` is undefined until the first report of a process arrives.
-    const mayBeOwn = processes.some(({ listsUs }) => listsUs === undefined || (listsUs && this.hasSamePeers));
+    const mayBeOwn = processes.some((one) => !one.report || (this.#isListedBy(one) && this.hasSamePeers));
     return mayBeOwn ? 'undecided' : 'foreign';
   }
 
@@ -106,7 +106,7 @@ export class Evidence {
       // If our `peers` option lists nobody else, the only evidence is that the other process lists us. That counts only
       // if it lists peers by name, because discovery lists whichever process happens to run at an address.
       const isNamed = process.listing !== undefined && process.listing.voters === undefined;
-      return process.listsUs && (this.#isAlone ? isNamed : this.#lists(process));
+      return this.#isListedBy(process) && (this.#isAlone ? isNamed : this.#lists(process));
     });
   }
 
@@ -139,6 +139,10 @@ export class Evidence {
       const isEnough = listed > 1 || list.fixed !== undefined || isMostOfList || this.isMutual;
       return 2 * listed > members.length && isEnough;
     });
+  }
+
+  #isListedBy({ report }: ConnectedPeer): boolean {
+    return report?.listedEmpty?.includes(this.#applicant.id) === true;
   }
 
   #lists(process: Member): boolean {

@@ -14,7 +14,7 @@ import type { Network } from '../transport.js';
 export function remedyOf(
   configuration: Configuration,
   self: MemberId,
-  network: Pick<Network, 'isUp' | 'listing' | 'listProblem'>,
+  network: Pick<Network, 'isUp' | 'listed'>,
   hasDirectories: boolean,
 ): string | undefined {
   const isRunning = (id: MemberId) => id === self || network.isUp(id);
@@ -23,11 +23,11 @@ export function remedyOf(
   const names = absent.map(({ name }) => name).join(', ');
   const voters = `Unreachable members: ${names || 'those before the last change'}`;
   const state =
-    network.listProblem === undefined
+    network.listed?.list.problem === undefined
       ? withDeadNodeAdvice(voters)
-      : `${voters}. Repair the list of peers first, because no process can take their place without it (${network.listProblem})`;
+      : `${voters}. Repair the list of peers first, because no process can take their place without it (${network.listed.list.problem})`;
   const recover = 'run `holdfast recover --peer` with the address of a process that has the data';
-  const { isTrusted, addresses } = network.listing ?? {};
+  const { isTrusted, addresses } = network.listed?.listing ?? {};
   if (!hasDirectories && isTrusted && absent.every(({ address }) => addresses?.includes(address) ?? true))
     return `${state}. If they have died, the cluster continues once they are replaced and each address in the peers option answers. To continue without replacements, ${recover}`;
   return hasDirectories

@@ -8,7 +8,7 @@ import type { VersionStatus } from '../../status/status.js';
 import type { Clock } from '../clock.js';
 import type { GroupClock } from '../shard/group-clock.js';
 import type { ShardDriver } from '../shard/shard-driver.js';
-import type { ConnectedPeer, Network } from '../transport.js';
+import type { Network } from '../transport.js';
 
 /** Dependencies of {@link VersionChanges}. */
 export interface VersionChangesDeps {
@@ -137,8 +137,9 @@ export class VersionChanges {
   }
 
   /** This process and the connected ones. Replicas count, because they also execute the log. */
-  #processes(): Pick<ConnectedPeer, 'name' | 'newest'>[] {
+  #processes(): { readonly name: string; readonly newest: number }[] {
     const { self, versions, network } = this.#deps;
-    return [{ name: self.name, newest: versions.newest }, ...network.connected.values()];
+    const processes = [{ name: self.name, versions }, ...network.connected.values()];
+    return processes.map(({ name, versions: { newest } }) => ({ name, newest }));
   }
 }

@@ -3,19 +3,19 @@
  * keeps all Raft logs (rule H13). A process that still has the old id can therefore rejoin with its data, instead of
  * being rejected as part of a different cluster.
  */
-import type { HoldfastError } from '../../base/errors.js';
 import type { BootstrapRecord } from '../../disk/identity.js';
 import type { Hello } from '../../net/handshake.js';
 import type { Refusal } from '../../net/link.js';
-import type { MemberId, Milliseconds } from '../../raft/types.js';
-import { Membership, type MembershipDeps } from '../members/membership.js';
+import type { Milliseconds } from '../../raft/types.js';
+import { Membership, type MembershipRun } from '../members/membership.js';
+import type { ConnectedPeer } from '../transport.js';
 
 /** Rejects a handshake in which one side sent the previous cluster id. The code `IO` makes both reconnect soon. */
 const RECOVERED: Refusal = { code: 'IO', message: 'the cluster was recovered', isMutual: true };
 /** The time that the processes get to connect again after a recovery of shard 0. */
 const SETTLE_MS = 3_000;
 
-interface Deps extends MembershipDeps {
+interface Deps {
   /**
    * Persists the record in place of the previous one, and raises shard 0's term to fence off its old leaders. Throws
    * on failure.
@@ -33,8 +33,8 @@ export class PartialModeMembership extends Membership {
   readonly #deps: Deps;
   #unsettledAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
 
-  constructor(deps: Deps) {
-    super(deps);
+  constructor(run: MembershipRun, bootstrap: BootstrapRecord | undefined, deps: Deps) {
+    super(run, bootstrap);
     this.#deps = deps;
   }
 
@@ -47,9 +47,8 @@ export class PartialModeMembership extends Membership {
     return this.#deps.now() - this.#unsettledAtMs >= SETTLE_MS;
   }
 
-  override down(peer: MemberId): void {
-    if (this.sharesCluster(peer)) this.#unsettledAtMs = this.#deps.now();
-    super.down(peer);
+  override down({ clusterId }: ConnectedPeer): void {
+    if (clusterId === this.bootstrap?.clusterId) this.#unsettledAtMs = this.#deps.now();
   }
 
   /** Switches to the cluster created by a recovery of shard 0, keeping all data. */
@@ -80,7 +79,7 @@ export class PartialModeMembership extends Membership {
     try {
       this.continueAs({ ...this.bootstrap, ...continuation });
     } catch (error) {
-      this.#deps.fail(error as HoldfastError);
+      this.run.failSoon(error);
     }
     return true;
   }

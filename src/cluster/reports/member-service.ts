@@ -17,6 +17,7 @@ import { namesOf } from '../../status/peers.js';
 import type { Clock } from '../clock.js';
 import { failureOf } from '../failure.js';
 import { LeaderReports } from '../leader-reports.js';
+import { waiting } from '../members/member-changes.js';
 import { describeSplit, type Mesh } from '../members/mesh.js';
 import type { Failure, PeerInfo, ShardReport } from '../protocol.js';
 import type { Network } from '../transport.js';
@@ -61,8 +62,6 @@ export interface MemberServiceDeps {
 export class MemberService {
   /** Whether this process has finished its work, and only keeps running while other processes need its vote. */
   isStopping = false;
-  /** The connected processes that have reported {@link isStopping}. */
-  readonly stopping = new Set<MemberId>();
   protected readonly deps: MemberServiceDeps;
   /** What the leaders have reported, including this process. */
   readonly reports: LeaderReports;
@@ -144,7 +143,6 @@ export class MemberService {
    * as not `done`.
    */
   down(peer: MemberId): void {
-    this.stopping.delete(peer);
     for (const { id, name } of this.deps.peers()) if (id === peer) this.#reservedUntilMs.delete(name);
     for (const { to, end } of this.#pending.values()) if (to === peer) end(noLeader);
   }
@@ -221,8 +219,8 @@ export class MemberService {
   async #mayStop(request: MemberRequest & { action: 'stop' }): Promise<MemberReply> {
     const { name, isStopping = false, reserves } = request;
     this.isStopping ||= isStopping;
-    const areOthersStopping = [...this.deps.network.connected.keys()].every((id) => this.stopping.has(id));
-    if (isStopping && areOthersStopping) return { done: true };
+    const others = [...this.deps.network.connected.values()];
+    if (isStopping && others.every(({ report }) => report?.isStopping)) return { done: true };
     const reply = this.#canStop(name);
     const voters = this.deps.peers().filter(({ hasVote }) => hasVote);
     if (!reply.done || !reserves || voters.length < 2 || voters.every((peer) => peer.name !== name))
@@ -240,7 +238,8 @@ export class MemberService {
     const { clock, network, peers, leader } = this.deps;
     if (leader() !== 'self') return noLeader;
     const isLeaving = (peer: PeerInfo) =>
-      (this.#reservedUntilMs.get(peer.name) ?? 0) > clock.now() || network.connected.get(peer.id)?.isClosing;
+      (this.#reservedUntilMs.get(peer.name) ?? 0) > clock.now() ||
+      network.connected.get(peer.id)?.report?.isClosing;
     const leaving = peers().filter((peer) => peer.isConnected && peer.name !== name && isLeaving(peer));
     const alone = this.#canStop(name);
     if (!alone.done) return alone;
@@ -289,5 +288,4 @@ export class MemberService {
   }
 }
 
-const waiting = (reason: string): MemberReply => ({ done: false, reason });
 const noLeader = waiting('shard 0 has no leader');

@@ -8,6 +8,7 @@
 import type { ShardId } from '../../engine/router.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { DriverStatus } from '../protocol.js';
+import type { ConnectedPeer, Network } from '../transport.js';
 
 /** How long a peer must have been connected before it receives a shard for load balancing. */
 const SETTLED_MS = 10_000;
@@ -27,47 +28,36 @@ export interface Move {
   readonly to: MemberId;
 }
 
-/** Tracks the connectivity of the members, and picks the leadership transfers for this process. */
+/** Picks the leadership transfers for this process. */
 export class Placement {
   /**
    * Set when this process is about to close, which makes it report 0 connected members. Having handed over its shards,
    * it would otherwise look like the best target for the next transfer.
    */
   isLeaving = false;
-  /** Connected members, and since when. */
-  readonly #up = new Map<MemberId, Milliseconds>();
-  /** How many members each connected member reaches, as it reported. */
-  readonly #reach = new Map<MemberId, number>();
+  readonly #connected: Network['connected'];
   /** When a better-connected member was first seen. Undefined while there is none. */
   #detourSinceMs: Milliseconds | undefined;
   #balancedAtMs = 0;
   /** The shards that {@link moves} has recently returned, and when. */
   readonly #movedAtMs = new Map<ShardId, Milliseconds>();
 
+  constructor(connected: Network['connected']) {
+    this.#connected = connected;
+  }
+
+  get #members(): ConnectedPeer[] {
+    return [...this.#connected.values()].filter(({ peerKind }) => peerKind !== 'replica');
+  }
+
   /** How many other members this process reaches. */
   get reach(): number {
-    return this.isLeaving ? 0 : this.#up.size;
+    return this.isLeaving ? 0 : this.#members.length;
   }
 
   /** Whether this process is about to give up a shard that it leads. */
   isResigning(shard: ShardId): boolean {
     return this.isLeaving || this.#movedAtMs.has(shard);
-  }
-
-  /** Called when a member connects. */
-  up(peer: MemberId, nowMs: Milliseconds): void {
-    this.#up.set(peer, nowMs);
-  }
-
-  /** Called when a member disconnects. */
-  down(peer: MemberId): void {
-    this.#up.delete(peer);
-    this.#reach.delete(peer);
-  }
-
-  /** A connected member reports how many others it reaches. A closing member reports 0. */
-  reported(peer: MemberId, reach: number): void {
-    if (this.#up.has(peer)) this.#reach.set(peer, reach);
   }
 
   /**
@@ -78,6 +68,7 @@ export class Placement {
    * the shards (rule G7).
    */
   moves(self: MemberId, shards: readonly DriverStatus[], nowMs: Milliseconds): readonly Move[] {
+    if (this.isLeaving) return [];
     for (const [shard, atMs] of this.#movedAtMs)
       if (nowMs - atMs >= RESIGNING_MS) this.#movedAtMs.delete(shard);
     const moves = this.#pickMoves(self, shards, nowMs);
@@ -87,11 +78,13 @@ export class Placement {
 
   #pickMoves(self: MemberId, shards: readonly DriverStatus[], nowMs: Milliseconds): readonly Move[] {
     const led = shards.filter(({ role, barrierUntil }) => role === 'leader' && nowMs >= barrierUntil);
+    const { reach } = this;
+    const better = this.#members
+      .filter((peer) => reachOf(peer) > reach)
+      .sort((a, b) => reachOf(b) - reachOf(a));
     const detours = led.flatMap(({ shard, voters }) => {
-      const [best] = [...this.#reach]
-        .filter(([peer]) => voters.includes(peer))
-        .sort(([, left], [, right]) => right - left);
-      return best === undefined || best[1] <= this.reach ? [] : { shard, to: best[0] };
+      const [best] = better.filter(({ id }) => voters.includes(id));
+      return best === undefined ? [] : { shard, to: best.id };
     });
     if (detours.length === 0) {
       this.#detourSinceMs = undefined;
@@ -111,9 +104,9 @@ export class Placement {
     const leads = (peer: MemberId): number => shards.filter(({ leader }) => leader === peer).length;
     // With a difference of one, the transfer would only swap the two counts, and the shard would move back
     // and forth.
-    const targets = [...this.#up]
-      .filter(([peer, sinceMs]) => nowMs - sinceMs >= SETTLED_MS && this.#reach.get(peer) === this.reach)
-      .map(([peer]) => peer)
+    const targets = this.#members
+      .filter((peer) => nowMs - peer.sinceMs >= SETTLED_MS && reachOf(peer) === this.reach)
+      .map(({ id }) => id)
       .filter((peer) => leads(peer) <= leads(self) - 2)
       .sort((a, b) => leads(a) - leads(b));
     // Move the highest-numbered shard. Shard 0 stays, because Sentinel clients reconnect when its leader changes. The
@@ -131,3 +124,5 @@ export class Placement {
     return [];
   }
 }
+
+const reachOf = ({ report }: ConnectedPeer): number => report?.reach ?? 0;

@@ -19,8 +19,7 @@ import { ADDRESS, CONFIGURATION } from '../../net/configuration-shapes.js';
 import { APPLIED } from '../archive/shapes.js';
 import type { Copying } from '../partial-protocol.js';
 import type { BackupReport, ShardBackup, ShardReport } from '../protocol.js';
-import type { Listing } from '../transport.js';
-import type { Report } from './reports.js';
+import type { Listing, Report } from '../transport.js';
 
 const IDS = listOf(count);
 const NON_EMPTY_ADDRESS = shapeOf<string>((value) => value !== '' && ADDRESS(value) === undefined);

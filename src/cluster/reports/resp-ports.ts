@@ -5,8 +5,6 @@ import type { MemberId } from '../../raft/types.js';
 import type { RespPort } from '../../status/status.js';
 import type { PeerInfo } from '../protocol.js';
 
-type Process = Pick<PeerInfo, 'id' | 'name'>;
-
 /**
  * A discovered process can start its RESP server before it knows its own address, so it may report a wildcard host such
  * as `0.0.0.0`. Replaces the wildcard with the process's host. Returns undefined while that host is unknown.
@@ -20,35 +18,19 @@ function reachablePort(resp: RespPort, { address }: PeerInfo): RespPort | undefi
 
 /** The RESP server addresses of this process and of the peers that have reported one. */
 export class RespPorts {
-  readonly #open = new Map<MemberId, RespPort>();
   /** The last known address by peer name. Kept while a member is disconnected. */
   readonly #last = new Map<string, RespPort>();
 
-  /** Returns the RESP address of this process or of a connected one. */
-  of(id: MemberId): RespPort | undefined {
-    return this.#open.get(id);
-  }
-
-  /** Records the RESP address of a process. Returns whether it has changed. */
-  set({ id, name }: Process, resp: RespPort | undefined): boolean {
-    const before = this.#open.get(id);
-    if (resp === undefined) return this.#open.delete(id);
-    this.#open.set(id, resp);
-    this.#last.set(name, resp);
-    return before?.address !== resp.address || before.isTls !== resp.isTls;
-  }
-
-  /** Called when a process disconnects. */
-  down(id: MemberId): void {
-    this.#open.delete(id);
-  }
-
   /** Returns `peers` (all members and connected processes) with their RESP addresses. Forgets all other names. */
-  addTo(peers: readonly PeerInfo[]): PeerInfo[] {
+  addTo(peers: readonly PeerInfo[], portOf: (id: MemberId) => RespPort | undefined): PeerInfo[] {
+    for (const { id, name } of peers) {
+      const resp = portOf(id);
+      if (resp !== undefined) this.#last.set(name, resp);
+    }
     for (const name of this.#last.keys())
       if (peers.every((peer) => peer.name !== name)) this.#last.delete(name);
     return peers.map((peer) => {
-      const reported = peer.isConnected ? this.#open.get(peer.id) : this.#last.get(peer.name);
+      const reported = peer.isConnected ? portOf(peer.id) : this.#last.get(peer.name);
       const resp = reported && reachablePort(reported, peer);
       return resp === undefined ? peer : { ...peer, resp };
     });

@@ -1,34 +1,30 @@
-import { zeroId } from '../../net/handshake.js';
+import { type Hello, zeroId } from '../../net/handshake.js';
+import type { Link } from '../../net/link.js';
 import { type Member, memberOf } from '../../raft/configuration.js';
+import type { MemberId } from '../../raft/types.js';
+import type { RespPort } from '../../status/status.js';
 import type { KnownMembers, KnownProcess } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
 import type { Mesh } from '../members/mesh.js';
-import type { PeerInfo } from '../protocol.js';
-import type { Network } from '../transport.js';
+import type { PeerInfo, WorkerSetup } from '../protocol.js';
+import type { Network, Report } from '../transport.js';
 import { RespPorts } from './resp-ports.js';
 
 /** Dependencies of a {@link Roster}. */
-export interface RosterDeps {
-  /** Returns this process. Its address can change. */
-  readonly self: () => Member;
-  readonly pid: number;
-  readonly isReplica: boolean;
-  /** Whether another process holds the lock on the data directory. */
-  readonly isStandby: boolean;
-  readonly connected: Network['connected'];
-  readonly membership: Pick<Membership, 'clusterId' | 'helloOf'>;
+export interface RosterDeps extends Pick<Network, 'connected'> {
+  readonly run: { readonly setup: WorkerSetup; readonly membership: Membership };
+  readonly sockets: { readonly link: Pick<Link, 'lastErrors'> | undefined };
+  readonly listed: { readonly self: Member };
   readonly known: KnownMembers;
-  readonly mesh: Pick<Mesh, 'isOnlyReachedByOthers'>;
-  /** Returns why the last connection to a name has failed. */
-  readonly errorOf: (name: string) => string | undefined;
-  readonly onChange: (peers: readonly PeerInfo[]) => void;
+  readonly mesh: Mesh;
 }
 
 /** Builds the list of members and other running processes that the application sees in the status and in events. */
 export class Roster {
-  readonly respPorts = new RespPorts();
+  /** The address of this process's RESP server. */
+  resp: RespPort | undefined;
+  readonly #respPorts = new RespPorts();
   readonly #deps: RosterDeps;
-  #announced = '';
 
   constructor(deps: RosterDeps) {
     this.#deps = deps;
@@ -36,53 +32,42 @@ export class Roster {
 
   /** W8: this process and those waiting for its directory lock. Undefined if none is waiting. */
   get processes(): PeerInfo['processes'] {
-    const { self, pid, connected } = this.#deps;
+    const { run, listed, connected } = this.#deps;
     const others = [...connected.values()].flatMap(({ waiting }) =>
-      waiting?.active === self().id ? { pid: waiting.pid, hasLock: false } : [],
+      waiting?.active === listed.self.id ? { pid: waiting.pid, hasLock: false } : [],
     );
-    return others.length === 0 ? undefined : [{ pid, hasLock: true }, ...others];
+    return others.length === 0 ? undefined : [{ pid: run.setup.pid, hasLock: true }, ...others];
   }
 
   list(): PeerInfo[] {
-    const { self, isReplica, isStandby, connected, membership, known, mesh, errorOf } = this.#deps;
+    const { run, sockets, listed, connected, known, mesh } = this.#deps;
     const others = [...connected.values()].map((peer) =>
-      withTraits(memberOf(peer), {
-        clusterId: membership.helloOf(peer.id)?.clusterId,
-        isReplica: peer.peerKind === 'replica',
-        isStandby: peer.waiting !== undefined,
-        processes: peer.processes,
-      }),
+      processOf(peer, peer.waiting !== undefined, peer.report),
     );
-    const own = withTraits(self(), {
-      clusterId: membership.clusterId,
-      isReplica,
-      isStandby,
-      processes: this.processes,
-    });
+    const self = {
+      ...listed.self,
+      clusterId: run.membership.clusterId,
+      peerKind: run.setup.settings.peerKind,
+    };
+    const own = processOf(self, run.setup.joined !== undefined, this);
+    const errorOf = (name: string) => sockets.link?.lastErrors().get(name);
     const described = known.describe([own, ...others], errorOf).map((peer): PeerInfo => {
       return mesh.isOnlyReachedByOthers(peer.id) ? { ...peer, isReachedByOthers: true } : peer;
     });
-    return this.respPorts.addTo(described);
-  }
-
-  /** Calls `onChange` if the list differs from the last announced one. */
-  announce(): void {
-    const peers = this.list();
-    const text = JSON.stringify(peers);
-    if (text !== this.#announced) this.#deps.onChange(peers);
-    this.#announced = text;
+    const portOf = (id: MemberId) => (id === self.id ? this.resp : connected.get(id)?.report?.resp);
+    return this.#respPorts.addTo(described, portOf);
   }
 }
 
-interface Traits extends Pick<RosterDeps, 'isReplica' | 'isStandby'>, Pick<PeerInfo, 'processes'> {
-  readonly clusterId: string | undefined;
-}
-
-function withTraits(member: Member, { clusterId, isReplica, isStandby, processes }: Traits): KnownProcess {
+function processOf(
+  process: Member & Pick<Hello, 'clusterId' | 'peerKind'>,
+  isStandby: boolean,
+  { processes }: Pick<Report, 'processes'> = {},
+): KnownProcess {
   return {
-    ...member,
-    ...(clusterId === zeroId && { isEmpty: true }),
-    ...(isReplica && { isReplica }),
+    ...memberOf(process),
+    ...(process.clusterId === zeroId && { isEmpty: true }),
+    ...(process.peerKind === 'replica' && { isReplica: true }),
     ...(isStandby && { isStandby }),
     ...(processes && { processes }),
   };

@@ -3,11 +3,10 @@ import type { WorkerSettings } from '../../options/open.js';
 import type { Configuration } from '../../raft/configuration.js';
 import { Callers } from '../callers.js';
 import type { VoteRules } from '../members/life-cycle.js';
-import { Membership, type MembershipDeps } from '../members/membership.js';
+import { Membership } from '../members/membership.js';
 import { partialModeLayout } from '../partial/worker/partial-worker.js';
 import type { WorkerEvent } from '../protocol.js';
 import type { Run } from './run.js';
-import type { SocketsOwner } from './sockets.js';
 import { recoverSurvivor } from './survivor.js';
 
 /** The parts that differ between full and partial replication. */
@@ -15,7 +14,7 @@ export interface Layout {
   readonly Callers: typeof Callers;
   readonly voteRules?: VoteRules;
   /** Creates the component that bootstraps or joins a cluster, and the handler for requests to recover from quorum loss. */
-  newMembership(deps: MembershipDeps, run: Run): Pick<Run, 'membership'> & Pick<SocketsOwner, 'recover'>;
+  newMembership(run: Run, stored: BootstrapRecord | undefined): Pick<Run, 'membership' | 'recover'>;
   /** Adds the fields that the replication mode needs to the bootstrap record of a new cluster. */
   completeBootstrap(bootstrap: BootstrapRecord): BootstrapRecord;
   /** Called with each committed configuration. Returns a warning event for the application, if one is needed. */
@@ -26,8 +25,8 @@ export function layoutOf(settings: WorkerSettings): Layout {
   if (settings.copies !== undefined) return partialModeLayout(settings, settings.copies);
   return {
     Callers,
-    newMembership: (deps, run) => ({
-      membership: new Membership(deps),
+    newMembership: (run, stored) => ({
+      membership: new Membership(run, stored),
       recover: (request) => recoverSurvivor(run, request),
     }),
     completeBootstrap: (bootstrap) => bootstrap,

@@ -1,20 +1,21 @@
 import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../base/errors.js';
 import { limits } from '../../base/limits.js';
+import type { BootstrapRecord } from '../../disk/identity.js';
+import { FrameKind } from '../../net/codec/frame.js';
+import { encodeJson } from '../../net/codec/json-body.js';
+import type { Member } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { peerListOf } from '../discovery/index.js';
 import { caughtUpByMs, listingOf } from '../members/listing.js';
-import type { Membership } from '../members/membership.js';
 import { Evidence, type Relation } from '../members/own-cluster.js';
-import type { ListWait, WorkerEvent, WorkerSetup } from '../protocol.js';
-import {
-  RollCall,
-  type RollCallBootstrap,
-  type RollCallDeps,
-  type RollCallWait,
-} from '../roll-call/roll-call.js';
+import type { ListWait } from '../protocol.js';
+import { RollCall, type RollCallWait } from '../roll-call/roll-call.js';
 import { describeWait } from '../roll-call/wait-text.js';
-import type { ConnectedPeer, Listing, Network } from '../transport.js';
+import type { ConnectedPeer, Listing } from '../transport.js';
+import type { PeerNetwork } from './peer-network.js';
+import type { Run } from './run.js';
+import { refusesForwarding } from './sockets.js';
 
 /**
  * How long resolving the peer list must keep failing before the application is warned, so one lost query is ignored.
@@ -22,33 +23,27 @@ import type { ConnectedPeer, Listing, Network } from '../transport.js';
 const LIST_FAILED_MS = 10_000;
 /** Refused connections are retried regularly, so a refusal that does not recur within this time is considered over. */
 const REFUSAL_MS = 2 * limits.linkRefusedRetryMs;
-
-/** Dependencies of {@link ListedPeers}. */
-export interface ListedPeersDeps
-  extends Pick<RollCallDeps, 'self' | 'clock' | 'shard' | 'archive' | 'keepOnly' | 'guard'> {
-  readonly network: RollCallDeps['network'] &
-    Pick<Network, 'members'> & {
-      /** Set while this process waits for its directory's lock: the member that has the lock. */
-      readonly active: MemberId | undefined;
-    };
-  readonly list: ReturnType<typeof peerListOf>;
-  readonly settings: WorkerSetup['settings'];
-  readonly bootstrap: RollCallBootstrap & Pick<Membership, 'start' | 'offeredBy' | 'sharesCluster'>;
-  /** Closes the connections to a process, and reports the reason on both sides. */
-  readonly refuse: (peer: ConnectedPeer, error: HoldfastError) => void;
-  readonly emit: (event: WorkerEvent) => void;
-}
+/**
+ * How long `open()` waits for a silent peer while it checks whether another process runs on a copy of this directory
+ * (rule I6).
+ */
+const CLONE_CHECK_MS = 1_000;
 
 /**
  * Connects the peer list (the addresses that `peers` resolves to) and roll calls to the sockets and the application. A
  * roll call is an election that needs the vote of every process on that list. It bootstraps a cluster, or revives one
- * that has lost its majority.
+ * that has lost its majority. The list also decides which cluster this process joins, and where it looks for clones.
  */
 export class ListedPeers {
   readonly rollCall: RollCall;
-  readonly list: ListedPeersDeps['list'];
-  readonly #deps: ListedPeersDeps;
+  readonly list: ReturnType<typeof peerListOf>;
+  /** This process. With discovery, it learns its address from the list. */
+  self: Member;
+  readonly #run: Run;
+  readonly #network: PeerNetwork;
   readonly #startedAtMs: Milliseconds;
+  /** With discovery: when the peer list was first resolved. */
+  #listKnownAtMs: Milliseconds | undefined;
   #cancelBootstrap: (() => void) | undefined;
   #reportedWait: ListWait | undefined;
   /** Set while the peer list cannot be resolved. */
@@ -58,13 +53,33 @@ export class ListedPeers {
   /** The processes whose offer to join their cluster was pending at the last {@link declineOffers} call. */
   #openOffers: readonly MemberId[] = [];
 
-  constructor(deps: ListedPeersDeps) {
-    const { peerKind, autoHeal, dir, shards, voters, listLagMs } = deps.settings;
-    this.#deps = deps;
-    this.#startedAtMs = deps.clock.now();
-    this.list = deps.list;
+  constructor(run: Run, network: PeerNetwork) {
+    const { setup, platform } = run;
+    const { peerKind, autoHeal, dir, shards, voters, listLagMs } = setup.settings;
+    this.#run = run;
+    this.#network = network;
+    this.self = run.self;
+    this.#startedAtMs = platform.clock.now();
+    this.list = platform.list(setup, {
+      runId: setup.runId,
+      credentials: () => ({ secret: setup.secret, tls: network.sockets.tls }),
+      refusesForwarding: refusesForwarding(setup),
+      isUp: (id) => network.isUp(id),
+      isUrgent: () => this.isUrgent,
+      onChange: () => this.#listChanged(),
+      onRefused: (error) => run.reportRefusal(undefined, error),
+    });
     this.rollCall = new RollCall({
-      ...deps,
+      self: run.self.id,
+      list: this.list,
+      clock: platform.clock,
+      network,
+      bootstrap: run.membership,
+      shard: (shard) => run.worker.rollCallShard(shard),
+      archive: () => run.worker.backups.rollCall,
+      keepOnly: (ids) =>
+        network.sockets.link?.keepOnly(ids, new HoldfastError('IO', 'an election has reset the connections')),
+      guard: (work) => run.guard(work),
       mayLead: peerKind === 'member',
       // A replica may have `dir` even if the voters do not. It must still take part in the election after a majority
       // loss (the roll call), which needs every process in `peers`.
@@ -72,14 +87,81 @@ export class ListedPeers {
       shardCount: shards,
       voters,
       listLagMs,
-      onContinued: (shard, leader) => deps.emit({ event: 'rollCall', shard, leader }),
+      onContinued: (shard, leader) => run.emit({ event: 'rollCall', shard, leader }),
     });
+  }
+
+  /**
+   * Called when the addresses that `peers` resolves to, or the processes found at them, change. One of them may be this
+   * process.
+   */
+  #listChanged(): void {
+    const { ownAddress: address, answer } = this.list;
+    if (answer !== undefined) this.#listKnownAtMs ??= this.#run.platform.clock.now();
+    if (address === this.self.address) this.#network.sockets.dial();
+    else {
+      this.self = { ...this.self, address };
+      this.#network.membersChanged();
+    }
+    // A connected process that has not joined yet may be waiting to hear that our `peers` option now includes it.
+    if (this.hasEmptyPeer) this.#network.changed();
+    this.join();
+    this.tick();
+    this.report();
+  }
+
+  /**
+   * Accepts a peer's invitation to join its cluster, once it is clear that our `peers` option means that cluster (rule
+   * I5).
+   */
+  join(): void {
+    this.#run.guard(() => {
+      const from = this.#run.membership.join();
+      // The bootstrap record names only the initial members. Also dial the current members, as reported by the peer
+      // that invited us, because the leader may have joined later.
+      const members = from && this.#network.connected.get(from)?.members;
+      if (!members) return;
+      this.#network.known.heard(from, members);
+      this.#network.sockets.dial();
+    });
+  }
+
+  /** Offers the cluster's bootstrap record to a process, which invites it to join. */
+  invite(to: MemberId, bootstrap: BootstrapRecord): void {
+    const terms = this.#run.worker.status().map(({ term }) => term);
+    this.rollCall.admit(to, terms);
+    this.#network.send(to, 'control', encodeJson(FrameKind.bootstrap, bootstrap));
+    // Resend our member list. On joining, the recipient discards the members that it heard of earlier, because they
+    // could have belonged to another cluster.
+    this.#network.changed('complete');
+  }
+
+  /**
+   * Whether the startup check for clones, processes running from a copy of this directory, is in progress (rule I6).
+   * True until the peer list is resolved and each address has been tried. Unresponsive addresses are skipped after
+   * `CLONE_CHECK_MS`, unless a clone was found: its handshake is about to decide which copy may continue.
+   */
+  get isCheckingForClones(): boolean {
+    const { list } = this;
+    const { sockets, connected } = this.#network;
+    if (list.answer === undefined) return list.problem === undefined;
+    const hasFoundClone = list.targets().some(({ id }) => id === this.self.id);
+    const waitedMs = this.#run.platform.clock.now() - (this.#listKnownAtMs ?? sockets.listensSinceMs);
+    if (waitedMs >= CLONE_CHECK_MS && !hasFoundClone) return false;
+    const names = new Set([...connected.values()].map(({ name }) => name));
+    const attempts = [...(sockets.link?.lastErrors() ?? [])];
+    return !list.isProbed || attempts.some(([name, error]) => error === undefined && !names.has(name));
+  }
+
+  /** C13: whether `open()` must keep waiting for the peer list, or for the active process of this directory. */
+  get awaitsListing(): boolean {
+    return this.awaitsOwnAddress || this.awaitsActive;
   }
 
   /** Allows this process to bootstrap a cluster after `delayMs`. */
   bootstrapAfter(delayMs: number): void {
-    this.#cancelBootstrap = this.#deps.clock.after(delayMs, () => {
-      this.#deps.bootstrap.start();
+    this.#cancelBootstrap = this.#run.platform.clock.after(delayMs, () => {
+      this.#run.membership.start();
       this.tick();
     });
   }
@@ -89,7 +171,7 @@ export class ListedPeers {
    * Called when the addresses in `peers` or the connections change.
    */
   tick(): void {
-    this.#deps.guard(() => this.rollCall.tick());
+    this.#run.guard(() => this.rollCall.tick());
   }
 
   stop(): void {
@@ -98,7 +180,7 @@ export class ListedPeers {
   }
 
   get listing(): Listing {
-    return listingOf(this.list, this.#deps.settings);
+    return listingOf(this.list, this.#run.setup.settings);
   }
 
   /**
@@ -115,20 +197,19 @@ export class ListedPeers {
    * after some timeout, a rollout would stop one voter after another, and no new process could replace them.
    */
   get awaitsOwnAddress(): boolean {
-    const { self, network } = this.#deps;
-    return this.#isUnlisted && !network.members?.members.some(({ id }) => id === self);
+    return this.#isUnlisted && !this.#network.members?.members.some(({ id }) => id === this.self.id);
   }
 
   /** Whether this process must be among the addresses in `peers` to become a voter, but has not found itself there. */
   get #isUnlisted(): boolean {
     const { isTrusted, address } = this.listing;
-    return this.#deps.settings.peerKind === 'member' && isTrusted && address === '';
+    return this.#run.setup.settings.peerKind === 'member' && isTrusted && address === '';
   }
 
   /** The time by which a lagging `peers` source, such as DNS, must list this process. Undefined once it has passed. */
   get #listedByMs(): Milliseconds | undefined {
-    const untilMs = caughtUpByMs(this.#deps.settings, this.#startedAtMs);
-    return this.#deps.clock.now() < untilMs ? untilMs : undefined;
+    const untilMs = caughtUpByMs(this.#run.setup.settings, this.#startedAtMs);
+    return this.#run.platform.clock.now() < untilMs ? untilMs : undefined;
   }
 
   /**
@@ -139,43 +220,41 @@ export class ListedPeers {
   get awaitsActive(): boolean {
     // Also wait while the process with the directory lock is not connected to us. Having caught up proves nothing about
     // that process, because we can get the data from other members.
-    return this.#deps.network.active !== undefined && !this.#connectedActive?.hasJoined;
+    return this.#network.sockets.active !== undefined && !this.#connectedActive?.report?.hasJoined;
   }
 
   get #connectedActive(): ConnectedPeer | undefined {
-    const { active, connected } = this.#deps.network;
-    return active === undefined ? undefined : connected.get(active);
+    const { sockets, connected } = this.#network;
+    return sockets.active === undefined ? undefined : connected.get(sockets.active);
   }
 
   /** Whether this process is waiting for the `peers` option to resolve differently, and should poll it more often. */
   get isUrgent(): boolean {
     const isWaiting =
       this.rollCall.wait !== undefined || (this.#isUnlisted && this.#listedByMs !== undefined);
-    return !this.#deps.bootstrap.hasRecord || isWaiting || this.hasEmptyPeer;
+    return !this.#run.membership.hasRecord || isWaiting || this.hasEmptyPeer;
   }
 
   /**
    * Whether a connected process has not joined this cluster. It may be waiting for our `peers` to include it (rule I5).
    */
   get hasEmptyPeer(): boolean {
-    const { network, bootstrap } = this.#deps;
-    return [...network.connected.keys()].some((id) => !bootstrap.sharesCluster(id));
+    return [...this.#network.connected.keys()].some((id) => !this.#run.membership.sharesCluster(id));
   }
 
-  /**
-   * Uses the `peers` option to judge whether this process should join the cluster of the connected peers `ids` (rule
-   * I5).
-   */
-  relationTo(ids: readonly MemberId[], hasSamePeers: boolean): Relation {
-    const { network, settings } = this.#deps;
-    const { listLagMs, peerKind, listen } = settings;
+  /** I5: whether the `peers` option describes this cluster, judging by its connected processes. */
+  relationTo(clusterId: string): Relation {
+    const { setup, traits } = this.#run;
+    const { listLagMs, peerKind, listen } = setup.settings;
     const applicant = {
+      id: this.self.id,
       list: this.list,
       listLagMs,
       isReplica: peerKind === 'replica',
       listens: listen !== undefined,
     };
-    const processes = ids.flatMap((id) => network.connected.get(id) ?? []);
+    const processes = [...this.#network.connected.values()].filter((peer) => peer.clusterId === clusterId);
+    const hasSamePeers = processes.some(({ peersDigest }) => peersDigest === traits.peersDigest);
     return new Evidence(applicant, { processes, hasSamePeers }).relation;
   }
 
@@ -185,7 +264,7 @@ export class ListedPeers {
    */
   get #offerDeadlineMs(): Milliseconds | undefined {
     const mayCatchUp = this.list.constant === undefined && this.list.problem === undefined;
-    return mayCatchUp && this.#deps.bootstrap.offeredBy.length > 0 ? this.#listedByMs : undefined;
+    return mayCatchUp && this.#run.membership.offeredBy.length > 0 ? this.#listedByMs : undefined;
   }
 
   /**
@@ -194,17 +273,19 @@ export class ListedPeers {
    * invitation is declined only if it was already pending at the previous call.
    */
   declineOffers(): void {
-    const { bootstrap, network, refuse } = this.#deps;
+    const { membership } = this.#run;
     const isSettled = this.#offerDeadlineMs === undefined && this.list.isProbed && !this.list.problem;
-    const overdue = this.#openOffers.filter((id) => isSettled && bootstrap.offeredBy.includes(id));
-    for (const peer of overdue.flatMap((id) => network.connected.get(id) ?? [])) {
+    const overdue = this.#openOffers.filter((id) => isSettled && membership.offeredBy.includes(id));
+    for (const peer of overdue.flatMap((id) => this.#network.connected.get(id) ?? [])) {
       const members = peer.members?.members.map(({ name, address }) => address || name).join(', ');
-      const reason = `the peers option of ${this.#deps.settings.self.name} does not describe the cluster of ${peer.name}, whose members are ${members}`;
+      const reason = `the peers option of ${this.self.name} does not describe the cluster of ${peer.name}, whose members are ${members}`;
       const step =
         'To join that cluster, list its members in peers. If it belongs to another application, give each its own secret';
-      refuse(peer, new HoldfastError('FOREIGN', `${reason}. ${step}`));
+      const error = new HoldfastError('FOREIGN', `${reason}. ${step}`);
+      this.#network.sockets.disconnect(peer.id, error);
+      this.#run.reportRefusal(peer.name, error);
     }
-    this.#openOffers = bootstrap.offeredBy;
+    this.#openOffers = membership.offeredBy;
   }
 
   /**
@@ -215,7 +296,7 @@ export class ListedPeers {
     const { addresses = [], askedAtMs = 0 } = this.list.answer ?? {};
     return addresses.some((address) => {
       const found = this.list.processAt(address);
-      return found?.id === id && askedAtMs - found.sinceMs > this.#deps.settings.listLagMs;
+      return found?.id === id && askedAtMs - found.sinceMs > this.#run.setup.settings.listLagMs;
     });
   }
 
@@ -225,7 +306,7 @@ export class ListedPeers {
    */
   refused(name: string | undefined, message: string): void {
     const listed = new Set(this.list.targets().map((target) => target.name));
-    if (name !== undefined) this.#refusals.set(name, { message, atMs: this.#deps.clock.now() });
+    if (name !== undefined) this.#refusals.set(name, { message, atMs: this.#run.platform.clock.now() });
     for (const known of this.#refusals.keys()) if (!listed.has(known)) this.#refusals.delete(known);
   }
 
@@ -236,7 +317,7 @@ export class ListedPeers {
   #refusalAt(address: string): string | undefined {
     const target = this.list.targets().find((one) => one.address === address);
     const refusal = target && this.#refusals.get(target.name);
-    const isRecent = refusal !== undefined && this.#deps.clock.now() - refusal.atMs < REFUSAL_MS;
+    const isRecent = refusal !== undefined && this.#run.platform.clock.now() - refusal.atMs < REFUSAL_MS;
     return this.list.refusalAt(address) ?? (isRecent ? refusal.message : undefined);
   }
 
@@ -244,27 +325,28 @@ export class ListedPeers {
   report(): void {
     this.#reportOutage();
     const { wait } = this;
-    if (!isDeepStrictEqual(wait, this.#reportedWait)) this.#deps.emit({ event: 'listWait', wait });
+    if (!isDeepStrictEqual(wait, this.#reportedWait)) this.#run.emit({ event: 'listWait', wait });
     this.#reportedWait = wait;
   }
 
   #reportOutage(): void {
-    const { clock, bootstrap, emit } = this.#deps;
+    const { clock } = this.#run.platform;
     const { problem } = this.list;
     this.#outage =
       problem === undefined ? undefined : (this.#outage ?? { sinceMs: clock.now(), isReported: false });
     // Emit nothing before this process has joined a cluster: `open()` is still waiting, and reports the problem itself.
-    if (this.#outage === undefined || this.#outage.isReported || !bootstrap.hasRecord) return;
+    if (this.#outage === undefined || this.#outage.isReported || !this.#run.membership.hasRecord) return;
     if (clock.now() - this.#outage.sinceMs < LIST_FAILED_MS) return;
     this.#outage.isReported = true;
     const effect =
       'The cluster continues with the processes that it knows, but cannot replace those that die. Repair the source of the peers option';
-    emit({ event: 'listFailed', message: `${problem}. ${effect}` });
+    this.#run.emit({ event: 'listFailed', message: `${problem}. ${effect}` });
   }
 
   /** What this process is waiting for from the peer list or the processes on it, as user-facing text. */
   get wait(): ListWait | undefined {
-    const { settings, bootstrap } = this.#deps;
+    const { membership } = this.#run;
+    const { settings } = this.#run.setup;
     const offerDeadlineMs = this.#offerDeadlineMs;
     if (offerDeadlineMs !== undefined)
       return {
@@ -276,8 +358,8 @@ export class ListedPeers {
     const untilMs = this.#listedByMs;
     // If the process with the directory lock is already a voter, do not report it as "still joining". It may be waiting
     // for a quorum instead, for which `open()` has a better message.
-    const isActiveVoter = this.#deps.network.members?.members.some(
-      ({ id }) => id === this.#deps.network.active,
+    const isActiveVoter = this.#network.members?.members.some(
+      ({ id }) => id === this.#network.sockets.active,
     );
     if (this.awaitsActive && !isActiveVoter && untilMs !== undefined)
       return {
@@ -289,7 +371,7 @@ export class ListedPeers {
     if (active?.listing?.isTrusted && active.address === '') return this.#unlistedWait(undefined);
     // Check for an unresolved `peers` option here instead of relying on the bootstrap election (`rollCall`) to report
     // it. With `dir`, that election starts only after a delay.
-    const lacksList = !bootstrap.hasRecord && this.list.answer === undefined;
+    const lacksList = !membership.hasRecord && this.list.answer === undefined;
     const wait: RollCallWait | undefined = lacksList
       ? { for: 'list', isBootstrapping: true }
       : this.rollCall.wait;
@@ -308,7 +390,7 @@ export class ListedPeers {
             (address) => this.#refusalAt(address),
             untilMs !== undefined,
           );
-    return bootstrap.hasRecord && this.awaitsOwnAddress ? this.#unlistedWait(untilMs) : undefined;
+    return membership.hasRecord && this.awaitsOwnAddress ? this.#unlistedWait(untilMs) : undefined;
   }
 
   /**

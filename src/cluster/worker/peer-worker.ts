@@ -67,13 +67,13 @@ export class PeerWorker {
       this.run.worker.disk.recordSyncs();
       const opened = this.run.openedStatus(this.run.peers);
       if (opened === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
-      return { ...opened, sendQueueBytes: this.run.network.queuedBytes };
+      return { ...opened, sendQueueBytes: this.run.network.sockets.link?.queuedBytes ?? 0 };
     },
     siblingMetrics: () => this.run.network.siblings.metrics(),
     voteStates: () => this.run.worker.status(),
     changeMembers: (request) => this.#changeMembers(request),
     transfer: (shard, to) => this.run.worker.transfer(shard, to),
-    setTls: (tls) => this.run.network.setTls(tls),
+    setTls: (tls) => this.run.network.sockets.setTls(tls),
     setResp: (resp) => this.run.network.setResp(resp),
     joined: () => this.joined(),
     promote: (setup) => this.promote(setup),
@@ -144,7 +144,7 @@ export class PeerWorker {
     await Promise.all([joined(this.#lifeCycle), this.#archiveLoaded]);
     this.#lasting.hasJoined = true;
     // In the standbys of this directory, `open()` waits for this report.
-    this.run.network.reportVoters();
+    this.run.network.changed();
   }
 
   async promote(next: WorkerSetup): Promise<Failure | undefined> {
@@ -162,7 +162,7 @@ export class PeerWorker {
       });
     } catch (error) {
       failure = failureOf(error);
-      if (this.#drained === undefined) network.stay();
+      if (this.#drained === undefined) network.placement.isLeaving = false;
       await worker.disk.closeLogs();
       next.listPort?.close();
       worker.promotionFailure = failure.message;

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { digestOf } from '../../base/digest.js';
 import { queueMicrotask } from '../../base/timers.js';
 import { type BootstrapRecord, Identity } from '../../disk/identity.js';
+import type { LeaderlessRequest, MemberReply } from '../../engine/member-requests.js';
 import { native } from '../../native/addon.js';
 import { retryWhileInUse } from '../../net/address-in-use.js';
 import type { WorkerSettings } from '../../options/open.js';
@@ -15,7 +16,7 @@ import {
 import type { StoreEvents } from '../../status/events.js';
 import { failureOf } from '../failure.js';
 import { bootstrapOf, checkTimers } from '../members/bootstrap.js';
-import type { Membership, MembershipDeps } from '../members/membership.js';
+import type { Membership, MembershipRun } from '../members/membership.js';
 import type {
   Bootstrapped,
   Failure,
@@ -28,10 +29,10 @@ import type {
 import type { KeptShard } from '../sharing/promotion.js';
 import { lastFeedRead } from '../snapshot/feed-use.js';
 import type { Layout } from './layout.js';
+import { PeerNetwork } from './peer-network.js';
 import type { WorkerPlatform } from './platform.js';
 import { syncsFirst } from './shard-status.js';
 import { ShardWorker, type Suspended } from './shard-worker.js';
-import { Sockets, type SocketsOwner } from './sockets.js';
 
 /**
  * How long a process listens before it bootstraps a cluster (rules L7, C16). If an existing cluster lists the process,
@@ -63,8 +64,12 @@ export class Run {
   readonly setup: WorkerSetup;
   readonly platform: WorkerPlatform;
   readonly self: Member;
+  /** The fields of this run's hello that never change. */
+  readonly traits: MembershipRun['traits'];
   readonly membership: Membership;
-  readonly network: Sockets;
+  /** Handles recovery requests, which need no leader. */
+  readonly recover: (request: LeaderlessRequest) => MemberReply | Promise<MemberReply>;
+  readonly network: PeerNetwork;
   readonly worker: ShardWorker;
   /** Undefined without a usable directory, and while a directory that has lost data is waiting to be replaced. */
   identity: Identity | undefined;
@@ -72,10 +77,10 @@ export class Run {
   peers: readonly PeerInfo[] = [];
   /** Set by a fault, and by {@link stop}. */
   hasEnded = false;
-  readonly #lasting: Lasting;
+  readonly lasting: Lasting;
   readonly #kept: readonly KeptShard[] | undefined;
   readonly #lastRun: Omit<Bootstrapped, 'type' | 'bootstrap' | 'self'>;
-  #servedTime: ReturnType<WorkerPlatform['servedTime']> | undefined;
+  servedTime: ReturnType<WorkerPlatform['servedTime']> | undefined;
 
   /** @param inherited - The shards of this process's previous run, and the identity that a promotion has opened. */
   constructor(
@@ -86,7 +91,7 @@ export class Run {
   ) {
     this.setup = setup;
     this.platform = platform;
-    this.#lasting = lasting;
+    this.lasting = lasting;
     this.#kept = inherited?.kept;
     const identity = inherited ? inherited.identity : this.#openIdentity();
     if (identity !== undefined) this.#useIdentity(identity);
@@ -95,15 +100,13 @@ export class Run {
     this.#lastRun = { restarted, settledTerms, isSameBoot, incomplete };
     const incarnation = identity?.incarnation ?? platform.newIncarnation();
     this.self = memberOf({ ...setup.settings.self, id: memberIdOf(incarnation), zone: setup.settings.zone });
-    const { membership, recover } = lasting.layout.newMembership(this.#membershipDeps(incarnation), this);
+    this.traits = traitsOf(this, incarnation);
+    const stored = identity ?? setup.joined?.identity;
+    const { membership, recover } = lasting.layout.newMembership(this, stored?.bootstrap);
     membership.setVersion(identity?.version ?? 0);
     this.membership = membership;
-    const known = {
-      self: this.self,
-      membership,
-      members: (identity ?? setup.joined?.identity)?.members ?? [],
-    };
-    this.network = new Sockets(setup, known, this.#socketsOwner(recover), platform);
+    this.recover = recover;
+    this.network = new PeerNetwork(this, stored?.members ?? []);
     this.worker = new ShardWorker(setup, this.network, lasting.post, (why) => this.#faulted(why), platform);
   }
 
@@ -112,7 +115,7 @@ export class Run {
       return this.setup.lostData ? undefined : this.platform.openIdentity(this.setup.settings);
     } catch (error) {
       this.hasEnded = true;
-      this.#lasting.post({ type: 'fault', failure: failureOf(error) });
+      this.lasting.post({ type: 'fault', failure: failureOf(error) });
       return undefined;
     }
   }
@@ -120,7 +123,7 @@ export class Run {
   #useIdentity(identity: Identity): void {
     this.identity = identity;
     const isServing = () => this.network.service.isServing();
-    this.#servedTime = this.platform.servedTime(identity.dir, identity.incarnation, isServing);
+    this.servedTime = this.platform.servedTime(identity.dir, identity.incarnation, isServing);
   }
 
   /**
@@ -133,18 +136,19 @@ export class Run {
     try {
       await retryWhileInUse(() => this.network.start(), this.#kept !== undefined);
       this.worker.backups.start();
-      if (bootstrap !== undefined) await this.#openShards(bootstrap);
+      if (bootstrap !== undefined) await this.openShards(bootstrap);
       else this.network.listed.bootstrapAfter(bootstrapDelayMs(this.setup.settings));
     } catch (error) {
       this.fail(error);
     }
   }
 
-  #openShards(bootstrap: BootstrapRecord): Promise<void> {
+  /** Called once this process belongs to a cluster. */
+  openShards(bootstrap: BootstrapRecord): Promise<void> {
     checkTimers(bootstrap, this.setup.settings.givenTimers);
     const bootstrapped = { type: 'bootstrapped', bootstrap, self: this.self.id, ...this.#lastRun } as const;
     this.network.membersChanged();
-    this.#lasting.post(bootstrapped);
+    this.lasting.post(bootstrapped);
     return this.worker.begin(bootstrapped, this.#kept);
   }
 
@@ -153,7 +157,7 @@ export class Run {
     this.worker.endReadLeases();
     await this.network.close();
     const suspended = await this.worker.suspend();
-    await this.#servedTime?.close();
+    await this.servedTime?.close();
     if (this.hasEnded) return undefined;
     this.identity?.close(true);
     return suspended;
@@ -166,7 +170,7 @@ export class Run {
     // A shard that failed to open, or an interrupted promotion, can leave a log open.
     await this.worker.disk.closeLogs();
     await this.network.close();
-    await this.#servedTime?.close();
+    await this.servedTime?.close();
     this.identity?.close(isClean, this.worker.settledTerms());
     this.setup.listPort?.close();
   }
@@ -176,115 +180,63 @@ export class Run {
     this.worker.fault(failureOf(error));
   }
 
+  /** Defers the fault, which closes all connections, so that a refused peer still receives the reason. */
+  failSoon(error: unknown): void {
+    queueMicrotask(() => this.fail(error));
+  }
+
+  /** Runs a step that may persist a bootstrap record. A failure, such as a full disk, faults the store. */
+  guard(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
   /** A faulted store closes its connections, so that its peers notice immediately. */
   #faulted({ code, message }: Failure): void {
     this.hasEnded = true;
-    void this.#servedTime?.close();
+    void this.servedTime?.close();
     if (code === 'LOST_STATE') this.identity?.lose(message);
     void this.network.close();
   }
 
   emit(event: WorkerEvent): void {
-    this.#lasting.post({ type: 'event', event });
+    this.lasting.post({ type: 'event', event });
   }
 
   openedStatus(peers: readonly PeerInfo[]): OpenedStatus | undefined {
     const opened = this.worker.openedStatus(peers);
-    return opened && { ...opened, optionDifferences: this.#lasting.optionDifferences };
-  }
-
-  #membershipDeps(incarnation: string): MembershipDeps {
-    const { settings, runId, lostData, joined } = this.setup;
-    return {
-      ...settings,
-      isDurable: settings.dir !== undefined,
-      syncsFirst: syncsFirst(settings),
-      runId,
-      lostData,
-      peersDigest: digestOf(describePeers(settings)),
-      versions: this.platform.versions,
-      limits: { ...settings.limits },
-      incarnation,
-      bootstrap: (this.identity ?? joined?.identity)?.bootstrap,
-      self: () => ({ ...settings.self, address: this.network.listing.address }),
-      running: () => this.network.running,
-      served: () => this.#servedTime?.served,
-      relationTo: (processes, hasSamePeers) => this.network.listed.relationTo(processes, hasSamePeers),
-      isLongListed: (peer) => this.network.listed.isLongListed(peer),
-      reportRival: (name, error) => this.#reportRefusal(name, error),
-      members: () => this.network.known.members ?? [],
-      // The fault closes all connections. Defer it, so that the refused peer still receives the reason.
-      fail: (error) => queueMicrotask(() => this.fail(error)),
-      newBootstrap: (members, version) => this.newBootstrap(members, version),
-      store: (bootstrap) => this.storeBootstrap(bootstrap, incarnation),
-      active: () => this.network.active,
-      update: (bootstrap) => this.identity?.rebootstrap(bootstrap, this.identity.members),
-      disconnect: (peer, error) => this.network.disconnect(peer, error),
-      send: (to, bootstrap) => this.network.sendBootstrap(to, bootstrap),
-      isServing: () => this.network.service.isServing(),
-      bootstrapped: (bootstrap) => void this.#openShards(bootstrap),
-    };
-  }
-
-  #socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
-    return {
-      offer: (from, bytes, start, end) => this.worker.logDriver.receive(from, bytes, start, end),
-      message: (shard, message) => this.worker.message(shard, message),
-      frame: (from, kind, shard, body) => this.worker.frame(from, kind, shard, body),
-      up: ({ id, name }) => {
-        this.worker.up(id);
-        this.emit({ event: 'peer', name, isConnected: true });
-      },
-      down: ({ id, name }, isPlanned) => {
-        this.worker.down(id);
-        this.emit({ event: 'peer', name, isConnected: false, isPlanned });
-      },
-      refused: (name, error) => this.#reportRefusal(name, error),
-      peers: (peers) => {
-        this.peers = peers;
-        this.#lasting.post({ type: 'peers', peers });
-      },
-      members: (configuration) => this.#storeConfiguration(configuration),
-      change: (request) => this.worker.change(request),
-      recover,
-      status: () => this.worker.status(),
-      hasJoined: () => this.#lasting.hasJoined,
-      openedStatus: (peers) => this.openedStatus(peers),
-      reported: (shards) => this.worker.reported(shards),
-      transfer: ({ shard, to }) => void this.worker.transfer(shard, to),
-      rollCallShard: (shard) => this.worker.rollCallShard(shard),
-      backups: () => this.worker.backups,
-      noteFeeds: (reported) => this.#noteFeeds(reported),
-      metrics: this.#lasting.metrics,
-      emit: (event) => this.emit(event),
-      failed: (error) => this.fail(error),
-    };
+    return opened && { ...opened, optionDifferences: this.lasting.optionDifferences };
   }
 
   /** Reports a refused connection, in either direction. */
-  #reportRefusal(name: string | undefined, error: unknown): void {
+  reportRefusal(name: string | undefined, error: unknown): void {
     this.emit({ event: 'refused', name, ...failureOf(error) });
   }
 
-  #noteFeeds(reported?: number): number | undefined {
+  /** Returns when any process last had a change feed, after merging in the time `reported` by a peer. */
+  noteFeeds(reported?: number): number | undefined {
     const hasReaders = this.setup.shards.some(({ keyspace }) => native.hasChangeReaders(keyspace));
-    const known = [this.#lasting.feedReadAtMs, reported, this.identity?.feedReadAtMs];
+    const known = [this.lasting.feedReadAtMs, reported, this.identity?.feedReadAtMs];
     const readAtMs = lastFeedRead(known, hasReaders, this.platform.clock.wall());
     if (readAtMs !== undefined) this.identity?.setFeedReadAt(readAtMs);
-    this.#lasting.feedReadAtMs = readAtMs;
+    this.lasting.feedReadAtMs = readAtMs;
     return readAtMs;
   }
 
-  #storeConfiguration(configuration: Configuration): void {
+  /** Persists the membership and the cluster version for the next start. */
+  storeConfiguration(configuration: Configuration): void {
     this.identity?.setMembers(configuration.members);
     this.identity?.setVersion(versionOf(configuration));
     const members = configuration.members.map(({ name }) => name);
     const voters = configuration.members.filter(({ id }) => id !== 0).map(({ name }) => name);
     // At startup, assume that all members vote, so that the event is emitted only if a voter is missing.
-    const before = this.#lasting.reportedVoters ?? { voters: members, members };
-    this.#lasting.reportedVoters = { voters, members };
+    const before = this.lasting.reportedVoters ?? { voters: members, members };
+    this.lasting.reportedVoters = { voters, members };
     if (!isDeepStrictEqual(before, { voters, members })) this.emit({ event: 'voters', voters, members });
-    const warning = this.#lasting.layout.warningOf?.(configuration);
+    const warning = this.lasting.layout.warningOf?.(configuration);
     if (warning !== undefined) this.emit(warning);
   }
 
@@ -293,26 +245,43 @@ export class Run {
     const { shards, timers, dir, limits } = this.setup.settings;
     const fixed = { shards, timers, limits: { ...limits }, version, isDurable: dir !== undefined };
     const bootstrap = bootstrapOf(members, fixed, this.platform.clock);
-    return this.worker.backups.completeBootstrap(this.#lasting.layout.completeBootstrap(bootstrap));
+    return this.worker.backups.completeBootstrap(this.lasting.layout.completeBootstrap(bootstrap));
   }
 
   /** Persists the bootstrap record on joining a cluster. If this process had lost data, its old files are moved aside. */
-  storeBootstrap(bootstrap: BootstrapRecord, incarnation: string): void {
-    const { self, dir, givenTimers } = this.setup.settings;
+  storeBootstrap(bootstrap: BootstrapRecord): void {
+    const { name, incarnation } = this.traits;
+    const { dir, givenTimers } = this.setup.settings;
     checkTimers(bootstrap, givenTimers);
     if (dir !== undefined && this.setup.lostData) {
       const nowMs = this.platform.clock.wall();
-      const { identity, lostPath } = Identity.replace(dir, {
-        name: self.name,
-        incarnation,
-        bootstrap,
-        nowMs,
-      });
+      const { identity, lostPath } = Identity.replace(dir, { name, incarnation, bootstrap, nowMs });
       this.#useIdentity(identity);
       this.emit({ event: 'repair', path: lostPath });
     } else this.identity?.bootstrapCluster(bootstrap);
     this.network.known.bootstrapped(bootstrap.members);
   }
+}
+
+function traitsOf({ setup, platform }: Run, incarnation: string): Run['traits'] {
+  const { settings, runId, lostData } = setup;
+  const { peerKind, shards, copies, zone, voters } = settings;
+  return {
+    name: settings.self.name,
+    incarnation,
+    runId,
+    lostData,
+    peerKind,
+    shards,
+    copies,
+    zone,
+    voters,
+    ...(settings.dir !== undefined && { isDurable: true }),
+    ...(syncsFirst(settings) && { syncsFirst: true }),
+    peersDigest: digestOf(describePeers(settings)),
+    versions: platform.versions,
+    limits: { ...settings.limits },
+  };
 }
 
 /** Returns the `peers` option in a canonical form that is the same for all processes of one application. */

@@ -36,7 +36,7 @@ import type {
 } from '../protocol.js';
 import type { RollCallShard } from '../roll-call/roll-call.js';
 import { Alarm } from '../shard/alarm.js';
-import { type Platform, processPlatform } from '../shard/platform.js';
+import type { Platform } from '../shard/platform.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
 import type { ShardDriver } from '../shard/shard-driver.js';
 import type { KeptShard } from '../sharing/promotion.js';
@@ -98,8 +98,8 @@ export class ShardWorker {
     setup: WorkerSetup,
     network: Network,
     post: PostFromShard,
-    onFault: (failure: Failure) => void = () => {},
-    platform: Platform = processPlatform,
+    onFault: (failure: Failure) => void,
+    platform: Platform,
   ) {
     this.#setup = setup;
     this.#network = network;
@@ -445,7 +445,7 @@ export class ShardWorker {
    */
   #transfereeOf(driver: ShardDriver): MemberId | undefined {
     return driver.leads
-      ? transfereeOf(driver.raft, (id) => !this.#network.connected.get(id)?.isClosing)
+      ? transfereeOf(driver.raft, (id) => !this.#network.connected.get(id)?.report?.isClosing)
       : undefined;
   }
 

@@ -269,9 +269,10 @@ it.each([
   ['ends its lease if the standby closes too', 'begun', true],
 ] as const)('a member that closes %s', async (_, closing, isClosed) => {
   const memory = await started(1);
-  const connected = new Map([[2, { name: 'standby', waiting: { active: 1, pid: 1 } }]]);
+  const report = { backup: { closing } as BackupReport };
+  const connected = new Map([[2, { id: 2, report, name: 'standby', waiting: { active: 1, pid: 1 } }]]);
   const backups = backupsOf(memory, { connected, members: { members: [], outgoing: [] } });
-  backups.heard(2, { closing } as BackupReport);
+  backups.heard(2, report.backup);
   await backups.flush(10_000);
   await backups.close();
   expect(await memory.objects.newestManifest(1)).toMatchObject({ isClosed });

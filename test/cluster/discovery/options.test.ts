@@ -88,8 +88,8 @@ describe('unnamed peers', () => {
     expect(isShared).toBe(true);
     const ports = new RespPorts();
     const peer = { id: 1, name: 'a', isMember: true, hasVote: true, isConnected: true, error: undefined };
-    ports.set(peer, { address: `${host}:6379`, isTls: false });
-    const portAt = (address: string) => ports.addTo([{ ...peer, address }])[0]?.resp?.address;
+    const portOf = () => ({ address: `${host}:6379`, isTls: false });
+    const portAt = (address: string) => ports.addTo([{ ...peer, address }], portOf)[0]?.resp?.address;
     expect([portAt(''), portAt('10.0.0.7:7600')]).toEqual([undefined, '10.0.0.7:6379']);
     expect(check({ resp: { port: 1 } }).resp?.discovery.isShared).toBe(false);
     expect(check({ resp: { port: 1 }, listen: '127.0.0.1:2' }).resp?.discovery.isShared).toBe(true);

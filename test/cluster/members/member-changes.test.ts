@@ -3,24 +3,18 @@ import type { Clock } from '../../../src/cluster/clock.js';
 import { LeaderReports } from '../../../src/cluster/leader-reports.js';
 import { MemberChanges, type MemberChangesDeps } from '../../../src/cluster/members/member-changes.js';
 import { PartialModeMembers } from '../../../src/cluster/partial/worker/partial-members.js';
-import type { ConnectedPeer, Network } from '../../../src/cluster/transport.js';
+import type { Network } from '../../../src/cluster/transport.js';
 import { revisionOf, votersOf } from '../../../src/raft/configuration.js';
 import type { MemberId } from '../../../src/raft/types.js';
 import { Cluster } from '../../raft/cluster.js';
+import { rowOf } from '../connected.js';
 
 /** Elects peer 1, which is connected to the processes in `up`. `run` passes two seconds. */
 function lead(cluster: Cluster, up: readonly MemberId[], shard = 0, isPartialMode = false) {
   for (const id of cluster.ids) if (id !== 1 && !up.includes(id)) cluster.crash(id);
   cluster.elect(1);
   const memberOf = (id: MemberId) => ({ id, name: `p${id}`, address: '' });
-  const peerOf = (id: MemberId): ConnectedPeer => {
-    return {
-      ...memberOf(id),
-      runId: 'run',
-      peerKind: 'member',
-      newest: 1,
-    };
-  };
+  const peerOf = (id: MemberId) => rowOf(id, undefined, { ...memberOf(id), runId: 'run' });
   const connected = new Map(up.map((id) => [id, peerOf(id)]));
   const members = undefined as Network['members'];
   const network = { connected, members, isUp: (id: MemberId) => connected.has(id) };

@@ -1,8 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import type { HoldfastError } from '../../../src/base/errors.js';
 import { bootstrapOf, recoveredBootstrap } from '../../../src/cluster/members/bootstrap.js';
-import { Membership, type MembershipDeps } from '../../../src/cluster/members/membership.js';
+import { Membership, type MembershipRun } from '../../../src/cluster/members/membership.js';
 import { continuedBootstrap } from '../../../src/cluster/partial/bootstrap.js';
 import { PartialModeMembership } from '../../../src/cluster/partial/partial-membership.js';
+import { type ConnectedPeer, connectedPeerOf } from '../../../src/cluster/transport.js';
 import type { BootstrapRecord } from '../../../src/disk/identity.js';
 import type { Hello, PeerKind } from '../../../src/net/handshake.js';
 import { memberIdOf } from '../../../src/raft/configuration.js';
@@ -16,6 +18,9 @@ const IDS = MEMBERS.map(({ id }) => id);
 
 interface Peer {
   membership: Membership;
+  connected: Map<MemberId, ConnectedPeer>;
+  up(hello: Hello): void;
+  down(id: MemberId): void;
   stored: BootstrapRecord[];
   bootstrapped: BootstrapRecord[];
   sent: [MemberId, BootstrapRecord][];
@@ -43,34 +48,57 @@ const peer = (name: string, incarnation: string, options: PeerOptions = {}): Pee
   const sent: Peer['sent'] = [];
   const failures: string[] = [];
   const limits = { listMaxListpackSize: -2 };
-  const deps: MembershipDeps = {
-    self: () => self,
-    peerKind,
-    lostData,
-    isServing,
-    isDurable: false,
-    running: () => MEMBERS,
-    served: () => ({ forMs: servedMs, sinceMs: 1e9 - servedMs }),
-    relationTo: () => 'own',
-    isLongListed: () => options.listsOthers ?? false,
-    incarnation,
-    runId: hex('9'),
-    shards: 1,
-    peersDigest: 'p',
-    limits,
-    bootstrap,
-    members: () => (bootstrap ?? stored[0])?.members ?? [],
-    versions: { oldest: 2, newest: 4 },
-    fail: (error) => failures.push(error.code),
-    disconnect: (id) => membership.down(id),
-    newBootstrap: (members, version) => bootstrapOf(members, { shards: 1, timers: TIMERS, limits, version }),
-    store: (record) => stored.push(record),
-    update: (record) => stored.push(record),
-    send: (to, record) => {
-      expect([...stored, bootstrap]).toContain(record);
-      sent.push([to, record]);
+  const connected: Peer['connected'] = new Map();
+  const up = (hello: Hello) => {
+    const row = connectedPeerOf(hello, 0);
+    connected.set(row.id, row);
+    membership.up(row);
+  };
+  const down = (id: MemberId) => {
+    const row = connected.get(id);
+    connected.delete(id);
+    if (row !== undefined) membership.down(row);
+  };
+  const versions = { oldest: 2, newest: 4 };
+  const run: MembershipRun = {
+    traits: {
+      name,
+      peerKind,
+      lostData,
+      incarnation,
+      runId: hex('9'),
+      shards: 1,
+      peersDigest: 'p',
+      limits,
+      versions,
     },
-    bootstrapped: (record) => {
+    identity: { members: [], rebootstrap: (record) => stored.push(record) },
+    servedTime: { served: { forMs: servedMs, sinceMs: 1e9 - servedMs } },
+    network: {
+      connected,
+      sockets: { active: undefined, disconnect: down },
+      known: {
+        get members() {
+          return (bootstrap ?? stored[0])?.members;
+        },
+      },
+      service: { isServing },
+      listed: {
+        self: { ...self, id: memberIdOf(incarnation) },
+        list: { ownAddress: self.address },
+        relationTo: () => 'own',
+        isLongListed: () => options.listsOthers ?? false,
+        invite: (to, record) => {
+          expect([...stored, bootstrap]).toContain(record);
+          sent.push([to, record]);
+        },
+      },
+    },
+    failSoon: (error) => failures.push((error as HoldfastError).code),
+    reportRefusal() {},
+    newBootstrap: (members, version) => bootstrapOf(members, { shards: 1, timers: TIMERS, limits, version }),
+    storeBootstrap: (record) => stored.push(record),
+    openShards: (record) => {
       expect(stored).toContain(record);
       bootstrapped.push(record);
     },
@@ -78,23 +106,22 @@ const peer = (name: string, incarnation: string, options: PeerOptions = {}): Pee
   const { generations = () => [0, 0], now = () => 0 } = options;
   const membership: Membership =
     bootstrap?.copies === undefined
-      ? new Membership(deps)
-      : new PartialModeMembership({
-          ...deps,
+      ? new Membership(run, bootstrap)
+      : new PartialModeMembership(run, bootstrap, {
           storeContinued: (record) => stored.push(record),
           generations,
           now,
         });
   membership.start();
-  return { membership, stored, bootstrapped, sent, failures };
+  return { membership, connected, up, down, stored, bootstrapped, sent, failures };
 };
 
 const hello = (of: Peer, change: Partial<Hello> = {}): Hello => ({ ...of.membership.hello(), ...change });
 
 const bootstrappedRecord = (): BootstrapRecord => {
   const [a, b, c] = [peer('a', hex('1')), peer('b', hex('2')), peer('c', hex('3'))];
-  a.membership.up(hello(b));
-  a.membership.up(hello(c));
+  a.up(hello(b));
+  a.up(hello(c));
   a.membership.bootstrapCluster(IDS);
   return a.bootstrapped[0] ?? expect.fail('not bootstrapped');
 };
@@ -102,7 +129,7 @@ const bootstrappedRecord = (): BootstrapRecord => {
 describe('bootstrapping a cluster', () => {
   it('makes each initial member a voter, and sends it the bootstrap record', () => {
     const [a, b, c] = [peer('a', hex('1')), peer('b', hex('2')), peer('c', hex('3'))];
-    for (const other of [b, c]) a.membership.up(hello(other));
+    for (const other of [b, c]) a.up(hello(other));
     a.membership.bootstrapCluster(IDS);
     expect(a.sent.map(([to]) => to)).toEqual(IDS.slice(1));
     expect(a.bootstrapped.map(({ members }) => members)).toEqual([MEMBERS]);
@@ -113,9 +140,9 @@ describe('bootstrapping a cluster', () => {
     const bootstrap = bootstrappedRecord();
     const [a, b] = [peer('a', hex('f')), peer('b', hex('2'), { bootstrap })];
     expect(a.membership.mayBootstrap).toBe(true);
-    a.membership.up(hello(b));
+    a.up(hello(b));
     expect(a.membership.mayBootstrap).toBe(false);
-    b.membership.up(hello(a));
+    b.up(hello(a));
     expect(b.sent).toEqual([[memberIdOf(hex('f')), bootstrap]]);
   });
 
@@ -125,15 +152,16 @@ describe('bootstrapping a cluster', () => {
 
   it('is not prevented by a replica of an earlier cluster (C15)', () => {
     const a = peer('a', hex('1'));
-    a.membership.up(hello(peer('x', hex('4'), { peerKind: 'replica', bootstrap: bootstrappedRecord() })));
+    a.up(hello(peer('x', hex('4'), { peerKind: 'replica', bootstrap: bootstrappedRecord() })));
     expect(a.membership.mayBootstrap).toBe(true);
+    for (const other of [peer('b', hex('2')), peer('c', hex('3'))]) a.up(hello(other));
     a.membership.bootstrapCluster(IDS);
-    expect(a.membership.helloOf(memberIdOf(hex('4')))).toBeUndefined();
+    expect(a.connected.get(memberIdOf(hex('4')))).toBeUndefined();
   });
 
   it('refuses a second empty process with the same name', () => {
     const b = peer('b', hex('2'));
-    b.membership.up(hello(peer('a', hex('1'))));
+    b.up(hello(peer('a', hex('1'))));
     expect(b.membership.checkPeer(hello(peer('a', hex('f'))))?.message).toContain('is running twice');
   });
 
@@ -152,8 +180,8 @@ describe('joining a cluster', () => {
     const b = peer('b', hex('2'), { bootstrap });
     for (const joining of [peer('c', hex('f')), peer('x', hex('e'), { peerKind: 'replica' })]) {
       expect(b.membership.checkPeer(hello(joining))).toBeUndefined();
-      b.membership.up(hello(joining));
-      joining.membership.up(hello(b));
+      b.up(hello(joining));
+      joining.up(hello(b));
       joining.membership.received(memberIdOf(hex('2')), bootstrap);
       joining.membership.join();
       expect(joining.bootstrapped).toEqual([bootstrap]);
@@ -164,7 +192,7 @@ describe('joining a cluster', () => {
     const bootstrap = bootstrappedRecord();
     let serving = false;
     const b = peer('b', hex('2'), { bootstrap, isServing: () => serving });
-    b.membership.up(hello(peer('a', hex('f'), { lostData })));
+    b.up(hello(peer('a', hex('f'), { lostData })));
     b.membership.admit();
     expect(b.sent).toEqual([]);
     serving = true;
@@ -177,19 +205,19 @@ describe('joining a cluster', () => {
     const bootstrap = bootstrappedRecord();
     const other = peer('c', hex('3'), { bootstrap: { ...bootstrap, clusterId: hex('d') } });
     const [b, id] = [peer('b', hex('2')), memberIdOf(hex('2'))];
-    other.membership.up(hello(b));
+    other.up(hello(b));
     expect(other.membership.sharesCluster(id)).toBe(false);
     other.membership.received(id, bootstrap);
     other.membership.join();
-    expect(other.membership.helloOf(id)).toBeUndefined();
+    expect(other.connected.get(id)).toBeUndefined();
     expect(other.stored).toEqual([]);
   });
 
   it('is refused to a new initial member while a voter from an existing cluster is connected', () => {
     const bootstrap = bootstrappedRecord();
     const b = peer('b', hex('e'));
-    b.membership.up(hello(peer('a', hex('1'), { bootstrap })));
-    b.membership.up(hello(peer('c', hex('f'))));
+    b.up(hello(peer('a', hex('1'), { bootstrap })));
+    b.up(hello(peer('c', hex('f'))));
     b.membership.received(memberIdOf(hex('f')), { ...bootstrap, clusterId: hex('d') });
     b.membership.join();
     expect(b.stored).toEqual([]);
@@ -232,8 +260,8 @@ describe('when two processes have copies of one directory (I6)', () => {
     const { historyId: _, ...single } = { ...bootstrap, members: MEMBERS.slice(0, 1) };
     const [a, b] = [original(true, single), peer('b', hex('2'))];
     const early = hello(a);
-    b.membership.up(early);
-    a.membership.up(hello(b));
+    b.up(early);
+    a.up(hello(b));
     for (const [, record] of a.sent) b.membership.received(memberIdOf(hex('1')), record);
     expect(b.membership.join()).toBeDefined();
     expect(b.membership.checkPeer(early)).toBeUndefined();
@@ -243,9 +271,9 @@ describe('when two processes have copies of one directory (I6)', () => {
   it('a third process refuses the second one, and one with another name (TR18)', () => {
     const b = peer('b', hex('2'), { bootstrap });
     expect(b.membership.checkPeer({ ...copy(0, true), name: 'd' })?.message).toContain('is a copy');
-    b.membership.up(hello(original(true)));
+    b.up(hello(original(true)));
     expect(b.membership.checkPeer(copy(0, true))?.message).toContain('is still connected');
-    b.membership.down(memberIdOf(hex('1')));
+    b.down(memberIdOf(hex('1')));
     expect(b.membership.checkPeer(copy(0, true))).toBeUndefined();
   });
 });
@@ -370,11 +398,11 @@ describe('when two clusters meet (C16)', () => {
 
   it('a process plans no recovery just after it has lost a connection or joined one (H13)', () => {
     let nowMs = 0;
-    const membership = peer('b', hex('2'), { bootstrap: partialMode, now: () => nowMs })
-      .membership as PartialModeMembership;
-    membership.up(hello(peer('a', hex('1'), { bootstrap: partialMode })));
+    const process = peer('b', hex('2'), { bootstrap: partialMode, now: () => nowMs });
+    const membership = process.membership as PartialModeMembership;
+    process.up(hello(peer('a', hex('1'), { bootstrap: partialMode })));
     const changes = [
-      () => membership.down(memberIdOf(hex('1'))),
+      () => process.down(memberIdOf(hex('1'))),
       () => membership.continueAs(continued(partialMode)),
     ];
     for (const change of changes) {

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { Mesh } from '../../../src/cluster/members/mesh.js';
 import { REPORT } from '../../../src/cluster/reports/report-shape.js';
 import { decodeJson } from '../../../src/net/codec/json-body.js';
+import { rowOf } from '../connected.js';
 
 const FIVE = { voters: [1, 2, 3, 4, 5] };
 
@@ -13,7 +14,7 @@ function meshWithout(cut: readonly number[], sharesCluster = () => true): Mesh {
       (other) => other !== id && !cut.includes(10 * id + other) && !cut.includes(10 * other + id),
     );
   const linksOf = (id: number) => neighboursOf(id).map((other) => ({ id: other, host: `10.0.0.${other}` }));
-  const peers = neighboursOf(1).map((id) => [id, { id, peerKind: 'member', links: linksOf(id) }] as const);
+  const peers = neighboursOf(1).map((id) => [id, rowOf(id, { links: linksOf(id) })] as const);
   return new Mesh({ self: 1, connected: new Map(peers), sharesCluster });
 }
 

@@ -6,6 +6,7 @@ import type { PeerInfo, ShardReport } from '../../../src/cluster/protocol.js';
 import { MemberService, type MemberServiceDeps } from '../../../src/cluster/reports/member-service.js';
 import { frameHeaderBytes } from '../../../src/net/codec/frame.js';
 import { Cluster, configurationOf } from '../../raft/cluster.js';
+import { rowOf } from '../connected.js';
 
 const REPORT: ShardReport = {
   shard: 0,
@@ -19,7 +20,7 @@ const REPORT: ShardReport = {
 /** Returns what process 2 knows, if the processes 1 and 3 report these connections. */
 function meshOf(ofFirst: readonly number[], ofThird: readonly number[]): Mesh {
   const peerOf = (id: number, links: readonly number[]) =>
-    [id, { id, peerKind: 'member', links: links.map((other) => ({ id: other })) }] as const;
+    [id, rowOf(id, { links: links.map((other) => ({ id: other })) })] as const;
   const connected = new Map([peerOf(1, ofFirst), peerOf(3, ofThird)]);
   return new Mesh({ self: 2, connected, sharesCluster: () => true });
 }

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { DriverStatus } from '../../../src/cluster/protocol.js';
 import { type Move, Placement } from '../../../src/cluster/reports/placement.js';
+import { rowOf } from '../connected.js';
 
 /** The status of shards with these leaders, as member 1 reports it. */
 const shardsOf = (...leaders: number[]): DriverStatus[] =>
@@ -28,9 +29,31 @@ const shardsOf = (...leaders: number[]): DriverStatus[] =>
     version: { current: 1, available: 1, blockedBy: [] },
   }));
 
+/** A `Placement` with its own table of connected processes. */
+class TestPlacement extends Placement {
+  readonly #rows: Map<number, ReturnType<typeof rowOf>>;
+
+  constructor(rows = new Map()) {
+    super(rows);
+    this.#rows = rows;
+  }
+
+  up(id: number, sinceMs: number): void {
+    this.#rows.set(id, rowOf(id, undefined, { sinceMs }));
+  }
+
+  down(id: number): void {
+    this.#rows.delete(id);
+  }
+
+  reported(id: number, reach: number): void {
+    Object.assign(this.#rows.get(id) ?? {}, { report: { reach } });
+  }
+}
+
 /** Member 1 of three, connected to both others for a minute. */
-const settled = (): Placement => {
-  const placement = new Placement();
+const settled = (): TestPlacement => {
+  const placement = new TestPlacement();
   for (const peer of [2, 3]) {
     placement.up(peer, 0);
     placement.reported(peer, 2);
@@ -118,7 +141,7 @@ describe('placement', () => {
 });
 
 it('a transfer stays announced until it must have failed', () => {
-  const placement = new Placement();
+  const placement = new TestPlacement();
   placement.up(2, 0);
   placement.reported(2, 1);
   const led = [0, 1].map((shard) => ({ shard, role: 'leader', leader: 1, voters: [1, 2], barrierUntil: 0 }));

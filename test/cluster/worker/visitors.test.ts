@@ -69,11 +69,11 @@ test("a member's port is forgotten if it is removed while down", () => {
     isConnected: false,
     error: undefined,
   };
-  ports.set(member, { address, isTls: false });
-  ports.down(member.id);
-  expect(ports.addTo([member])[0]?.resp).toBeDefined();
-  ports.addTo([]);
-  expect(ports.addTo([member])).toEqual([member]);
+  ports.addTo([{ ...member, isConnected: true }], () => ({ address, isTls: false }));
+  const noPort = () => undefined;
+  expect(ports.addTo([member], noPort)[0]?.resp).toBeDefined();
+  ports.addTo([], noPort);
+  expect(ports.addTo([member], noPort)).toEqual([member]);
 });
 
 test.each([

@@ -9,7 +9,7 @@ export const CHOOSERS: Readonly<Record<string, string>> = {
   'src/store/open/open.ts': "the engine on the application's thread",
   'src/cluster/worker/worker.ts': 'the `Layout` of the shard worker',
   'src/cluster/worker/open-shard.ts': 'the holding, the role, the members and the snapshots of a shard',
-  'src/cluster/worker/sockets.ts': 'the reports between processes',
+  'src/cluster/worker/peer-network.ts': 'the reports between processes',
   'src/cluster/offline/recover.ts': 'the placement table of a recovered directory',
   'src/engine/members.ts':
     'how long a change may take, and how a recovery continues, which only the replies tell',

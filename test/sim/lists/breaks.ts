@@ -9,8 +9,8 @@ import { Round } from '../../../src/cluster/roll-call/round.js';
 import { RollCallRules } from '../../../src/cluster/roll-call/rules.js';
 import { Barriers } from '../../../src/cluster/shard/barriers.js';
 import { ShardDriver } from '../../../src/cluster/shard/shard-driver.js';
+import { ListedPeers } from '../../../src/cluster/worker/listed-peers.js';
 import { PeerWorker } from '../../../src/cluster/worker/peer-worker.js';
-import { Sockets } from '../../../src/cluster/worker/sockets.js';
 import type { Hello } from '../../../src/net/handshake.js';
 import { type Member, revisionOf } from '../../../src/raft/configuration.js';
 import { Promises } from '../../../src/raft/lease.js';
@@ -179,7 +179,7 @@ export const LIST_DEFECTS = {
     text: 'C8: a process gets a vote although the fixed lists of the voters lack it',
     symptom: /one cluster/,
     install: () =>
-      replaceGetter(Sockets.prototype, 'listing', (listing) => ({ ...listing, addresses: undefined })),
+      replaceGetter(ListedPeers.prototype, 'listing', (listing) => ({ ...listing, addresses: undefined })),
     swarm: LIST_SCENARIOS.unlistedSpares,
   },
   'dead-voter-stays': {
@@ -283,14 +283,14 @@ export const LIST_DEFECTS = {
   'open-before-listed': {
     text: 'C13: open() resolves before the process has found its own address',
     symptom: /safe close/,
-    install: () => replaceGetter(Sockets.prototype, 'awaitsListing', () => false),
+    install: () => replaceGetter(ListedPeers.prototype, 'awaitsListing', () => false),
     swarm: LIST_SCENARIOS.hastyRollout,
   },
   'ready-after-the-lag': {
     text: 'C13: a process that is still unlisted after listLagMs opens without a vote',
     symptom: /ready means listed/,
     install: () =>
-      replaceGetter(Sockets.prototype, 'awaitsListing', (awaits, { listed }) => {
+      replaceGetter(ListedPeers.prototype, 'awaitsListing', (awaits, listed) => {
         return awaits && listed.wait?.untilMs !== undefined;
       }),
     swarm: STALE_DNS_SCENARIOS.frozenList,

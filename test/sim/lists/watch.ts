@@ -16,10 +16,10 @@ export function watchLineage(world: World, deployment: Deployment, peer: Peer, r
     deployment.onRare(peer);
     return bootstrap;
   };
-  run.storeBootstrap = (bootstrap, incarnation) => {
+  run.storeBootstrap = (bootstrap) => {
     world.trace(() => `${peer.id} joins cluster ${bootstrap.clusterId.slice(0, 6)}`);
     world.checked(() => deployment.joins(peer, bootstrap.clusterId));
-    store(bootstrap, incarnation);
+    store(bootstrap);
   };
   network.recovered = (bootstrap, members) => {
     archive?.recovers(peer, bootstrap.clusterId);

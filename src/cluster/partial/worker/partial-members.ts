@@ -69,7 +69,7 @@ export class PartialModeMembers extends MemberChanges {
   /** Tells the peers the new voters as soon as a joint change completes: no other shard is relocated until then. */
   protected override lead(current: Configuration): void {
     const isJoint = current.outgoing.length > 0;
-    if (this.#isCompleting && !isJoint && this.#deps.shard !== 0) this.#deps.network.reportVoters?.();
+    if (this.#isCompleting && !isJoint && this.#deps.shard !== 0) this.#deps.network.changed?.();
     this.#isCompleting = isJoint;
     super.lead(current);
   }

@@ -8,7 +8,8 @@ import type { MemberId } from '../../../raft/types.js';
 import { waiting } from '../../members/member-changes.js';
 import type { ShardReport } from '../../protocol.js';
 import { MemberService } from '../../reports/member-service.js';
-import { type Report, Reports } from '../../reports/reports.js';
+import { Reports } from '../../reports/reports.js';
+import type { Report } from '../../transport.js';
 
 export class PartialModeMemberService extends MemberService {
   /** A recovery of shards is complete when each has a leader in the new range of terms (generation) assigned to it. */
@@ -47,13 +48,12 @@ export class PartialModeMemberService extends MemberService {
 }
 
 export class PartialModeReports extends Reports {
-  /** How many members each connected process says it can reach, counting itself if it is one. */
-  readonly #votersOf = new Map<MemberId, number>();
   #isCutOff = false;
 
   protected override ownFields(): Pick<Report, 'voters'> {
-    const { self, connected, known } = this.deps;
-    return { voters: known.committed?.members.filter(({ id }) => id === self || connected.has(id)).length };
+    const { run, connected, known } = this.deps;
+    const reached = known.committed?.members.filter(({ id }) => id === run.self.id || connected.has(id));
+    return { voters: reached?.length };
   }
 
   /**
@@ -62,22 +62,14 @@ export class PartialModeReports extends Reports {
    */
   protected override sent(shards: readonly ShardReport[]): void {
     super.sent(shards);
-    if (this.deps.known.committed !== undefined) this.deps.owner.reported(shards);
-  }
-
-  protected override heard(from: MemberId, { voters }: Report): void {
-    if (voters !== undefined) this.#votersOf.set(from, voters);
-  }
-
-  override down(id: MemberId): void {
-    this.#votersOf.delete(id);
+    if (this.deps.known.committed !== undefined) this.deps.run.worker.reported(shards);
   }
 
   /** Emits `cutOff` when another process starts or stops reaching more members than this process does. */
   override tick(): void {
-    const { voters } = this.ownFields();
-    const isCutOff = [...this.#votersOf.values()].some((count) => count > (voters ?? count));
-    if (isCutOff !== this.#isCutOff) this.deps.owner.emit({ event: 'cutOff', isCutOff });
+    const { voters = Number.POSITIVE_INFINITY } = this.ownFields();
+    const isCutOff = [...this.deps.connected.values()].some(({ report }) => (report?.voters ?? 0) > voters);
+    if (isCutOff !== this.#isCutOff) this.deps.run.emit({ event: 'cutOff', isCutOff });
     this.#isCutOff = isCutOff;
   }
 }

@@ -19,7 +19,7 @@ import type { Backups } from '../../backup/backups.js';
 import type { Clock } from '../../clock.js';
 import { stalenessOf } from '../../freshness.js';
 import { READING_ARCHIVE, waiting } from '../../members/member-changes.js';
-import type { MembershipDeps } from '../../members/membership.js';
+import type { MembershipRun } from '../../members/membership.js';
 import type { DriverStatus, WorkerSetup } from '../../protocol.js';
 import type { RollCallShard } from '../../roll-call/roll-call.js';
 import type { ShardDriver } from '../../shard/shard-driver.js';
@@ -57,10 +57,12 @@ interface Survivor {
  * Creates a process's membership, and the handler for operators' recovery requests and other processes' queries about
  * its logs.
  */
-export function recoverableMembership(deps: MembershipDeps, run: Omit<Survivor, 'membership'>) {
+export function recoverableMembership(
+  run: MembershipRun & Omit<Survivor, 'membership'>,
+  stored?: BootstrapRecord,
+) {
   const survivor = (): Survivor => ({ ...run, membership });
-  const membership = new PartialModeMembership({
-    ...deps,
+  const membership = new PartialModeMembership(run, stored, {
     storeContinued: (bootstrap) => storeContinued(survivor(), bootstrap),
     generations: () => generationsOf(survivor()),
     now: () => run.platform.clock.now(),

@@ -1,0 +1,239 @@
+import type { BootstrapRecord } from '../../disk/identity.js';
+import type { ShardId } from '../../engine/router.js';
+import type { PeerConnection } from '../../net/peer-link.js';
+import { type Configuration, type Member, versionOf } from '../../raft/configuration.js';
+import type { Heartbeat, HeartbeatReply, MemberId } from '../../raft/types.js';
+import type { RespPort } from '../../status/status.js';
+import { repeat } from '../clock.js';
+import { KnownMembers } from '../members/known-members.js';
+import { Mesh } from '../members/mesh.js';
+import { PartialModeMemberService, PartialModeReports } from '../partial/worker/partial-reports.js';
+import type { DriverStatus } from '../protocol.js';
+import { MemberService } from '../reports/member-service.js';
+import { Placement } from '../reports/placement.js';
+import { Reports } from '../reports/reports.js';
+import { Roster } from '../reports/roster.js';
+import { Siblings } from '../sharing/siblings.js';
+import type { ConnectedPeer, Network } from '../transport.js';
+import { ListedPeers } from './listed-peers.js';
+import type { WorkerPlatform } from './platform.js';
+import type { Run } from './run.js';
+import { Sockets } from './sockets.js';
+
+/** How often peers exchange reports, such as how many members they can reach, and rebalance leadership. */
+const MAINTENANCE_EVERY_MS = 500;
+
+/** The table of connected processes, and the components that work from it. */
+export class PeerNetwork implements Network {
+  readonly connected = new Map<MemberId, ConnectedPeer>();
+  readonly placement = new Placement(this.connected);
+  readonly roster: Roster = new Roster(this);
+  readonly run: Run;
+  readonly sockets: Sockets;
+  readonly listed: ListedPeers;
+  readonly known: KnownMembers;
+  readonly mesh: Mesh;
+  readonly service: MemberService;
+  readonly siblings: Siblings;
+  readonly reports: Reports;
+  readonly subscribers: ReturnType<WorkerPlatform['subscribers']>;
+  #isClosed = false;
+  #cancelMaintenance: (() => void) | undefined;
+
+  /** @param stored - The members recorded in the data directory. */
+  constructor(run: Run, stored: readonly Member[]) {
+    const { self, setup, platform } = run;
+    const { copies, isDiscovered, dir, listen } = setup.settings;
+    this.run = run;
+    this.listed = new ListedPeers(run, this);
+    this.known = new KnownMembers(self, this.listed.list, stored, listen);
+    const sharesCluster = (id: MemberId) => run.membership.sharesCluster(id);
+    this.mesh = new Mesh({ self: self.id, connected: this.connected, sharesCluster });
+    const isPartialMode = copies !== undefined;
+    this.service = new (isPartialMode ? PartialModeMemberService : MemberService)({
+      shardCount: setup.settings.shards,
+      network: this,
+      mesh: this.mesh,
+      needsSuccessor: isDiscovered && dir === undefined,
+      leader: () => this.#leader(),
+      change: (request) => run.worker.change(request),
+      recover: run.recover,
+      peers: () => this.roster.list(),
+      clock: platform.clock,
+    });
+    this.reports = new (isPartialMode ? PartialModeReports : Reports)(this);
+    const keyspaces = setup.shards.map(({ keyspace }) => keyspace);
+    this.subscribers = platform.subscribers(keyspaces, this);
+    this.siblings = new Siblings({
+      self: self.id,
+      network: this,
+      clock: platform.clock,
+      active: () => this.sockets.active,
+      ownMetrics: run.lasting.metrics,
+    });
+    this.sockets = new Sockets(this);
+  }
+
+  /** Listens and connects to the peers. Rejects with `IO` if the process cannot listen on its address. */
+  async start(): Promise<void> {
+    await this.sockets.start();
+    this.listed.list.start();
+    this.sockets.maintainDirectory();
+    this.changed('none');
+    this.#cancelMaintenance = repeat(this.run.platform.clock, MAINTENANCE_EVERY_MS, () => this.#maintain());
+    this.run.guard(() => this.listed.rollCall.start());
+    this.listed.report();
+  }
+
+  /** Closes all connections. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#cancelMaintenance?.();
+    this.listed.stop();
+    this.subscribers.close();
+    await Promise.all([this.listed.list.close(), this.sockets.close()]);
+  }
+
+  #maintain(): void {
+    const { self, worker, membership, platform } = this.run;
+    this.sockets.maintainDirectory();
+    const statuses = worker.status();
+    const moves = this.placement.moves(self.id, statuses, platform.clock.now());
+    // The report announces the transfers, so it must leave before they start. This call also polls the last connection
+    // error of each unreachable member, which changes without an event.
+    this.changed('brief', statuses);
+    // If only our own connection to a member failed, no new report will bring its address.
+    if (!this.known.members?.every(({ id }) => id === self.id || this.isUp(id))) this.sockets.dial();
+    if (!this.placement.isLeaving) this.reports.tick();
+    for (const { shard, to } of moves) worker.transfer(shard, to);
+    membership.admit();
+    this.listed.join();
+    this.listed.declineOffers();
+    this.subscribers.send();
+    this.listed.report();
+  }
+
+  /**
+   * Publishes a change: to the peers in a report, and to the application if the roster differs. Nothing is deferred,
+   * because callers rely on the report leaving before their next frame.
+   *
+   * @param report - A `complete` report includes `members` and `listing`. With `none`, peers wait for the periodic one.
+   */
+  changed(report: 'none' | 'brief' | 'complete' = 'brief', statuses?: readonly DriverStatus[]): void {
+    const { run } = this;
+    if (report !== 'none') this.reports.send(statuses ?? run.worker.status(), report === 'complete');
+    const peers = this.roster.list();
+    if (JSON.stringify(peers) === JSON.stringify(run.peers)) return;
+    run.peers = peers;
+    run.lasting.post({ type: 'peers', peers });
+  }
+
+  up(peer: ConnectedPeer): void {
+    const { run } = this;
+    this.connected.set(peer.id, peer);
+    // The application must know the process before it gets an event about it.
+    this.changed('none');
+    run.worker.up(peer.id);
+    run.emit({ event: 'peer', name: peer.name, isConnected: true });
+    this.subscribers.up(peer);
+    // The new peer needs the membership to find the leaders, and our RESP address before it serves a Redis client.
+    this.changed('complete');
+    run.guard(() => run.membership.up(peer));
+    this.listed.tick();
+  }
+
+  /** Deletes the row of a process, and ends the work that was in progress with it. */
+  down(id: MemberId): void {
+    const peer = this.connected.get(id);
+    if (peer === undefined) return;
+    this.connected.delete(id);
+    for (const part of [this.subscribers, this.known, this.service, this.siblings, this.run.worker])
+      part.down(id);
+    this.run.membership.down(peer);
+    const isPlanned = peer.report?.isClosing === true || (this.#isClosed && this.placement.isLeaving);
+    this.run.emit({ event: 'peer', name: peer.name, isConnected: false, isPlanned });
+    // Report a lost connection to a member immediately. Otherwise another voter may stop in the belief that the
+    // remaining majority is still connected (rule C17). Other disconnects wait for the periodic report, or scaling down
+    // by 50 non-members would make each process broadcast 50 reports.
+    this.changed(this.known.members?.some((member) => member.id === id) ? 'brief' : 'none');
+  }
+
+  get bootstrap(): BootstrapRecord | undefined {
+    return this.run.membership.bootstrap;
+  }
+
+  get hasFeeds(): boolean {
+    return this.run.lasting.feedReadAtMs !== undefined;
+  }
+
+  /** Announces the address of this process's RESP server to the peers. */
+  setResp(resp: RespPort | undefined): void {
+    this.roster.resp = resp;
+    this.changed('complete');
+  }
+
+  isUp(peer: MemberId): boolean {
+    return this.connected.has(peer);
+  }
+
+  get members(): Configuration | undefined {
+    return this.known.committed;
+  }
+
+  /** Persists the membership that shard 0 has committed, and connects to those members. */
+  setMembers(members: Configuration): void {
+    if (members === this.known.committed) return;
+    this.known.committed = members;
+    this.run.membership.setVersion(versionOf(members));
+    this.run.storeConfiguration(members);
+    this.membersChanged();
+  }
+
+  expectMembers(members: Configuration): void {
+    if (members === this.known.expected) return;
+    this.known.expected = members;
+    this.sockets.dial();
+  }
+
+  /** Switches to a recovered cluster in which this process is the sole voter. The caller informs the shards. */
+  recovered(bootstrap: BootstrapRecord, members: Configuration): void {
+    this.run.membership.rebootstrap(bootstrap);
+    this.service.reports.clear();
+    this.known.bootstrapped(members.members);
+    this.setMembers(members);
+  }
+
+  /** Dials the known members and reports them. Peers accept a new member's messages only after this report. */
+  membersChanged(): void {
+    this.sockets.dial();
+    this.changed('complete');
+  }
+
+  /** Returns the leader of shard 0. */
+  #leader(): MemberId | 'self' {
+    const leader = this.run.worker.status().find(({ shard }) => shard === 0)?.leader ?? 0;
+    return leader === this.run.self.id ? 'self' : leader;
+  }
+
+  hasCapacity(to: MemberId, connection: PeerConnection, bytesMax?: number): boolean {
+    return this.sockets.link?.hasCapacity(to, connection, bytesMax) ?? false;
+  }
+
+  send(to: MemberId, connection: PeerConnection, frame: Uint8Array): boolean {
+    return this.sockets.link?.send(to, connection, frame) ?? false;
+  }
+
+  sendFrames(to: MemberId, bytes: Buffer, length: number): boolean {
+    return this.sockets.link?.sendFrames(to, bytes, length) ?? false;
+  }
+
+  sendHeartbeat(shard: ShardId, message: Heartbeat | HeartbeatReply): boolean {
+    return this.sockets.link?.sendHeartbeat(shard, message) ?? false;
+  }
+
+  /** Announces that this process is about to close, so that peers expect the disconnect and do not transfer leadership to it. */
+  leave(): void {
+    this.placement.isLeaving = true;
+    this.changed();
+  }
+}
