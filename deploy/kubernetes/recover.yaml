@@ -14,7 +14,6 @@ spec:
       securityContext:
         runAsNonRoot: true
         fsGroup: 1000
-        fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: recover

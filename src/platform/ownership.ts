@@ -20,26 +20,55 @@ import { attempt } from '../base/attempt.js';
 import { HoldfastError, ioError } from '../base/errors.js';
 import { codeOf } from '../base/kinds.js';
 import { userId } from './files.js';
-import { openPrivateSync } from './private-files.js';
+import { openPrivate, openPrivateSync } from './private-files.js';
 
 const ROOT = 0;
+const GROUP_READ_WRITE = 0o060;
 /** How a file fails while it is being deleted: `EPERM` on Windows, `ESTALE` on NFS. */
 const DELETED_CODES: ReadonlySet<unknown> = new Set(['ENOENT', 'EPERM', 'ESTALE']);
 /** What every start of a store opens. The other entries of `dir` may belong to anyone, as with a bind mount. */
 const STORE_ENTRY = /^(lock|identity|store-options|served|processes|shard-\d+)$/;
 
 /**
- * Whether the user `writer` may add private files next to a file of the user `owner`. Root can open any file, so its files
- * never count. That admits a Kubernetes volume, which belongs to root and is shared through `fsGroup`.
+ * Whether the user `writer` may add private files next to `file`. Root can open any file, so its files never count. That
+ * admits a Kubernetes volume, which belongs to root and is shared through `fsGroup`.
  */
-export function mayWriteBeside(owner: number, writer: number): boolean {
-  return owner === writer || owner === ROOT;
+export function mayWriteBeside(file: Stats, writer: number): boolean {
+  return file.uid === writer || file.uid === ROOT || isGranted(file, writer);
+}
+
+/**
+ * Whether `file` belongs to another user, but a group of this process may read and write it. We create private files, so an
+ * administrator has granted that access, as the kubelet does for `fsGroup`. Root is excluded: OpenShift grants every volume
+ * to group 0, which would admit each `sudo`.
+ */
+export function isGranted({ uid, gid, mode }: Stats, writer: number): boolean {
+  if (uid === writer || writer === ROOT) return false;
+  return (mode & GROUP_READ_WRITE) === GROUP_READ_WRITE && process.getgroups?.().includes(gid) === true;
+}
+
+/** Gives the group `gid` the owner's access to a file or folder that this process has just created. */
+export async function shareWithGroup(path: string, gid: number): Promise<void> {
+  const file = await openPrivate(path, 'r');
+  try {
+    const { mode } = await file.stat();
+    await file.chown(-1, gid);
+    await file.chmod((mode & 0o7700) | ((mode & 0o700) >> 3));
+  } finally {
+    await file.close();
+  }
+}
+
+/** Returns the alternative to `chown`, which a restricted pod cannot run. Empty for root, which no group admits. */
+function groupAdvice(): string {
+  if (userId() === ROOT) return '';
+  return '. Or give a group of this user read and write access to all files (on Kubernetes, set fsGroup without fsGroupChangePolicy: OnRootMismatch)';
 }
 
 /** Explains why this process must not write next to `path`, and what to do. */
 export function otherOwnerText(path: string, owner: number): string {
   const problem = `${path} belongs to user ${owner}, who could not open the files that user ${userId()} would create`;
-  return `${problem}. Run this process as that user (sudo -u '#${owner}'), or give the whole directory to user ${userId()} with chown -R`;
+  return `${problem}. Run this process as that user (sudo -u '#${owner}'), or give the whole directory to user ${userId()} with chown -R${groupAdvice()}`;
 }
 
 /** Explains why `path` is not used, and what to do. */
@@ -51,7 +80,7 @@ export function linkText(path: string): string {
  * Checks that this process may use the data directory `dir`, which need not exist and may itself be a link. Every program
  * that writes to a data directory calls this first.
  *
- * @throws HoldfastError `IO` if a file of the store is a symbolic link or belongs to another user, or if root enters the
+ * @throws HoldfastError `IO` if a file of the store is a symbolic link or fails {@link mayWriteBeside}, or if root enters the
  * private directory of another user.
  */
 export function checkDataDirectory(dir: string): void {
@@ -89,7 +118,7 @@ export function accessError(dir: string, cause: unknown): HoldfastError {
   const remedy =
     owner === undefined || owner === user
       ? `Check the permissions of ${dir} and its parents, or run ${chown}`
-      : `${path} belongs to ${owner === ROOT ? 'root' : `user ${owner}`}. Run this process as that user, or give the store to user ${user}: ${chown}`;
+      : `${path} belongs to ${owner === ROOT ? 'root' : `user ${owner}`}. Run this process as that user, or give the store to user ${user}: ${chown}${groupAdvice()}`;
   return new HoldfastError('IO', `${error.message}. ${remedy}`, { cause });
 }
 
@@ -132,12 +161,13 @@ class Writer {
     this.#dir = dir;
   }
 
-  check(path: string, { uid }: Stats): void {
+  check(path: string, file: Stats): void {
     const user = userId();
-    if (user === undefined || mayWriteBeside(uid, user)) return;
+    if (user === undefined || mayWriteBeside(file, user)) return;
     // Some mounts assign the owner themselves: NFS with `root_squash`, SMB, and the shared folders of virtual machines.
     this.#ownerOfNewFiles ??= this.#probe() ?? user;
-    if (!mayWriteBeside(uid, this.#ownerOfNewFiles)) throw new HoldfastError('IO', otherOwnerText(path, uid));
+    if (!mayWriteBeside(file, this.#ownerOfNewFiles))
+      throw new HoldfastError('IO', otherOwnerText(path, file.uid));
   }
 
   /** Returns the owner that the file system gives to a new file, or undefined if this process cannot create one. */

@@ -24,7 +24,7 @@ import { native } from '../../native/addon.js';
 import { lockUnlessTaken } from '../../native/file-lock.js';
 import { userId } from '../../platform/files.js';
 import { FolderSocket, socketsAreFiles } from '../../platform/local-sockets.js';
-import { checkDataDirectory, mayWriteBeside } from '../../platform/ownership.js';
+import { checkDataDirectory, isGranted, mayWriteBeside } from '../../platform/ownership.js';
 import { openPrivateSync } from '../../platform/private-files.js';
 
 const PREFIX = 'process-';
@@ -56,8 +56,11 @@ export function protectProcessesFolder(dir: string): void {
     const found = lstatSync(folder);
     if (!found.isDirectory()) throw unsafeFolder(folder, 'is a link or a file');
     if (user === undefined) return;
-    if (!mayWriteBeside(found.uid, user)) checkDataDirectory(dir);
-    if ((found.mode & 0o077) !== 0) chmodSync(folder, 0o700);
+    if (!mayWriteBeside(found, user)) checkDataDirectory(dir);
+    if ((found.mode & 0o077) === 0) return;
+    // Only its owner can tighten a folder that the store's previous user has left. Its group was granted the data anyway.
+    if (!isGranted(found, user)) chmodSync(folder, 0o700);
+    else if ((found.mode & 0o007) !== 0) throw unsafeFolder(folder, 'is open to all users');
   } catch (error) {
     throw error instanceof HoldfastError ? error : fileError('restrict access to', folder, error);
   }

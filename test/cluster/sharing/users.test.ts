@@ -118,16 +118,37 @@ describe.runIf(process.getuid?.() === 0)('another user (needs root)', () => {
     expect([await again.get('k'), await restored.get('k')]).toEqual(['v', 'v']);
   });
 
-  test('a root-owned, group-shared volume serves one user, even after a remount', async () => {
-    const dir = directoryOf(0, 0o2770);
+  /** Kubernetes does this for `fsGroup` whenever a pod starts. */
+  const grant = (dir: string, group = GROUP) =>
+    execFileSync('sh', ['-c', `chgrp -R ${group} "$0" && chmod -R g+rwX "$0"`, dir]);
+
+  test('a volume that is granted to a group passes to a new user and back, but never to root', async () => {
+    const [dir, archive] = [directoryOf(0, 0o2770), directoryOf(0, 0o2770)];
+    const options = { dir, backup: { archive } };
     mkdirSync(join(dir, 'lost+found'), 0o700);
-    const both = [await openAs(SERVICE, { dir }), await openAs(SERVICE, { dir })];
-    await both[1]?.ask('call', 'SET', 'k', 'v');
-    await Promise.all(both.map((peer) => peer.kill()));
-    // Kubernetes does this for `fsGroup`.
-    execFileSync('sh', ['-c', `chgrp -R ${GROUP} "$0" && chmod -R g+rwX "$0"`, dir]);
-    await expect(openAs(COLLEAGUE, { dir })).rejects.toThrow(refusal);
-    expect(await (await openAs(SERVICE, { dir })).ask('call', 'GET', 'k')).toBe('v');
+    for (const [round, uid] of [SERVICE, COLLEAGUE, SERVICE].entries()) {
+      const [active, standby] = [await openAs(uid, options), await openAs(uid, options)];
+      expect(await standby.ask('call', 'INCR', 'starts')).toBe(round + 1);
+      await standby.ask('save', join(dir, 'dump.rdb'));
+      if (uid === COLLEAGUE) await expect(openAs(SERVICE, options)).rejects.toThrow('set fsGroup');
+      await standby.kill();
+      await (round === 0 ? active.kill() : active.ask('close'));
+      for (const path of [dir, archive]) grant(path);
+    }
+    await using restored = await open({ backup: { archive, readOnly: true } });
+    expect(await restored.get('starts')).toBe('3');
+    grant(dir, 0);
+    await expect(open({ dir })).rejects.toThrow('who could not open');
+  });
+
+  test('the first user can read what a second user adds to a granted archive', async () => {
+    const archive = directoryOf(0, 0o770);
+    for (const [round, uid] of [SERVICE, COLLEAGUE, SERVICE].entries()) {
+      const peer = await openAs(uid, { backup: { archive } });
+      expect(await peer.ask('call', 'INCR', 'starts')).toBe(round + 1);
+      await peer.ask('close');
+      if (round === 0) grant(archive);
+    }
   });
 
   test('root-owned files are usable once their group has access, and the error explains how to grant it', async () => {

@@ -6,7 +6,13 @@ import { join } from 'node:path';
 import { HoldfastError } from '../../../base/errors.js';
 import { codeOf, isError, messageOf } from '../../../base/kinds.js';
 import { fsyncDirectory, NO_LINKS, retryWhileBusy, unlinkOpenFile } from '../../../platform/files.js';
-import { linkText, mayWriteBeside, otherOwnerText } from '../../../platform/ownership.js';
+import {
+  isGranted,
+  linkText,
+  mayWriteBeside,
+  otherOwnerText,
+  shareWithGroup,
+} from '../../../platform/ownership.js';
 import { mkdirPrivate, writePrivate } from '../../../platform/private-files.js';
 import { type Call, Calls } from './calls.js';
 import { readRegularFile, withPinnedPaths } from './directory-files.js';
@@ -72,10 +78,11 @@ export class DirectoryStorage implements ObjectStorage {
       const temporary = this.#temporaryPath();
       try {
         await writePrivate(temporary, bytes);
-        await this.#checkOwners(temporary, name);
+        const group = await this.#checkOwners(temporary, name);
+        if (group !== undefined) await shareWithGroup(temporary, group);
         // If the mount hung, the caller has long since received a timeout error, and no longer expects the object.
         call.signal.throwIfAborted();
-        const isEqual = await this.#publish(temporary, name, bytes);
+        const isEqual = await this.#publish(temporary, name, bytes, group);
         await syncFolder(this.#root);
         return isEqual;
       } finally {
@@ -147,22 +154,29 @@ export class DirectoryStorage implements ObjectStorage {
   /**
    * Rule I8: refuses to write an object that the archive's owner could not read, or to write through a symbolic link.
    * Checks the temporary file's owner rather than this process's user, because a network file system can map users.
+   * Resolves to the group through which another user's archive was granted, if so. That user's peers may still be running,
+   * so the caller shares what it creates with that group.
    */
-  async #checkOwners(temporary: string, name: string): Promise<void> {
+  async #checkOwners(temporary: string, name: string): Promise<number | undefined> {
     const action = `write ${name}`;
+    let group: number | undefined;
     const { uid: writer } = await lstat(temporary);
     for (const entry of [ARCHIVE_ID, ...foldersOf(name)]) {
       const found = await this.#statEntry(action, entry).catch((error) =>
         codeOf(error) === 'ENOENT' ? undefined : Promise.reject(error),
       );
-      if (found && !mayWriteBeside(found.uid, writer))
+      if (found && !mayWriteBeside(found, writer))
         throw this.#calls.error('ARCHIVE', action, otherOwnerText(join(this.#root, entry), found.uid));
+      if (found && isGranted(found, writer)) group ??= found.gid;
     }
+    return group;
   }
 
   /** Gives the temporary file its name. Unlike `rename`, `link` fails if the name exists, also on NFS. */
-  async #publish(temporary: string, name: string, bytes: Uint8Array): Promise<boolean> {
-    const create = (folder: string) => isCreated(mkdirPrivate(folder));
+  async #publish(temporary: string, name: string, bytes: Uint8Array, group?: number): Promise<boolean> {
+    const create = async (folder: string) => {
+      if ((await isCreated(mkdirPrivate(folder))) && group !== undefined) await shareWithGroup(folder, group);
+    };
     for (let attempt = 1; ; attempt++) {
       try {
         return await withPinnedPaths(this.#root, name, create, async (path, folders) => {
