@@ -13,6 +13,8 @@ import { type DigestReport, encodeDigestReport } from './comparison.js';
 
 /** What a process reports about its peer list, the addresses that its `peers` option resolves to. */
 export interface Listing {
+  /** Set while a probe may still add another spelling of a listed address to `addresses`. */
+  readonly isProbing?: boolean;
   /**
    * The advertised address. With discovery, it is empty until the process finds itself among the addresses in `peers`.
    */

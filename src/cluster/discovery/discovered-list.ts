@@ -230,7 +230,7 @@ export class DiscoveredList implements PeerList {
     listed.probe = new AbortController();
     const { signal } = listed.probe;
     try {
-      const hello = await (this.#deps.probe?.(address) ?? this.#handshake(listed, signal));
+      const hello = await probeAddress(this.#deps, address, signal, listed.lookup);
       if (!signal.aborted) this.#found(listed, hello);
     } catch (error) {
       // Forget the process that was here. It may have moved and reconnected from elsewhere, and must not be mistaken
@@ -246,13 +246,6 @@ export class DiscoveredList implements PeerList {
     if (error !== undefined && listed.isRefused) this.#deps.onRefused(error);
     if (this.#findOwnAddress() || process !== before || error?.message !== errorBefore?.message)
       this.#changed();
-  }
-
-  #handshake({ address, lookup }: Listed, signal: AbortSignal): Promise<Hello> {
-    const { credentials, refusesForwarding } = this.#deps;
-    const checkForwarding = refusesForwarding ? refuseForwarding : undefined;
-    const options = { name: 'discovery probe', signal, lookup, checkForwarding };
-    return probePeer(address, credentials(), limits.linkHandshakeMs, options);
   }
 
   #found(listed: Listed, { name, incarnation, runId, listeningMs = 0 }: Hello): void {
@@ -288,4 +281,16 @@ export class DiscoveredList implements PeerList {
   #changed(): void {
     if (!this.#isClosed) this.#deps.onChange();
   }
+}
+
+/** Resolves to the authenticated identity of the process at `address`. */
+export function probeAddress(
+  deps: DiscoveryDeps,
+  address: string,
+  signal: AbortSignal,
+  lookup = hostLookup(),
+): Promise<Hello> {
+  const checkForwarding = deps.refusesForwarding ? refuseForwarding : undefined;
+  const options = { name: 'discovery probe', signal, lookup, checkForwarding };
+  return deps.probe?.(address) ?? probePeer(address, deps.credentials(), limits.linkHandshakeMs, options);
 }

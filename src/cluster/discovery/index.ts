@@ -1,8 +1,9 @@
+import { hostLookup } from '../../net/host-lookup.js';
 import type { PeerSource } from '../../options/discovery.js';
 import { processClock } from '../clock.js';
 import type { WorkerSetup } from '../protocol.js';
 import { type AddressReader, checkAddresses } from './addresses.js';
-import { DiscoveredList, type DiscoveryDeps } from './discovered-list.js';
+import { DiscoveredList, type DiscoveryDeps, probeAddress } from './discovered-list.js';
 import { dnsReader } from './dns-reader.js';
 import { functionReader } from './function-reader.js';
 import { FixedList, type PeerList } from './peer-list.js';
@@ -14,7 +15,11 @@ export function peerListOf(
 ): PeerList & { start(): void; close(): Promise<void> } {
   const { peerSource, peers, self } = settings;
   if (peerSource !== undefined) return new DiscoveredList(readerOf(peerSource, listPort), deps);
-  return Object.assign(new FixedList(peers, self, processClock), { start() {}, async close() {} });
+  const lookups = new Map(peers.map(({ address }) => [address, hostLookup()]));
+  return new FixedList(peers, self, deps.clock ?? processClock, {
+    probe: (address, signal) => probeAddress(deps, address, signal, lookups.get(address)),
+    onChange: () => deps.onChange(),
+  });
 }
 
 function readerOf(source: PeerSource, listPort: WorkerSetup['listPort']): AddressReader {

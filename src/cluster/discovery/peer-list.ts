@@ -4,6 +4,9 @@
  * or resuming after a majority loss, needs the vote of every process on the list. Where the list is trusted to be
  * complete, only listed processes become voters.
  */
+
+import { limits } from '../../base/limits.js';
+import type { Hello } from '../../net/handshake.js';
 import type { LinkPeer, LinkTarget } from '../../net/link-targets.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
@@ -32,16 +35,35 @@ export interface PeerList {
   readonly isEmpty?: boolean;
   /** The address of this process. Empty until the process has found itself in the list. It never changes afterwards. */
   readonly ownAddress: string;
-  /** Whether a lookup has succeeded and each address has been probed at least once. Always true for named peers. */
+  /** Whether a lookup has succeeded and each address has been probed at least once. For named peers, see `identify`. */
   readonly isProbed: boolean;
   /** The listed processes to dial. A list of named peers can include this process. */
   targets(): readonly LinkTarget[];
-  /** Returns the authenticated process that a probe found at a discovered address. It may be this process. */
+  /** Returns the authenticated process that a probe found at a listed address. It may be this process. */
   processAt(address: string): FoundProcess | undefined;
   /** Returns why the last attempt to reach a discovered address has failed. */
   errorAt(address: string): string | undefined;
   /** Like {@link errorAt}, but only if a process runs there and refuses us, for example over a wrong secret. */
   refusalAt(address: string): string | undefined;
+  /** Only for named peers: see {@link FixedList.identify}. */
+  identify?(connected: readonly Connected[]): void;
+}
+
+type Connected = LinkPeer & { readonly id: MemberId; readonly runId: string };
+
+/** How a {@link FixedList} finds out which process is at an address. */
+export interface Prober {
+  probe(address: string, signal: AbortSignal): Promise<Pick<Hello, 'runId'>>;
+  onChange(): void;
+}
+
+/** The check whether a listed address leads to a process that advertises another one. */
+interface AliasCheck {
+  readonly address: string;
+  readonly abort: AbortController;
+  /** Undefined while the probe is in flight. Infinite once any process has answered. */
+  retryAtMs?: Milliseconds;
+  found?: FoundProcess;
 }
 
 /** A process that was reached at an address of the list. */
@@ -58,11 +80,14 @@ export class FixedList implements PeerList {
   readonly fixed: readonly LinkPeer[];
   readonly constant: readonly string[];
   readonly problem = undefined;
-  readonly isProbed = true;
   readonly ownAddress: string;
   readonly #clock: Pick<Clock, 'now'>;
+  #prober: Prober | undefined;
+  /** By the run id of a connected process. */
+  readonly #checks = new Map<string, AliasCheck>();
 
-  constructor(peers: readonly LinkPeer[], self: LinkPeer, clock: Pick<Clock, 'now'>) {
+  constructor(peers: readonly LinkPeer[], self: LinkPeer, clock: Pick<Clock, 'now'>, prober?: Prober) {
+    this.#prober = prober;
     this.fixed = peers;
     this.constant = peers.map(({ address }) => address);
     this.ownAddress = self.address;
@@ -77,8 +102,48 @@ export class FixedList implements PeerList {
     return this.fixed;
   }
 
-  processAt(): undefined {
-    return undefined;
+  get isProbed(): boolean {
+    return [...this.#checks.values()].every(({ retryAtMs }) => retryAtMs !== undefined);
+  }
+
+  processAt(address: string): FoundProcess | undefined {
+    return [...this.#checks.values()].find((check) => check.address === address && check.found)?.found;
+  }
+
+  /**
+   * Probes the listed address of each connected process that advertises a different one (rule I5). Either the two are spellings
+   * of one address, or the process is a namesake elsewhere. Its connection does not tell which, because it may have dialed us.
+   */
+  identify(connected: readonly Connected[]): void {
+    for (const [runId, { abort }] of this.#checks) {
+      if (connected.some((process) => process.runId === runId)) continue;
+      abort.abort();
+      this.#checks.delete(runId);
+    }
+    for (const { name, address } of this.fixed) {
+      if (address === this.ownAddress || connected.some((process) => process.address === address)) continue;
+      for (const process of connected) if (process.name === name) void this.#check(address, process);
+    }
+  }
+
+  async #check(address: string, { id, runId }: Connected): Promise<void> {
+    const last = this.#checks.get(runId);
+    if (this.#prober === undefined || (last && this.#clock.now() < (last.retryAtMs ?? Infinity))) return;
+    const check: AliasCheck = { address, abort: new AbortController() };
+    this.#checks.set(runId, check);
+    const hello = await this.#prober.probe(address, check.abort.signal).catch(() => undefined);
+    const nowMs = this.#clock.now();
+    check.retryAtMs = hello === undefined ? nowMs + limits.linkRefusedRetryMs : Infinity;
+    if (hello?.runId === runId) check.found = { id, sinceMs: nowMs, startedAtMs: nowMs };
+    this.#prober?.onChange();
+  }
+
+  start(): void {}
+
+  /** Aborts the probes. No callback is called afterwards. */
+  async close(): Promise<void> {
+    this.#prober = undefined;
+    this.identify([]);
   }
 
   errorAt(): undefined {

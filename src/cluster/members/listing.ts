@@ -9,7 +9,7 @@
 
 import type { Milliseconds } from '../../raft/types.js';
 import type { PeerList } from '../discovery/peer-list.js';
-import type { Listing, Unlisted } from '../transport.js';
+import type { Listing, Network, Unlisted } from '../transport.js';
 
 /** Extra time, on top of `listLagMs`, for a process to find itself by probing the listed addresses. */
 const OWN_ADDRESS_MS = 5_000;
@@ -35,11 +35,20 @@ export interface ListedProcess {
  * trusted to be complete.
  */
 export function listingOf(
-  { fixed, constant, ownAddress }: PeerList,
+  list: PeerList,
   { autoHeal, dir, voters }: ListOptions,
+  connected: Network['connected'],
 ): Listing {
+  const { fixed, constant, ownAddress } = list;
   const isTrusted = autoHeal && (dir === undefined || fixed === undefined);
-  return { address: ownAddress, isTrusted, addresses: dir === undefined ? constant : undefined, voters };
+  const listing = { address: ownAddress, isTrusted, addresses: undefined, voters };
+  if (dir !== undefined || constant === undefined) return listing;
+  // A roll call waits for the process at a listed address, however that process spells it. So its spelling is listed too.
+  const aliases = constant.flatMap(
+    (address) => connected.get(list.processAt(address)?.id ?? 0)?.address || [],
+  );
+  const addresses = [...new Set([...constant, ...aliases])];
+  return { ...listing, addresses, ...(!list.isProbed && { isProbing: true }) };
 }
 
 /** Returns the time by which the peer list reflects the state at `sinceMs` and its addresses have been probed. */
@@ -52,7 +61,9 @@ export function whyUnlisted(process: ListedProcess, voters: readonly ListedProce
   const lister = voters.find((voter) => !lists(voter, process));
   if (lister !== undefined) return { reason: notListed(lister, process) };
   const lacked = process.listing?.addresses && voters.find((voter) => !lists(process, voter));
-  return lacked && { reason: notListed(process, lacked), lacksVoter: true };
+  return (
+    lacked && { reason: notListed(process, lacked), ...(!process.listing?.isProbing && { lacksVoter: true }) }
+  );
 }
 
 function lists({ listing }: ListedProcess, { address }: ListedProcess): boolean {

@@ -146,12 +146,13 @@ export class Evidence {
   }
 
   /**
-   * Whether the peer list entry `target` refers to `process`. If we accept no incoming connections, we dialed each
-   * connected process at its listed address, so a matching name is enough. The address that the process advertises may
-   * differ, as behind NAT.
+   * Whether the peer list entry `target` refers to `process`, which may advertise another spelling of that address. A probe
+   * tells. If we accept no incoming connections, we dialed each connected process at its listed address, so a matching name
+   * is enough.
    */
   #leadsTo(target: LinkTarget, process: Member): boolean {
-    if (refersTo(target, process)) return true;
+    const found = this.#applicant.list.processAt(target.address);
+    if (refersTo(target, process) || found?.id === process.id) return true;
     const isConnected = this.#cluster.processes.some(({ id }) => id === process.id);
     return !this.#applicant.listens && isConnected && target.name === process.name;
   }

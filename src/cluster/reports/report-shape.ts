@@ -68,6 +68,7 @@ const SHARD_REPORT = objectOf<ShardReport>({
 const LISTING = objectOf<Listing>({
   address: ADDRESS,
   isTrusted: boolean,
+  isProbing: optional(boolean),
   addresses: optional(listOf(string)),
   voters: optional(count),
 });

@@ -95,6 +95,7 @@ export class Reports {
    * recently. Every process gossips this value.
    */
   feedReadAtMs: number | undefined;
+  #sentAddresses: Listing['addresses'];
 
   constructor(deps: ReportsDeps) {
     this.deps = deps;
@@ -131,6 +132,9 @@ export class Reports {
       givenUp: statuses[0]?.givenUp,
       hasJoined: owner.hasJoined(),
     };
+    const { listing } = network;
+    if (!isDeepStrictEqual(listing?.addresses, this.#sentAddresses)) this.#sentState = undefined;
+    this.#sentAddresses = listing?.addresses;
     const state = JSON.stringify(own);
     if (shards.length === 0 && state === this.#sentState) return;
     const frame = encodeJson(FrameKind.report, {
@@ -139,7 +143,7 @@ export class Reports {
       historyId: membership.bootstrap?.historyId,
       shards,
       resp: roster.respPorts.of(self),
-      ...(this.#sentState === undefined && { members: known.newest, listing: network.listing }),
+      ...(this.#sentState === undefined && { members: known.newest, listing }),
     } satisfies Report);
     this.#sentState = state;
     for (const peer of connected.keys())

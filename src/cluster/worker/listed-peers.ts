@@ -89,7 +89,13 @@ export class ListedPeers {
    * Called when the addresses in `peers` or the connections change.
    */
   tick(): void {
+    this.#identify();
     this.#deps.guard(() => this.rollCall.tick());
+  }
+
+  #identify(): void {
+    const { bootstrap, network } = this.#deps;
+    this.list.identify?.(this.needsList || !bootstrap.hasRecord ? [...network.connected.values()] : []);
   }
 
   stop(): void {
@@ -98,7 +104,7 @@ export class ListedPeers {
   }
 
   get listing(): Listing {
-    return listingOf(this.list, this.#deps.settings);
+    return listingOf(this.list, this.#deps.settings, this.#deps.network.connected);
   }
 
   /**
@@ -242,6 +248,7 @@ export class ListedPeers {
 
   /** Notifies the application thread when the reason for waiting changes, or when the peer list keeps failing. */
   report(): void {
+    this.#identify();
     this.#reportOutage();
     const { wait } = this;
     if (!isDeepStrictEqual(wait, this.#reportedWait)) this.#deps.emit({ event: 'listWait', wait });

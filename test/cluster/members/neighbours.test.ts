@@ -1,7 +1,7 @@
 /** Two applications share a secret, and one of them lists an address that belongs to the other (rule I5). */
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { freeAddress, freePeers } from '../../support/cluster.js';
+import { freeAddress, freePeers, temporaryDirectory } from '../../support/cluster.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 
@@ -108,4 +108,40 @@ test('a named replica may list a single member, under another spelling of its ad
   const alias = peers.b?.replace('127.0.0.1', 'localhost') ?? '';
   const replica = await start({ name: 'r', replica: true, peers: { b: alias } });
   expect(await replica.get('application')).toBe('shop');
+});
+
+const respelled = (address = '') => address.replace('127.0.0.1', 'localhost');
+
+test.each([false, true])(
+  'a rollout respells the hosts of members that restart empty (dir: %s)',
+  async (hasDir) => {
+    const parent = temporaryDirectory();
+    onTestFinished(() => parent.remove());
+    const dirOf = (name: string) => (hasDir ? { dir: `${parent.path}/${name}` } : {});
+    const before = await freePeers(['a', 'b', 'c']);
+    const names = Object.keys(before);
+    const peers = Object.fromEntries(names.map((name) => [name, respelled(before[name])]));
+    const old = await Promise.all(names.map((name) => start({ name, peers: before, ...dirOf(name) })));
+    for (const [at, name] of names.entries()) {
+      await old[at]?.close();
+      const store = await start({ name, peers, ...dirOf(`new-${name}`) });
+      expect(await store.incr('restarts')).toBe(at + 1);
+      expect((await store.status()).peers).toContainEqual(
+        expect.objectContaining({ address: peers[name], hasVote: true }),
+      );
+    }
+  },
+);
+
+test('one respelled address of another application is not enough to join it', async () => {
+  const shop = await freePeers(['a', 'b', 'c']);
+  const [, , c] = await Promise.all(Object.keys(shop).map((name) => start({ name, peers: shop })));
+  await c?.close();
+  const peers = { a: respelled(shop.a), b: respelled(await freeAddress()), c: respelled(shop.c) };
+  const { on, message } = declined();
+  const abort = new AbortController();
+  const opening = start({ name: 'c', peers, on, signal: abort.signal });
+  expect(await Promise.race([message, opening.then(() => 'it has joined')])).toContain('own secret');
+  abort.abort();
+  await expect(opening).rejects.toThrow();
 });
