@@ -1,6 +1,7 @@
 /** A connection of the console as a Redis client, so that its commands pass the same checks as those of any client. */
 import type { Duplex } from 'node:stream';
-import { HoldfastError, isProtocolError } from '../base/errors.js';
+import { tagOf } from '../base/error-tags.js';
+import { HoldfastError } from '../base/errors.js';
 import type { ReplyValue } from '../native/addon.js';
 import { RespClient } from '../resp/client/resp-client.js';
 
@@ -28,7 +29,7 @@ export class Connection extends RespClient {
 
   override read(count?: number): Promise<ReplyValue[]> {
     return super.read(count).catch((error) => {
-      if (!isProtocolError(error) || !error.message.endsWith('too long')) throw error;
+      if (tagOf(error) !== 'replyTooLong') throw error;
       throw new HoldfastError(
         'TOO_LARGE',
         `the reply has more than ${this.limits.replyBytesMax / 2 ** 20} MiB`,

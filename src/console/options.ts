@@ -45,7 +45,7 @@ export interface ServeConsoleOptions extends ConsoleOptions {
 function listOf(value: unknown, name: string, form: RegExp, example: string): string[] {
   if (Array.isArray(value) && value.every((item) => typeof item === 'string' && form.test(item)))
     return value.map((item) => item.toLowerCase());
-  throw new TypeError(`${name} must be an array such as ['${example}']`);
+  throw Object.assign(new TypeError(`${name} must be an array such as ['${example}']`), { option: name });
 }
 
 function userOf(user: NonNullable<ConsoleOptions['user']>): ConsoleOptions['user'] {

@@ -218,6 +218,11 @@ export function activeProcessOf(dir: string): string {
   return processNamedIn(attempt(() => readNote(lockPath(dir))) ?? '');
 }
 
+/** Returns the pid that {@link ownNote} has recorded in the lock file of `dir`, or NaN. */
+export function activePidOf(dir: string): number {
+  return Number(attempt(() => readNote(lockPath(dir)))?.split(' ')[1]);
+}
+
 function processNamedIn(note: string, unknown = 'another process'): string {
   return note.split('\n')[0] || unknown;
 }

@@ -1,7 +1,7 @@
 import { digestOf } from '../base/digest.js';
 import type { Consistency } from '../rdb/consistency.js';
 import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from '../rdb/index.js';
-import { checkVersion, needsNewerVersion } from '../rdb/save.js';
+import { checkVersion, mayNeedNewerVersion } from '../rdb/save.js';
 import type { LocalData } from './engine.js';
 
 /** Options for `Store.save`. */
@@ -54,7 +54,7 @@ export class Saves {
     try {
       return await this.save(path, options);
     } catch (error) {
-      if (!needsNewerVersion(error) || options.version !== undefined) throw error;
+      if (!mayNeedNewerVersion(error) || options.version !== undefined) throw error;
       return this.save(path, { ...options, version: 12 });
     }
   }

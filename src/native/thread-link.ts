@@ -4,6 +4,7 @@
  */
 
 import type { MessagePort, Transferable, Worker } from 'node:worker_threads';
+import { type ErrorTag, tagged, tagOf } from '../base/error-tags.js';
 import { copyError, HoldfastError } from '../base/errors.js';
 import { codeOf, isError, messageOf } from '../base/kinds.js';
 import { type Deferred, deferred } from '../base/wait.js';
@@ -16,6 +17,7 @@ type Functions<T> = { readonly [Name in keyof T]: (...args: never[]) => unknown 
 
 /** An error as plain data, because a structured clone has no `code`. */
 interface SentError extends Pick<HoldfastError, 'code' | 'message' | 'mayTakeEffect'> {
+  readonly tag?: ErrorTag | undefined;
   readonly cause?: unknown;
   readonly causeCode?: string | undefined;
 }
@@ -125,10 +127,16 @@ function sentError(thrown: unknown): SentError {
   if (!(thrown instanceof HoldfastError))
     return { code: 'INTERNAL', message: messageOf(thrown), mayTakeEffect: false };
   const { code, message, mayTakeEffect, cause } = thrown;
-  return { code, message, mayTakeEffect, ...(isError(cause) && { cause, causeCode: codeOf(cause) }) };
+  return {
+    code,
+    message,
+    mayTakeEffect,
+    tag: tagOf(thrown),
+    ...(isError(cause) && { cause, causeCode: codeOf(cause) }),
+  };
 }
 
-function receivedError({ code, message, mayTakeEffect, cause, causeCode }: SentError): HoldfastError {
+function receivedError({ code, message, mayTakeEffect, tag, cause, causeCode }: SentError): HoldfastError {
   if (cause) Object.assign(cause, { code: causeCode });
-  return new HoldfastError(code, message, { mayTakeEffect, cause });
+  return tagged(tag, new HoldfastError(code, message, { mayTakeEffect, cause }));
 }

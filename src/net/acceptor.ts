@@ -5,6 +5,7 @@
 import { constants, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls';
+import { type ErrorTag, tagged } from '../base/error-tags.js';
 import { HoldfastError } from '../base/errors.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
 import { withSharedReadBuffer } from './socket-io.js';
@@ -40,7 +41,7 @@ export interface Admission {
   refuse(error: HoldfastError): Uint8Array | string;
 }
 
-type Refusal = readonly [code: 'TLS' | 'FOREIGN', message: string];
+type Refusal = readonly [code: 'TLS' | 'FOREIGN', message: string, tag?: ErrorTag];
 
 interface PendingConnection {
   readonly socket: Socket;
@@ -155,7 +156,7 @@ export class Acceptor {
     };
     const pending: PendingConnection = {
       socket: socket.once('close', release),
-      report: (refusal) => admission.refuse(new HoldfastError(...refusal)),
+      report: ([code, message, tag]) => admission.refuse(tagged(tag, new HoldfastError(code, message))),
       settle: (settled, refusal) => {
         if (refusal === undefined) {
           release();
@@ -192,7 +193,7 @@ function plainRefusalOf({ secret, tls }: PeerCredentials): Refusal | undefined {
     return ['TLS', 'the port requires TLS, but the connection has none'];
   return secret === undefined
     ? undefined
-    : ['FOREIGN', 'the port requires a secret, but the connection has none'];
+    : ['FOREIGN', 'the port requires a secret, but the connection has none', 'otherSecret'];
 }
 
 /** Returns the reason for a failed TLS handshake on the peer port, if it shows that the two sides have different options. */

@@ -172,10 +172,7 @@ export class Connection {
       this.#decoder.push(chunk, this.#deliver, this.#take);
     } catch (error) {
       if (!isProtocolError(error)) throw error;
-      const named = error.message.startsWith(`${this.label}: `)
-        ? error
-        : protocolError(error.message, this.label);
-      this.#end(named);
+      this.#end(protocolError(error.message, this.label));
     }
   }
 

@@ -14,6 +14,7 @@
  */
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
+import { tagged, tagOf } from '../base/error-tags.js';
 import { HoldfastError, protocolError } from '../base/errors.js';
 import {
   boolean,
@@ -209,7 +210,7 @@ export class Handshake {
       throw protocolError(`expected an auth frame, received a frame of kind ${frame.kind}`);
     const expected = this.#proofOf(this.#isDialer ? 'acceptor' : 'dialer');
     if (frame.body.length !== expected.length || !timingSafeEqual(frame.body, expected))
-      throw new HoldfastError('FOREIGN', SECRET_DIFFERS);
+      throw tagged('otherSecret', new HoldfastError('FOREIGN', SECRET_DIFFERS));
     const reply = this.#isDialer ? undefined : this.#encodeAuth();
     return { reply, verified: { connectionKind: this.#other.connectionKind, hello: this.#other.hello } };
   }
@@ -226,7 +227,7 @@ export class Handshake {
     if (this.#secret === undefined ? other.secret && !other.isSecretOptional : !other.secret) {
       const names = [hello.name, other.hello.name];
       const [has, lacks] = other.secret ? names.reverse() : names;
-      throw new HoldfastError('FOREIGN', `${has} has a secret, ${lacks} has none`);
+      throw tagged('otherSecret', new HoldfastError('FOREIGN', `${has} has a secret, ${lacks} has none`));
     }
     return {
       reply: this.#isDialer ? this.#encodeAuth() : this.#encodeHello(other.connectionKind),
@@ -258,12 +259,17 @@ export class Handshake {
 
 /** Encodes a `bye` that refuses the receiver, with the code and message of `error`. */
 export function encodeRefusal(error: HoldfastError): Buffer {
-  return encodeJson(FrameKind.bye, { code: error.code, message: error.message });
+  return encodeJson(FrameKind.bye, {
+    code: error.code,
+    message: error.message,
+    ...(tagOf(error) === 'otherSecret' && { hasOtherSecret: true }),
+  });
 }
 
 function refusalOf(frame: Frame): HoldfastError {
-  const { code, message } = decodeBye(frame.body);
-  return new HoldfastError(code, `refuses this peer: ${message}`);
+  const { code, message, hasOtherSecret } = decodeBye(frame.body);
+  const error = new HoldfastError(code, `refuses this peer: ${message}`);
+  return hasOtherSecret ? tagged('otherSecret', error) : error;
 }
 
 const ID = shapeOf<string>((value) => typeof value === 'string' && /^[0-9a-f]{32}$/.test(value));

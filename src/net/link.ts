@@ -315,7 +315,7 @@ export class Link {
   }
 
   /** Returns why the last connection failed, for each name that is connected or in `peers`. Of namesakes, the one in `peers` counts. */
-  lastErrors(): Map<string, string | undefined> {
+  lastErrors(): Map<string, HoldfastError | undefined> {
     const configured = [...this.#peers].filter(([, target]) => !target?.isLearned);
     const dialedLast = configured.sort(([, a], [, b]) => Number(a !== undefined) - Number(b !== undefined));
     return new Map(dialedLast.map(([peer]) => [peer.name, peer.lastError]));

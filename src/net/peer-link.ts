@@ -56,7 +56,7 @@ export interface PeerLinkDeps
 export class PeerLink {
   readonly name: string;
   /** Why the last connection or attempt failed. */
-  lastError: string | undefined;
+  lastError: HoldfastError | undefined;
   readonly #deps: PeerLinkDeps;
   readonly #dialer: Dialer;
   readonly #heartbeats = new HeartbeatCollector();
@@ -268,7 +268,7 @@ export class PeerLink {
   #fail(error: HoldfastError | undefined): void {
     if (error !== undefined && error.code !== 'IO' && error.code !== REPLACED)
       this.#deps.onRefused(this.name, error);
-    this.lastError = error?.message ?? this.lastError;
+    this.lastError = error ?? this.lastError;
     this.#drop(error);
     this.#retry(error);
   }

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { tagged, tagOf } from '../base/error-tags.js';
 import { HoldfastError } from '../base/errors.js';
 import { limits } from '../base/limits.js';
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from '../base/timers.js';
@@ -14,7 +15,7 @@ import {
   type Hello,
   zeroId,
 } from './handshake.js';
-import { channelBindingOf, NO_SECRET, type PeerCredentials, usesPsk } from './tls.js';
+import { channelBindingOf, type PeerCredentials, usesPsk } from './tls.js';
 
 /** Options of {@link performHandshake}. */
 export interface SocketHandshakeOptions extends Pick<HandshakeOptions, 'hello' | 'dial'> {
@@ -51,15 +52,14 @@ export interface SocketHandshakeOptions extends Pick<HandshakeOptions, 'hello' |
  */
 export class MutualRefusal extends HoldfastError {}
 
-/** A part of the error for a peer that accepts the connection, but does not reply. */
-export const NO_HANDSHAKE = 'no handshake within';
-
 /** Runs the handshake on a socket, and then calls either `onReady` or `onFailed`. */
 export function performHandshake(socket: Socket, options: SocketHandshakeOptions): Connection {
   const { label, timeoutMs, signal, onReady, onFailed } = options;
   const handshake = handshakeOf(socket, options);
   const onTimeout = (): void =>
-    connection.destroy(new HoldfastError('IO', `${label}: ${NO_HANDSHAKE} ${timeoutMs} ms`));
+    connection.destroy(
+      tagged('noHandshake', new HoldfastError('IO', `${label}: no handshake within ${timeoutMs} ms`)),
+    );
   const onAbort = (): void => connection.destroy(new HoldfastError('ABORTED', `${label}: cancelled`));
   const timer = startStepTimer(socket, timeoutMs, onTimeout);
   const cleanUp = (): void => {
@@ -73,7 +73,7 @@ export function performHandshake(socket: Socket, options: SocketHandshakeOptions
     const described = new HoldfastError(error.code, `${describe()}: ${error.message}`);
     const closed = connection.closeWith(encodeRefusal(error), options.leaveMs);
     options.onLeaving?.(closed);
-    onFailed(described, handshake.claimed);
+    onFailed(tagged(tagOf(error), described), handshake.claimed);
   };
   const receive = (frame: Frame): void => {
     timer.restart();
@@ -100,7 +100,9 @@ export function performHandshake(socket: Socket, options: SocketHandshakeOptions
           refuse(error);
           return;
         }
-        connection.destroy(new HoldfastError(error.code, `${describe()} ${error.message}`));
+        connection.destroy(
+          tagged(tagOf(error), new HoldfastError(error.code, `${describe()} ${error.message}`)),
+        );
       }
     },
     closed(error) {
@@ -163,7 +165,7 @@ function startStepTimer(socket: Socket, timeoutMs: number, onTimeout: () => void
 /** Adds advice for the user of a tool, if the other side has accepted the connection but does not reply like a peer. */
 export function withPortHint(error: HoldfastError, claimed: Hello | undefined): HoldfastError {
   const isStranger =
-    error.code === 'PROTOCOL' || [NO_HANDSHAKE, NO_SECRET].some((part) => error.message.includes(part));
+    error.code === 'PROTOCOL' || tagOf(error) === 'noHandshake' || tagOf(error) === 'noSecret';
   if (claimed !== undefined || !isStranger) return error;
   return new HoldfastError(
     error.code,

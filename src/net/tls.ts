@@ -20,6 +20,7 @@ import {
   type SecureContextOptions,
   TLSSocket,
 } from 'node:tls';
+import { tagged, tagOf } from '../base/error-tags.js';
 import { HoldfastError } from '../base/errors.js';
 import { messageOf } from '../base/kinds.js';
 import type { Address } from './address.js';
@@ -49,7 +50,7 @@ export interface PeerCredentials {
 
 const NO_TLS = 'it does not use TLS; set the TLS options on both sides, or on neither';
 export const NEEDS_CERTIFICATES = 'the port requires TLS certificates, but the connection has only a secret';
-export const NO_SECRET = 'it has no secret, or is not a peer; set the same secret on both sides';
+const NO_SECRET = 'it has no secret, or is not a peer; set the same secret on both sides';
 export const SECRET_DIFFERS = 'the secret differs';
 
 /** The errors of OpenSSL have spaces, and those of BoringSSL underscores. */
@@ -205,9 +206,11 @@ export function socketError(socket: Socket, error: Error, label?: string): Holdf
   if (!(socket instanceof TLSSocket) || socket.authorized) return of('IO', text);
   if (socket.authorizationError) return of('TLS', `its certificate ${verificationProblem(socket, text)}`);
   if (!pskSockets.has(socket))
-    return NOT_A_RECORD.test(text) || NO_COMMON_VERSION.test(text) ? of('TLS', NO_TLS) : of('IO', text);
-  if (WRONG_KEY.test(text)) return of('FOREIGN', SECRET_DIFFERS);
-  if (NOT_A_RECORD.test(text)) return of('FOREIGN', NO_SECRET);
+    return NOT_A_RECORD.test(text) || NO_COMMON_VERSION.test(text)
+      ? tagged('noTls', of('TLS', NO_TLS))
+      : of('IO', text);
+  if (WRONG_KEY.test(text)) return tagged('otherSecret', of('FOREIGN', SECRET_DIFFERS));
+  if (NOT_A_RECORD.test(text)) return tagged('noSecret', of('FOREIGN', NO_SECRET));
   const needsCertificates = NO_COMMON_CIPHER.test(text) || NO_COMMON_VERSION.test(text);
   return needsCertificates ? of('TLS', NEEDS_CERTIFICATES) : of('IO', text);
 }
@@ -218,8 +221,8 @@ export function socketError(socket: Socket, error: Error, label?: string): Holdf
  * encrypts the connection, so an attacker who fakes that error cannot force a plain one.
  */
 export function fallbackAfter(
-  { code, message }: HoldfastError,
+  error: HoldfastError,
   { secret, tls }: PeerCredentials,
 ): PeerCredentials | undefined {
-  return tls?.optional && code === 'TLS' && message.endsWith(NO_TLS) ? { secret } : undefined;
+  return tls?.optional && tagOf(error) === 'noTls' ? { secret } : undefined;
 }

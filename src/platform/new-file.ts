@@ -4,6 +4,7 @@
  */
 
 import { rm } from 'node:fs/promises';
+import { tagged } from '../base/error-tags.js';
 import { HoldfastError, ioError } from '../base/errors.js';
 import { systemError } from '../base/system-error.js';
 import { type NativeAnswer, type NativeNewFile, native } from '../native/addon.js';
@@ -58,7 +59,7 @@ export class NewFile {
 async function answerOf<T>(call: () => Promise<NativeAnswer<T>>, path: string, syscall: string): Promise<T> {
   const answer = await ofFile(path, call);
   if (typeof answer === 'number') throw ioError(systemError(answer, syscall, path), path);
-  if (typeof answer === 'string') throw new HoldfastError('IO', `${path}: ${answer}`);
+  if (typeof answer === 'string') throw tagged('notAFile', new HoldfastError('IO', `${path}: ${answer}`));
   return answer;
 }
 

@@ -1,7 +1,7 @@
 /** Saves keyspaces as RDB files. Native threads encode a snapshot and write the file. */
 
 import { resolve } from 'node:path';
-import { codeOf, messageOf } from '../base/kinds.js';
+import { codeOf } from '../base/kinds.js';
 import { type NativeSnapshot, type NativeSnapshotOptions, native } from '../native/addon.js';
 import { inspect } from '../native/inspection.js';
 import { checkSavePath } from '../platform/ownership.js';
@@ -20,9 +20,9 @@ export function checkVersion(version: number | undefined): void {
     throw new RangeError(`version ${version} cannot be written; choose one of ${RDB_VERSIONS.join(', ')}`);
 }
 
-/** Whether a save has failed because its version cannot store a value. The text is from `native/src/rdb/write/mod.rs`. */
-export function needsNewerVersion(error: unknown): boolean {
-  return codeOf(error) === 'NOT_SUPPORTED' && /which RDB version \d+ cannot store/.test(messageOf(error));
+/** Whether a save may have failed because its version cannot store a value. Any other refusal recurs in a newer version. */
+export function mayNeedNewerVersion(error: unknown): boolean {
+  return codeOf(error) === 'NOT_SUPPORTED';
 }
 
 /** Options for saving an RDB file. */

@@ -110,7 +110,7 @@ function diagnose(opening: Opening): Diagnosis {
 /** No connected process knows the voters of a cluster. */
 function diagnoseBootstrap({ peers, lost, hasArchive }: Opening): Diagnosis {
   const missing = namesOf(missingMembers(peers));
-  const refusing = missingMembers(peers).filter(hasOtherSecret);
+  const refusing = missingMembers(peers).filter(({ hasOtherSecret }) => hasOtherSecret);
   if (lost !== undefined) {
     const reason =
       'it must copy the data from a majority of the members, but too few others are running and have it';
@@ -144,11 +144,6 @@ function diagnoseBootstrap({ peers, lost, hasArchive }: Opening): Diagnosis {
   const reason = `no peer with data is connected, and ${hasArchive ? 'the archive is read' : 'a new cluster starts'} only when all peers are connected, because a missing one may have data`;
   if (refusing.length > 0) return [reason, secretAdvice(refusing)];
   return [reason, withNewPodAdvice(`start ${missing}, or correct the addresses in the peers option`)];
-}
-
-/** Whether the last connection with a member has failed because the secrets differ, or only one side has a secret. */
-function hasOtherSecret({ error = '' }: PeerStatus): boolean {
-  return /the secret differs|has no secret|requires a secret/.test(error);
 }
 
 function secretAdvice(refusing: readonly PeerStatus[]): string {
@@ -199,7 +194,7 @@ export function diagnoseLostMajority(
   const stopped = absent.filter((voter) => !restarted.includes(voter));
   const lacking = needed - (voters.length - absent.length);
   // These voters run and have their data, so neither starting them nor a recovery would help.
-  const refusing = stopped.filter(hasOtherSecret);
+  const refusing = stopped.filter(({ hasOtherSecret }) => hasOtherSecret);
   if (refusing.length >= lacking) return [reason, secretAdvice(refusing)];
   const missing = `${lacking < stopped.length ? `at least ${lacking} of ` : ''}${namesOf(stopped)}`;
   const ofShards = lacksShards ? ' Each shard also needs a majority of its own members.' : '';

@@ -119,6 +119,8 @@ export interface PeerStatus {
   readonly isConnected: boolean;
   /** For a disconnected peer: why the last connection attempt failed, if there was one. */
   readonly error?: string | undefined;
+  /** Set if that attempt failed because the secrets differ, or only one side has a secret. */
+  readonly hasOtherSecret?: boolean;
   /** Only in `members.list()`: a human-readable reason why a member's replacement process cannot vote yet. */
   readonly waitsFor?: string;
   /** The peer's RESP server, if other machines can use it. For a disconnected peer, the last known endpoint. */

@@ -44,7 +44,7 @@ describe('simultaneous dials', () => {
     dial(a, 'b', toB);
     await until(() => toB.holds);
     dial(b, 'a', toA);
-    await until(() => /another connection was faster/.test(b.link.lastErrors().get('a') ?? ''));
+    await until(() => /another connection was faster/.test(b.link.lastErrors().get('a')?.message ?? ''));
     toB.release();
     await until(() => areUp(pair));
     expectOneConnection(pair);

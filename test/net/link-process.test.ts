@@ -61,7 +61,7 @@ describe('a link to another process', { timeout: 30_000 }, () => {
     });
     child.kill('SIGSTOP');
     await until(() => !a.link.isUp(2), 'down');
-    expect(a.link.lastErrors().get('b')).toMatch(/^peer b.*(silent for|no handshake)/);
+    expect(a.link.lastErrors().get('b')?.message).toMatch(/^peer b.*(silent for|no handshake)/);
     child.kill('SIGCONT');
     await until(() => a.link.isUp(2), 'up');
   });

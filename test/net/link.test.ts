@@ -154,7 +154,7 @@ describe('link', () => {
     const a = makePeer(peers, 1);
     await a.link.start();
     await until(() => a.link.lastErrors().get('b') !== undefined);
-    expect(a.link.lastErrors().get('b')).toMatch(/^peer b at .*ECONNREFUSED/);
+    expect(a.link.lastErrors().get('b')?.message).toMatch(/^peer b at .*ECONNREFUSED/);
     const b = makePeer(peers, 2);
     await b.link.start();
     await until(() => a.link.isUp(2) && b.link.isUp(1));
@@ -245,7 +245,7 @@ describe('link refuses', () => {
     const twin = makePeer(peers, 3, { peers: peers.slice(0, 1), listen: undefined, hello });
     await twin.link.start();
     await until(() => twin.link.lastErrors().get('a') !== undefined);
-    expect(twin.link.lastErrors().get('a')).toMatch(/b is connected with the same id/);
+    expect(twin.link.lastErrors().get('a')?.message).toMatch(/b is connected with the same id/);
     expect(a.events).toEqual(['up 2']);
   });
 

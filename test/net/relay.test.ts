@@ -127,7 +127,7 @@ describe('a relay', () => {
     });
     await a.link.start();
     a.link.setPeers(targets);
-    await until(() => /leads to this process itself/.test(a.link.lastErrors().get('b') ?? ''));
+    await until(() => /leads to this process itself/.test(a.link.lastErrors().get('b')?.message ?? ''));
     a.link.setPeers(targets);
     const original = makePeer([contested], 1, { secret, hello: () => helloOf(1, identity) });
     await original.link.start();

@@ -20,6 +20,7 @@ import {
   handMadeWaits,
   htmlFromText,
   machinePaths,
+  messageSearches,
   platformUses,
   preloadedThreads,
   publicFiles,
@@ -302,6 +303,15 @@ const RULES: readonly Rule[] = [
       file('native/Cargo.lock', 'source = "registry+https://crates.example/index"'),
     ],
     kept: [file('native/Cargo.lock', 'source = "registry+https://github.com/rust-lang/crates.io-index"')],
+  },
+  {
+    name: 'no code depends on the text of our messages',
+    check: messageSearches,
+    broken: [
+      file('src/net/link.ts', "if (messageOf(error).includes(' is damaged')) return;"),
+      file('src/net/link.ts', 'if (/the secret differs/.test(refusal.message)) return;'),
+    ],
+    kept: [file('src/net/link.ts', 'if (PASSING.test(error.code)) return;')],
   },
   {
     name: 'nothing names a machine',

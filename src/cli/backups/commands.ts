@@ -1,8 +1,7 @@
 /** `holdfast backups export`, `verify`, `rewind` and `take-over`. */
 
-import { messageOf } from '../../base/kinds.js';
 import { printable } from '../../base/printable.js';
-import { archiveError, PUT_BACK_OR_REWIND, unlessDamaged } from '../../cluster/archive/objects.js';
+import { archiveError, problemOf, unlessDamaged } from '../../cluster/archive/objects.js';
 import { grantIdOf, isGrantId } from '../../cluster/archive/one-writer.js';
 import type { Timelines } from '../../cluster/archive/timelines.js';
 import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.js';
@@ -113,7 +112,7 @@ function verdictText({ refusal, problems, objects, snapshots }: Verified): strin
 
 /** Returns the line that tells the operator which loss a command has accepted, without the remedy in the error. */
 function damageOf({ damage }: Timelines): string[] {
-  return damage === undefined ? [] : [`Ignored: ${messageOf(damage).replace(PUT_BACK_OR_REWIND, '').trim()}`];
+  return damage === undefined ? [] : [`Ignored: ${problemOf(damage)}.`];
 }
 
 /**

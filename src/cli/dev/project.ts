@@ -3,9 +3,8 @@ import { existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { HoldfastError } from '../../base/errors.js';
-import { messageOf } from '../../base/kinds.js';
-import { DirectoryLock } from '../../disk/directory-lock.js';
-import { replaceFile } from '../../disk/durable-file.js';
+import { activePidOf, DirectoryLock } from '../../disk/directory-lock.js';
+import { enterDataDirectory, replaceFile } from '../../disk/durable-file.js';
 
 const DATA_DIR = '.holdfast';
 /** A directory with one of these entries is the root of a project. */
@@ -35,12 +34,14 @@ export function isFirstStart(dir: string): boolean {
  */
 export function refuseSecondProcess(dir: string): void {
   if (isFirstStart(dir)) return;
+  // Outside the `try`: the pid of a killed process stays in the lock file, and must not hide a wrong owner.
+  enterDataDirectory(dir);
   try {
     DirectoryLock.acquire(dir).release();
   } catch (cause) {
     const [pid, addresses] = readFileSync(join(dir, ADDRESSES_FILE), 'utf8').split('\n');
     // The file outlives its process, so a different process may hold the lock by now.
-    if (!messageOf(cause).includes(`process ${pid} `)) throw cause;
+    if (activePidOf(dir) !== Number(pid)) throw cause;
     const text = `holdfast dev is already running for ${dir} as process ${pid}, with ${addresses}`;
     throw new HoldfastError('IO', `${text}; use it, or choose another directory with --dir`, { cause });
   }

@@ -2,6 +2,7 @@
 import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { basename } from 'node:path';
+import { tagOf } from '../../base/error-tags.js';
 import { HoldfastError, ioError } from '../../base/errors.js';
 import { printable } from '../../base/printable.js';
 import { shortageOf } from '../../base/shortage.js';
@@ -133,10 +134,7 @@ async function usable(path: string): Promise<void> {
 function asOfFile(error: unknown): unknown {
   if (!(error instanceof HoldfastError) || error.code !== 'IO') return error;
   const { cause, message } = error;
-  const isOfFile =
-    cause instanceof Error
-      ? 'path' in cause || isFull(cause)
-      : /: it is (a directory|not a regular file)$/.test(message);
+  const isOfFile = cause instanceof Error ? 'path' in cause || isFull(cause) : tagOf(error) === 'notAFile';
   return isOfFile ? new FileError(error.code, message, { cause }) : error;
 }
 

@@ -13,7 +13,7 @@ import { asFileUse, asUsage, UsageError } from '../common/failure.js';
 import { warn } from '../common/output.js';
 import type { Fields } from './event-log.js';
 
-/** Replacements for the messages of `serveConsole` that begin with the name of an option. */
+/** Replacements for the errors of `serveConsole`, by their `option` property. */
 const USAGE_OF: Readonly<Record<string, string>> = {
   hosts: '--console-allow-hosts needs names without a scheme, such as admin.example.com',
   origins: '--console-allow-origins needs addresses without a path, such as https://admin.example.com',
@@ -60,7 +60,9 @@ export async function startConsole(
   };
   const server = await asUsage(() => serveConsole(health, { ...address, ...options })).catch((error) => {
     if (error instanceof UsageError)
-      throw new UsageError(USAGE_OF[error.message.split(' ')[0] ?? ''] ?? `the console's ${error.message}`);
+      throw new UsageError(
+        USAGE_OF[(error.cause as { option?: string }).option ?? ''] ?? `the console's ${error.message}`,
+      );
     if (!(error instanceof HoldfastError)) throw error;
     const flag = ['EADDRINUSE', 'EACCES'].includes(codeOf(error.cause) ?? '')
       ? '--console'

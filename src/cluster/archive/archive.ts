@@ -4,7 +4,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { HoldfastError } from '../../base/errors.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
+import { codeOf } from '../../base/kinds.js';
 import type { ArchiveOrigin, RestorePoint } from '../../disk/archive-origin.js';
 import type { CheckedBackupOptions } from '../../options/backup.js';
 import type { EntryId } from '../../raft/types.js';
@@ -24,7 +24,7 @@ import {
   type ShardProgress,
   type Timeline,
 } from './layout.js';
-import { archiveError, Objects, PUT_BACK_OR_REWIND, unlessDamaged } from './objects.js';
+import { archiveDamage, archiveError, Objects, problemOf, unlessDamaged, withRemedy } from './objects.js';
 import { type ArchiveState, grantIdOf } from './one-writer.js';
 import { newestState } from './restore-plan.js';
 import { prune, storageTime } from './retention.js';
@@ -128,9 +128,7 @@ export class Archive {
     const root = this.#objects('');
     const read = () =>
       root.findJson(names.archive, ARCHIVE_IDENTITY).catch((error) => {
-        // Storage errors, such as a missing directory or denied access, already carry their own advice.
-        const isDamaged = codeOf(error) === 'ARCHIVE' && messageOf(error).includes(' is damaged');
-        throw isDamaged ? archiveError(`${messageOf(error)}. ${PUT_ID_BACK}`) : error;
+        throw withRemedy(error, PUT_ID_BACK);
       });
     const found = (await read()) ?? (await this.#create(root).then(read));
     if (found === undefined) throw new HoldfastError('IO', `${archive}/${names.archive} has disappeared`);
@@ -179,7 +177,7 @@ export class Archive {
     const manifest = await read()
       .catch(read)
       .catch((error) => {
-        damage = messageOf(error).replace(`. ${PUT_BACK_OR_REWIND}`, '');
+        damage = problemOf(error);
         return unlessDamaged(error);
       });
     const grant = clusterId && names.grant(newest.number + 1, grantIdOf({ newest }, clusterId));
@@ -335,7 +333,7 @@ export class Archive {
       throw archiveError(`${objects.location} is not the archive that this cluster was started from`);
     const steps = await new ShardHistory(objects, shard).stepsTo(point);
     if (steps !== undefined) return steps;
-    throw archiveError(
+    throw archiveDamage(
       `shard ${shard} in timeline ${point.timeline} of ${objects.location} is missing a file before entry ${point.index}`,
     );
   }

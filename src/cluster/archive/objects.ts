@@ -1,5 +1,6 @@
 /** Stores and reads the objects of one archive, each with a checksum. Log objects are compressed. */
 import { crc32 } from 'node:zlib';
+import { tagged, tagOf } from '../../base/error-tags.js';
 import { HoldfastError } from '../../base/errors.js';
 import type { Shape } from '../../base/json-shape.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
@@ -31,6 +32,25 @@ export function archiveError(message: string): HoldfastError {
   return new HoldfastError('ARCHIVE', message);
 }
 
+/** Returns the error for an object that is known to be missing or invalid, as opposed to unreadable. */
+export function archiveDamage(message: string): HoldfastError {
+  return tagged('damaged', archiveError(message));
+}
+
+/**
+ * Appends `remedy` to an {@link archiveDamage}, and returns any other error unchanged. Remedies give up data, which would
+ * be wrong if the storage has merely denied access to an intact object.
+ */
+export function withRemedy(error: unknown, remedy: string): unknown {
+  if (tagOf(error) !== 'damaged') return error;
+  return Object.assign(archiveDamage(`${messageOf(error)}. ${remedy}`), { problem: problemOf(error) });
+}
+
+/** Returns the message of an error without what {@link withRemedy} has appended on this thread. */
+export function problemOf(error: unknown): string {
+  return (error as { problem?: string }).problem ?? messageOf(error);
+}
+
 /** For `catch`: turns the error for a damaged object into undefined. */
 export function unlessDamaged(error: unknown): undefined {
   if (codeOf(error) !== 'ARCHIVE') throw error;
@@ -44,8 +64,11 @@ export const PUT_BACK_OR_REWIND =
  * Returns the error for when the newest backup history's metadata record is damaged or lost. Suggests `rewind` only if
  * there is an earlier history to go back to.
  */
-export function timelineError(text: string, hasEarlier: boolean): HoldfastError {
-  return archiveError(`${text}. ${hasEarlier ? PUT_BACK_OR_REWIND : 'Put it back, or use an empty archive'}`);
+export function timelineError(error: unknown, hasEarlier: boolean): unknown {
+  return withRemedy(
+    error,
+    hasEarlier ? PUT_BACK_OR_REWIND : 'Put it back, or keep this archive and use an empty archive elsewhere',
+  );
 }
 
 /** The objects of the archive with the id `id`. */
@@ -92,7 +115,7 @@ export class Objects {
     if (stored === undefined || logBytes === undefined) return stored;
     const content = native.lz4Decompress(stored, logBytes);
     if (content !== null) return content;
-    throw archiveError(`${this.location}/${name} is damaged: it does not decompress to ${logBytes} bytes`);
+    throw archiveDamage(`${this.location}/${name} is damaged: it does not decompress to ${logBytes} bytes`);
   }
 
   async #findStored(name: string): Promise<Buffer | undefined> {
@@ -100,13 +123,13 @@ export class Objects {
     if (bytes === undefined) return undefined;
     const content = bytes.subarray(0, Math.max(0, bytes.length - CHECKSUM_BYTES));
     if (this.#checksum(name, content).equals(bytes.subarray(content.length))) return content;
-    throw archiveError(`${this.location}/${name} is damaged, or belongs to another archive`);
+    throw archiveDamage(`${this.location}/${name} is damaged, or belongs to another archive`);
   }
 
   /** Rejects with `ARCHIVE` if the object is missing or damaged. */
   async get(name: string): Promise<Buffer> {
     const content = await this.find(name);
-    if (content === undefined) throw archiveError(`${this.location}/${name} is missing`);
+    if (content === undefined) throw archiveDamage(`${this.location}/${name} is missing`);
     return content;
   }
 
@@ -120,13 +143,13 @@ export class Objects {
     if (content === undefined) return undefined;
     const parsed = parseJson(content, shape);
     if ('value' in parsed) return parsed.value;
-    throw archiveError(`${this.location}/${name} is damaged: ${parsed.reason}`);
+    throw archiveDamage(`${this.location}/${name} is damaged: ${parsed.reason}`);
   }
 
   /** Reads the metadata record of backup history `number`. Rejects with `ARCHIVE` if it is missing or damaged. */
   async timeline(number: number): Promise<Timeline> {
     const timeline = await this.findJson(names.timeline(number), timelineShape(number));
-    if (timeline === undefined) throw archiveError(`${this.location}/${names.timeline(number)} is missing`);
+    if (timeline === undefined) throw archiveDamage(`${this.location}/${names.timeline(number)} is missing`);
     return timeline;
   }
 
@@ -136,7 +159,7 @@ export class Objects {
     const newest = all.at(-1);
     if (newest === undefined) return undefined;
     const timeline = await this.timeline(newest.number).catch((error) => {
-      throw codeOf(error) === 'ARCHIVE' ? timelineError(messageOf(error), all.length > 1) : error;
+      throw timelineError(error, all.length > 1);
     });
     return { timeline, storedAtMs: newest.storedAtMs };
   }
@@ -156,9 +179,9 @@ export class Objects {
   }
 
   /** Returns the error for backup history `number`, whose objects exist but whose `timelines/N` record is missing. */
-  lostTimelineError(number: number, present: number): HoldfastError {
+  lostTimelineError(number: number, present: number): unknown {
     const text = `${this.location}/${names.timeline(number)} is missing, although the backups that it describes exist`;
-    return timelineError(text, present > 0);
+    return timelineError(archiveDamage(text), present > 0);
   }
 
   /**
@@ -181,12 +204,15 @@ export class Objects {
     const last = async () => numbered(await this.storage.list(folder)).at(-1);
     const newest = (await last()) ?? (await last());
     if (newest === undefined)
-      throw archiveError(
-        `${this.location}/${folder} is missing, so the backups of timeline ${timeline} may be incomplete. ${PUT_BACK_OR_REWIND}`,
+      throw withRemedy(
+        archiveDamage(
+          `${this.location}/${folder} is missing, so the backups of timeline ${timeline} may be incomplete`,
+        ),
+        PUT_BACK_OR_REWIND,
       );
     if (newest.number === 0) return undefined;
     const manifest = await this.findJson(newest.name, MANIFEST).catch((error) => {
-      throw codeOf(error) === 'ARCHIVE' ? archiveError(`${messageOf(error)}. ${PUT_BACK_OR_REWIND}`) : error;
+      throw withRemedy(error, PUT_BACK_OR_REWIND);
     });
     // The uploading cluster has replaced this manifest with a newer one since the listing. `IO` marks that as
     // retryable.

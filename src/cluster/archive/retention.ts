@@ -1,4 +1,6 @@
 /** Deletes objects that no state within the retention period needs. Always keeps the newest restorable state (B9). */
+
+import { tagged, tagOf } from '../../base/error-tags.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import type { RestorePoint } from '../../disk/archive-origin.js';
 import { deleteAbandonedParts, type Lifetime } from './abandoned-parts.js';
@@ -17,7 +19,7 @@ import {
   type SnapshotObject,
   type Timeline,
 } from './layout.js';
-import { archiveError, type Objects, unlessDamaged } from './objects.js';
+import { archiveError, type Objects, unlessDamaged, withRemedy } from './objects.js';
 import { lostBaseText } from './restore-plan.js';
 import type { StoredObject } from './storage/storage.js';
 
@@ -89,11 +91,10 @@ async function readTimelines(objects: Objects, lifetimes: readonly Lifetime[]): 
   return timelines;
 }
 
-function damageError({ number, error }: Damaged): Error {
-  const remedy = `Put it back. Or, if \`holdfast backups verify\` says that a restore would succeed, delete it and ${folders.history(number)}`;
-  return archiveError(
-    `${messageOf(error)}, so the backups up to timeline ${number} do not expire. ${remedy}`,
-  );
+function damageError({ number, error }: Damaged): unknown {
+  const remedy = `Put it back. Or, if \`holdfast backups verify\` says that a restore would succeed, move it and ${folders.history(number)} out of the archive`;
+  const text = `${messageOf(error)}, so the backups up to timeline ${number} do not expire`;
+  return withRemedy(tagged(tagOf(error), archiveError(text)), remedy);
 }
 
 /**

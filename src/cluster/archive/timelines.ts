@@ -1,5 +1,3 @@
-/** Lists an archive's backup histories for the CLI, and implements `rewind` and `take-over` (rules B4 and B5). */
-import { messageOf } from '../../base/kinds.js';
 import type { RestorePoint } from '../../disk/archive-origin.js';
 import { nextRollCallTerm } from '../../raft/generation.js';
 import { ShardHistory } from './history.js';
@@ -94,7 +92,7 @@ export class Timelines {
       all.push({ timeline, storedAtMs, manifest: ofOwner });
     }
     const present = all.at(-1)?.timeline.number ?? 0;
-    if (damaged.has(highest)) damage = timelineError(messageOf(damaged.get(highest)), present > 0);
+    if (damaged.has(highest)) damage = timelineError(damaged.get(highest), present > 0);
     const lost = await objects.lostTimeline(highest);
     if (lost !== undefined) damage = objects.lostTimelineError(lost, present);
     if (present === 0)

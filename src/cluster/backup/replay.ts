@@ -3,10 +3,11 @@
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
 import { viewOf } from '../../disk/byte-cursor.js';
+import { native } from '../../native/addon.js';
 import type { EntryId, LogIndex, Term } from '../../raft/types.js';
 import type { Step } from '../archive/history.js';
 import { type LogObject, NO_ENTRY, OBJECT_BYTES, partsOf } from '../archive/layout.js';
-import { archiveError } from '../archive/objects.js';
+import { archiveDamage, archiveError, withRemedy } from '../archive/objects.js';
 import type { Clock } from '../clock.js';
 import { timeOf } from '../entry-payload.js';
 import type { SnapshotIo } from '../shard/platform.js';
@@ -43,7 +44,7 @@ export function* entriesOf(content: Uint8Array, from: EntryId): Generator<Archiv
 
 /** Returns the error for an entry that no peer could have written, although its object's checksum is valid. */
 export function damagedEntry({ name, shard }: LogObject, index: LogIndex, reason: string): Error {
-  return archiveError(`${name} is damaged at entry ${shard}:${index}: ${reason}`);
+  return archiveDamage(`${name} is damaged at entry ${shard}:${index}: ${reason}`);
 }
 
 /** Throws `ARCHIVE` if an entry's term or timestamps are out of range. Its requests are validated when decoded. */
@@ -84,10 +85,9 @@ export function objectsOf(steps: readonly Step[]): { readonly name: string; read
 }
 
 /** Returns the error for a snapshot that cannot be loaded because of `cause`. */
-export function damagedSnapshot({ name }: { readonly name: string }, cause: unknown): Error {
-  return archiveError(
-    `${messageOf(cause)}. Delete ${name} to restore from the previous snapshot and the log`,
-  );
+export function damagedSnapshot({ name }: { readonly name: string }, cause: unknown): unknown {
+  const remedy = `Put it back. Or, if \`holdfast backups list\` shows an earlier restore point, move ${name} out of the archive and keep it, to restore from the previous snapshot and the log`;
+  return withRemedy(cause, remedy);
 }
 
 /** One replay of the steps that `ShardHistory.stepsTo` has found. */
@@ -165,8 +165,7 @@ export class Replay {
     } catch (error) {
       // Report `CORRUPT` as `ARCHIVE`. Otherwise `open()` would treat the local directory as damaged and try to repair
       // it.
-      if (codeOf(error) !== 'CORRUPT' && codeOf(error) !== 'ARCHIVE') throw error;
-      throw damagedSnapshot(snapshot, error);
+      throw damagedSnapshot(snapshot, codeOf(error) === 'CORRUPT' ? archiveDamage(messageOf(error)) : error);
     } finally {
       await stream.close();
     }
@@ -174,11 +173,11 @@ export class Replay {
 
   async #replayLog(log: Step & { kind: 'log' }, content: Uint8Array): Promise<void> {
     await this.#execute(log, content).catch((error) => {
+      if (codeOf(error) !== 'FAULTED') throw error;
       // The addon reports an entry that it cannot decode as `FAULTED`. A panic has the same code but does not mean that
-      // the archive is damaged, so check the message too.
-      const isMalformed =
-        codeOf(error) === 'FAULTED' && messageOf(error).includes('an entry cannot be applied');
-      throw isMalformed ? damagedEntry(log, this.#last.index, messageOf(error)) : error;
+      // the archive is damaged. Only a panic faults the keyspace.
+      native.checkNotFaulted(this.#deps.machine.id);
+      throw damagedEntry(log, this.#last.index, messageOf(error));
     });
   }
 

@@ -1,6 +1,6 @@
 /** Restores a new cluster's shards from the archive on its initial voters, before the shards open (rule B7). */
 
-import { HoldfastError } from '../../base/errors.js';
+import { tagged, tagOf } from '../../base/error-tags.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
 import { deferred, within } from '../../base/wait.js';
@@ -11,7 +11,7 @@ import { firstConfiguration, hasVote } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { ArchiveCalls } from '../archive/archive.js';
 import type { Step } from '../archive/history.js';
-import { archiveError } from '../archive/objects.js';
+import { archiveError, withRemedy } from '../archive/objects.js';
 import type { Clock } from '../clock.js';
 import type { ArchiveWait, WorkerEvent } from '../protocol.js';
 import type { StoredLog } from '../shard/log-storage.js';
@@ -240,5 +240,6 @@ function refusalOf(error: unknown, shard: ShardId): unknown {
   if (codeOf(error) !== 'ARCHIVE') return error;
   const remedy =
     'To accept the loss instead, run `holdfast backups rewind --latest`, and start all peers with empty directories';
-  return new HoldfastError('ARCHIVE', `shard ${shard} cannot be restored: ${messageOf(error)}. ${remedy}`);
+  const text = `shard ${shard} cannot be restored: ${messageOf(error)}`;
+  return withRemedy(tagged(tagOf(error), archiveError(text)), remedy);
 }

@@ -4,6 +4,8 @@
  * reports from other processes. Those reports matter because a rollout can change every address: the leader may be at
  * an address that only the running members know.
  */
+
+import { tagOf } from '../../base/error-tags.js';
 import type { LinkTarget } from '../../net/link-targets.js';
 import { type Configuration, type Member, revisionOf } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
@@ -121,7 +123,7 @@ export class KnownMembers {
    * Returns the members, followed by the running non-members. `processes` includes this process. `errorOf` returns why
    * the last connection attempt to the named peer failed.
    */
-  describe(processes: readonly KnownProcess[], errorOf: (name: string) => string | undefined): PeerInfo[] {
+  describe(processes: readonly KnownProcess[], errorOf: (name: string) => Error | undefined): PeerInfo[] {
     const initialMembers = (this.#list.fixed ?? []).map(({ name, address }) => {
       return { name, address, id: processes.find((process) => process.name === name)?.id ?? 0 };
     });
@@ -131,7 +133,16 @@ export class KnownMembers {
       const running = processes.find(({ id }) => id === member.id);
       const hasVote = member.id !== 0 && this.members !== undefined;
       const error = running === undefined ? errorOf(member.name) : undefined;
-      return { ...member, ...running, isMember: true, hasVote, isConnected: running !== undefined, error };
+      const hasOtherSecret = tagOf(error) === 'otherSecret' || tagOf(error) === 'noSecret';
+      const failure = { error: error?.message, ...(hasOtherSecret && { hasOtherSecret }) };
+      return {
+        ...member,
+        ...running,
+        isMember: true,
+        hasVote,
+        isConnected: running !== undefined,
+        ...failure,
+      };
     });
     const others = processes.filter(({ id }) => members.every((member) => member.id !== id));
     return [

@@ -19,7 +19,7 @@ export interface RosterDeps {
   readonly known: KnownMembers;
   readonly mesh: Pick<Mesh, 'isOnlyReachedByOthers'>;
   /** Returns why the last connection to a name has failed. */
-  readonly errorOf: (name: string) => string | undefined;
+  readonly errorOf: (name: string) => Error | undefined;
   readonly onChange: (peers: readonly PeerInfo[]) => void;
 }
 

@@ -1,10 +1,10 @@
 /** Asks the store and the other peers for their state. No question needs a majority, and none has an effect. */
 
+import { tagOf } from '../../base/error-tags.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { within } from '../../base/wait.js';
 import type { Cluster } from '../../engine/engine.js';
 import type { MemberReply } from '../../engine/member-requests.js';
-import { NO_HANDSHAKE } from '../../net/socket-handshake.js';
 import { connectClient, type StatusClient } from '../../net/status-client.js';
 import { readStatus } from '../../status/read-status.js';
 import type { PeerStatus, StoreStatus } from '../../status/status.js';
@@ -24,7 +24,7 @@ class Remote extends Latest<StoreStatus> {
 
   /** Whether the last request has failed for lack of a reply. The connections of a frozen process stay open for a while. */
   get isFrozen(): boolean {
-    return codeOf(this.failure) === 'TIMEOUT' || messageOf(this.failure).includes(NO_HANDSHAKE);
+    return codeOf(this.failure) === 'TIMEOUT' || tagOf(this.failure) === 'noHandshake';
   }
 
   ask(address: string, cluster: Cluster): Promise<void> {

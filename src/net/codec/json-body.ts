@@ -1,5 +1,5 @@
 import { protocolError } from '../../base/errors.js';
-import { objectOf, type Shape, string } from '../../base/json-shape.js';
+import { boolean, objectOf, optional, type Shape, string } from '../../base/json-shape.js';
 import { encodeFrame, type FrameKind, noShard } from './frame.js';
 
 /** Encodes a frame with a JSON body. */
@@ -39,9 +39,11 @@ export interface ByeBody {
   /** `CLOSING`, or the code of the error that refuses the receiver. */
   readonly code: string;
   readonly message: string;
+  /** Set if the receiver is refused because of its secret. */
+  readonly hasOtherSecret?: boolean;
 }
 
-const BYE = objectOf<ByeBody>({ code: string, message: string });
+const BYE = objectOf<ByeBody>({ code: string, message: string, hasOtherSecret: optional(boolean) });
 
 /** @throws HoldfastError `PROTOCOL` */
 export function decodeBye(body: Uint8Array): ByeBody {

@@ -1,5 +1,6 @@
 /** The client for all code that sends requests in RESP and awaits their replies in order. */
 import type { Duplex } from 'node:stream';
+import { tagged, tagOf } from '../../base/error-tags.js';
 import { HoldfastError, ioError, protocolError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import type { Argument, ReplyValue } from '../../native/addon.js';
@@ -152,7 +153,7 @@ export class RespClient {
       // A reply that is nested too deeply overflows the stack of the decoder, which also counts as invalid.
       const failure = this.hasFailed
         ? ioError(error, this.label)
-        : protocolError(messageOf(error), this.label);
+        : tagged(tagOf(error), protocolError(messageOf(error), this.label));
       return { replies, failure };
     }
   }

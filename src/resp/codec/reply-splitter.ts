@@ -1,4 +1,6 @@
 /** Splits the bytes of a connection into replies. `decodeReply` decodes them. */
+
+import { tagged } from '../../base/error-tags.js';
 import { protocolError } from '../../base/errors.js';
 
 const CARRIAGE_RETURN = 0x0d;
@@ -100,7 +102,8 @@ export class ReplySplitter {
   #skipItem(): boolean {
     let lineEnd = this.#next + 1;
     while (lineEnd < this.#end && this.#buffer[lineEnd] !== CARRIAGE_RETURN) lineEnd++;
-    if (lineEnd - this.#next > this.#limits.lineBytesMax) throw protocolError('a line is too long');
+    if (lineEnd - this.#next > this.#limits.lineBytesMax)
+      throw tagged('replyTooLong', protocolError('a line is too long'));
     if (lineEnd + 1 >= this.#end) return false;
     const kind = this.#buffer[this.#next] ?? 0;
     const content = lineEnd + LINE_END_BYTES;
@@ -119,7 +122,7 @@ export class ReplySplitter {
     this.#items--;
     // The announced lengths count, so that a reply which is too long is refused before it has used the memory.
     if (this.#next - this.#start + this.#items * ITEM_BYTES_MIN > this.#limits.replyBytesMax)
-      throw protocolError('a reply is too long');
+      throw tagged('replyTooLong', protocolError('a reply is too long'));
     return true;
   }
 }

@@ -198,3 +198,33 @@ export function preloadedThreads(file: SourceFile): string[] {
     .filter((call) => !call.includes('...withoutPreloads()'))
     .map(() => `${file.path}: starts a thread or process; use src/native/threads.ts`);
 }
+
+/** The files that may search a message, and why its text is not ours to change. */
+const MESSAGE_READERS: Readonly<Record<string, string>> = {
+  'src/cli/rdb/remote.ts': 'a RESP error code',
+  'src/cluster/app/peer-engine.ts': 'the last copy of the data has no field yet',
+  'src/cluster/archive/storage/s3-errors.ts': 'errors of the SDK and of OpenSSL',
+  'src/commands/api/discarded.ts': 'a reply of Redis',
+  'src/commands/call-error.ts': 'a RESP error code',
+  'src/console/connection.ts': 'a reply of Redis',
+  'src/console/keys/edits.ts': 'a reply of Redis',
+  'src/engine/light-client/connection.ts': 'a reply of Redis',
+  'src/net/acceptor.ts': 'errors of OpenSSL',
+  'src/net/address.ts': 'an error code of the system',
+  'src/rdb/corrupt.ts': 'a RESP error code',
+  'src/rdb/tools/remote/restore-key.ts': 'a reply of Redis',
+  'src/rdb/tools/remote/restore-run.ts': 'a reply of Redis',
+  'src/resp/client/redis-client.ts': 'a RESP error code',
+  'src/resp/client/redis-connection.ts': 'a reply of Redis',
+  'src/resp/codec/encode.ts': 'a RESP error code',
+};
+const MESSAGE = String.raw`\b(?:message|reason|problem|error|messageOf\([\w.#]+\))`;
+const MESSAGE_SEARCH = RegExp(
+  String.raw`${MESSAGE}\??\.(?:startsWith|endsWith|includes|indexOf|match|search|split)\(|\.(?:test|exec)\([\w.?]*${MESSAGE}\)`,
+);
+
+/** Rewording a message must not change what the code does. */
+export function messageSearches({ path, text }: SourceFile): string[] {
+  const found = path.startsWith('src/') && !(path in MESSAGE_READERS) && MESSAGE_SEARCH.exec(text);
+  return found ? [`${path}: use a code, a field or an ErrorTag instead of ${found[0]}`] : [];
+}

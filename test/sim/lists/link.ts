@@ -65,7 +65,7 @@ export class VirtualLink implements PeerLinks {
 
   setTls(): void {}
 
-  lastErrors(): Map<string, string> {
+  lastErrors(): Map<string, HoldfastError> {
     return new Map();
   }
 

@@ -1,5 +1,6 @@
 /** Timeouts and cancellation for requests, shared by the S3 and directory backends. */
 
+import { tagged } from '../../../base/error-tags.js';
 import { HoldfastError } from '../../../base/errors.js';
 import { clearTimeout, setTimeout } from '../../../base/timers.js';
 import { untilAborted } from '../../../base/wait.js';
@@ -64,7 +65,10 @@ export class Calls {
 
   /** Returns the error for an object that is too large to be one of ours. */
   tooLarge(name: string, bytesMax: number): HoldfastError {
-    return this.error('ARCHIVE', `read ${name}`, `it is damaged, because it has more than ${bytesMax} bytes`);
+    return tagged(
+      'damaged',
+      this.error('ARCHIVE', `read ${name}`, `it is damaged, because it has more than ${bytesMax} bytes`),
+    );
   }
 
   /** @throws HoldfastError `ARCHIVE` if `name` could lead out of the archive. */

@@ -1,6 +1,6 @@
 /** Reads the entries of one shard from an archive, without executing them. */
 
-import { messageOf } from '../../../base/kinds.js';
+import { tagOf } from '../../../base/error-tags.js';
 import type { RestorePoint } from '../../../disk/archive-origin.js';
 import type { ShardHistory, Span, Step } from '../../archive/history.js';
 import { compareEntryIds, newestEntryId, OBJECT_BYTES, type SnapshotObject } from '../../archive/layout.js';
@@ -104,10 +104,7 @@ export class ArchivedShard {
     } catch (error) {
       // Reading backwards may hit the damaged metadata of an earlier cluster's backups. Just stop there: the restorable
       // ranges found so far do not depend on it.
-      const endsAtDamage = [...this.timelines.damagedEarlier.values()]
-        .map(messageOf)
-        .includes(messageOf(error));
-      if (spans.length === 0 || !endsAtDamage) throw error;
+      if (spans.length === 0 || tagOf(error) !== 'damaged') throw error;
     }
     return spans;
   }

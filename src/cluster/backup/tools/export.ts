@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { ioError } from '../../../base/errors.js';
 import { NewFile } from '../../../platform/new-file.js';
 import { joinFiles } from '../../../rdb/join.js';
-import { DEFAULT_RDB_VERSION, needsNewerVersion, saveSnapshot, takeSnapshot } from '../../../rdb/save.js';
+import { DEFAULT_RDB_VERSION, mayNeedNewerVersion, saveSnapshot, takeSnapshot } from '../../../rdb/save.js';
 import type { Watched } from '../../../rdb/watched.js';
 import { bytesOf } from '../replay.js';
 import type { Position } from './moments.js';
@@ -85,7 +85,7 @@ async function saveShard(
   try {
     await machine.replay(steps);
     return await save(DEFAULT_RDB_VERSION).catch((error) => {
-      if (!needsNewerVersion(error)) throw error;
+      if (!mayNeedNewerVersion(error)) throw error;
       return save(FIELD_EXPIRY_VERSION);
     });
   } finally {

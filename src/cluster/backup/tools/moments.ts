@@ -1,12 +1,12 @@
 /** Resolves the point in time that an operator has requested to a restorable state of each shard. */
 
 import { HoldfastError } from '../../../base/errors.js';
-import { codeOf, messageOf } from '../../../base/kinds.js';
+import { codeOf } from '../../../base/kinds.js';
 import type { RestorePoint } from '../../../disk/archive-origin.js';
 import { native } from '../../../native/addon.js';
 import type { LogIndex } from '../../../raft/types.js';
 import type { Step } from '../../archive/history.js';
-import { archiveError } from '../../archive/objects.js';
+import { archiveError, withRemedy } from '../../archive/objects.js';
 import { damagedSnapshot, objectsOf } from '../replay.js';
 import { ArchivedShard, logsIn, type TimedSpan } from './archived-shard.js';
 import type { LogStep } from './crossings.js';
@@ -79,7 +79,7 @@ export async function intact(position: Position, mayGoBack: boolean, signal: Abo
       if (codeOf(error) !== 'ARCHIVE') throw error;
       if (step.kind === 'snapshot') throw damagedSnapshot(step, error);
       if (!mayGoBack || step.kind !== 'log')
-        throw archiveError(`${messageOf(error)}. Choose an earlier time, or use --latest`);
+        throw withRemedy(error, 'Choose an earlier time, or use --latest');
       const before = steps.slice(0, at);
       const point = { timeline: step.timeline, end: step.from, index: step.from.index };
       return { shard, point, steps: before, wallMs: await shard.timeAfter(before) };
