@@ -60,7 +60,9 @@ export async function recoverCommand(dir: string, options: RecoverCommandOptions
   );
   printLine(`Start ${name} now: it is the only voter.`);
   if (readIdentity(dir)?.members.length !== 1)
-    printLine('Then start the other members with empty directories. They will copy the data and vote again.');
+    printLine(
+      'Then start the other members with empty directories. They will copy the data and vote again. Keep any old directories, which may have later writes.',
+    );
 }
 
 function noStore(dir: string): HoldfastError {

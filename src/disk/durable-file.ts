@@ -40,7 +40,10 @@ const GO_ON =
   'let the other peers continue if they are a majority. Without peers, restore the archive or an RDB file into a new directory';
 const SALVAGE =
   'or run `holdfast recover` with the path of the data directory, which keeps the writes before a damaged or missing part of the log. A copy of a running store is usually incomplete, so use the backup option instead';
-const ADVICE = `no file was changed. Restore this file, or ${GO_ON}`;
+/** Newer log files survive the unpacking, and `holdfast recover` would bring their writes back. */
+const UNPACKED =
+  'If you have unpacked a backup over existing files, unpack it into an empty directory instead';
+const ADVICE = `no file was changed. ${UNPACKED}. Otherwise restore this file, or ${GO_ON}`;
 
 /** Creates the error for a damaged or missing file of a data directory. Acknowledged data may be lost. */
 export function corrupt(path: string, offset: number, reason: string): HoldfastError {

@@ -564,7 +564,7 @@ function refuseForeign(dir: string, record: IdentityRecord, options: IdentityOpt
   if (name !== options.name && !isSingleStore(record)) {
     const reason = options.isUnnamed
       ? `but the name option is missing; set name (--name) to ${name}`
-      : `not to ${options.name}; start a new peer with an empty directory, and it copies the data`;
+      : `not to ${options.name}; correct name or dir. A new peer needs a directory of its own, and copies the data`;
     throw new HoldfastError('FOREIGN', `${dir} belongs to peer ${name}, ${reason}`);
   }
   if (bootstrap === null || options.expected === undefined) return;

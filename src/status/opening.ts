@@ -124,11 +124,11 @@ function diagnoseBootstrap({ peers, lost, hasArchive }: Opening): Diagnosis {
     ),
   );
   // This state also occurs for a moment in a normal first start. Another peer has just bootstrapped the cluster,
-  // and this process has not joined it yet. So the advice to discard data must name its conditions.
+  // and this process has not joined it yet. Nothing here shows that the cluster's data is unwanted.
   if (previous !== '')
     return [
       `this peer has not joined the cluster of ${previous} yet, and cannot create another one`,
-      `if this persists, and that is an earlier cluster whose data you do not need, restart ${previous} without data (with an empty directory, if there is one)`,
+      `if this persists, check that the peers option lists the members of that cluster. \`holdfast status\` on ${previous} shows them, and whether they have a majority`,
     ];
   // Without names, no peer can be missing, so this thread cannot tell whether all are connected.
   if (isDiscovered)

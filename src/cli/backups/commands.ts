@@ -24,7 +24,7 @@ import { counted } from '../rdb/run.js';
 import { type ArchiveFlags, mayRun, withArchive } from './run.js';
 
 const RESTART_EMPTY =
-  'Now stop all peers, and then start them with empty directories. They will restore this state.';
+  'Now stop all peers, move their directories aside, and start them again. They will restore this state.';
 
 /** The flags that name a moment. */
 export interface MomentFlags extends ArchiveFlags {

@@ -52,7 +52,8 @@ function refuseSuperseded({ objects, present }: Timelines, bootstrap: BootstrapR
   });
   if (verdict.kind !== 'foreign' || verdict.why !== 'successor') return;
   const text = `${objects.location} no longer continues the data in this directory, because ${whoHasContinued(state, 'successor')}`;
-  const remedy = 'To continue with the data in the archive, start all peers with empty directories';
+  const remedy =
+    'If that shows the data that you need, stop all peers, move their directories aside, and start them again';
   throw new HoldfastError('ARCHIVE', `${text}. See \`holdfast backups list\`. ${remedy}`);
 }
 
@@ -73,7 +74,8 @@ async function refuseOlder(
       newest?.untilMs === undefined
         ? 'has none of its writes'
         : `is complete until ${timeText(newest.untilMs)}`;
-    const remedy = 'To restore the archive instead, start all peers with empty directories';
+    const remedy =
+      'If the archive is newer than every survivor, restore it instead: stop all peers, move their directories aside, and start them again';
     throw new HoldfastError(
       'ARCHIVE',
       `${text}. The archive ${timelines.objects.location} ${until}. ${remedy}`,

@@ -171,7 +171,7 @@ export class Backups {
     if (behind === undefined) return !results.includes(undefined);
     const text = `${this.#deps.settings.backup?.archive} has newer writes in shard ${behind.shard} than the surviving copy; \`holdfast backups list\` shows until when`;
     const remedy =
-      'To restore them, start all peers with empty directories. To discard them, retry with ignoreArchive (--ignore-archive)';
+      'To restore them, stop all peers, move their directories aside, and start them again. To discard them, retry with ignoreArchive (--ignore-archive)';
     throw archiveError(`${text}. ${remedy}`);
   }
 

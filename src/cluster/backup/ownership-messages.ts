@@ -41,11 +41,11 @@ export function whyNotWriter(
   if (why === 'successor' || why === 'copy')
     return `${text} ${whoHasContinued(state, why)}. ${choice(takeOver)}`;
   if (why === 'damaged')
-    return `${text} its last writer is unknown: ${state.damage}. If no copy of this store runs, ${takeOver}`;
+    return `${text} its last writer is unknown: ${state.damage}. If you cannot make that object readable again, and no copy of this store runs, ${takeOver}`;
   if (why === 'stranger') {
     const owner =
       name === undefined ? 'another store, and was rewound' : `another cluster, which includes peer ${name}`;
-    return `${text} it belongs to ${owner}. If that data is not needed, stop its processes and ${takeOver}`;
+    return `${text} it belongs to ${owner}. Give this store another archive. Or, if \`holdfast backups list\` shows that the archived data is not needed, stop its processes and ${takeOver}`;
   }
   return `${text} peer ${name} is writing to it. One of the two stores runs on a copy of the other's directory. Give the copy another archive, or backup.readOnly. To make this store the writer, stop the other one and ${takeOver}`;
 }
@@ -65,7 +65,13 @@ export function whyNotStarted(
     ms ? new Date(ms).toISOString() : 'an unknown time',
   );
   const times = `The last write in this directory is from ${own}, and the last one in the archive from ${archived}`;
-  const advice = choice(takeOverCommand(options, state, clusterId));
+  const takeOver = takeOverCommand(options, state, clusterId);
+  // A related archive need not be newer, as after failing back to a former bucket. Only a rewind is older on purpose.
+  const isAhead =
+    writerOf(state) !== undefined && (lastWrites.ownMs ?? 0) > (lastWrites.archivedMs || Infinity);
+  const advice = isAhead
+    ? `This directory has the later write, so keep it. ${replacing(takeOver)}`
+    : choice(takeOver);
   return `this store does not start with ${options.archive}, because ${whoHasContinued(state, why)}. ${times}. ${advice}. If this is a copy for a test, give it another archive, or backup.readOnly`;
 }
 
@@ -79,7 +85,10 @@ export function whoHasContinued(state: ArchiveState, why: 'successor' | 'copy'):
 }
 
 const choice = (takeOver: string): string =>
-  `To continue with the data in the archive, stop all peers, move their directories aside, and start them again. To replace the backup with the data of this store, stop the other one if it runs, and ${takeOver}`;
+  `If \`holdfast backups list\` shows that the archive has the data that you need, stop all peers, move their directories aside, and start them again. ${replacing(takeOver)}`;
+
+const replacing = (takeOver: string): string =>
+  `To replace the backup with the data of this store, stop the other one if it runs, and ${takeOver}`;
 
 function takeOverCommand(options: CheckedBackupOptions, state: ArchiveState, clusterId: string): string {
   return `run \`holdfast backups take-over ${archiveArguments(options)} --cluster ${grantIdOf(state, clusterId)}\``;

@@ -630,7 +630,7 @@ export class Uploader {
     if (!isBehind) return damage ?? links.problem ?? parts.problem ?? audits.problem;
     const text = `${this.#deps.options.archive} has newer writes in shard ${this.#shard.shard} than this store, which may run on an old copy of its directory`;
     const remedy =
-      'Start it with an empty directory to restore them, or give it another archive to keep its present data';
+      'If this persists, either side may have writes that the other is missing: compare them with `holdfast backups list`. To keep the data of this store, give it another archive. To restore the archive, stop all peers, move their directories aside, and start them again';
     return { code: 'ARCHIVE', message: `${text}. ${remedy}` };
   }
 

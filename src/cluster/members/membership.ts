@@ -34,7 +34,7 @@ const SAME_OPTION = 'Start each process with the value that the cluster had at i
 const SAME_STORAGE =
   'Either all processes that may vote have dir, or none. Only one with replica: true can differ';
 const OTHER_HISTORY =
-  'because the two come from different copies of one directory. Start the one whose data you do not need with an empty directory';
+  'because the two come from different copies of one directory. Either may have writes that the other is missing. Choose one, then move the directory of the other aside and restart it';
 const LISTED_RIVAL =
   ', but has been in peers for longer than listLagMs. If each lists the other, the newer cluster refuses all calls';
 

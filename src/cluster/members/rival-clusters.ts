@@ -48,7 +48,7 @@ export function reasonToYield(process: Hello, rival: Hello): HoldfastError | und
     'FOREIGN',
     `${process.name} runs a second cluster, while the first one still works on ${rival.name}. ` +
       'Writes to the second cluster are not in the first. To join the first, list all members in peers, and start ' +
-      `${process.name} again without data (with an empty directory, if it has one)`,
+      `${process.name} again. If it has a directory, first move that aside, and keep it for those writes`,
   );
 }
 
@@ -74,6 +74,7 @@ export function leftBehindError(names: readonly string[]): HoldfastError {
   return new HoldfastError(
     'FOREIGN',
     `this process's cluster no longer exists: ${names.join(', ')} belong to a new one. ` +
-      'To join it, start this process again without data (with an empty directory, if it has one)',
+      'If this process has a directory, keep it: it may be the last copy of the old data, which `holdfast recover` can use. ' +
+      'To join the new cluster, move that directory aside, and start this process again',
   );
 }

@@ -264,8 +264,8 @@ function noCopyError(
       : ` The replica ${replica.name} has shard ${replica.shard}, but cannot vote: first save its data with stale (--stale).`;
   return refused(
     `no copy is left of ${describeShards(decided, shards)}, so nothing was recovered. Start one of these members with ` +
-      `its directory. If the cluster has an archive (the backup option), start all peers with empty directories to restore it. ` +
-      `Otherwise discard the keys with emptyShards: [${shards.join(', ')}] (--empty-shards ${shards.join()}), ` +
+      `its directory. If the cluster has an archive (the backup option) and \`holdfast backups verify\` passes, you can restore all shards from it: stop all peers, move their directories aside, and start them again. ` +
+      `If every copy is lost for good, discard the keys with emptyShards: [${shards.join(', ')}] (--empty-shards ${shards.join()}), ` +
       `and restore an RDB file.${rescue}`,
   );
 }

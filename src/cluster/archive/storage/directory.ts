@@ -104,7 +104,7 @@ export class DirectoryStorage implements ObjectStorage {
     if (content === 'tooLarge') throw this.#calls.tooLarge(name, bytesMax);
     if (content === 'link') throw this.#linkError(action, name);
     if (content === 'special')
-      throw this.#calls.error('ARCHIVE', action, 'it is not a regular file. Remove it');
+      throw this.#calls.error('ARCHIVE', action, 'it is not a regular file. Move it out of the archive');
     return content;
   }
 

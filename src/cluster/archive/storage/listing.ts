@@ -30,7 +30,7 @@ export class Listing {
   count(entries: number): void {
     this.#entries += entries;
     if (this.#entries <= this.#entriesMax) return;
-    const reason = `it has more than ${this.#entriesMax} entries. Remove the files that are not backups, or use another archive with a longer backup.intervalMs or a shorter backup.retentionMs`;
+    const reason = `it has more than ${this.#entriesMax} entries. Move the files that are not backups elsewhere, or use another archive with a longer backup.intervalMs or a shorter backup.retentionMs`;
     throw this.#calls.error('ARCHIVE', `list ${this.#folder}`, reason);
   }
 
