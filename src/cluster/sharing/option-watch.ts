@@ -265,7 +265,12 @@ export class OptionWatch {
     const found = pairs.flatMap(([active, waiter]) => {
       const options = differingOptions(...comparable(active, waiter));
       const text = `${describe(active, waiter)}. The options of ${active.process} apply until it stops or hands over the lock of ${this.#dir}`;
-      return options.length === 0 ? [] : { options, text };
+      // A promotion cannot tell a stray script from a reload that changes a value on purpose, so warn while there is time.
+      const destructive = destructiveOptions(waiter.options, { ...this.#inForce, ...active.options });
+      const risk = listGroups([
+        [`If ${waiter.process} is then promoted, the store can lose data because of its`, destructive],
+      ]);
+      return options.length === 0 ? [] : { options, text: [text, ...risk].join('. ') };
     });
     const dropped = this.#predecessor === undefined ? [] : [this.#describePromotion(this.#predecessor)];
     this.#differences = [...dropped, ...found.map(({ text }) => text)];

@@ -102,7 +102,8 @@ test('both processes report a difference while it lasts, and a script that evict
   const script = await workers.start({ snapshotLogBytes: '1mb', timeoutMs: 5_000, ...evicting });
   const options = ['secret', 'maxMemory', 'maxMemoryPolicy'];
   // A script may end right after `open()`.
-  expect(await warningsOf(script)).toMatchObject([{ options }]);
+  const message = expect.stringContaining('can lose data because of its maxMemory, maxMemoryPolicy');
+  expect(await warningsOf(script)).toMatchObject([{ options, message }]);
   await vi.waitFor(async () => expect(await warningsOf(app)).toEqual(await warningsOf(script)), SOON);
   for (const worker of [app, script]) expect(await problemsOf(worker)).toEqual(['OptionsDiffer']);
   const folder = join(workers.dir, 'processes');
