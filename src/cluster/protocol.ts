@@ -202,7 +202,7 @@ export interface OpenedStatus
 
 /** The backup progress of one shard. */
 export interface ShardBackup {
-  /** Where backups are uploaded. Undefined until this cluster has its own backup history (timeline) in the archive. */
+  /** Where backups are uploaded. Undefined until this cluster has its own timeline in the archive. */
   readonly target: Target | undefined;
   /** The last committed entry (`applied`), and the last entry in the archive (`archived`). */
   readonly applied: ShardProgress['applied'];
@@ -222,15 +222,15 @@ export interface BackupReport {
   readonly clusterId: string | undefined;
   readonly runId: string | undefined;
   /**
-   * The `runId` of the process that wrote the archive's newest manifest (a periodic liveness and progress record), if
-   * that manifest belongs to this cluster (rule B4).
+   * The `runId` of the process that wrote the archive's newest manifest, if that manifest belongs to this cluster (rule
+   * B4).
    */
   readonly writer: string | undefined;
-  /** The number of the timeline (one cluster's backup history within the archive) that this cluster uploads to. */
+  /** The number of the timeline that this cluster uploads to. */
   readonly timeline: number | undefined;
   /**
-   * The number of the newest manifest (periodic progress record) that the process has read from the backup archive. If
-   * the process is configured with a copy of the archive by mistake, this number falls behind its peers' (rule B1).
+   * The number of the newest manifest that the process has read from the backup archive. If the process is configured
+   * with a copy of the archive by mistake, this number falls behind its peers' (rule B1).
    */
   readonly manifestNumber: number | undefined;
   /** Why the process is waiting for the archive, while that wait makes progress. Its peers then keep waiting too. */

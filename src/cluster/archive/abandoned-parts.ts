@@ -9,15 +9,15 @@ import { type Objects, unlessDamaged } from './objects.js';
 export const ABANDONED_MS = 20 * 60_000;
 
 /**
- * Limits the search for abandoned snapshot parts in backup histories that a restore, rewind or takeover has superseded.
- * Each is searched for `forMs`, so that the hourly retention pass sees it. Only the newest `timelines` are searched, so
- * that a burst of restarts stays cheap. Missed parts are deleted when their whole history expires.
+ * Limits the search for abandoned snapshot parts in timelines that a restore, rewind or takeover has superseded. Each
+ * is searched for `forMs`, so that the hourly retention pass sees it. Only the newest `timelines` are searched, so that
+ * a burst of restarts stays cheap. Missed parts are deleted when their whole timeline expires.
  */
 const EARLIER = { forMs: 2 * 3_600_000, timelines: 8 } as const;
 
 /**
- * When a numbered backup history began, and when a restore, rewind or takeover began the next one, by the storage's
- * clock. The current history ends at infinity.
+ * When a timeline began, and when a restore, rewind or takeover began the next one, by the storage's clock. The current
+ * timeline ends at infinity.
  */
 export interface Lifetime {
   readonly number: number;
@@ -26,8 +26,8 @@ export interface Lifetime {
 }
 
 /**
- * Deletes the parts of abandoned snapshot uploads in the current backup history (the last of `lifetimes`) and in
- * recently superseded ones.
+ * Deletes the parts of abandoned snapshot uploads in the current timeline (the last of `lifetimes`) and in recently
+ * superseded ones.
  */
 export async function deleteAbandonedParts(
   objects: Objects,

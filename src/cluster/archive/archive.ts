@@ -36,8 +36,7 @@ const PUT_ID_BACK =
   'This object never changes, so put it back from any copy of the archive, or from an older version in the bucket. Otherwise give all peers an empty location as backup.archive: a store that still has its data uploads it there';
 
 /**
- * Where a cluster uploads: an archive, and one backup history in it. Each restore, rewind or takeover starts a new
- * numbered history, called a timeline.
+ * Where a cluster uploads: an archive, and one timeline in it. Each restore, rewind or takeover starts a new timeline.
  */
 export interface Target {
   readonly archiveId: string;
@@ -89,8 +88,8 @@ export interface Chain {
 }
 
 /**
- * A progress report as the uploading process submits it. {@link Archive.putManifest} adds each shard's `due`, the entry
- * that a restore must reach, from the previous report.
+ * A manifest as the uploading process submits it. {@link Archive.putManifest} adds each shard's `due`, the entry that a
+ * restore must reach, from the previous report.
  */
 export type NewManifest = Omit<Manifest, 'shards'> & {
   readonly shards: readonly Omit<ShardProgress, 'due'>[];
@@ -172,8 +171,8 @@ export class Archive {
     const { timeline: newest, storedAtMs } = found;
     let damage: string | undefined;
     const read = () => objects.newestManifest(newest.number);
-    // Retry once: a running cluster replaces its manifest (heartbeat object) periodically, which can happen between our
-    // listing and our download, but not twice in a row.
+    // Retry once: a running cluster replaces its manifest periodically, which can happen between our listing and our
+    // download, but not twice in a row.
     const manifest = await read()
       .catch(read)
       .catch((error) => {
@@ -236,13 +235,13 @@ export class Archive {
   }
 
   /**
-   * B4: makes a cluster the archive's only uploader, by starting a new numbered backup history for it. Resolves to
-   * false if another process won the race. A cluster that brings its own data (`start: 'snapshots'`) skips numbers that
-   * still have leftover objects, which would mix with its own.
+   * B4: makes a cluster the archive's only uploader, by starting a new timeline for it. Resolves to false if another
+   * process won the race. A cluster that brings its own data (`start: 'snapshots'`) skips numbers that still have
+   * leftover objects, which would mix with its own.
    *
-   * @param afterManifest - The number of the previous uploader's newest manifest (lease record). That uploader may come
-   *   back and store the next manifest at any moment, so this call fences it by storing that manifest first. Only one
-   *   of the two puts succeeds.
+   * @param afterManifest - The number of the previous uploader's newest manifest. That uploader may come back and store
+   * the next manifest at any moment, so this call fences it by storing that manifest first. Only one of the two puts
+   * succeeds.
    */
   async begin(archiveId: string, timeline: Timeline, afterManifest?: number): Promise<boolean> {
     const objects = await this.open();
@@ -394,8 +393,8 @@ export class Archive {
   /** B9: deletes the objects that are no longer needed at `nowMs`, by the clock of the storage. */
   async prune({ archiveId, timeline }: Target, retentionMs: number, nowMs: number): Promise<void> {
     const objects = this.#objects(archiveId);
-    // B6: if a later backup history has objects but has lost its `timelines/N` record, every restore is refused, and no
-    // new snapshot can fix that. Throw so that the running cluster reports it.
+    // B6: if a later timeline has objects but has lost its `timelines/N` record, every restore is refused, and no new
+    // snapshot can fix that. Throw so that the running cluster reports it.
     const lost = await objects.lostTimeline(timeline);
     if (lost !== undefined) throw objects.lostTimelineError(lost, timeline);
     return prune(objects, timeline, retentionMs, nowMs);
@@ -411,14 +410,14 @@ export class Archive {
 }
 
 /**
- * Picks the number for a new backup history: `next`, or a higher one if leftover objects are stored under `next` or
- * above. Undefined if another process has started a history meanwhile.
+ * Picks the number for a new timeline: `next`, or a higher one if leftover objects are stored under `next` or above.
+ * Undefined if another process has started a timeline meanwhile.
  */
 async function unusedFrom(objects: Objects, next: number): Promise<number | undefined> {
   const lost = await objects.lostTimeline(next - 1);
   if (lost !== undefined) return lost + 1;
-  // Check whether another process has started a backup history meanwhile. The create-only put of number `next` would
-  // not detect one that was given a higher number.
+  // Check whether another process has started a timeline meanwhile. The create-only put of number `next` would not
+  // detect one that was given a higher number.
   return ((await objects.newestTimeline())?.timeline.number ?? 0) < next ? next : undefined;
 }
 

@@ -55,14 +55,14 @@ export interface Span {
   readonly tip: RestorePoint;
 }
 
-/** Returns a sentinel that sorts after every restore point in the backup history numbered `timeline`. */
+/** Returns a sentinel that sorts after every restore point in `timeline`. */
 function endOf(timeline: number): RestorePoint {
   return { timeline, end: { term: Number.MAX_VALUE, index: 0 }, index: Number.MAX_VALUE };
 }
 
 const keyOf = ({ term, index }: EntryId): string => `${term}-${index}`;
 
-/** The cached listings of one shard's snapshots and log objects in one backup history. */
+/** The cached listings of one shard's snapshots and log objects in one timeline. */
 interface Listed {
   readonly timeline: Pick<Timeline, 'number' | 'start' | 'logId'>;
   /** Sorted by `end`. */
@@ -76,15 +76,15 @@ interface Listed {
 }
 
 /**
- * Returns an empty listing for a timeline (one cluster's backup history) that is missing from the archive, so that a
- * backward search for a snapshot stops there.
+ * Returns an empty listing for a timeline that is missing from the archive, so that a backward search for a snapshot
+ * stops there.
  */
 function deadEnd(number: number): Listed {
   const timeline = { number, start: 'snapshots', logId: '' } as const;
   return { timeline, snapshots: [], logs: [], logsByEnd: new Map(), logsFrom: NO_ENTRY };
 }
 
-/** Reads the metadata of backup history `number`. Resolves to undefined if it is missing; rejects if it is damaged. */
+/** Reads the metadata of timeline `number`. Resolves to undefined if it is missing; rejects if it is damaged. */
 function findTimeline(objects: Objects, number: number): Promise<Timeline | undefined> {
   return objects.timeline(number).catch(async (error) => {
     if (codeOf(error) !== 'ARCHIVE' || (await objects.find(names.timeline(number))) !== undefined)
@@ -99,10 +99,7 @@ export class ShardHistory {
   readonly #objects: Objects;
   readonly #listed = new Map<number, Listed>();
   readonly #timelines: Map<number, Promise<Timeline | undefined>>;
-  /**
-   * The number of the last timeline (one cluster's backup history) that was looked up but does not exist. Retention may
-   * have deleted it.
-   */
+  /** The number of the last timeline that was looked up but does not exist. Retention may have deleted it. */
   missingTimeline: number | undefined;
 
   constructor(objects: Objects, shard: number, timelines = new Map<number, Promise<Timeline | undefined>>()) {
@@ -118,8 +115,8 @@ export class ShardHistory {
   }
 
   /**
-   * Returns the shard's newest state in backup history `number`, restorable or not. Undefined if the cluster already
-   * had data when it began that history, and has uploaded nothing for this shard yet.
+   * Returns the shard's newest state in timeline `number`, restorable or not. Undefined if the cluster already had data
+   * when it began that timeline, and has uploaded nothing for this shard yet.
    */
   async tip(number: number): Promise<RestorePoint | undefined> {
     const listed = await this.#list(number);
@@ -133,7 +130,7 @@ export class ShardHistory {
     return end && { timeline: number, end, index: end.index };
   }
 
-  /** Returns all of the shard's snapshots and log objects in backup history `number`, sorted by their last entry. */
+  /** Returns all of the shard's snapshots and log objects in timeline `number`, sorted by their last entry. */
   async all(number: number): Promise<(SnapshotObject | LogObject)[]> {
     const listed = await this.#list(number);
     await this.#listLogs(listed, NO_ENTRY);
@@ -183,7 +180,7 @@ export class ShardHistory {
     return undefined;
   }
 
-  /** Returns the shard's newest state in backup history `number` for which no object is missing, if there is one. */
+  /** Returns the shard's newest state in timeline `number` for which no object is missing, if there is one. */
   async newestRestorable(number: number): Promise<RestorePoint | undefined> {
     // The newest state is usually restorable, and checking it lists only the log after the last snapshot.
     const tip = await this.tip(number);
@@ -192,9 +189,9 @@ export class ShardHistory {
   }
 
   /**
-   * Yields the gapless, restorable ranges of the shard's history, newest first, from timeline `number` (one cluster's
-   * backup history) backwards. After a gap, the search resumes at the newest restorable object before the gap, or else
-   * in the timeline that the cluster was restored from, if any.
+   * Yields the gapless, restorable ranges of the shard's history, newest first, from timeline `number` backwards. After
+   * a gap, the search resumes at the newest restorable object before the gap, or else in the timeline that the cluster
+   * was restored from, if any.
    */
   async *spans(number: number): AsyncGenerator<Span> {
     for (let limit: RestorePoint | undefined = endOf(number); limit !== undefined; ) {
@@ -222,7 +219,7 @@ export class ShardHistory {
   }
 
   /**
-   * Returns the log objects in backup history `number` whose preceding object is missing. An archive outage alone never
+   * Returns the log objects in timeline `number` whose preceding object is missing. An archive outage alone never
    * produces these.
    */
   async orphans(number: number): Promise<LogObject[]> {
@@ -231,8 +228,8 @@ export class ShardHistory {
   }
 
   /**
-   * Returns, in order, the entry ids that a log object can follow in backup history `number`: the initial entry id, if
-   * any, and the last entry of each snapshot and log object.
+   * Returns, in order, the entry ids that a log object can follow in timeline `number`: the initial entry id, if any,
+   * and the last entry of each snapshot and log object.
    */
   async #ends(number: number): Promise<EntryId[]> {
     const first = startOf((await this.#list(number)).timeline, this.shard);

@@ -1,6 +1,6 @@
 /**
  * The objects of an archive and their names. Names encode the links between objects, so a listing is enough to find
- * what a restore needs. Each restore, rewind or takeover starts a new backup history, called timeline N.
+ * what a restore needs. Each restore, rewind or takeover starts a new timeline N.
  *
  *     archive-id                                   the format and the random id
  *     timelines/N                                  a Timeline
@@ -20,7 +20,7 @@ import { ARCHIVE_ID, METADATA_BYTES_MAX, type StoredObject } from './storage/sto
 export const OBJECT_BYTES = 8 * 1024 * 1024;
 /** The maximum uncompressed size of a log object. Its last entry may cross {@link OBJECT_BYTES}. */
 const LOG_BYTES_MAX = OBJECT_BYTES + limits.frameBytesMax;
-/** Limit on the snapshot parts (8 TiB) of one shard in one backup history. It bounds the part names we generate. */
+/** Limit on the snapshot parts (8 TiB) of one shard in one timeline. It bounds the part names we generate. */
 const PARTS_MAX = 2 ** 20;
 /** A cluster stores a manifest, its heartbeat and progress report, once per this many upload intervals. */
 export const MANIFEST_INTERVALS = 3;
@@ -43,23 +43,23 @@ export interface Writer {
 }
 
 /**
- * Describes one cluster's backup history, with the settings on which its replay depends. Each restore, rewind or
- * takeover starts a new timeline, as does `holdfast recover`.
+ * Describes one numbered branch of the archive's history, with the settings on which its replay depends. Each restore,
+ * rewind or takeover starts a new timeline, as does `holdfast recover`.
  */
 export interface Timeline
   extends Pick<BootstrapRecord, 'shards' | 'limits' | 'version' | 'hashSecret' | 'logId'> {
   /** Starts at 1, and increases with each restore, rewind or takeover. New uploads go to the highest number. */
   readonly number: number;
   /**
-   * The cluster that uploads this backup history. Absent after `holdfast backups rewind`, so that the next cluster can
+   * The cluster that uploads this timeline. Absent after `holdfast backups rewind`, so that the next cluster can
    * restore without waiting for a lease to expire.
    */
   readonly owner?: Writer & { readonly clusterId: string };
   /** The initial state: no keys, existing data that must first be uploaded as snapshots, or a restore point. */
   readonly start: 'empty' | 'snapshots' | RestoredStart;
   /**
-   * The cluster's highest Raft term when it began this backup history, if it already had data (`start` is `snapshots`).
-   * Nothing else records that term until the cluster stores its first progress report.
+   * The cluster's highest Raft term when it began this timeline, if it already had data (`start` is `snapshots`).
+   * Nothing else records that term until the cluster stores its first manifest.
    */
   readonly term?: number | undefined;
 }
@@ -90,8 +90,8 @@ export interface Manifest extends Writer {
    */
   readonly renewedAtMs?: number | undefined;
   /**
-   * Set if a new cluster revoked the previous uploader's lease, but could not read that uploader's last progress
-   * report. An empty `shards` then means "unknown", not "nothing uploaded".
+   * Set if a new cluster revoked the previous uploader's lease, but could not read that uploader's last manifest. An
+   * empty `shards` then means "unknown", not "nothing uploaded".
    */
   readonly hasLostProgress?: boolean | undefined;
   /** How long the process that stored this manifest had been without a known leader of shard 0. */
@@ -104,7 +104,7 @@ export interface Manifest extends Writer {
   readonly shards: readonly ShardProgress[];
 }
 
-/** Identifies one shard's objects within one timeline (one cluster's backup history). */
+/** Identifies one shard's objects within one timeline. */
 export interface Place {
   readonly timeline: number;
   readonly shard: number;
@@ -161,15 +161,15 @@ export function newestEntryId(...ids: (EntryId | undefined)[]): EntryId {
 }
 
 /**
- * Returns the entry id that precedes a shard's first log object in this backup history. Undefined if the cluster
- * already had data when its backups began, so that the shard must upload a snapshot first.
+ * Returns the entry id that precedes a shard's first log object in this timeline. Undefined if the cluster already had
+ * data when its backups began, so that the shard must upload a snapshot first.
  */
 export function startOf({ start }: Pick<Timeline, 'start'>, shard: number): EntryId | undefined {
   if (start === 'snapshots') return undefined;
   return start === 'empty' ? NO_ENTRY : restoredEntryId(start, shard);
 }
 
-/** Returns the Raft term in which a cluster began this backup history, or 0 if the cluster started empty. */
+/** Returns the Raft term in which a cluster began this timeline, or 0 if the cluster started empty. */
 export function firstTermOf({ start, term = 0 }: Timeline): number {
   return typeof start === 'string' ? term : start.term;
 }

@@ -61,8 +61,8 @@ export const PUT_BACK_OR_REWIND =
   'Put the files back, or accept the loss with `holdfast backups rewind --latest`';
 
 /**
- * Returns the error for when the newest backup history's metadata record is damaged or lost. Suggests `rewind` only if
- * there is an earlier history to go back to.
+ * Returns the error for when the newest timeline's metadata record is damaged or lost. Suggests `rewind` only if there
+ * is an earlier timeline to go back to.
  */
 export function timelineError(error: unknown, hasEarlier: boolean): unknown {
   return withRemedy(
@@ -146,14 +146,14 @@ export class Objects {
     throw archiveDamage(`${this.location}/${name} is damaged: ${parsed.reason}`);
   }
 
-  /** Reads the metadata record of backup history `number`. Rejects with `ARCHIVE` if it is missing or damaged. */
+  /** Reads the metadata record of timeline `number`. Rejects with `ARCHIVE` if it is missing or damaged. */
   async timeline(number: number): Promise<Timeline> {
     const timeline = await this.findJson(names.timeline(number), timelineShape(number));
     if (timeline === undefined) throw archiveDamage(`${this.location}/${names.timeline(number)} is missing`);
     return timeline;
   }
 
-  /** Returns the newest backup history's metadata and when it was stored, or undefined if the archive is empty. */
+  /** Returns the newest timeline's metadata and when it was stored, or undefined if the archive is empty. */
   async newestTimeline(): Promise<{ readonly timeline: Timeline; readonly storedAtMs: number } | undefined> {
     const all = numbered(await this.storage.list(folders.timelines));
     const newest = all.at(-1);
@@ -178,16 +178,16 @@ export class Objects {
     return begun > present ? undefined : last;
   }
 
-  /** Returns the error for backup history `number`, whose objects exist but whose `timelines/N` record is missing. */
+  /** Returns the error for timeline `number`, whose objects exist but whose `timelines/N` record is missing. */
   lostTimelineError(number: number, present: number): unknown {
     const text = `${this.location}/${names.timeline(number)} is missing, although the backups that it describes exist`;
     return timelineError(archiveDamage(text), present > 0);
   }
 
   /**
-   * Creates a new numbered backup history. Resolves to false if the number is taken. An empty manifest (progress
-   * report) 0 is stored first, so that a history with no manifest at all is known to have lost objects, while one with
-   * only manifest 0 is merely new (rule B6).
+   * Creates a new timeline. Resolves to false if the number is taken. An empty manifest 0 is stored first, so that a
+   * timeline with no manifest at all is known to have lost objects, while one with only manifest 0 is merely new (rule
+   * B6).
    */
   async putTimeline(timeline: Timeline): Promise<boolean> {
     await this.put(names.manifest(timeline.number, 0), new Uint8Array());
@@ -195,8 +195,8 @@ export class Objects {
   }
 
   /**
-   * Reads the latest progress report in a backup history. Resolves to undefined if no cluster has stored one there yet.
-   * Rejects with `ARCHIVE` if it is lost or damaged.
+   * Reads the latest manifest in a timeline. Resolves to undefined if no cluster has stored one there yet. Rejects with
+   * `ARCHIVE` if it is lost or damaged.
    */
   async newestManifest(timeline: number): Promise<StoredManifest | undefined> {
     const folder = folders.manifest(timeline);

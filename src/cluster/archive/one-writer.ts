@@ -21,7 +21,7 @@ const CLOCK_STEP_MS = 1_000;
 /** The result of reading an archive to find out which cluster may upload to it. */
 export interface ArchiveState {
   readonly archiveId: string;
-  /** Describes the newest backup history, and names the cluster that uploads it. Undefined if the archive is empty. */
+  /** Describes the newest timeline, and names the cluster that uploads it. Undefined if the archive is empty. */
   readonly newest: Timeline | undefined;
   /** The uploading cluster's latest lease and progress record. Undefined before its first, or if `damage` is set. */
   readonly manifest?: StoredManifest | undefined;
@@ -65,7 +65,7 @@ export type Foreign =
   | 'successor'
   /** The archive was written under this cluster's id, but has writes that this store does not have. */
   | 'copy'
-  /** The archive was written under this cluster's id, but its manifest (lease and progress record) is unreadable. */
+  /** The archive was written under this cluster's id, but its manifest is unreadable. */
   | 'damaged'
   /**
    * Another store has been uploading while this one ran. One of the two started from a copy of the
@@ -81,8 +81,8 @@ export type Verdict =
   /** This process may reacquire the archive's write lease, and append to its cluster's existing backups. */
   | { readonly kind: 'resume' }
   /**
-   * This process may start a new backup history. Unless `isForced`, it must first revoke the write lease of the cluster
-   * that uploaded last.
+   * This process may start a new timeline. Unless `isForced`, it must first revoke the write lease of the cluster that
+   * uploaded last.
    */
   | { readonly kind: 'begin'; readonly start: Timeline['start']; readonly isForced: boolean }
   /** This process, which has no cluster yet, may bootstrap one from the archive. */

@@ -13,7 +13,7 @@ import {
 } from './layout.js';
 import { archiveError, type Objects, PUT_BACK_OR_REWIND, unlessDamaged } from './objects.js';
 
-/** The backup history whose newest state a restore loads, with its last progress report. */
+/** The timeline whose newest state a restore loads, with its last manifest. */
 export interface Source {
   readonly timeline: Timeline;
   readonly manifest: Manifest | undefined;
@@ -24,10 +24,10 @@ export interface Source {
 /**
  * Returns the point to which a new, empty cluster restores each shard, and the Raft term in which it starts.
  *
- * @param present - The newest backup history. If it never got a first snapshot of every shard, an earlier one is used
- *   where possible.
- * @param manifest - The uploading cluster's latest progress report. Read it before this call lists the objects: a later
- *   report could mention uploads that the listings missed, which would look like data loss.
+ * @param present - The newest timeline. If it never got a first snapshot of every shard, an earlier one is used where
+ * possible.
+ * @param manifest - The uploading cluster's latest manifest. Read it before this call lists the objects: a later report
+ * could mention uploads that the listings missed, which would look like data loss.
  * @throws HoldfastError `ARCHIVE` if a shard's backup is missing an object, or ends before an entry that the report
  *   says must be archived.
  */
@@ -43,9 +43,9 @@ export async function newestState(
 }
 
 /**
- * B6: chooses the backup history to restore from. A takeover or `holdfast recover` starts a new history, which is
- * unusable until every shard has uploaded a snapshot. One that never got that far is skipped for its predecessor, which
- * a crash slightly earlier would have restored too. Returns `present`, the newest, if there is no fallback.
+ * B6: chooses the timeline to restore from. A takeover or `holdfast recover` starts a new timeline, which is unusable
+ * until every shard has uploaded a snapshot. One that never got that far is skipped for its predecessor, which a crash
+ * slightly earlier would have restored too. Returns `present`, the newest, if there is no fallback.
  */
 export async function sourceOf(
   objects: Objects,
@@ -73,9 +73,9 @@ async function wasNeverComplete(objects: Objects, { timeline, manifest }: Source
 }
 
 /**
- * Returns the backup history before `skipped`, or undefined if it holds an unrelated store's data, as it can after
- * `holdfast backups take-over`. The application must not come back with that data. Related histories share
- * `hashSecret`, because a restore, a rewind and `holdfast recover` all keep it.
+ * Returns the timeline before `skipped`, or undefined if it holds an unrelated store's data, as it can after `holdfast
+ * backups take-over`. The application must not come back with that data. Related timelines share `hashSecret`, because
+ * a restore, a rewind and `holdfast recover` all keep it.
  */
 async function predecessorOf(objects: Objects, skipped: Source): Promise<Source | undefined> {
   const { number, hashSecret, shards } = skipped.timeline;
@@ -95,10 +95,10 @@ async function predecessorOf(objects: Objects, skipped: Source): Promise<Source 
 }
 
 /**
- * Returns the newest state of each shard in one backup history.
+ * Returns the newest state of each shard in one timeline.
  *
- * @throws HoldfastError `ARCHIVE` if a shard's backup is missing an object, or ends before an entry that `manifest`,
- *   the cluster's last progress report, says must be archived.
+ * @throws HoldfastError `ARCHIVE` if a shard's backup is missing an object, or ends before an entry that `manifest`
+ * says must be archived.
  */
 export async function completeTips(
   objects: Objects,
@@ -118,7 +118,7 @@ export async function completeTips(
 
 /**
  * B6: returns a shard's newest archived state. Undefined if an object needed to restore it is missing, or if it ends
- * before an entry that `manifest`, the cluster's last progress report, says must be archived.
+ * before an entry that `manifest` says must be archived.
  */
 export async function completeTip(
   history: ShardHistory,
@@ -147,7 +147,7 @@ export function startAt(
 }
 
 /**
- * Returns the error text for a shard that has no complete snapshot, and whose log builds on the missing backup history
+ * Returns the error text for a shard that has no complete snapshot, and whose log builds on the missing timeline
  * `parent`. Retention most likely deleted `parent` because a snapshot had superseded it, so the text asks for that
  * snapshot first.
  */

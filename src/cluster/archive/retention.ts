@@ -40,8 +40,8 @@ export async function storageTime(objects: Objects, timeline: number): Promise<n
 /**
  * Deletes expired backups, and the parts of abandoned snapshots. Writes nothing, so it also works on a full bucket.
  *
- * @param owned - The number of the caller's backup history. Nothing is deleted if a restore, rewind or takeover has
- *   since started a newer one.
+ * @param owned - The number of the caller's timeline. Nothing is deleted if a restore, rewind or takeover has since
+ * started a newer one.
  * @param nowMs - A lower bound on the storage's current time.
  */
 export async function prune(
@@ -98,17 +98,17 @@ function damageError({ number, error }: Damaged): unknown {
 }
 
 /**
- * One retention pass. Every restore adds a backup history (timeline), so an archive can have many. The pass searches
- * only those that began before the retention cutoff, and deletes each once it is empty. So its cost does not grow with
- * the number of restores, apart from one read per newer history.
+ * One retention pass. Every restore adds a timeline, so an archive can have many. The pass searches only those that
+ * began before the retention cutoff, and deletes each once it is empty. So its cost does not grow with the number of
+ * restores, apart from one read per newer timeline.
  */
 export class Expiry {
   readonly #objects: Objects;
   readonly #timelines: readonly Dated[];
   readonly #cutoffMs: number;
-  /** The backup histories that began before the retention cutoff. Only these can contain expired objects. */
+  /** The timelines that began before the retention cutoff. Only these can contain expired objects. */
   readonly #old: readonly Dated[];
-  /** The numbers of the backup histories to keep: each has a retained object, or a retained state builds on it. */
+  /** The numbers of the timelines to keep: each has a retained object, or a retained state builds on it. */
   readonly #inUse = new Set<number>();
 
   constructor(objects: Objects, timelines: readonly Dated[], cutoffMs: number) {
@@ -120,8 +120,8 @@ export class Expiry {
 
   async run(): Promise<void> {
     const restorable = await this.newestRestorableTimeline();
-    // Compare when each timeline (one cluster's backup history) was superseded, not the age of its objects: its last
-    // state was the latest backup until then.
+    // Compare when each timeline was superseded, not the age of its objects: its last state was the latest backup until
+    // then.
     const ended = this.#old.filter(
       ({ number, endedAtMs }) => number < restorable && endedAtMs < this.#cutoffMs,
     );
@@ -134,9 +134,9 @@ export class Expiry {
   }
 
   /**
-   * Returns the newest timeline (one cluster's backup history) in which all shards can be restored, or else the oldest.
-   * A cluster that already had data must upload a snapshot of every shard before its timeline counts. Public so that
-   * the simulator can override it.
+   * Returns the newest timeline in which all shards can be restored, or else the oldest. A cluster that already had
+   * data must upload a snapshot of every shard before its timeline counts. Public so that the simulator can override
+   * it.
    */
   async newestRestorableTimeline(): Promise<number> {
     const [oldest, ...later] = this.#timelines;
@@ -152,7 +152,7 @@ export class Expiry {
    * Returns the names of one shard's expired objects, in two batches. Snapshots are deleted before their parts, so that
    * an interruption never leaves a snapshot that looks complete but is not.
    *
-   * @param lasting - The backup histories that began before the retention cutoff, but whose last state is kept.
+   * @param lasting - The timelines that began before the retention cutoff, but whose last state is kept.
    */
   async #expiredOf(history: ShardHistory, lasting: readonly Dated[]): Promise<string[][]> {
     const hasShard = ({ shards }: Timeline) => history.shard < shards;
@@ -183,9 +183,9 @@ export class Expiry {
   }
 
   /**
-   * Returns the end of each log object after the newest snapshot of the current backup history. All are kept, because
-   * an uploader may append to any of them: a put that seemed to fail can land late and sort last, while the uploader
-   * keeps appending after its own last successful put.
+   * Returns the end of each log object after the newest snapshot of the current timeline. All are kept, because an
+   * uploader may append to any of them: a put that seemed to fail can land late and sort last, while the uploader keeps
+   * appending after its own last successful put.
    */
   #uploadersTips(all: readonly (LogObject | SnapshotObject)[]): RestorePoint[] {
     const present = all.filter(({ timeline }) => timeline === this.#timelines.at(-1)?.number);
@@ -206,7 +206,7 @@ export class Expiry {
 
   /**
    * Returns the restore points that clusters started after the retention cutoff were restored from, where those lie in
-   * backup histories begun before the cutoff. The newer backups build on these points, so they must stay restorable.
+   * timelines begun before the cutoff. The newer backups build on these points, so they must stay restorable.
    */
   #startsOfYoungTimelines(shard: number): RestorePoint[] {
     return this.#timelines
@@ -216,8 +216,8 @@ export class Expiry {
   }
 
   /**
-   * Returns the names of the objects needed to restore any of `points`. Also adds every backup history that those
-   * restores pass through to `#inUse`, so that it is not deleted.
+   * Returns the names of the objects needed to restore any of `points`. Also adds every timeline that those restores
+   * pass through to `#inUse`, so that it is not deleted.
    */
   async #neededBy(history: ShardHistory, points: readonly RestorePoint[]): Promise<Set<string>> {
     const needed = new Set<string>();
@@ -240,8 +240,8 @@ export class Expiry {
   }
 
   /**
-   * Deletes what remains of expired backup histories, except one that records the highest Raft term. The newest history
-   * is never in `unused`, so the numbering never restarts.
+   * Deletes what remains of expired timelines, except one that records the highest Raft term. The newest timeline is
+   * never in `unused`, so the numbering never restarts.
    */
   async #deleteTimelines(unused: readonly Dated[]): Promise<void> {
     if (unused.length === 0) return;
@@ -255,9 +255,9 @@ export class Expiry {
   }
 
   /**
-   * Returns the backup history with the highest Raft term. It must be kept, because `holdfast backups rewind` has to
-   * start above every term that the archive has seen (rule P5). It is usually the newest history, but a cluster that
-   * took over the archive can have lower terms than its predecessor.
+   * Returns the timeline with the highest Raft term. It must be kept, because `holdfast backups rewind` has to start
+   * above every term that the archive has seen (rule P5). It is usually the newest timeline, but a cluster that took
+   * over the archive can have lower terms than its predecessor.
    */
   async #withHighestTerm(timelines: readonly Dated[]): Promise<Dated | undefined> {
     let highest: { readonly timeline: Dated; readonly term: number } | undefined;

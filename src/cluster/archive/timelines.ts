@@ -7,30 +7,27 @@ import { sourceOf, startAt } from './restore-plan.js';
 import { timelineShape } from './shapes.js';
 import type { StoredObject } from './storage/storage.js';
 
-/** One cluster's backup history, with its start time by the storage's clock and that cluster's last progress report. */
+/** A timeline, with its start time by the storage's clock and its last manifest. */
 export interface StoredTimeline {
   readonly timeline: Timeline;
   readonly storedAtMs: number;
   readonly manifest: StoredManifest | undefined;
 }
 
-/**
- * A point-in-time view of an archive's timelines: the numbered backup histories, of which each restore, rewind or
- * takeover starts a new one.
- */
+/** A point-in-time view of an archive's timelines. Each restore, rewind or takeover starts a new one. */
 export class Timelines {
   readonly objects: Objects;
-  /** The backup histories whose metadata is readable, oldest first. */
+  /** The timelines whose metadata is readable, oldest first. */
   readonly all: readonly StoredTimeline[];
   readonly present: StoredTimeline;
   /**
-   * The backup history that a restore loads: the newest, or an earlier one if the newest is still missing the initial
+   * The timeline that a restore loads: the newest, or an earlier one if the newest is still missing the initial
    * snapshot of some shard (rule B6).
    */
   readonly source: StoredTimeline;
   /**
-   * The error, if damage may be hiding newer writes: the newest readable backup history has a damaged manifest, or a
-   * later history's metadata is damaged or lost.
+   * The error, if damage may be hiding newer writes: the newest readable timeline has a damaged manifest, or a later
+   * timeline's metadata is damaged or lost.
    */
   readonly damage: unknown;
   /**
@@ -38,7 +35,7 @@ export class Timelines {
    * those older backups are affected.
    */
   readonly damagedEarlier: ReadonlyMap<number, unknown>;
-  /** The number that the next backup history will get: above all existing ones, including damaged ones. */
+  /** The number that the next timeline will get: above all existing ones, including damaged ones. */
   readonly #next: number;
 
   private constructor(
@@ -59,7 +56,7 @@ export class Timelines {
   }
 
   /**
-   * Reads the metadata of every backup history in the archive.
+   * Reads the metadata of every timeline in the archive.
    *
    * @throws HoldfastError `ARCHIVE` if none is readable.
    */
@@ -79,8 +76,8 @@ export class Timelines {
       // The `timelines/N` record is either damaged, or retention has deleted it since the listing.
       if (timeline === undefined) continue;
       damage = undefined;
-      // Retry once: a running cluster replaces its manifest (heartbeat object) periodically, which can happen between
-      // our listing and our download, but not twice in a row.
+      // Retry once: a running cluster replaces its manifest periodically, which can happen between our listing and our
+      // download, but not twice in a row.
       const manifest = await objects
         .newestManifest(number)
         .catch(() => objects.newestManifest(number))
@@ -104,7 +101,7 @@ export class Timelines {
     return new Timelines(objects, all, source, (lost ?? highest) + 1, damage, earlier);
   }
 
-  /** Returns the backup history with this number. Defaults to the one that a restore would load. */
+  /** Returns the timeline with this number. Defaults to the one that a restore would load. */
   get(number = this.source.timeline.number): StoredTimeline {
     const found = this.all.find(({ timeline }) => timeline.number === number);
     if (found !== undefined) return found;
@@ -120,10 +117,10 @@ export class Timelines {
   }
 
   /**
-   * Makes `points` the archive's newest state, by starting a new backup history there. Nobody holds its write lease, so
-   * the next empty cluster restores it immediately. A cluster that is still uploading stops when it notices.
+   * Makes `points` the archive's newest state, by starting a new timeline there. Nobody holds its write lease, so the
+   * next empty cluster restores it immediately. A cluster that is still uploading stops when it notices.
    *
-   * @param points - A restorable state of each shard, all from one backup history or those that it builds on.
+   * @param points - A restorable state of each shard, all from one timeline or those that it builds on.
    */
   async rewind(points: readonly RestorePoint[]): Promise<Timeline> {
     const { timeline, manifest } = this.get(Math.max(...points.map((point) => point.timeline)));
@@ -161,7 +158,7 @@ export class Timelines {
     return objectsIn(listings.flat()).reduce((term, { end }) => Math.max(term, end.term), first);
   }
 
-  /** Lists the objects of any backup histories newer than `present`, whose metadata must be damaged or lost. */
+  /** Lists the objects of any timelines newer than `present`, whose metadata must be damaged or lost. */
   async laterObjects(): Promise<StoredObject[]> {
     const { number } = this.present.timeline;
     return this.#next === number + 1
@@ -170,8 +167,8 @@ export class Timelines {
   }
 
   /**
-   * Permits a cluster to take over the archive and upload its own data as a new timeline (backup history). Returns the
-   * number of that timeline.
+   * Permits a cluster to take over the archive and upload its own data as a new timeline. Returns the number of that
+   * timeline.
    */
   async grant(clusterId: string): Promise<number> {
     // Rejects if the newest `timelines/N` record is damaged: a cluster must read it to find this takeover permission.

@@ -135,8 +135,8 @@ export class BootstrapCheck implements RollCallArchive {
     const { state, verdict } = ownership;
     const difference = state?.newest && this.#settingsError(state.newest);
     if (difference !== undefined) fail(difference);
-    // If the manifest (the uploader's lease and progress record) is damaged, don't wait for the lease to expire. Go on
-    // to plan the restore, which fails with an error that describes the damage.
+    // If the manifest is damaged, don't wait for the lease to expire. Go on to plan the restore, which fails with an
+    // error that describes the damage.
     const mayRestore = options.readOnly || verdict?.kind === 'restore' || state?.damage !== undefined;
     if (state === undefined || difference !== undefined || !mayRestore) return false;
     const plan = this.#plan;

@@ -43,8 +43,8 @@ export interface OwnShards {
   readonly term: Term;
   descendsFrom: Claimant['descendsFrom'];
   /**
-   * Reacquires the archive's write lease by storing the manifest (lease record) that follows number `after`, whichever
-   * process stored that one.
+   * Reacquires the archive's write lease by storing the manifest that follows number `after`, whichever process stored
+   * that one.
    */
   resume(target: Target, after: number): Promise<unknown>;
 }
@@ -119,8 +119,8 @@ export class Ownership {
   }
 
   /**
-   * B6: whether the cluster already had data when it started the archive's newest backup history. That history cannot
-   * be restored until every shard has uploaded a snapshot.
+   * B6: whether the cluster already had data when it started the archive's newest timeline. That timeline cannot be
+   * restored until every shard has uploaded a snapshot.
    */
   get beginsWithSnapshots(): boolean {
     return this.#state?.newest?.start === 'snapshots';
@@ -133,8 +133,8 @@ export class Ownership {
   }
 
   /**
-   * The backup history in which this cluster may delete expired objects. Also set while the cluster is about to
-   * reacquire the archive's write lease: that takes a put, which a full bucket rejects until space is freed.
+   * The timeline in which this cluster may delete expired objects. Also set while the cluster is about to reacquire the
+   * archive's write lease: that takes a put, which a full bucket rejects until space is freed.
    */
   get prunable(): Target | undefined {
     return this.verdict?.kind === 'resume' ? this.#target : this.target;

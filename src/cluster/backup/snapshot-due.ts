@@ -9,9 +9,9 @@ import { OBJECT_BYTES } from '../archive/layout.js';
 export const SNAPSHOT_AFTER = { bytes: 64 * 1024 * 1024, objects: 2_000 } as const;
 
 /**
- * Each restore starts a new backup history on top of the previous one. Every such history costs later restores a few
- * round trips, about as much as one snapshot part. So a snapshot is also due after this many restores without one, or
- * after as many as the data has parts if that is more.
+ * Each restore starts a new timeline on top of the previous one. Every such timeline costs later restores a few round
+ * trips, about as much as one snapshot part. So a snapshot is also due after this many restores without one, or after
+ * as many as the data has parts if that is more.
  */
 const SNAPSHOT_AFTER_STARTS = 3;
 

@@ -311,7 +311,7 @@ export class Uploader {
 
   /**
    * Clears the recorded upload progress unless it refers to `target`. Progress copied from a leader's earlier reports
-   * can refer to another archive, or to an earlier backup history in the same archive.
+   * can refer to another archive, or to an earlier timeline in the same archive.
    */
   #forgetUnlessIn(target: Target | undefined): void {
     if (!isDeepStrictEqual(target, this.#archivedIn)) this.#archived = this.#completeAtMs = undefined;

@@ -48,8 +48,8 @@ export interface UploadsDeps extends Omit<UploaderDeps, 'hasRoomFor' | 'isInDoub
 }
 
 /**
- * The schedule of the process that does the cluster-wide backup work: when it next stores a manifest (progress report)
- * in `target`, and when it next deletes expired objects.
+ * The schedule of the process that does the cluster-wide backup work: when it next stores a manifest in `target`, and
+ * when it next deletes expired objects.
  */
 interface Duty {
   readonly target: Target;
@@ -198,9 +198,9 @@ export class Uploads implements OwnShards {
   }
 
   /**
-   * B6: schedules a manifest (progress report) as soon as every shard has uploaded its first snapshot. Until one says
-   * so, a restore cannot tell a lost snapshot from one that was never uploaded, and would fall back to the previous
-   * cluster's backups.
+   * B6: schedules a manifest as soon as every shard has uploaded its first snapshot. Until one says so, a restore
+   * cannot tell a lost snapshot from one that was never uploaded, and would fall back to the previous cluster's
+   * backups.
    */
   #announceSnapshots(duty: Duty): void {
     if (!duty.awaitsSnapshots || this.#manifest.isRunning) return;

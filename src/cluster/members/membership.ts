@@ -333,10 +333,7 @@ export class Membership {
     return historyId !== undefined || waiting?.active !== memberIdOf(this.#deps.incarnation);
   }
 
-  /**
-   * I6: adopts the history id (which tells diverged copies of a directory apart) if `from` has locked our directory,
-   * and so has stored the id there.
-   */
+  /** I6: adopts the `historyId` if `from` has locked our directory, and so has stored the id there. */
   #adoptHistory(from: MemberId, historyId: string | undefined): void {
     if (this.#bootstrap === undefined || historyId === undefined || from !== this.#deps.active?.()) return;
     this.#bootstrap = { ...this.#bootstrap, historyId };
@@ -472,8 +469,8 @@ export class Membership {
   }
 
   /**
-   * I6: returns the bootstrap record, first persisting a history id (which tells diverged copies of a directory apart)
-   * if needed. Undefined if that fails; the next call retries.
+   * I6: returns the bootstrap record, first persisting a `historyId` if needed. Undefined if that fails; the next call
+   * retries.
    */
   #withHistoryId(): BootstrapRecord | undefined {
     if (this.#bootstrap === undefined || this.#bootstrap.historyId !== undefined) return this.#bootstrap;

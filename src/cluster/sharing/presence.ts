@@ -110,7 +110,7 @@ export function setVoteDue(dir: string, isDue: boolean): void {
   }
 }
 
-/** Whether `pid` has a marker file in `dir` saying that it is waiting for the directory lock. */
+/** Whether `pid` has a presence file in `dir`. */
 export function isWaiting(dir: string, pid: number): boolean {
   return presenceFiles(dir).some((path) => basename(path).startsWith(`${PREFIX}${pid}-`));
 }
@@ -159,7 +159,7 @@ function stateOf(path: string): number | undefined {
   return undefined;
 }
 
-/** The marker file that tells other processes that this process has the data directory open. */
+/** The presence file, which tells other processes that this process has the data directory open. */
 export class Presence {
   readonly #path: string;
   readonly #fd: number;

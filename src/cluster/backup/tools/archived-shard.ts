@@ -53,7 +53,7 @@ export class ArchivedShard {
     this.history = history;
   }
 
-  /** Returns a reader for each shard of backup history `number`. Defaults to the history that a restore would load. */
+  /** Returns a reader for each shard of timeline `number`. Defaults to the timeline that a restore would load. */
   static allOf(timelines: Timelines, number: number | undefined): ArchivedShard[] {
     const end = timelines.get(number);
     return timelines.historiesOf(end.timeline).map((history) => new ArchivedShard(timelines, end, history));
@@ -76,8 +76,8 @@ export class ArchivedShard {
   /**
    * Returns the wall-clock time up to which the backup is known to have all of this shard's writes, given its newest
    * restorable range. That is normally the time of the range's last entry, because having no later entry can mean
-   * either an idle shard or stalled uploads. If the cluster's last progress report (`manifest`) shows that nothing more
-   * was applied, the result extends to the time of that report.
+   * either an idle shard or stalled uploads. If the cluster's last manifest shows that nothing more was applied, the
+   * result extends to the time of that report.
    */
   knownUntilMs({ tip, untilMs = 0 }: TimedSpan): number {
     const { manifest } = this.end;

@@ -240,8 +240,8 @@ async function pointBeforeLater(
 
 /**
  * Throws if the writes at `atMs` were undone by a rewind. Suppose that an operator rewinds to 10:00, finds that too
- * early, and asks for 10:30. The rewind started a new backup history with no entries in between, which would silently
- * yield the 10:00 state again. The writes up to 10:30 are in the previous history, which `--timeline` selects.
+ * early, and asks for 10:30. The rewind started a new timeline with no entries in between, which would silently yield
+ * the 10:00 state again. The writes up to 10:30 are in the previous timeline, which `--timeline` selects.
  */
 async function refuseGivenUp(shard: ArchivedShard, { steps }: TimedSpan, atMs: number): Promise<void> {
   const { timelines, history } = shard;
