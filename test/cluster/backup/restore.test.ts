@@ -294,3 +294,18 @@ describe('a bootstrap', () => {
     expect(archive.content()).toEqual(content);
   });
 });
+
+test('a store that fails back to its former archive is told to keep its newer directory', async () => {
+  using archive = new TestArchive();
+  using dir = temporaryDirectory();
+  await fill(archive);
+  using replica = archive.copy();
+  // The replica lags behind.
+  await fill(archive);
+  const restored = await replica.open({ dir: dir.path });
+  await restored.set('since', 'the disaster');
+  await restored.close();
+  const opening = archive.open({ dir: dir.path });
+  await expect(opening).rejects.toThrow('This directory has the later write, so keep it');
+  await expect(opening).rejects.not.toThrow('aside');
+});

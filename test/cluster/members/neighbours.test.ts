@@ -1,6 +1,7 @@
 /** Two applications share a secret, and one of them lists an address that belongs to the other (rule I5). */
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { reasonOfWaiting } from '../../../dist/status/opening.js';
 import { freeAddress, freePeers, temporaryDirectory } from '../../support/cluster.js';
 
 vi.setConfig({ testTimeout: 60_000 });
@@ -144,4 +145,18 @@ test('one respelled address of another application is not enough to join it', as
   expect(await Promise.race([message, opening.then(() => 'it has joined')])).toContain('own secret');
   abort.abort();
   await expect(opening).rejects.toThrow();
+});
+
+test('a process that has not joined does not advise emptying the running members', () => {
+  const peers = [{ id: 1, name: 'a', address: 'a:1', isMember: true, isConnected: true, hasVote: false }];
+  const state = {
+    hasLeaders: false,
+    hasData: false,
+    hasDirectory: true,
+    refusal: undefined,
+    lost: undefined,
+  };
+  const reason = reasonOfWaiting({ name: 'b', id: 0, peers, ...state });
+  expect(reason).toContain('has not joined the cluster of a');
+  expect(reason).not.toMatch(/without data|empty/);
 });

@@ -196,3 +196,21 @@ test('keeps the log files before a gap if the snapshot after the gap is missing'
   expect(stdout).toContain('are missing');
   expect(await countedIn(copy)).toBe(20);
 });
+
+test('a cold backup that was unpacked over newer files is refused, with advice that works', async () => {
+  using parent = temporaryDirectory();
+  const [dir, backup] = [join(parent.path, 'data'), join(parent.path, 'backup')];
+  const write = async (value: string) => {
+    await using store = await open({ dir, snapshotLogBytes: 1024 });
+    await store.set('k', value);
+    if (value === 'old') return;
+    for (let round = 0; round < 20; round++) await store.set('filler', Buffer.alloc(1 << 20));
+  };
+  await write('old');
+  cpSync(dir, backup, { recursive: true });
+  await write('new');
+  cpSync(backup, dir, { recursive: true });
+  await expect(open({ dir })).rejects.toThrow(/unpack it into an empty directory.*holdfast recover/);
+  await using restored = await open({ dir: backup });
+  expect(await restored.get('k')).toBe('old');
+});

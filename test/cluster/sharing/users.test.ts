@@ -151,6 +151,25 @@ describe.runIf(process.getuid?.() === 0)('another user (needs root)', () => {
     }
   });
 
+  test('denied access to an archived object brings no advice to give up data', async () => {
+    const [dir, archive] = [directoryOf(SERVICE), directoryOf(SERVICE)];
+    // A store that already has data begins its archive with a snapshot.
+    for (const options of [{ dir }, { dir, backup: { archive, intervalMs: 100 } }]) {
+      const peer = await openAs(SERVICE, options);
+      await peer.ask('call', 'INCR', 'starts');
+      if (options.backup)
+        await vi.waitFor(() => expect(namesIn(archive).join()).toContain('snapshots/'), SOON);
+      await peer.ask('close');
+    }
+    for (const folder of ['parts/', 'timelines/']) {
+      for (const name of namesIn(archive)) if (name.includes(folder)) chmodSync(join(archive, name), 0);
+      const opening = openAs(SERVICE, { backup: { archive, readOnly: true } });
+      await expect(opening).rejects.toThrow(
+        RegExp(`${folder}.*read and write the directory and all its files$`),
+      );
+    }
+  });
+
   test('root-owned files are usable once their group has access, and the error explains how to grant it', async () => {
     const dir = directoryOf(0, 0o2770);
     await (await open({ dir })).close();
