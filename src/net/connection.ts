@@ -39,7 +39,7 @@ export class Connection {
     this.label = label;
     this.#socket = socket;
     this.#owner = owner;
-    this.#decoder = new FrameDecoder(() => this.label, frameBytesMax);
+    this.#decoder = new FrameDecoder(frameBytesMax);
     firstReaders.set(socket, (bytes, length) => this.#receiveInPlace(bytes, length));
     socket.on('data', (chunk: Buffer) => this.#receive(chunk));
     // 'end' arrives as soon as the other process has died. 'close' would also wait for queued data.

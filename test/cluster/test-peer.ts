@@ -111,7 +111,7 @@ class RecordingNetwork implements Network {
 
   sendFrames(to: MemberId, bytes: Uint8Array, length: number): boolean {
     const frames: Frame[] = [];
-    new FrameDecoder('a', length).push(Buffer.from(bytes.subarray(0, length)), (frame) => frames.push(frame));
+    new FrameDecoder(length).push(Buffer.from(bytes.subarray(0, length)), (frame) => frames.push(frame));
     this.onSend();
     this.writes.push({ to, frames });
     return this.hasCapacity(to);
@@ -271,9 +271,7 @@ export class TestPeer {
       kind === FrameKind.message
         ? worker.message(shard, decodeMessage(body))
         : worker.frame(from, kind, shard, body);
-    new FrameDecoder('b', bytes.length).push(bytes, onFrame, (...part) =>
-      worker.logDriver.receive(from, ...part),
-    );
+    new FrameDecoder(bytes.length).push(bytes, onFrame, (...part) => worker.logDriver.receive(from, ...part));
     this.run();
   }
 

@@ -14,7 +14,7 @@ import { encodeFullMessage } from '../support/log-messages.js';
 
 function decode(chunks: readonly Uint8Array[], frameBytesMax: number = limits.frameBytesMax): Frame[] {
   const frames: Frame[] = [];
-  const decoder = new FrameDecoder('peer b', frameBytesMax);
+  const decoder = new FrameDecoder(frameBytesMax);
   for (const chunk of chunks) decoder.push(Buffer.from(chunk), (frame) => frames.push(frame));
   return frames;
 }
@@ -50,7 +50,7 @@ describe('frames', () => {
     for (const chunks of [...halves, oneByOne(stream)]) {
       const { logs, log } = steppedLog();
       log.native.follow(1, 2);
-      const decoder = new FrameDecoder('peer b', limits.frameBytesMax);
+      const decoder = new FrameDecoder(limits.frameBytesMax);
       const counts: number[] = [];
       const countAppends = () => counts.push(log.get(Field.appends));
       for (const chunk of chunks)
@@ -62,7 +62,7 @@ describe('frames', () => {
 
   it('are views of the chunk they lie in', () => {
     const [frame] = [encodeFrame(FrameKind.ping, 0, Buffer.from('abc'))];
-    const decoder = new FrameDecoder('peer b', limits.frameBytesMax);
+    const decoder = new FrameDecoder(limits.frameBytesMax);
     const chunk = Buffer.concat([frame, frame]);
     const seen: Frame[] = [];
     decoder.push(chunk, (f) => seen.push(f));
@@ -74,7 +74,7 @@ describe('frames', () => {
       const damaged = Buffer.from(sample);
       damaged[bit >> 3] = (damaged[bit >> 3] ?? 0) ^ (1 << (bit & 7));
       for (const chunks of [[damaged], oneByOne(damaged)])
-        expect(() => decode(chunks), `bit ${bit}`).toThrow(/^peer b: /);
+        expect(() => decode(chunks), `bit ${bit}`).toThrow(/frame/);
     }
   });
 
@@ -98,7 +98,7 @@ describe('frames', () => {
       /version 9/,
     ],
     ['HTTP', Buffer.from('GET / HTTP/1.1\r\n\r\n'), /exceeds the limit/],
-  ])('that are %s name peer and reason', (_name, bytes, reason) => {
+  ])('that are %s name the reason', (_name, bytes, reason) => {
     for (const chunks of [[bytes], oneByOne(bytes)]) {
       expect(() => decode(chunks, limits.handshakeFrameBytesMax)).toThrow(
         expect.objectContaining({ code: 'PROTOCOL', message: expect.stringMatching(reason) }),
@@ -109,7 +109,7 @@ describe('frames', () => {
   it('have a limit that counts the whole frame, and can be raised', () => {
     expect(decode([sample], sample.length)).toHaveLength(1);
     expect(() => decode([sample], sample.length - 1)).toThrow(/exceeds the limit/);
-    const decoder = new FrameDecoder('peer b', frameHeaderBytes);
+    const decoder = new FrameDecoder(frameHeaderBytes);
     decoder.allow(sample.length);
     let frames = 0;
     decoder.push(sample, () => {

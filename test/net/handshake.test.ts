@@ -6,7 +6,7 @@ import { helloOf } from './hello.js';
 
 function frameOf(bytes: Buffer | undefined): Frame {
   const frames: Frame[] = [];
-  new FrameDecoder('peer', 1 << 16).push(bytes ?? Buffer.alloc(0), (frame) => frames.push(frame));
+  new FrameDecoder(1 << 16).push(bytes ?? Buffer.alloc(0), (frame) => frames.push(frame));
   return frames[0] as Frame;
 }
 

@@ -21,7 +21,7 @@ import { append, heartbeat, heartbeatReply, message } from './messages.js';
 
 function only(bytes: Buffer): Frame {
   const frames: Frame[] = [];
-  new FrameDecoder('peer', bytes.length).push(bytes, (frame) => frames.push(frame));
+  new FrameDecoder(bytes.length).push(bytes, (frame) => frames.push(frame));
   expect(frames).toHaveLength(1);
   return frames[0] as Frame;
 }

@@ -170,16 +170,13 @@ export function shardOfFrame(bytes: Uint8Array, start = 0): number {
  * announces.
  */
 export class FrameDecoder {
-  readonly #peer: () => string;
   #frameBytesMax: number;
   #chunks: Buffer[] = [];
   #pendingBytes = 0;
   /** Size of the frame in `#chunks`, or of a header while its own header is incomplete. */
   #neededBytes = frameHeaderBytes;
 
-  /** `peer` describes the sender in errors. */
-  constructor(peer: string | (() => string), frameBytesMax: number) {
-    this.#peer = typeof peer === 'string' ? () => peer : peer;
+  constructor(frameBytesMax: number) {
     this.#frameBytesMax = frameBytesMax;
   }
 
@@ -244,25 +241,19 @@ export class FrameDecoder {
     if (bytes.length - at < frameHeaderBytes) return frameHeaderBytes;
     const version = bytes[at + LENGTH_BYTES];
     if (version !== frameVersion) {
-      throw protocolError(
-        `frame version ${version} is not supported, expected ${frameVersion}`,
-        this.#peer(),
-      );
+      throw protocolError(`frame version ${version} is not supported, expected ${frameVersion}`);
     }
     if (wordAt(bytes, at + INVERTED_LENGTH_OFFSET) !== ~wordAt(bytes, at) >>> 0)
-      throw protocolError('a frame has a damaged length', this.#peer());
+      throw protocolError('a frame has a damaged length');
     return frameBytes;
   }
 
   #announcedBytes(bytes: Buffer, at: number): number {
     const frameBytes = wordAt(bytes, at) + LENGTH_BYTES;
     if (frameBytes < frameHeaderBytes)
-      throw protocolError(`a frame of ${frameBytes} bytes has no complete header`, this.#peer());
+      throw protocolError(`a frame of ${frameBytes} bytes has no complete header`);
     if (frameBytes > this.#frameBytesMax) {
-      throw protocolError(
-        `a frame of ${frameBytes} bytes exceeds the limit of ${this.#frameBytesMax}`,
-        this.#peer(),
-      );
+      throw protocolError(`a frame of ${frameBytes} bytes exceeds the limit of ${this.#frameBytesMax}`);
     }
     return frameBytes;
   }
@@ -270,10 +261,10 @@ export class FrameDecoder {
   #open(bytes: Buffer, start: number, end: number): Frame {
     const body = bytes.subarray(start + frameHeaderBytes, end);
     if (wordAt(bytes, start + CRC_OFFSET) !== checksum(bytes, start, body)) {
-      throw protocolError('a frame has a wrong checksum', this.#peer());
+      throw protocolError('a frame has a wrong checksum');
     }
     const kind = bytes[start + KIND_OFFSET] ?? 0;
-    if (!isKind(kind)) throw protocolError(`frame kind ${kind} is unknown`, this.#peer());
+    if (!isKind(kind)) throw protocolError(`frame kind ${kind} is unknown`);
     return { kind, shard: shardOfFrame(bytes, start), body };
   }
 }

@@ -92,9 +92,7 @@ function decodeFrame(frame: Frame): unknown {
 function decodeFrames(frames: string): object[] {
   const decoded: object[] = [];
   const bytes = Buffer.from(frames, 'base64');
-  new FrameDecoder('golden', bytes.length).push(bytes, (frame) =>
-    decoded.push([frame.shard, decodeFrame(frame)]),
-  );
+  new FrameDecoder(bytes.length).push(bytes, (frame) => decoded.push([frame.shard, decodeFrame(frame)]));
   return JSON.parse(JSON.stringify(decoded));
 }
 
