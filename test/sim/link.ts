@@ -74,7 +74,7 @@ export class VirtualLink implements PeerLinks {
   setTls(): void {}
   admitLocal(): void {}
 
-  lastErrors(): Map<string, string> {
+  lastErrors(): Map<string, HoldfastError> {
     return new Map();
   }
 

@@ -35,7 +35,7 @@ const SAME_OPTION = 'Start each process with the value that the cluster had at i
 const SAME_STORAGE =
   'Either all processes that may vote have dir, or none. Only one with replica: true can differ';
 const OTHER_HISTORY =
-  'because the two come from different copies of one directory. Start the one whose data you do not need with an empty directory';
+  'because the two come from different copies of one directory. Either may have writes that the other is missing. Choose one, then move the directory of the other aside and restart it';
 const LISTED_RIVAL =
   ', but has been in peers for longer than listLagMs. If each lists the other, the newer cluster refuses all calls';
 
@@ -300,10 +300,7 @@ export class Membership {
     return historyId !== undefined || waiting?.active !== memberIdOf(this.run.traits.incarnation);
   }
 
-  /**
-   * I6: adopts the history id (which tells diverged copies of a directory apart) if `from` has locked our directory,
-   * and so has stored the id there.
-   */
+  /** I6: adopts the `historyId` if `from` has locked our directory, and so has stored the id there. */
   #adoptHistory(from: MemberId, historyId: string | undefined): void {
     if (this.#bootstrap === undefined || historyId === undefined || from !== this.run.network.sockets.active)
       return;
@@ -438,8 +435,8 @@ export class Membership {
   }
 
   /**
-   * I6: returns the bootstrap record, first persisting a history id (which tells diverged copies of a directory apart)
-   * if needed. Undefined if that fails; the next call retries.
+   * I6: returns the bootstrap record, first persisting a `historyId` if needed. Undefined if that fails; the next call
+   * retries.
    */
   #withHistoryId(): BootstrapRecord | undefined {
     if (this.#bootstrap === undefined || this.#bootstrap.historyId !== undefined) return this.#bootstrap;

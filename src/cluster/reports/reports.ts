@@ -43,6 +43,7 @@ export class Reports {
   protected readonly deps: ReportsDeps;
   /** The serialized state last sent to all peers, for change detection. Undefined forces a complete report. */
   #sentState: string | undefined;
+  #sentAddresses: Listing['addresses'];
 
   constructor(deps: ReportsDeps) {
     this.deps = deps;
@@ -73,6 +74,9 @@ export class Reports {
       givenUp: statuses[0]?.givenUp,
       hasJoined: run.lasting.hasJoined,
     };
+    const { listing } = listed;
+    if (!isDeepStrictEqual(listing.addresses, this.#sentAddresses)) this.#sentState = undefined;
+    this.#sentAddresses = listing.addresses;
     const state = JSON.stringify(own);
     if (shards.length === 0 && state === this.#sentState) return;
     const frame = encodeJson(FrameKind.report, {
@@ -81,7 +85,7 @@ export class Reports {
       historyId: run.membership.bootstrap?.historyId,
       shards,
       resp: roster.resp,
-      ...(this.#sentState === undefined && { members: known.newest, listing: listed.listing }),
+      ...(this.#sentState === undefined && { members: known.newest, listing }),
     } satisfies Report);
     this.#sentState = state;
     for (const peer of connected.keys())

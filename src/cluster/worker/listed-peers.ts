@@ -171,7 +171,13 @@ export class ListedPeers {
    * Called when the addresses in `peers` or the connections change.
    */
   tick(): void {
+    this.#identify();
     this.#run.guard(() => this.rollCall.tick());
+  }
+
+  #identify(): void {
+    const isNeeded = this.needsList || !this.#run.membership.hasRecord;
+    this.list.identify?.(isNeeded ? [...this.#network.connected.values()] : []);
   }
 
   stop(): void {
@@ -180,7 +186,7 @@ export class ListedPeers {
   }
 
   get listing(): Listing {
-    return listingOf(this.list, this.#run.setup.settings);
+    return listingOf(this.list, this.#run.setup.settings, this.#network.connected);
   }
 
   /**
@@ -323,6 +329,7 @@ export class ListedPeers {
 
   /** Notifies the application thread when the reason for waiting changes, or when the peer list keeps failing. */
   report(): void {
+    this.#identify();
     this.#reportOutage();
     const { wait } = this;
     if (!isDeepStrictEqual(wait, this.#reportedWait)) this.#run.emit({ event: 'listWait', wait });

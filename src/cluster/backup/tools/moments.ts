@@ -1,12 +1,12 @@
 /** Resolves the point in time that an operator has requested to a restorable state of each shard. */
 
 import { HoldfastError } from '../../../base/errors.js';
-import { codeOf, messageOf } from '../../../base/kinds.js';
+import { codeOf } from '../../../base/kinds.js';
 import type { RestorePoint } from '../../../disk/archive-origin.js';
 import { native } from '../../../native/addon.js';
 import type { LogIndex } from '../../../raft/types.js';
 import type { Step } from '../../archive/history.js';
-import { archiveError } from '../../archive/objects.js';
+import { archiveError, withRemedy } from '../../archive/objects.js';
 import { damagedSnapshot, objectsOf } from '../replay.js';
 import { ArchivedShard, logsIn, type TimedSpan } from './archived-shard.js';
 import type { LogStep } from './crossings.js';
@@ -79,7 +79,7 @@ export async function intact(position: Position, mayGoBack: boolean, signal: Abo
       if (codeOf(error) !== 'ARCHIVE') throw error;
       if (step.kind === 'snapshot') throw damagedSnapshot(step, error);
       if (!mayGoBack || step.kind !== 'log')
-        throw archiveError(`${messageOf(error)}. Choose an earlier time, or use --latest`);
+        throw withRemedy(error, 'Choose an earlier time, or use --latest');
       const before = steps.slice(0, at);
       const point = { timeline: step.timeline, end: step.from, index: step.from.index };
       return { shard, point, steps: before, wallMs: await shard.timeAfter(before) };
@@ -240,8 +240,8 @@ async function pointBeforeLater(
 
 /**
  * Throws if the writes at `atMs` were undone by a rewind. Suppose that an operator rewinds to 10:00, finds that too
- * early, and asks for 10:30. The rewind started a new backup history with no entries in between, which would silently
- * yield the 10:00 state again. The writes up to 10:30 are in the previous history, which `--timeline` selects.
+ * early, and asks for 10:30. The rewind started a new timeline with no entries in between, which would silently yield
+ * the 10:00 state again. The writes up to 10:30 are in the previous timeline, which `--timeline` selects.
  */
 async function refuseGivenUp(shard: ArchivedShard, { steps }: TimedSpan, atMs: number): Promise<void> {
   const { timelines, history } = shard;
