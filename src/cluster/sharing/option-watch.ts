@@ -201,13 +201,16 @@ export class OptionWatch {
     const dropped = this.#dropped(record.options);
     const destructive = destructiveOptions(this.#own.options, this.#inForce);
     const changes = listGroups([
-      ['without a value for', dropped],
+      ['without a value for', dropped.filter((name) => name !== 'peers')],
       ['with a value that can lose data for', destructive],
     ]);
+    if (dropped.includes('peers'))
+      changes.push(
+        'with the members recorded in the directory, because omitting peers does not change cluster membership',
+      );
     if (changes.length === 0) return;
     const text = `the options of ${this.#dir} have changed since its last run: the store now runs ${changes.join(', and ')}`;
-    const note = dropped.includes('peers') ? ' (omitting peers does not change cluster membership)' : '';
-    const message = `${text}${note}. If that is not intended, stop this process and pass the previous options`;
+    const message = `${text}. If that is not intended, stop this process and pass the previous options`;
     this.#listener.onWarning({ options: [...dropped, ...destructive], message });
   }
 

@@ -165,7 +165,7 @@ test('a restart warns only if it drops an option or can lose data, even after th
   const address = `127.0.0.1:${await freePort()}`;
   expect(await restart({ ...cache, name: 'main', peers: { main: address }, listen: address })).toEqual([]);
   expect(await restart({ ...cache, name: 'main', listen: address })).toEqual(
-    warning('peers', 'without a value for peers (omitting peers does not change cluster membership)'),
+    warning('peers', 'with the members recorded in the directory'),
   );
 });
 
