@@ -42,6 +42,15 @@ groups:
           summary: Peer {{ $labels.peer }} is out of disk space or file descriptors for its log.
           runbook: docs/operations/monitoring.md#holdfastdiskfull
 
+      - alert: HoldfastDiskHung
+        # Every peer reports the problem, whichever one has the disk.
+        expr: max by (job) (holdfast_problem{name="DiskHung"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The disk of a peer is not responding.
+          runbook: docs/operations/monitoring.md#holdfastdiskhung
+
       - alert: HoldfastMemberDown
         # An isolated peer reports all others as down, so only peers with a quorum count.
         expr: min by (job, remote) (holdfast_peer_up{role!="replica"} and on (job, peer) holdfast_quorum == 1) == 0

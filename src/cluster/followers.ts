@@ -2,22 +2,35 @@
 import { electorateOf, votersOf } from '../raft/configuration.js';
 import type { Electorate } from '../raft/quorum.js';
 import type { Raft } from '../raft/raft.js';
-import type { MemberId } from '../raft/types.js';
+import type { MemberId, Milliseconds } from '../raft/types.js';
 import type { ShardTransport } from './transport.js';
 
 /** A follower counts as caught up if it is missing at most this many bytes of committed entries (rule C3). */
 const BEHIND_BYTES_MAX = 1024 * 1024;
 
-type View = Pick<Raft, 'followers' | 'bytesAfter' | 'members' | 'status'>;
+type View = Pick<Raft, 'followers' | 'bytesAfter' | 'members' | 'status' | 'durable' | 'dueIndex'>;
 
 /**
- * Whether a follower is caught up, meaning that it has nearly all committed entries (rule C3). Uncommitted entries are
- * ignored: under load on a slow network, more than the limit is always in flight, so no follower would ever qualify.
+ * Whether a follower has nearly all committed entries (rule C3). Uncommitted entries are ignored: under load on a slow
+ * network, more than the limit is always in flight, so no follower would ever qualify.
  */
-export function isCurrent(raft: View, id: MemberId): boolean {
+export function isCloseBehind(
+  raft: Pick<View, 'followers' | 'bytesAfter' | 'status'>,
+  id: MemberId,
+): boolean {
   const follower = raft.followers().find((other) => other.id === id);
   if (follower?.state !== 'replicate' || follower.lostState) return false;
   return raft.bytesAfter(follower.match) - raft.bytesAfter(raft.status().commit) <= BEHIND_BYTES_MAX;
+}
+
+/**
+ * Whether a follower, or the leader itself, is caught up (rule C20). Being close behind is not enough: with small writes,
+ * a member whose disk is stuck stays close for hours. The leader is no exception, because its followers can commit without it.
+ */
+export function isCurrent(raft: View, id: MemberId, now?: Milliseconds): boolean {
+  const due = raft.dueIndex(now);
+  if (id === raft.status().id) return raft.durable >= due;
+  return isCloseBehind(raft, id) && raft.followers().some((other) => other.id === id && other.match >= due);
 }
 
 /**
@@ -44,8 +57,11 @@ export function withoutReplicas(
  * Returns the voters, and which of them are caught up (`current`) or still applying a backlog (`replaying`). `current`
  * is empty unless this peer is the leader and no membership change is in progress.
  */
-export function votersStatus(raft: View): Electorate & Record<'current' | 'replaying', readonly MemberId[]> {
-  const { id, role } = raft.status();
+export function votersStatus(
+  raft: View,
+  now?: Milliseconds,
+): Electorate & Record<'current' | 'replaying', readonly MemberId[]> {
+  const { role } = raft.status();
   const { configuration, committed } = raft.members;
   const voters = electorateOf(configuration);
   const joint =
@@ -53,7 +69,7 @@ export function votersStatus(raft: View): Electorate & Record<'current' | 'repla
       ? ([votersOf(configuration), configuration.outgoing] as const)
       : undefined;
   const isSettled = role === 'leader' && committed && joint === undefined;
-  const current = isSettled ? voters.filter((voter) => voter === id || isCurrent(raft, voter)) : [];
+  const current = isSettled ? voters.filter((voter) => isCurrent(raft, voter, now)) : [];
   return { voters, joint, current, replaying: voters.filter((voter) => isReplaying(raft, voter)) };
 }
 

@@ -10,6 +10,7 @@ import type { TlsMaterial } from '../net/tls.js';
 import type { WorkerSettings } from '../options/open.js';
 import type { Electorate } from '../raft/quorum.js';
 import type { EntryId, MemberId, RaftStatus } from '../raft/types.js';
+import type { DiskWait } from '../status/disk-stall.js';
 import type { StoreEvents } from '../status/events.js';
 import type { PeerInfo } from '../status/opening.js';
 import type { RespPort, ShardStatus, StoreStatus, VersionStatus } from '../status/status.js';
@@ -37,7 +38,7 @@ export interface Abandoned extends Omit<NativeAbandoned, 'caller'> {
   readonly reason?: string | undefined;
   /** For `NO_QUORUM`: what the operator can do to restore the majority. */
   readonly remedy?: string | undefined;
-  /** Why the log of this process cannot be written at the moment. */
+  /** Which log cannot be written at the moment, and why. */
   readonly stall?: string | undefined;
 }
 
@@ -186,6 +187,8 @@ export interface DriverStatus
     PartialModeState {
   /** The index of the last entry that this process has stored, committed or not. */
   readonly durable?: number | undefined;
+  /** What the log writes of this process are waiting for. The same in all shards. */
+  readonly diskWait?: DiskWait | undefined;
   readonly version: VersionStatus;
   /** On the leader: the voters that are connected and caught up. Empty on other peers. */
   readonly current: readonly MemberId[];

@@ -8,6 +8,7 @@ import type { Hello, PeerKind } from '../net/handshake.js';
 import type { PeerConnection } from '../net/peer-link.js';
 import type { Configuration } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../raft/types.js';
+import type { DiskWait } from '../status/disk-stall.js';
 import type { PeerStatus } from '../status/status.js';
 import { type DigestReport, encodeDigestReport } from './comparison.js';
 
@@ -82,6 +83,8 @@ export interface ConnectedPeer {
   readonly hasJoined?: boolean | undefined;
   /** Whether the peer has reported that it is closing or handing its directory over. */
   readonly isClosing?: boolean | undefined;
+  /** What the peer has reported that its log writes are waiting for (rule C20). */
+  readonly diskWait?: DiskWait | undefined;
   /** Determines whether the peer can become a voter. */
   readonly peerKind: PeerKind;
   /** Whether the peer fsyncs each entry before acknowledging it. */

@@ -24,6 +24,9 @@ import {
   type WriteOptions,
 } from './log-content.js';
 
+/** A longer gap between two checks of the progress means that the process was paused, including its disk thread. */
+const CHECK_GAP_MS_MAX = 500;
+
 /** Options of a {@link DiskThread}. */
 export interface DiskThreadOptions extends WriteOptions {
   /** The first shard of the store. Its native logs are woken when writes have finished. */
@@ -55,6 +58,7 @@ export class DiskThread {
   #lastId = 0;
   #waitsForResources = true;
   #shortage: Shortage | undefined;
+  #checked = { atMs: 0, finished: 0, isPending: false, stuckMs: 0 };
 
   constructor(options: DiskThreadOptions) {
     this.options = options;
@@ -83,6 +87,21 @@ export class DiskThread {
   /** The resource that a write is waiting for, if any. */
   get shortage(): Shortage | undefined {
     return this.#shortage;
+  }
+
+  /**
+   * Returns how long requests have been pending without any of them finishing. Must be called regularly, because a thread
+   * that hangs in a system call cannot report that itself.
+   */
+  checkProgress(nowMs: number): number {
+    const queues = [...this.#logs.values()].map(({ queue }) => queue);
+    const finished = queues.reduce((sum, queue) => sum + queue.finished(), 0);
+    const isPending = queues.reduce((sum, queue) => sum + queue.added(), 0) > finished;
+    const last = this.#checked;
+    const isStuck = isPending && last.isPending && finished === last.finished;
+    const stuckMs = isStuck ? last.stuckMs + Math.min(nowMs - last.atMs, CHECK_GAP_MS_MAX) : 0;
+    this.#checked = { atMs: nowMs, finished, isPending, stuckMs };
+    return stuckMs;
   }
 
   /** Makes writes fail during a shortage, instead of waiting. On a full disk, closing the logs would otherwise never end. */

@@ -136,6 +136,8 @@ export interface Cluster {
   readonly copies?: number | undefined;
   /** Whether this peer is connected to a working majority. With partial replication, see the event `quorum`. */
   readonly hasQuorum: boolean;
+  /** Whether this peer cannot write its log, and has therefore fallen behind the other members. */
+  readonly isStalled: boolean;
   /** With partial replication: the other shards that have lost their majority. */
   readonly unavailableShards: readonly number[];
   /** The port to the shard worker, for the worker of the Redis clients. Undefined without the option `resp`. */

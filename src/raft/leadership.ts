@@ -1,3 +1,4 @@
+import { CommitHistory } from './commit-history.js';
 import { type Configuration, checkChange, encodeConfiguration, votersOf } from './configuration.js';
 import type { Core } from './core.js';
 import { Grants } from './grants.js';
@@ -35,6 +36,7 @@ export class Leadership {
   readonly #reads: Reads;
   readonly lease: Lease;
   readonly replication: Replication;
+  readonly commits: CommitHistory;
   readonly #grants: Grants;
   /** Whether replies have arrived since the last {@link flush}. */
   #hasReplies = false;
@@ -53,6 +55,7 @@ export class Leadership {
     this.#core = core;
     this.#reads = reads;
     this.#commitMovedAt = Math.max(core.now, barrierUntil);
+    this.commits = new CommitHistory(core.log.lastIndex);
     core.log.native.lead(barrierUntil);
     this.lease = new Lease(core, core.log.lastIndex + 1, barrierUntil);
     this.replication = new Replication(core, this.lease);
@@ -144,8 +147,9 @@ export class Leadership {
       : this.#transfer.since + this.#transfer.stepMs;
   }
 
-  tick(waitsForDisk: boolean): TickResult {
-    const { now, log, commit, delay, peers } = this.#core;
+  tick(waitsForDisks: boolean): TickResult {
+    const { now, log, commit, delay } = this.#core;
+    this.commits.record(now, commit);
     this.#noteCommit();
     this.#notePause();
     this.#tickedAt = now;
@@ -156,8 +160,9 @@ export class Leadership {
     this.#noteCommit();
     // The commit timeout only runs while entries are uncommitted and no voter is receiving a snapshot. It catches a
     // leader whose heartbeats are answered but whose entries never reach the disks of a quorum (rule E10).
-    // A sole voter with a full disk could not store its next vote, so stepping down would only stop its reads.
-    if (log.lastIndex === commit || this.replication.isVoterCopying || (waitsForDisk && peers.length === 0))
+    // If every quorum includes a full or hung disk, no successor could collect its votes, so stepping down would only
+    // stop the reads.
+    if (log.lastIndex === commit || this.replication.isVoterCopying || (waitsForDisks && this.#canServeReads))
       this.#commitMovedAt = Math.max(this.#commitMovedAt, now);
     const isOverdue = this.lease.overdueMs > delay.stepDownMs;
     if (this.#left || isOverdue || now - this.#commitMovedAt > this.#commitMs) return 'stepDown';

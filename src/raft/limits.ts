@@ -72,3 +72,6 @@ export function checkTimers(timers: Timers): void {
 
 /** How much a leader without followers delays its ticks and extends its lease (rule E14). */
 export const ALONE_MS = { tick: 1_000, lease: 2_000 } as const;
+
+/** A member that has not stored an entry this long after its commit no longer counts as caught up (rule C20). */
+export const STORE_WITHIN_MS = 3_000;

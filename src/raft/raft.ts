@@ -103,15 +103,15 @@ export class Raft {
    * Runs the timers, and does nothing before `wakeAt`. The driver must first drain its sockets into `step`, or a
    * follower that was paused would campaign with the leader's heartbeats still unread (rule G4).
    *
-   * @param waitsForDisk - Whether a write waits for disk space or another resource.
+   * @param waitsForDisks - Whether every quorum includes a voter that is known to be waiting for its disk.
    */
-  tick(now: Milliseconds, waitsForDisk = false): void {
+  tick(now: Milliseconds, waitsForDisks = false): void {
     this.#advance(now);
     if (this.#core.now < this.wakeAt) return;
     this.#core.contacts.tick();
     this.#election.extendAfterPause();
     this.#recovery.update();
-    const result = this.#leadership?.tick(waitsForDisk);
+    const result = this.#leadership?.tick(waitsForDisks);
     if (result === 'stepDown') this.#becomeFollower(this.#core.term, 0);
     else if (result === 'reelect') this.#campaign(true);
     else if (result === undefined && this.#core.now >= this.#election.deadline) this.#timedOut();
@@ -322,6 +322,11 @@ export class Raft {
   /** The last entry on the disk. A leader can commit beyond it (rule R4). */
   get durable(): LogIndex {
     return this.#core.log.durable;
+  }
+
+  /** On the leader: the index up to which a member must have stored the log to count as caught up (rule C20). */
+  dueIndex(now: Milliseconds = this.#core.now): LogIndex {
+    return this.#leadership?.commits.dueIndex(now, this.#core.commit) ?? Number.POSITIVE_INFINITY;
   }
 
   /** The log starts after this entry. */

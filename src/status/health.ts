@@ -9,11 +9,12 @@ import { object, trueOrFalse, unknownNames } from '../base/option-checks.js';
  * - `'ready'`: the store serves calls. A member has the data and its vote, so a rollout may stop the next peer.
  * - `'no quorum'`: a shard has had no leader for longer than an election takes, or a light client has no connection.
  *   With `copies`, shards other than 0 count only if this process is partitioned: see {@link Health.unavailableShards}.
+ * - `'stalled'`: this process's disk is full or hung, and the other members have moved on without it.
  * - `'draining'`: {@link Health.drain} was called, but `close()` was not.
  * - `'closing'`: `close()` was called or has finished, or `open()` was aborted by its signal.
  * - `'faulted'`: the store has failed, or `open()` has rejected.
  */
-export type HealthState = 'opening' | 'ready' | 'no quorum' | 'draining' | 'closing' | 'faulted';
+export type HealthState = 'opening' | 'ready' | 'no quorum' | 'stalled' | 'draining' | 'closing' | 'faulted';
 
 /** Options for {@link Health}. */
 export interface HealthOptions {
@@ -54,6 +55,7 @@ export interface HealthSource {
   fault(): unknown;
   isClosed(): boolean;
   hasQuorum(): boolean;
+  isStalled(): boolean;
   unavailableShards(): readonly number[];
   metricsText(): Promise<string>;
 }
@@ -103,7 +105,8 @@ export class Health {
     if (source?.isClosed()) return 'closing';
     if (this.#isDraining) return 'draining';
     if (source === undefined || !this.#hasStarted()) return 'opening';
-    return source.hasQuorum() ? 'ready' : 'no quorum';
+    if (!source.hasQuorum()) return 'no quorum';
+    return source.isStalled() ? 'stalled' : 'ready';
   }
 
   /** False if the process should be restarted. It stays true without a quorum, because a restart would not help. */

@@ -3,7 +3,9 @@
  * the console and `holdfast status` show these problems. The alerts in `docs/operations/alerts.yml` have the same names,
  * severities and thresholds, which `test/status/alerts.test.ts` checks.
  */
+
 import { bestInformed, type ClusterStatus, isConnectedTo, statusesOf } from './cluster.js';
+import { DISK_WAIT_TEXTS } from './disk-stall.js';
 import { withDeadNodeAdvice, withReschedulingAdvice } from './kubernetes.js';
 import type { ClusterMetrics, KeyspaceMetrics } from './metrics.js';
 import { diagnoseLostMajority } from './opening.js';
@@ -16,6 +18,11 @@ export type MemoryUsage = Pick<
   KeyspaceMetrics,
   'memoryBytes' | 'maxMemory' | 'maxMemoryPolicy' | 'largestShard'
 >;
+
+/** The reply to `HOLDFAST.STATUS`. A light client has no data of its own, so it diagnoses its peer's `memory`. */
+export interface RemoteStatus extends StoreStatus {
+  readonly memory?: MemoryUsage | undefined;
+}
 
 /** What a process knows only about itself. */
 export interface ProcessFacts {
@@ -60,8 +67,8 @@ interface ProblemKind extends Pick<Problem, 'severity'> {
 /** The result of `store.status()`: the cluster's state, and what is wrong with it. */
 export interface DiagnosedStatus extends StoreStatus {
   /**
-   * The problems that this process can detect, errors first, each with a remedy. A light client cannot see its peer's
-   * memory or disk, so ask the peers about those.
+   * The problems that this process can detect, errors first, each with a remedy. A light client includes those
+   * of its peer's memory and disk.
    */
   readonly problems: readonly Problem[];
 }
@@ -127,10 +134,11 @@ export const PROBLEMS = {
   },
   DiskFull: {
     severity: 'error',
-    *find({ self }) {
-      if (self?.metrics?.cluster?.isDiskFull)
-        yield ['The log cannot be written', 'Writes may wait. Free some disk space, or add more.'];
-    },
+    find: ({ peers }) => diskStalls(peers.filter(({ diskStall }) => diskStall !== 'hung')),
+  },
+  DiskHung: {
+    severity: 'error',
+    find: ({ peers }) => diskStalls(peers.filter(({ diskStall }) => diskStall === 'hung')),
   },
   ShardUnavailable: { severity: 'error', find: shardsWithoutLeader },
   ReplicationLag: {
@@ -307,6 +315,14 @@ export function problemsOf(facts: Facts): Problem[] {
     const { severity, find }: ProblemKind = PROBLEMS[name];
     return [...find(facts)].map(([title, detail]) => ({ name, severity, title, detail, page: pageOf(name) }));
   });
+}
+
+function* diskStalls(peers: readonly PeerStatus[]): Iterable<Finding> {
+  for (const { name, diskStall } of peers) {
+    if (diskStall === undefined) continue;
+    const detail = `Its calls may time out, and it does not count towards a majority, because ${DISK_WAIT_TEXTS[diskStall]}.`;
+    yield [`The log of ${name} cannot be written`, detail];
+  }
 }
 
 /** With partial replication, only shard 0 counts, because `ShardUnavailable` covers the others. */

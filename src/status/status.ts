@@ -3,6 +3,7 @@
  * the console. A store with a log fills it in with `storeStatusOf` (`src/cluster/store-status.ts`) and `shardStatusOf`
  * (`src/cluster/worker/shard-status.ts`), and one without a log in `src/engine/memory-engine.ts`.
  */
+import type { Shortage } from '../base/shortage.js';
 import type { Role } from '../raft/types.js';
 import type { PlacementStatus, ShardPlacement } from './partial.js';
 
@@ -117,6 +118,11 @@ export interface PeerStatus {
   readonly isLeaving?: true;
   /** Whether the reporting process is connected to the peer. Always true for its own entry. */
   readonly isConnected: boolean;
+  /**
+   * Set while a connected peer cannot write its log. It is out of disk `space`, file `descriptors` or kernel `memory`, or
+   * its disk is `hung`, which means that no write has finished for 3 seconds.
+   */
+  readonly diskStall?: Shortage | 'hung' | undefined;
   /** For a disconnected peer: why the last connection attempt failed, if there was one. */
   readonly error?: string | undefined;
   /** Only in `members.list()`: a human-readable reason why a member's replacement process cannot vote yet. */

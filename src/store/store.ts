@@ -21,6 +21,7 @@ import type { Flag } from '../commands/variants.js';
 import type { Engine, StoreReads } from '../engine/engine.js';
 import { checkLoadArguments, type LoadOptions, type LoadResult } from '../engine/load.js';
 import { Members, untilDone } from '../engine/members.js';
+import { memoryUsage } from '../engine/memory-usage.js';
 import { EngineParts } from '../engine/parts.js';
 import { Saves, type StoreSaveOptions, type StoreSaveResult } from '../engine/saves.js';
 import { ServerCommands } from '../engine/server-commands.js';
@@ -35,12 +36,12 @@ import { RedisClients } from '../resp-server/endpoint/redis-clients.js';
 import type { AclSetup } from '../resp-server/users/setup.js';
 import { EVENTS, type StoreEvents } from '../status/events.js';
 import { Health } from '../status/health.js';
-import type { DiagnosedStatus } from '../status/problems.js';
+import type { DiagnosedStatus, RemoteStatus } from '../status/problems.js';
 import type { CertificateStatus } from '../status/status.js';
 import { ownProblems } from './monitoring/diagnosis.js';
 import type { StoreEmitter } from './monitoring/emitter.js';
 import { healthSourceOf } from './monitoring/health-source.js';
-import { dataMetrics, memoryUsage, type StoreMetrics } from './monitoring/metrics.js';
+import { dataMetrics, type StoreMetrics } from './monitoring/metrics.js';
 import { watchStoppedScripts } from './monitoring/stopped-scripts.js';
 import { Upstream } from './upstream/index.js';
 
@@ -248,11 +249,11 @@ export class Store extends ServerCommands implements AsyncDisposable {
    */
   status(): Promise<DiagnosedStatus> {
     return this.#unlessClosed(async () => {
-      const status = await this.#parts.status();
+      const { memory, ...status }: RemoteStatus = await this.#parts.status();
       const metrics = {
         uptimeMs: native.boottimeMs() - this.#startedAtMs,
         cluster: await this.#engine.cluster?.metrics(status),
-        keyspace: memoryUsage(this.#engine.data?.keyspaces),
+        keyspace: memory ?? memoryUsage(this.#engine.data?.keyspaces),
         certificates: this.certificates,
       };
       const inside = { engine: this.#engine, events: this.#events };
@@ -356,7 +357,8 @@ export class Store extends ServerCommands implements AsyncDisposable {
 
   /**
    * Returns whether every shard would still have a mutually connected majority of voters if this process were killed
-   * now. False if another peer is down, catching up or partitioned. Always true for a store without peers.
+   * now. False if that majority would need a peer that is down, catching up, partitioned or unable to write its log, and
+   * while this process is being handed a vote. Always true for a store without peers.
    *
    * With `dir`, calling this after `health.drain()` also announces that this process has finished its work. If all
    * connected peers have announced the same, the result is true, so a full shutdown does not deadlock. Otherwise, if

@@ -62,6 +62,9 @@ const reportedByB = (change: (status: StoreStatus) => object, peers = view.peers
 });
 const snapshots = (failures: number) =>
   reportedByB(({ shards }) => ({ shards: shards.map((shard) => ({ ...shard, snapshots: { failures } })) }));
+const diskOfB = (diskStall: 'space' | 'hung'): Change => ({
+  view: { peers: view.peers.map((peer) => (peer.name === 'b' ? { ...peer, diskStall } : peer)) },
+});
 const ARCHIVE = { archive: '/backups', intervalMs: MINUTE_MS, timeline: 1 };
 const uploads = (error?: object) => reportedByB(() => ({ backup: { ...ARCHIVE, lagMs: 0, error } }));
 const backup = (lagMs: number | undefined, uptimeMs: number): Change => ({
@@ -86,7 +89,8 @@ const partition = (isMember: boolean) =>
 
 /** For each problem: a change that causes it, and then similar ones that are harmless. */
 const CASES: Record<string, () => [Change, ...Change[]]> = {
-  'DiskFull: The log cannot be written': () => [{ cluster: { isDiskFull: true } }, {}],
+  'DiskFull: The log of b cannot be written': () => [diskOfB('space'), {}],
+  'DiskHung: The log of b cannot be written': () => [diskOfB('hung'), {}],
   'ReplicationLag: This peer is lagging': () => [
     { cluster: { stalenessMs: 6_000 } },
     { cluster: { stalenessMs: 4_000 } },
@@ -163,9 +167,11 @@ test('the view has the timeline and the backup lag', async () => {
   });
 });
 
-test('status() reports high memory usage', async () => {
-  await using store = await open({ maxMemory: '8mb' });
+test('status() reports high memory usage, also on a light client', async () => {
+  await using store = await open({ maxMemory: '8mb', resp: { port: 0 } });
+  await using light = await open({ connect: [`127.0.0.1:${store.respAddress?.port}`] });
   expect((await store.status()).problems).toEqual([]);
   for (const key of ['a', 'b']) await store.set(key, Buffer.alloc(4_000_000));
-  expect((await store.status()).problems).toMatchObject([{ name: 'MemoryHigh' }]);
+  for (const asked of [store, light])
+    expect((await asked.status()).problems).toMatchObject([{ name: 'MemoryHigh' }]);
 });

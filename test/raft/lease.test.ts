@@ -251,7 +251,7 @@ describe('a sole voter without followers (E14)', () => {
     expect(cluster.raft(1).freshAt).toBeLessThan(cluster.now);
   });
 
-  it('resigns if its disk hangs (E10)', () => {
+  it('resigns if nothing commits and no disk is known to be the cause (E10)', () => {
     const cluster = asleep();
     cluster.member(1).autoSync = false;
     cluster.propose(1, 'x');
@@ -259,7 +259,7 @@ describe('a sole voter without followers (E14)', () => {
     expect(cluster.raft(1).leads).toBe(false);
   });
 
-  it('keeps serving reads while its disk is full (E10)', () => {
+  it('keeps serving reads while its disk is full or hung (E10)', () => {
     const cluster = asleep();
     cluster.member(1).autoSync = false;
     cluster.propose(1, 'x');

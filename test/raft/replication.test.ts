@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { transfereeOf, votersStatus } from '../../src/cluster/followers.js';
-import { LIMITS, TIMERS } from '../../src/raft/limits.js';
+import { LIMITS, STORE_WITHIN_MS, TIMERS } from '../../src/raft/limits.js';
 import type { Entry } from '../../src/raft/types.js';
 import type { FullAppend, FullMessage } from '../support/log-messages.js';
 import { between, Cluster, from, ofType, to, without } from './cluster.js';
@@ -395,4 +395,20 @@ it('a replaying follower is a better choice for leader than one missing much of 
     { state: 'replicate', isReplaying: false },
   ]);
   expect(transfereeOf(leader)).toBe(2);
+});
+
+it.each([1, 2])('member %i is not caught up once it is overdue with one small entry (C20)', (id) => {
+  const cluster = led();
+  cluster.run(2 * STORE_WITHIN_MS);
+  cluster.member(id).autoSync = false;
+  cluster.propose(1, 'x');
+  cluster.run(100);
+  const isCounted = (now: number) => votersStatus(cluster.raft(1), now).current.includes(id);
+  expect(isCounted(cluster.now)).toBe(true);
+  expect(isCounted(cluster.now + STORE_WITHIN_MS), 'after a pause of the leader').toBe(false);
+  cluster.run(STORE_WITHIN_MS);
+  expect(isCounted(cluster.now)).toBe(false);
+  cluster.sync(id);
+  cluster.run(100);
+  expect(isCounted(cluster.now)).toBe(true);
 });

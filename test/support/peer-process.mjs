@@ -96,6 +96,7 @@ const answers = {
   failedPromotions: () => failedPromotions,
   optionWarnings: () => optionWarnings,
   problems: async () => (await store.metrics()).problems,
+  health: () => store.health.state,
   fault: () => fault,
   failovers: () => failovers,
   disconnects: () => disconnects,

@@ -10,6 +10,7 @@ import type { MemberReply, MemberRequest } from '../../engine/member-requests.js
 import { type HandleMode, type NativeHandle, native } from '../../native/addon.js';
 import type { PeerCredentials } from '../../net/tls.js';
 import type { CheckedOptions } from '../../options/open.js';
+import { isLeftBehind } from '../../status/disk-stall.js';
 import type { StoreEvents } from '../../status/events.js';
 import type { ClusterMetrics } from '../../status/metrics.js';
 import type { RespPort, StoreStatus } from '../../status/status.js';
@@ -182,6 +183,16 @@ export class PeerEngine implements Engine, Cluster {
 
   get hasQuorum(): boolean {
     return this.quorum.hasQuorum;
+  }
+
+  get isStalled(): boolean {
+    const { peers, id, shards } = this.peer;
+    return isLeftBehind(peers.find((peer) => peer.id === id)?.diskStall, shards.staleness(this.servedShards));
+  }
+
+  /** The shards whose reads this process should be able to serve from its own copy. */
+  protected get servedShards(): number[] {
+    return [...this.peer.shards.keyspaces.keys()];
   }
 
   get unavailableShards(): readonly number[] {

@@ -11,7 +11,8 @@ import type { PeerList } from '../discovery/peer-list.js';
 import type { PeerInfo } from '../protocol.js';
 
 /** A running process. `isEmpty` means that it has not joined a cluster yet. */
-export type KnownProcess = Member & Pick<PeerInfo, 'isEmpty' | 'isReplica' | 'isStandby' | 'processes'>;
+export type KnownProcess = Member &
+  Pick<PeerInfo, 'isEmpty' | 'isReplica' | 'isStandby' | 'processes' | 'diskStall'>;
 
 /** Merges the sources of membership information: the options, the data directory, peer reports and the log. */
 export class KnownMembers {

@@ -478,8 +478,7 @@ export class MemberChanges {
    * could commit until that transfer finished.
    */
   #isSafe(before: readonly MemberId[], after: readonly MemberId[]): boolean {
-    const { driver, self } = this.#deps;
-    const hasData = (id: MemberId) => id === self.id || isCurrent(driver.raft, id);
+    const hasData = (id: MemberId) => isCurrent(this.#deps.driver.raft, id);
     const added = after.filter((id) => !before.includes(id));
     return added.every(hasData) && after.filter(hasData).length >= majority(after.length);
   }

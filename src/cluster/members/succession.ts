@@ -153,12 +153,12 @@ export class Succession {
   }
 
   /**
-   * Whether `group` keeps a majority without its disconnected or closing members. Trivially true if `id` is not a voter
-   * in it.
+   * Whether `group` keeps a majority without its disconnected, closing or lagging members. Trivially true if `id` is not
+   * a voter in it.
    */
   keepsMajority(group: readonly Member[], id: MemberId): boolean {
     const voters = group.filter((member) => member.id !== 0);
-    const staying = voters.filter((member) => !this.isVacant(member));
+    const staying = voters.filter((member) => !this.isVacant(member) && this.#situation.hasData(member.id));
     return voters.every((member) => member.id !== id) || staying.length >= majority(voters.length);
   }
 

@@ -18,7 +18,7 @@ import type { Clock } from '../clock.js';
 import { failureOf } from '../failure.js';
 import { LeaderReports } from '../leader-reports.js';
 import { describeSplit, type Mesh } from '../members/mesh.js';
-import type { Failure, PeerInfo, ShardReport } from '../protocol.js';
+import type { Failure, PeerInfo, ShardReport, ShardVoteState } from '../protocol.js';
 import type { Network } from '../transport.js';
 import { MEMBER_REPLY, MEMBER_REQUEST } from './member-shapes.js';
 
@@ -42,12 +42,14 @@ const REPLY = objectOf<{ id: number; reply: Answer }>({
 /** Dependencies of {@link MemberService}. */
 export interface MemberServiceDeps {
   readonly shardCount: number;
-  readonly network: Pick<Network, 'send' | 'members' | 'connected'>;
+  readonly network: Pick<Network, 'send' | 'members' | 'connected' | 'awaitsListing'>;
   readonly mesh: Pick<Mesh, 'splitAmong'>;
   /** Whether the peers are discovered and have no `dir`, so the last one must hand its data to a successor (C19). */
   readonly needsSuccessor: boolean;
   /** Returns the leader of shard 0. `'self'` is this process, 0 is none. */
   readonly leader: () => MemberId | 'self';
+  /** Returns the state of this process in each shard. */
+  readonly status: () => readonly ShardVoteState[];
   /** Handles a request on the leader of shard 0. */
   readonly change: (request: MemberRequest) => MemberReply;
   /** Handles the requests for manual recovery from quorum loss, which must work without a leader. */
@@ -263,8 +265,23 @@ export class MemberService {
     if (peers.length === 1 || isAlone) return { done: true };
     const shards = this.#voters((shard) => this.concerns(shard, [name]));
     if (typeof shards === 'string') return waiting(shards);
+    if (this.#isBecomingVoter(name, shards, peers)) return waiting(`${name} is being handed a vote`);
     const reason = shards.map((report) => this.#whyNeeded(name, report, peers)).find(Boolean);
     return reason === undefined ? { done: true } : waiting(reason);
+  }
+
+  /**
+   * Whether `name` is this process, and has or is due a vote that the leaders' reports do not show yet. A closing voter may
+   * be relying on it as its successor.
+   */
+  #isBecomingVoter(name: string, reports: readonly ShardReport[], peers: readonly PeerInfo[]): boolean {
+    return this.deps.status().some(({ id, shard, voters, voteState, isReady }) => {
+      const self = peers.find((peer) => peer.id === id && peer.name === name);
+      const report = reports.find((other) => other.shard === shard);
+      if (!isReady || self === undefined || report === undefined || report.voters.includes(id)) return false;
+      const isEligible = !self.diskStall && !this.deps.network.awaitsListing;
+      return voters.includes(id) || (voteState === 'joining' && isEligible);
+    });
   }
 
   /** Returns why a shard still needs the peer `name`, or undefined if it does not. */
@@ -277,10 +294,13 @@ export class MemberService {
     const isOther = (voter: MemberId) => peers.some((peer) => peer.id === voter && peer.name !== name);
     const { shard, voters } = report;
     if (voters.every(isOther)) return undefined;
-    const current = report.current.filter(isUp);
+    // C20: a voter with a bad disk can still have every committed entry, if this shard is idle or nothing commits.
+    const stalled = peers.filter(({ id, diskStall }) => diskStall && voters.includes(id) && isOther(id));
+    const current = report.current.filter((voter) => isUp(voter) && stalled.every(({ id }) => id !== voter));
     const remaining = current.filter(isOther);
     if (hasQuorum(report, (id) => remaining.includes(id)))
       return describeSplit(this.deps.mesh.splitAmong(report, remaining), peers);
+    if (stalled.length > 0) return `the log of ${namesOf(stalled)} cannot be written`;
     const absent = peers.filter((peer) => voters.includes(peer.id) && !current.includes(peer.id));
     if (absent.length === 0)
       return `shard ${shard} needs ${majority(voters.length)} of its ${voters.length} members`;

@@ -1,4 +1,5 @@
 /** The validator for the JSON of a `Report`. */
+
 import { isIP } from 'node:net';
 import {
   boolean,
@@ -16,6 +17,7 @@ import {
 import { ENTRY_ID } from '../../disk/entry-id-shape.js';
 import type { MaxMemoryPolicy } from '../../native/addon.js';
 import { ADDRESS, CONFIGURATION } from '../../net/configuration-shapes.js';
+import { DISK_WAIT_TEXTS, type DiskWait } from '../../status/disk-stall.js';
 import { APPLIED } from '../archive/shapes.js';
 import type { Copying } from '../partial-protocol.js';
 import type { BackupReport, ShardBackup, ShardReport } from '../protocol.js';
@@ -90,6 +92,7 @@ export const REPORT = objectOf<Report>({
   hasJoined: optional(boolean),
   reach: count,
   isClosing: optional(boolean),
+  diskWait: optional(oneOf(...(Object.keys(DISK_WAIT_TEXTS) as DiskWait[]))),
   links: optional(listOf(objectOf({ id: count, host: optional(IP_ADDRESS) }))),
   voters: optional(count),
   shards: listOf(SHARD_REPORT),

@@ -31,6 +31,7 @@ export interface Report extends PartialModeReport {
   readonly reach: number;
   /** See `ConnectedPeer.isClosing`. `reach` cannot tell, because a sole member always reports 0. */
   readonly isClosing?: boolean;
+  readonly diskWait?: ConnectedPeer['diskWait'];
   /** The sender's connections to non-replica processes (rules C17 and C18). */
   readonly links?: readonly ReportedLink[];
   /** The shards that the sender leads. */
@@ -118,7 +119,9 @@ export class Reports {
       return isResigning ? { ...report, isResigning } : report;
     });
     this.feedReadAtMs = owner.noteFeeds();
+    roster.setDiskWait(statuses[0]?.diskWait);
     const own = {
+      diskWait: statuses[0]?.diskWait,
       feedReadAtMs: this.feedReadAtMs,
       processes: roster.processes,
       reach: placement.reach,
@@ -174,12 +177,14 @@ export class Reports {
     membership.stated(from, report);
     const sender = connected.get(from);
     if (sender === undefined) return;
-    const hasNewProcesses = !isDeepStrictEqual(processes, sender.processes);
+    const hasNewTraits =
+      !isDeepStrictEqual(processes, sender.processes) || report.diskWait !== sender.diskWait;
     const hasNewLinks = !isDeepStrictEqual(report.links, sender.links);
     connected.set(from, {
       ...sender,
       links: report.links,
       isClosing: report.isClosing,
+      diskWait: report.diskWait,
       processes,
       ...(listing && { address: listing.address, listing }),
       members: members ?? sender.members,
@@ -189,7 +194,8 @@ export class Reports {
     });
     owner.backups().heard(from, backup);
     const hasNewPort = roster.respPorts.set(sender, resp);
-    placement.reported(from, reach);
+    // Like a closing member, a member that is waiting for its disk must not be handed any shards.
+    placement.reported(from, report.diskWait ? 0 : reach);
     this.heard(from, report);
     if (isStopping === true) service.stopping.add(from);
     // A process without a cluster only trusts members reported by a voter or by a working cluster. If a replica is all
@@ -204,7 +210,7 @@ export class Reports {
       this.deps.dialMembers();
     }
     if (hasNewLinks) this.deps.dialMembers();
-    if (hasNewPort || hasNewProcesses || listing !== undefined || before !== clusterId) roster.announce();
+    if (hasNewPort || hasNewTraits || listing !== undefined || before !== clusterId) roster.announce();
     // A process may have ignored our members until it joined the cluster, so resend them in the next report.
     if (before !== clusterId) this.#sentState = undefined;
     if (!membership.sharesCluster(from)) return;

@@ -1,5 +1,6 @@
 import { zeroId } from '../../net/handshake.js';
 import { type Member, memberOf } from '../../raft/configuration.js';
+import { type DiskWait, diskStallOf } from '../../status/disk-stall.js';
 import type { KnownMembers, KnownProcess } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
 import type { Mesh } from '../members/mesh.js';
@@ -28,6 +29,7 @@ export class Roster {
   readonly respPorts = new RespPorts();
   readonly #deps: RosterDeps;
   #announced = '';
+  #diskStall: PeerInfo['diskStall'];
 
   constructor(deps: RosterDeps) {
     this.#deps = deps;
@@ -42,6 +44,13 @@ export class Roster {
     return others.length === 0 ? undefined : [{ pid: process.pid, hasLock: true }, ...others];
   }
 
+  /** Records what the log writes of this process are waiting for. */
+  setDiskWait(wait: DiskWait | undefined): void {
+    if (diskStallOf(wait) === this.#diskStall) return;
+    this.#diskStall = diskStallOf(wait);
+    this.announce();
+  }
+
   list(): PeerInfo[] {
     const { self, isReplica, isStandby, connected, membership, known, mesh, errorOf } = this.#deps;
     const others = [...connected.values()].map((peer) =>
@@ -50,6 +59,7 @@ export class Roster {
         isReplica: peer.peerKind === 'replica',
         isStandby: peer.waiting !== undefined,
         processes: peer.processes,
+        diskStall: diskStallOf(peer.diskWait),
       }),
     );
     const own = withTraits(self(), {
@@ -57,6 +67,7 @@ export class Roster {
       isReplica,
       isStandby,
       processes: this.processes,
+      diskStall: this.#diskStall,
     });
     const described = known.describe([own, ...others], errorOf).map((peer): PeerInfo => {
       return mesh.isOnlyReachedByOthers(peer.id) ? { ...peer, isReachedByOthers: true } : peer;
@@ -73,16 +84,22 @@ export class Roster {
   }
 }
 
-interface Traits extends Pick<RosterDeps, 'isReplica' | 'isStandby'>, Pick<PeerInfo, 'processes'> {
+interface Traits
+  extends Pick<RosterDeps, 'isReplica' | 'isStandby'>,
+    Pick<PeerInfo, 'processes' | 'diskStall'> {
   readonly clusterId: string | undefined;
 }
 
-function withTraits(member: Member, { clusterId, isReplica, isStandby, processes }: Traits): KnownProcess {
+function withTraits(
+  member: Member,
+  { clusterId, isReplica, isStandby, processes, diskStall }: Traits,
+): KnownProcess {
   return {
     ...member,
     ...(clusterId === zeroId && { isEmpty: true }),
     ...(isReplica && { isReplica }),
     ...(isStandby && { isStandby }),
     ...(processes && { processes }),
+    ...(diskStall && { diskStall }),
   };
 }

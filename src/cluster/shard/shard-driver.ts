@@ -148,10 +148,10 @@ export class ShardDriver {
   }
 
   /** Runs this shard's timers. Called at {@link wakeAt}, and during the worker's periodic maintenance. */
-  tick(waitsForDisk = false): void {
+  tick(waitsForDisks = false): void {
     if (this.#stopped) return;
     const now = this.#observe();
-    this.raft.tick(now, waitsForDisk);
+    this.raft.tick(now, waitsForDisks);
     if (this.raft.isInContact) this.observer.heard(this.raft.term, now);
     this.#retryAtMs = Number.POSITIVE_INFINITY;
     this.#own.tick(now, this.observer.silentMs(now));
@@ -353,7 +353,7 @@ export class ShardDriver {
       logBytes: this.#deps.log.bytes,
       snapshotIndex: this.#deps.log.base.index,
       durable: this.raft.durable,
-      ...votersStatus(this.raft),
+      ...votersStatus(this.raft, now),
     };
   }
 

@@ -129,6 +129,12 @@ export class StateMachine {
     return native.statistics(this.id).memoryBytes;
   }
 
+  /** Like {@link memoryBytes}, but 0 for an empty keyspace, whose tables take no space in a snapshot. */
+  get keyBytes(): number {
+    const { keys, memoryBytes } = native.statistics(this.id);
+    return keys === 0 ? 0 : memoryBytes;
+  }
+
   /** The first log index of each recently applied term. */
   get terms(): MachineState['terms'] {
     return native.machineTerms(this.id);

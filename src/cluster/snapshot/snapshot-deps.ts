@@ -1,5 +1,6 @@
 /** The parts of a shard that its snapshots use. */
 
+import type { FullVolume } from '../../disk/full-volume.js';
 import type { ShardId } from '../../engine/router.js';
 import type { Raft } from '../../raft/raft.js';
 import type { EntryId, LogIndex, MemberId } from '../../raft/types.js';
@@ -57,6 +58,8 @@ export interface SnapshotsDeps {
   readonly transport: Omit<ShardTransport, 'report'>;
   readonly clock: Clock;
   readonly budget: LogBudget;
+  /** Undefined without a directory. */
+  readonly fullVolume?: FullVolume | undefined;
   /** Whether the cluster version has risen since `entryId`. Later releases may not support older entries. */
   readonly isOutdated: (entryId: EntryId) => boolean;
   /** Whether the application uses change feeds, in which case a new process needs the log entries (rule S6). */

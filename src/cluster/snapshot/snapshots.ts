@@ -17,7 +17,7 @@ import {
   type SnapshotAck,
 } from '../../net/codec/snapshot-codec.js';
 import type { EntryId, LogIndex, MemberId } from '../../raft/types.js';
-import { isCurrent } from '../followers.js';
+import { isCloseBehind } from '../followers.js';
 import { ApplyPause } from './apply-pause.js';
 import type { LogUsage } from './log-budget.js';
 import { ACK_TIMEOUT_MS, OutgoingTransfer } from './outgoing-transfer.js';
@@ -61,6 +61,8 @@ export class Snapshots {
   /** This shard may take its next snapshot once all logs together exceed this random fraction of their size limit. */
   #dueFraction: number;
   #isRequested = false;
+  /** Whether the next compaction is meant to free a full volume, and so deletes the newest segment too. */
+  #freesVolume = false;
   #transfers = 0;
   /** The snapshot in progress, which resolves to its path. Work started by {@link runAlone} resolves to undefined. */
   #taking: Promise<string | undefined> | undefined;
@@ -135,16 +137,19 @@ export class Snapshots {
   protected forgetFollowers(): void {
     const { transport, driver } = this.#deps;
     for (const id of this.sent.keys())
-      if (transport.isReplica(id) && !this.outgoing.has(id) && isCurrent(driver.raft, id))
+      if (transport.isReplica(id) && !this.outgoing.has(id) && isCloseBehind(driver.raft, id))
         this.sent.delete(id);
   }
 
   /** Returns whether this shard should take a snapshot now, and records how much of its log that would cover. */
   protected isDue(): boolean {
-    const { shard, log, driver, machine, budget, isOutdated } = this.#deps;
+    const { shard, log, driver, machine, budget, isOutdated, fullVolume, clock } = this.#deps;
     if (machine.applied <= log.base.index) return false;
     if ((this.#isRequested || isOutdated(log.base)) && budget.mayBeginSave) return true;
     if (this.isPostponed) return false;
+    this.#freesVolume =
+      !driver.applying && fullVolume?.prepareCompaction(clock.now(), machine.applied) === true;
+    if (this.#freesVolume) return true;
     if (budget.total('bytes') <= budget.bytesMax * (1 - LIMIT_SPREAD)) return false;
     // A restarted peer has a long log, but has applied little of it. If all entries counted, it would take a
     // snapshot near the start of its log, which frees almost nothing.
@@ -286,7 +291,7 @@ export class Snapshots {
   }
 
   protected shortenFiles(entryId: EntryId): void {
-    this.#deps.log.compact(entryId.index);
+    this.#deps.log.compact(this.#freesVolume ? Number.POSITIVE_INFINITY : entryId.index);
   }
 
   /**

@@ -1,5 +1,4 @@
 import { limits } from '../../base/limits.js';
-import type { Shortage } from '../../base/shortage.js';
 import type { DiskThreadOptions } from '../../disk/disk-thread.js';
 import type { PostFromShard, WorkerSetup } from '../protocol.js';
 
@@ -22,15 +21,4 @@ export function diskOptionsOf(
         event: { event: 'disk', isFull: shortage !== undefined, ...(shortage && { shortage }) },
       }),
   };
-}
-
-const REMEDIES: Readonly<Record<Shortage, string>> = {
-  space: 'the disk is full. Free some space, or enlarge the disk',
-  descriptors: 'the process has no free file descriptor. Close some files or sockets, or raise ulimit -n',
-  memory: 'the kernel is out of memory',
-};
-
-/** Returns why the log cannot be written at the moment, for the error of a call that has timed out. */
-export function shortageText(shortage: Shortage | undefined, dir: string | undefined): string | undefined {
-  return shortage && `The log in ${dir} cannot be written, because ${REMEDIES[shortage]}`;
 }

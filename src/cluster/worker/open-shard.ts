@@ -1,4 +1,5 @@
 import type { DiskThread } from '../../disk/disk-thread.js';
+import { FullVolume } from '../../disk/full-volume.js';
 import { shardDirectory } from '../../disk/identity.js';
 import type { ShardId } from '../../engine/router.js';
 import type { NativeLogOptions } from '../../native/addon-log.js';
@@ -126,6 +127,10 @@ function withDriver(
     driver,
     store,
     clock: platform.clock,
+    fullVolume:
+      settings.dir === undefined
+        ? undefined
+        : new FullVolume(shardDirectory(settings.dir, shard), bootstrap.shards, () => own.machine.keyBytes),
     isOutdated: (base) => versions.hasRisenSince(base.index),
     hasFeeds: () => deps.network.hasFeeds === true,
     replayBytesMin: (platform.raft.limits.joinReplayBytesMin ?? LIMITS.joinReplayBytesMin) / bootstrap.shards,

@@ -12,9 +12,10 @@ import type { MemberReply, MemberRequest } from '../../engine/member-requests.js
 import type { ShardId } from '../../engine/router.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeSnapshotOffer } from '../../net/codec/snapshot-codec.js';
-import { type Configuration, electorateOf } from '../../raft/configuration.js';
+import { type Configuration, electorateOf, quorumOf } from '../../raft/configuration.js';
 import { InvariantError } from '../../raft/invariant.js';
 import type { MemberId, Message } from '../../raft/types.js';
+import { type DiskWait, describeDiskWait, diskStallOf, diskWaitOf } from '../../status/disk-stall.js';
 import { Backups } from '../backup/backups.js';
 import { decodeDigestReport } from '../comparison.js';
 import { failureOf } from '../failure.js';
@@ -42,7 +43,7 @@ import type { ShardDriver } from '../shard/shard-driver.js';
 import type { KeptShard } from '../sharing/promotion.js';
 import { LogBudget } from '../snapshot/log-budget.js';
 import type { Network } from '../transport.js';
-import { diskOptionsOf, shortageText } from './disk-options.js';
+import { diskOptionsOf } from './disk-options.js';
 import { LogDriver } from './log-driver.js';
 import { type OpenedShard, openShard } from './open-shard.js';
 import { shardStatusOf, storedOf, syncsFirst } from './shard-status.js';
@@ -89,6 +90,8 @@ export class ShardWorker {
   #starting: Promise<void> = Promise.resolve();
   #stopping = false;
   #faulted = false;
+  /** What this process's log writes were waiting for in the last maintenance pass. */
+  #diskWait: DiskWait | undefined;
   /** `Clock.now` minus `Clock.awake`, as of the last tick. An increase means that the system was suspended. */
   #clockGapMs: number;
   readonly #platform: Platform;
@@ -363,6 +366,7 @@ export class ShardWorker {
     return {
       ...status,
       version: versions.status(),
+      diskWait: this.#diskWait,
       matches: this.#leaderReport(status)?.matches ?? own,
       backup: this.backups.uploads?.statusOf(status.shard),
       ...driver.hooks.status(),
@@ -441,12 +445,14 @@ export class ShardWorker {
   /**
    * Returns the transfer target for a shard that this process leads. Skips voters that are also closing, because they
    * would hand the shard straight back. Peers that all get SIGTERM together would then hold hundreds of elections until
-   * their timeouts expire.
+   * their timeouts expire. Also skips voters that could not store their own vote.
    */
   #transfereeOf(driver: ShardDriver): MemberId | undefined {
-    return driver.leads
-      ? transfereeOf(driver.raft, (id) => !this.#network.connected.get(id)?.isClosing)
-      : undefined;
+    if (!driver.leads) return undefined;
+    return transfereeOf(driver.raft, (id) => {
+      const { isClosing, diskWait } = this.#network.connected.get(id) ?? {};
+      return !isClosing && !diskStallOf(diskWait);
+    });
   }
 
   #transferLeadership(driver: ShardDriver): void {
@@ -531,7 +537,7 @@ export class ShardWorker {
 
   /** Adds context to a call's error: the affected shard, and how to restore the majority. */
   #located(message: FromWorker): FromWorker {
-    const isFailedRead = message.type === 'barriers' && message.failure?.code === 'NO_QUORUM';
+    const isFailedRead = message.type === 'barriers' && message.failure !== undefined;
     if (message.type !== 'abandoned' && !isFailedRead) return message;
     const { driver, members } = this.#shards.get(message.shard) ?? {};
     const { joined } = this.#setup;
@@ -539,14 +545,40 @@ export class ShardWorker {
     const { reason, remedy } = hasNoPeers
       ? diagnoseSilentActive(joined.dir, this.promotionFailure)
       : { reason: undefined, remedy: members?.remedy() };
-    const stall = shortageText(this.disk.shortage, this.#setup.settings.dir);
+    const stall = driver && this.#describeDisks(driver);
     const context = { where: driver?.hooks.describe(), reason, remedy, stall };
     if (message.type === 'abandoned')
       return { ...message, abandoned: message.abandoned.map((one) => ({ ...one, ...context })) };
     const { failure } = message;
-    return failure && remedy
-      ? { ...message, failure: { ...failure, message: `${reason ?? failure.message}. ${remedy}` } }
+    const [cause, advice] = failure?.code === 'NO_QUORUM' && remedy ? [reason, remedy] : [undefined, stall];
+    return failure && advice
+      ? { ...message, failure: { ...failure, message: `${cause ?? failure.message}. ${advice}` } }
       : message;
+  }
+
+  /** Names the disk that holds up a call: this process's own, or that of a voter without which nothing commits. */
+  #describeDisks(driver: ShardDriver): string | undefined {
+    const voters = electorateOf(driver.raft.members.configuration);
+    const own = this.disk.shortage ?? this.#diskWait;
+    if (own)
+      return describeDiskWait(own, `in ${this.#setup.settings.dir}`, voters.length === 1 && driver.leads);
+    if (!this.#waitsForDisks(driver)) return undefined;
+    const peer = voters.map((id) => this.#network.connected.get(id)).find((voter) => voter?.diskWait);
+    return peer?.diskWait && describeDiskWait(peer.diskWait, `of ${peer.name}`, voters.length === 1);
+  }
+
+  /** Whether every quorum of a shard includes a voter that is waiting for its disk (rule E10). */
+  #waitsForDisks({ raft }: ShardDriver): boolean {
+    const [self, { connected }] = [raft.status().id, this.#network];
+    const waitOf = (id: MemberId) => (id === self ? this.#diskWait : connected.get(id)?.diskWait);
+    return quorumOf(raft.members.configuration, (id) => Number(waitOf(id) === undefined)) === 0;
+  }
+
+  #maintainDisk(now: number): void {
+    const before = this.#diskWait;
+    this.disk.recordSyncs();
+    this.#diskWait = diskWaitOf(this.disk.shortage, this.disk.checkProgress(now));
+    if (this.#diskWait !== before) this.#network.reportVoters?.();
   }
 
   #tick(maintains: boolean): void {
@@ -557,11 +589,11 @@ export class ShardWorker {
       if (maintains) driver.hooks.maintain();
       if (maintains) for (const part of [snapshots, members, versions]) part.tick();
       const { wakeAt } = driver;
-      if (maintains || now >= wakeAt) driver.tick(this.disk.shortage !== undefined);
+      if (maintains || now >= wakeAt) driver.tick(driver.leads && this.#waitsForDisks(driver));
       else this.alarm.set(wakeAt);
     }
     if (maintains) this.driver(0)?.hooks.maintained();
-    if (maintains) this.disk.recordSyncs();
+    if (maintains) this.#maintainDisk(now);
     this.logDriver.advanceSoon();
   }
 

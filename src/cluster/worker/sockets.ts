@@ -146,6 +146,7 @@ export class Sockets implements Network {
       mesh: this.mesh,
       needsSuccessor: isDiscovered && dir === undefined,
       leader: () => this.#leader(),
+      status: () => owner.status(),
       change: (request) => owner.change(request),
       recover: (request) => owner.recover(request),
       peers: () => this.#roster.list(),

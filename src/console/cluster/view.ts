@@ -35,7 +35,7 @@ function stateOf(
   return lacksMajority(peers) && !follows ? 'no quorum' : state;
 }
 
-/** Adds the problems that only the process with the lock can see, such as a full disk. */
+/** Adds the problems that only the process with the lock can see, such as failing snapshots. */
 function withActive(own: Problem[], survey: Survey | undefined): Problem[] {
   const added = survey?.active?.problems.filter(({ name }) => own.every((one) => one.name !== name)) ?? [];
   return [...own, ...added].sort((a, b) => PROBLEM_NAMES.indexOf(a.name) - PROBLEM_NAMES.indexOf(b.name));

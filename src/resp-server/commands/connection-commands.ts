@@ -2,7 +2,9 @@
 
 import { limits } from '../../base/limits.js';
 import { factOf } from '../../commands/facts.js';
+import { memoryUsage } from '../../engine/memory-usage.js';
 import * as encode from '../../resp/codec/encode.js';
+import type { RemoteStatus } from '../../status/problems.js';
 import { ACL } from '../acl/commands.js';
 import { auth } from '../acl/gate.js';
 import type { Client, ServerContext } from '../client.js';
@@ -126,7 +128,13 @@ export const COMMANDS: ReadonlyMap<string, ConnectionCommand> = new Map<string, 
   // For light clients.
   ['HOLDFAST.FORWARD', forward],
   ['HOLDFAST.CHANGES', changesPage],
-  ['HOLDFAST.STATUS', async (_, __, { status }) => encode.bulk(JSON.stringify(await status()))],
+  [
+    'HOLDFAST.STATUS',
+    async (_, __, { status, keyspaces }) => {
+      const reply: RemoteStatus = { ...(await status()), memory: memoryUsage(keyspaces) };
+      return encode.bulk(JSON.stringify(reply));
+    },
+  ],
   [
     'ROLE',
     async (_, __, server) =>

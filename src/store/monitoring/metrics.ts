@@ -9,7 +9,7 @@ import { native } from '../../native/addon.js';
 import type { SharedCounters } from '../../resp-server/shared/shared-counters.js';
 import type { StoreEvents } from '../../status/events.js';
 import type { ClusterMetrics, KeyspaceMetrics } from '../../status/metrics.js';
-import type { MemoryUsage, Problem } from '../../status/problems.js';
+import type { Problem } from '../../status/problems.js';
 import type { CertificateStatus } from '../../status/status.js';
 
 /** The origin of a call: a promise-based method, `store.local`, `store.leased`, or a Redis client or light client. */
@@ -135,17 +135,6 @@ function nativeMetrics(data: LocalData | undefined, counters: SharedCounters | u
     // The keyspaces are closed or faulted.
     return { commands: [], errors: [] };
   }
-}
-
-/**
- * Returns the memory usage, or undefined without a limit. Unlike the full metrics, it takes no segment locks, so a
- * long-running script cannot block the caller.
- */
-export function memoryUsage(keyspaces: readonly number[] = []): MemoryUsage | undefined {
-  const budget = keyspaces[0] === undefined ? null : native.memoryBudget(keyspaces[0]);
-  if (budget === null) return undefined;
-  const { usedBytes: memoryBytes, maxMemory, policy: maxMemoryPolicy } = budget;
-  return { memoryBytes, maxMemory, maxMemoryPolicy, largestShard: largestShardOf(keyspaces) };
 }
 
 function keyspaceMetrics(keyspaces: readonly number[]): KeyspaceMetrics {

@@ -42,6 +42,7 @@ function serviceOf(up: readonly string[], deps: Partial<MemberServiceDeps> = {})
     network: { send: () => true, members: undefined, connected: new Map() },
     mesh: meshOf([2, 3], [1, 2]),
     needsSuccessor: false,
+    status: () => [],
     leader: () => 'self',
     change: () => ({ done: true }),
     recover: () => ({ done: true }),
@@ -116,6 +117,18 @@ describe('whether a peer may stop', () => {
     service.reports.add([{ ...REPORT, ...votersStatus(cluster.raft(1)) }]);
     const reply = await service.request({ action: 'stop', name: 'b' });
     expect(reply).toEqual({ done: false, reason: 'shard 0 has a membership change in progress' });
+  });
+
+  it.each([
+    ['spare', [1, 2], true],
+    ['joining', [1, 2], false],
+    ['spare', [1, 2, 3], false],
+  ] as const)('is false on a spare that is being handed a vote: %s, %j', async (voteState, voters, done) => {
+    const raft = { id: 3, role: 'follower', leader: 1, commit: 1, voters } as const;
+    const own = { ...raft, shard: 0, voteState, isReady: true, revision: 0, hasMajority: true };
+    const service = serviceOf(['a', 'b', 'c'], { status: () => [own] });
+    service.reports.add([{ ...REPORT, voters: [1, 2], current: [1, 2] }]);
+    expect(await service.request({ action: 'stop', name: 'c' })).toMatchObject({ done });
   });
 
   it("is false on a starting process that knows only the initial members' ids", async () => {

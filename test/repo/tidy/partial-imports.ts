@@ -23,7 +23,7 @@ export const CHOOSERS: Readonly<Record<string, string>> = {
 
 /** The status and its displays also describe partial replication, so they may import `DESCRIPTIONS`. */
 const DISPLAYS =
-  /^src\/(status|store\/monitoring|cli|console)\/|^src\/cluster\/(store-status|worker\/shard-status|app\/(metrics|opening))\.ts$/;
+  /^src\/(status|store\/monitoring|cli|console)\/|^src\/engine\/memory-usage\.ts$|^src\/cluster\/(store-status|worker\/shard-status|app\/(metrics|opening))\.ts$/;
 const DESCRIPTIONS = /\/partial\.js$|\/partial\/shard-memory\.js$/;
 
 const IMPORT = /(?:\b((?:im|ex)port type\b[^;']*)from|\bfrom|\bimport)\s*\(?\s*'(\.[^']+)'/g;

@@ -1,4 +1,4 @@
-import { statSync } from 'node:fs';
+import { statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { StoreStatus } from 'holdfast';
 import { describe, expect, test } from 'vitest';
@@ -68,6 +68,27 @@ describe.skipIf(!canMount)('a full disk (needs unshare)', { timeout: 60_000 }, (
     expect(log()).toBeGreaterThan(BLOCK_BYTES);
     expect(await peer.ask('call', 'GET', 'k')).toBe('v');
   });
+
+  test.each(variants([{ shards: 1, isLastBlockUsed: true }], [{ shards: 4, isLastBlockUsed: false }]))(
+    'that the store has filled can be emptied as the error advises: %j',
+    async ({ shards, isLastBlockUsed }) => {
+      await using disk = await SmallDisk.create();
+      await disk.peer.ask('open', { dir: disk.dir, shards, timeoutMs: 1_500 });
+      await expect(async () => {
+        for (let key = 0; ; key++) await disk.peer.ask('call', 'SET', key, value);
+      }).rejects.toThrow('restart the store, run FLUSHALL');
+      await disk.restart();
+      await disk.peer.ask('open', { dir: disk.dir, shards });
+      if (isLastBlockUsed) disk.fill();
+      await disk.peer.ask('call', 'FLUSHALL');
+      const freeBytes = () => statfsSync(join(disk.root, disk.dir)).bavail * BLOCK_BYTES;
+      await expect.poll(freeBytes, { timeout: 20_000 }).toBeGreaterThan(3_000_000);
+      await disk.peer.ask('setLong', 'k', 1_000_000);
+      await disk.restart();
+      await disk.peer.ask('open', { dir: disk.dir, shards });
+      expect(await disk.peer.ask('call', 'KEYS', '*')).toEqual(['k']);
+    },
+  );
 
   test('prevents the first start, with an error', async () => {
     await using disk = await SmallDisk.create();

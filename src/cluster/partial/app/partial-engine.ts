@@ -27,6 +27,11 @@ export class PartialModeEngine extends PeerEngine {
     return LEADER_READS;
   }
 
+  protected override get servedShards(): number[] {
+    const { lacks } = leaderReadsOf(this.peer.worker.mailbox.clients);
+    return super.servedShards.filter((shard) => !lacks(shard));
+  }
+
   protected override newQuorumWatch(onChange: (isLost: boolean) => void): ShardQuorumWatch {
     const { shards, timers } = this.options;
     return new ShardQuorumWatch(

@@ -1,0 +1,70 @@
+/** What probes, `safeToStop()` and errors say about full and hung disks (rule C20). */
+import type { Problem } from 'holdfast';
+import { describe, expect, test } from 'vitest';
+import { Machines } from '../../chaos/machines.js';
+import { variants } from '../../support/effort.js';
+import { type PeerProcess, ProcessCluster } from '../../support/processes.js';
+
+const PATIENT = { timeout: 30_000 };
+const HUNG_MS = 600_000;
+/** More than fits into the reserve of a log. */
+const VALUE = 'x'.repeat(20_000);
+
+const problemsOf = async (peer: PeerProcess) =>
+  (await peer.ask<Problem[]>('problems')).map(({ name, title }) => `${name}: ${title}`);
+
+describe.skipIf(!Machines.areSupported())('bad disks (needs unshare)', { timeout: 90_000 }, () => {
+  test.each(
+    variants(
+      [['DiskFull', {}]],
+      [
+        ['DiskHung', { fsync: 'everysec', shards: 4 }],
+        ['DiskHung', { copies: 3, shards: 4 }],
+      ],
+    ),
+  )('take one member out of the majority and the load balancer: %s %j', async (problem, options) => {
+    await using machines = await Machines.open(['a', 'b', 'c']);
+    await using cluster = await ProcessCluster.open(options, machines);
+    const leader = await cluster.leader('a');
+    const [bad = '', other = ''] = cluster.names.filter((name) => name !== leader);
+    const peers = [bad, other, leader].map((name) => cluster.peer(name));
+    const askAll = (method: string) => Promise.all(peers.map((peer) => peer.ask(method)));
+    if (problem === 'DiskFull') await machines.fill(bad);
+    else machines.slowDisk(bad, HUNG_MS);
+    await cluster.peer(leader).ask('call', 'SET', 'k', VALUE);
+    const healthAfterWrites = async () => {
+      for (let i = 0; i < 30; i++) await cluster.peer(leader).ask('call', 'INCR', `n${i}`);
+      return askAll('health');
+    };
+    await expect.poll(healthAfterWrites, PATIENT).toEqual(['stalled', 'ready', 'ready']);
+    await expect.poll(() => askAll('safeToStop'), PATIENT).toEqual([true, false, false]);
+    for (const peer of peers)
+      expect(await problemsOf(peer)).toContain(`${problem}: The log of ${bad} cannot be written`);
+    if (problem !== 'DiskFull') return;
+    await machines.free(bad);
+    await expect.poll(() => askAll('safeToStop'), PATIENT).toEqual([true, true, true]);
+    expect(await askAll('health')).toEqual(['ready', 'ready', 'ready']);
+  });
+
+  test.each(variants([{ names: ['a'], timeoutMs: 5_000 }], [{ names: ['a', 'b', 'c'], timeoutMs: 20_000 }]))(
+    'leave every process ready if all of them hang, and are named in errors: $names',
+    async (options) => {
+      await using machines = await Machines.open(options.names);
+      await using cluster = await ProcessCluster.open(options, machines);
+      await cluster.peer('a').ask('call', 'SET', 'k', 'v');
+      for (const name of cluster.names) machines.slowDisk(name, HUNG_MS);
+      await expect(cluster.peer('a').ask('call', 'SET', 'k', 'late')).rejects.toMatchObject({
+        code: 'TIMEOUT',
+        message: expect.stringContaining(
+          `The log in ${cluster.dir('a')} cannot be written, because the disk`,
+        ),
+      });
+      for (const peer of cluster.names.map((name) => cluster.peer(name))) {
+        await expect
+          .poll(() => problemsOf(peer), PATIENT)
+          .toContain('DiskHung: The log of a cannot be written');
+        expect([await peer.ask('call', 'GET', 'k'), await peer.ask('health')]).toEqual(['v', 'ready']);
+      }
+    },
+  );
+});
