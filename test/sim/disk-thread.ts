@@ -33,6 +33,7 @@ export class VirtualDiskThread extends DiskThread {
   /** What the device has seen during the current native call. A violation could not be thrown through that call. */
   readonly #seen: (() => void)[] = [];
   #writtenBytes = 0;
+  #wasRefused = false;
   #isBusy = false;
   #isTickDue = false;
 
@@ -63,12 +64,15 @@ export class VirtualDiskThread extends DiskThread {
   serve(): void {
     const disk = this.#native;
     if (disk === undefined || this.#isBusy) return;
-    if (this.#isTickDue) this.#run(() => disk.tick(this.#device));
+    if (this.#isTickDue && this.#disk.trouble !== 'hung') this.#run(() => disk.tick(this.#device));
     this.#isTickDue = false;
     this.#writtenBytes = 0;
     this.#isBusy = this.#run(() => disk.write(this.#device));
+    // A refused write starts no round, but the shortage has to be reported.
+    if (this.#wasRefused) this.process.after(0, 'io', () => this.#native === disk && this.takeEvents());
+    this.#wasRefused = false;
     if (!this.#isBusy) return;
-    this.process.after(this.#disk.duration(this.#writtenBytes), 'io', () => {
+    this.#disk.complete(this.process, this.#writtenBytes, () => {
       this.#isBusy = false;
       if (this.#native !== disk) return;
       this.#run(() => disk.settle(this.#device));
@@ -107,6 +111,9 @@ export class VirtualDiskThread extends DiskThread {
 
   readonly #device: TestDevice = {
     write: (fd, bytes, offset, path) => {
+      const result = this.#disk.write(fd, bytes, offset);
+      this.#wasRefused ||= result < 0;
+      if (result < 0) return result;
       const log = this.#logOf(path);
       this.#writtenBytes += bytes.length;
       if (log !== undefined && offset > 0)
@@ -114,7 +121,7 @@ export class VirtualDiskThread extends DiskThread {
           () => log.durable.append(bytes),
           () => this.written(log),
         );
-      return this.#disk.write(fd, bytes, offset);
+      return result;
     },
     sync: (fd, path) => {
       const log = this.#logOf(path);

@@ -9,9 +9,11 @@ import {
   statSync,
   writeSync,
 } from 'node:fs';
+import { constants } from 'node:os';
 import { join } from 'node:path';
 import { shardDirectory } from '../../src/disk/identity.js';
 import { DurableLog } from './durable-log.js';
+import type { Process } from './process.js';
 import type { Random } from './random.js';
 import type { World } from './world.js';
 
@@ -27,6 +29,12 @@ interface Write {
 /** How a process or its host ended: `kill` keeps what was written, `powerFailure` only what was synced. */
 export type Death = 'kill' | 'powerFailure';
 
+/** On a `full` disk no file can grow. On a `hung` disk no operation returns. */
+export const DISK_TROUBLES = ['full', 'hung'] as const;
+export type DiskTrouble = (typeof DISK_TROUBLES)[number];
+
+const HUNG_POLL_MS = 50;
+
 /** The disk of one host: real log files. Each write is in the page cache until its file is synced. */
 export class Disk {
   readonly dir: string;
@@ -34,6 +42,7 @@ export class Disk {
   /** Mean time of a sync. */
   syncMs: number;
   bytesPerMs: number;
+  trouble: DiskTrouble | undefined;
   readonly #logs: readonly DurableLog[];
   /** By inode, also of processes that have ended. */
   readonly #unsynced = new Map<number, Write[]>();
@@ -59,8 +68,23 @@ export class Disk {
     return bytes / this.bytesPerMs + this.#random.between(0.2, 1.8) * this.syncMs;
   }
 
+  /** Runs `done` in `process` when `bytes` have been written and synced. */
+  complete(process: Pick<Process, 'after'>, bytes: number, done: () => void): void {
+    const finish = (): unknown =>
+      this.trouble === 'hung' ? process.after(HUNG_POLL_MS, 'io', finish) : done();
+    process.after(this.duration(bytes), 'io', finish);
+  }
+
+  /** Throws like Node.js on a full disk. */
+  checkSpace(): void {
+    if (this.trouble === 'full')
+      throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
+  }
+
+  /** Returns the number of bytes written, or a negative `errno`. */
   write(fd: number, bytes: Buffer, position: number): number {
     const { ino, size } = fstatSync(fd);
+    if (this.trouble === 'full' && position + bytes.length > size) return -constants.errno.ENOSPC;
     const before = Buffer.alloc(Math.max(0, Math.min(bytes.length, size - position)));
     readSync(fd, before, 0, before.length, position);
     const writes = this.#unsynced.get(ino) ?? [];

@@ -1,7 +1,7 @@
 import { HoldfastError } from '../../src/base/errors.js';
 import type { MemberRequest } from '../../src/engine/member-requests.js';
 import type { MemberId } from '../../src/raft/types.js';
-import type { Death } from './disk.js';
+import { type Death, DISK_TROUBLES } from './disk.js';
 import type { Peer } from './peer.js';
 import type { Random } from './random.js';
 import { FAULTS, type FaultKind } from './swarm.js';
@@ -64,6 +64,13 @@ export class Faults {
       const syncMs = this.#world.swarm.disk.syncMs * this.#random.pick([1, 1, 30, 300]);
       // A sync that is in flight at the end of the faults delays the leader that must exist then.
       peer.disk.syncMs = Math.min(3_000, syncMs);
+    },
+    badDisk: ({ disk, hasDirectory }) => {
+      if (!hasDirectory) return;
+      disk.trouble = this.#random.pick(DISK_TROUBLES);
+      this.#world.scheduler.after(this.#random.around(this.#random.pick([300, 5_000])), () => {
+        disk.trouble = undefined;
+      });
     },
     transfer: (peer) => this.#transfer(peer, this.#random.pick(this.#world.ids)),
     campaign: (peer) => peer.run(this.#shard, (driver) => driver.campaign()),

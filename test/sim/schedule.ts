@@ -193,6 +193,7 @@ function heal(world: World, faults: Faults): Peer[] {
   world.network.calm(world.random.pick([5, 1e9]));
   for (const peer of world.peers) {
     peer.disk.syncMs = Math.min(1, world.swarm.disk.syncMs);
+    peer.disk.trouble = undefined;
     peer.process?.resume();
     faults.restart(peer);
   }

@@ -50,6 +50,7 @@ export class VirtualSnapshotFiles implements SnapshotIo {
   }
 
   readonly save: typeof saveSnapshot = async (_keyspaces, take, { signal } = {}) => {
+    this.#disk.checkSpace();
     let taken = take();
     while (taken === undefined) {
       await new Promise<void>((resolve) => this.#process.after(LOOK_EVERY_MS, 'timers', resolve));
@@ -129,7 +130,10 @@ export class VirtualSnapshotFiles implements SnapshotIo {
           bytesRead: readSync(descriptor, buffer, offset, length, position),
         })),
       write: (bytes, offset, length) =>
-        this.#work(length, () => ({ bytesWritten: writeSync(descriptor, bytes, offset, length) })),
+        this.#work(length, () => {
+          this.#disk.checkSpace();
+          return { bytesWritten: writeSync(descriptor, bytes, offset, length) };
+        }),
       sync: () => this.#work(0, () => fsyncSync(descriptor)),
       close: async () => {
         if (this.#descriptors.delete(descriptor)) closeSync(descriptor);
@@ -140,7 +144,7 @@ export class VirtualSnapshotFiles implements SnapshotIo {
   /** Does the work when its time has passed. A process that ends before never learns of it. */
   #work<T>(bytes: number, work: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
-      this.#process.after(this.#disk.duration(bytes), 'io', () => {
+      this.#disk.complete(this.#process, bytes, () => {
         try {
           resolve(work());
         } catch (error) {

@@ -113,13 +113,23 @@ export const FAULTS = [
   'reshard',
   'borrow',
   'exile',
+  'badDisk',
 ] as const;
 export type FaultKind = (typeof FAULTS)[number];
 
 /** Faults of hosts, see {@link addHostFaults}. */
-const HOST_FAULTS = ['suspend', 'suspendAll', 'setClock', 'loseLog', 'replace', 'add', 'remove'] as const;
+const HOST_FAULTS = [
+  'suspend',
+  'suspendAll',
+  'setClock',
+  'loseLog',
+  'replace',
+  'add',
+  'remove',
+  'badDisk',
+] as const;
 
-/** Adds suspended hosts, wrong wall clocks, lost logs, changes of the members, full queues and large values to a schedule. */
+/** Adds suspended hosts, wrong wall clocks, lost logs, bad disks, changes of the members, full queues and large values to a schedule. */
 export function addHostFaults(swarm: Swarm, random: Random): Swarm {
   const weights = { ...swarm.weights };
   for (const kind of HOST_FAULTS) weights[kind] = random.chance(0.6) ? random.next() : 0;

@@ -431,7 +431,8 @@ export class World {
       const { lineage } = this.deployment ?? {};
       if (lineage?.applies(peer, shard, entry, commitTermOf(peer, shard)) === false) return;
       if (groupMs !== undefined) truth.logs.time(index, groupMs);
-      if (!truth.logs.applies(peer.id, applied, current)) return this.checkReadLease(peer, shard);
+      if (!truth.logs.applies(peer.id, applied, current, this.scheduler.now))
+        return this.checkReadLease(peer, shard);
       this.releases.committed(shard, entry);
       this.messages?.committed(shard, index, peer);
       if (index === truth.logs.committed) this.partialMode?.committed(shard, entry, peer);

@@ -17,6 +17,8 @@ export interface Applied {
 interface Committed extends Applied {
   /** Term of the peer that applied it first. Leaders of later terms have to have the entry. */
   readonly seenIn: Term;
+  /** When it was first applied. */
+  readonly atMs: number;
 }
 
 /** The log of one shard: all peers apply the same entries, and no later leader lacks one of them. */
@@ -41,11 +43,16 @@ export class Logs {
     return { index: 0, term: 0 };
   }
 
+  /** Returns the newest entry that was committed by this time. */
+  committedBy(ms: number): EntryId | undefined {
+    return [...this.#committed.values()].findLast(({ atMs }) => atMs <= ms);
+  }
+
   /** A peer has applied an entry. Returns whether it is the first one. */
-  applies(id: MemberId, applied: Applied, term: Term): boolean {
+  applies(id: MemberId, applied: Applied, term: Term, atMs = 0): boolean {
     const known = this.#committed.get(applied.index);
     if (known === undefined) {
-      this.#committed.set(applied.index, { ...applied, seenIn: term });
+      this.#committed.set(applied.index, { ...applied, seenIn: term, atMs });
       this.#newest = Math.max(this.#newest, applied.index);
       return true;
     }

@@ -1,4 +1,4 @@
-/** Checks a "safe to stop" answer against the connections that really exist (rule C17). */
+/** Checks a "safe to stop" answer against the connections and logs that really exist (rules C17 and C20). */
 import { votersOf } from '../../../src/raft/configuration.js';
 import { majority } from '../../../src/raft/quorum.js';
 import type { MemberId } from '../../../src/raft/types.js';
@@ -21,6 +21,25 @@ export function checkConnectedMajority(world: World, peer: Peer, answer: string)
       'connected majority',
       () =>
         `${answer} lets ${peer.id} stop, but the voters [${remaining}] of shard ${shard} are not connected`,
+    );
+  }
+}
+
+/** The bound that rule C20 documents: 3 s for a member to store an entry, and 2 s for which a report stays valid. */
+export const STORED_WITHIN_MS = 5_000;
+
+/** `safeToStop()` has allowed `peer` to stop. A majority without it must have stored all but the newest committed entries. */
+export function checkStoringMajority(world: World, peer: Peer): void {
+  for (const [shard, { logs }] of world.truths.entries()) {
+    const configuration = peer.members(shard)?.configuration;
+    const voters = configuration ? votersOf(configuration) : [];
+    const due = logs.committedBy(world.scheduler.now - STORED_WITHIN_MS);
+    if (due === undefined || voters.length === 1 || !voters.includes(peer.id)) continue;
+    const storing = voters.filter((id) => id !== peer.id && world.peer(id).holds(shard, due.index, due.term));
+    check(
+      storing.length >= majority(voters.length),
+      'storing majority',
+      () => `${peer.id} may stop, but only [${storing}] have stored entry ${due.index} of shard ${shard}`,
     );
   }
 }

@@ -11,12 +11,14 @@ import { RollCallRules } from '../../../src/cluster/roll-call/rules.js';
 import { Barriers } from '../../../src/cluster/shard/barriers.js';
 import { ShardDriver } from '../../../src/cluster/shard/shard-driver.js';
 import { Sockets } from '../../../src/cluster/worker/sockets.js';
+import { DiskThread } from '../../../src/disk/disk-thread.js';
 import type { Hello } from '../../../src/net/handshake.js';
 import { type Member, revisionOf } from '../../../src/raft/configuration.js';
 import { Promises } from '../../../src/raft/lease.js';
 import { Raft } from '../../../src/raft/raft.js';
-import { type Defect, eachLog, replace, replaceGetter, rules } from '../defect.js';
+import { type Defect, eachLog, replace, replaceGetter, rules, together } from '../defect.js';
 import { NEIGHBOUR_IDS } from '../peer.js';
+import { DISK_SCENARIOS } from './bad-disks.js';
 import { Deployment } from './deployment.js';
 import { IDENTITY_SCENARIOS } from './identity.js';
 import { VirtualLink } from './link.js';
@@ -34,6 +36,9 @@ function decides<K extends keyof RollCallRules>(name: K, wrong: RollCallRules[K]
 
 /** Each process takes the voters that it reaches for connected to each other. */
 const ignoresSplits = () => replace(Mesh.prototype, 'splitAmong', () => () => []);
+
+/** No process notices that its own disk hangs. */
+const ignoresHangs = () => replace(DiskThread.prototype, 'checkProgress', () => () => 0);
 
 /** Returns an `install` that changes what each process states about itself. */
 function changesHello(change: (hello: Hello) => Partial<Hello>) {
@@ -212,6 +217,22 @@ export const LIST_DEFECTS = {
     symptom: /no loss by one crash/,
     install: () => replace(MemberService.prototype, 'request', () => async () => ({ done: true })),
     swarm: LIST_SCENARIOS.closeThenCrash,
+  },
+  'stuck-member-counts': {
+    text: 'C20: a member counts as caught up while it is close behind, however long it has been stuck',
+    symptom: /storing majority/,
+    install: () =>
+      together(
+        ignoresHangs(),
+        replace(Raft.prototype, 'dueIndex', () => () => 0),
+      ),
+    swarm: DISK_SCENARIOS.hungFollower,
+  },
+  'hung-disk-deposes': {
+    text: 'E10: a leader steps down although a hung disk prevents any election',
+    symptom: /reads without disks/,
+    install: ignoresHangs,
+    swarm: DISK_SCENARIOS.hungSoleVoter,
   },
   'any-cluster-is-joined': {
     text: 'I5: an empty process accepts the first bootstrap record that it is offered',

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { repetitions } from '../../support/effort.js';
 import { runSchedule } from '../schedule.js';
 import { explain, search, UNTIMED } from '../search.js';
+import { DISK_SCENARIOS } from './bad-disks.js';
 import { IDENTITY_SCENARIOS } from './identity.js';
 import { LIST_SCENARIOS } from './scenarios.js';
 import { STALE_DNS_SCENARIOS } from './stale-dns.js';
@@ -30,12 +31,11 @@ describe('simulated deployments with a list of peers', UNTIMED, () => {
     expect(explain(await search(1, repetitions(2, 15), { flavour: 'rollouts' }), 'rollouts')).toBe('nothing');
   });
 
-  it.each(Object.entries({ ...LIST_SCENARIOS, ...IDENTITY_SCENARIOS, ...STALE_DNS_SCENARIOS }))(
-    'keep the promise in the scenario %s',
-    async (_, swarm) => {
-      expect((await search(1, repetitions(1, 5), { swarm }))?.failure).toBeUndefined();
-    },
-  );
+  it.each(
+    Object.entries({ ...LIST_SCENARIOS, ...IDENTITY_SCENARIOS, ...STALE_DNS_SCENARIOS, ...DISK_SCENARIOS }),
+  )('keep the promise in the scenario %s', async (_, swarm) => {
+    expect((await search(1, repetitions(1, 5), { swarm }))?.failure).toBeUndefined();
+  });
 
   it('repeat exactly with the same seed', async () => {
     const run = () => runSchedule(1, { flavour: 'discovery', faultsMsMax: 2_000 });

@@ -1,7 +1,7 @@
 /** The steps of rollouts and scenarios with a list of peers. */
 import { decodeText } from '../../../src/cluster/app/client.js';
 import type { Message } from '../../../src/raft/types.js';
-import { checkConnectedMajority } from '../checkers/stops.js';
+import { checkConnectedMajority, checkStoringMajority } from '../checkers/stops.js';
 import { check } from '../checkers/violation.js';
 import type { Peer } from '../peer.js';
 import type { World } from '../world.js';
@@ -49,17 +49,25 @@ export class Script {
     return peers;
   }
 
-  /** Waits until a process says that it is safe to stop, as the hook of a StatefulSet does. */
-  async untilSafe(peer: Peer): Promise<void> {
+  /** Asks a process whether it is safe to stop, and checks a yes. */
+  async isSafe(peer: Peer): Promise<boolean> {
     let isSafe = false;
     const ask = async () => {
       isSafe ||= (await peer.process?.listed?.safeToStop()) === true;
     };
-    await this.require(() => {
-      peer.process?.after(0, 'io', () => void ask().catch((error) => this.world.failed(error)));
-      return isSafe ? undefined : `${peer.id} is not safe to stop`;
-    });
+    peer.process?.after(0, 'io', () => void ask().catch((error) => this.world.failed(error)));
+    await this.wait(20);
+    if (!isSafe) return false;
     checkConnectedMajority(this.world, peer, 'safeToStop()');
+    checkStoringMajority(this.world, peer);
+    return true;
+  }
+
+  /** Waits until a process says that it is safe to stop, as the hook of a StatefulSet does. */
+  async untilSafe(peer: Peer): Promise<void> {
+    const untilMs = this.world.scheduler.now + PATIENCE_MS;
+    while (!(await this.isSafe(peer)))
+      check(this.world.scheduler.now < untilMs, 'liveness', () => `${peer.id} is not safe to stop`);
   }
 
   /** Closes a process, and starts the next one with its name and its directory. Does not wait until that one is open. */
