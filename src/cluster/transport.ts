@@ -8,6 +8,7 @@ import type { Hello } from '../net/handshake.js';
 import type { PeerConnection } from '../net/peer-link.js';
 import { type Configuration, memberIdOf, memberOf } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message, Milliseconds } from '../raft/types.js';
+import type { DiskWait } from '../status/disk-stall.js';
 import type { PeerStatus, RespPort } from '../status/status.js';
 import { type DigestReport, encodeDigestReport } from './comparison.js';
 import type { PartialModeReport } from './partial-protocol.js';
@@ -79,6 +80,8 @@ export interface Report extends PartialModeReport {
   readonly backup?: BackupReport | undefined;
   /** See `Roster.processes`. */
   readonly processes?: PeerStatus['processes'];
+  /** C20: what the sender's log writes are waiting for. */
+  readonly diskWait?: DiskWait | undefined;
   /** S6: the last wall-clock time at which any process had a change feed, if recent. Every process gossips it. */
   readonly feedReadAtMs?: number | undefined;
 }

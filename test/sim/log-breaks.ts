@@ -58,9 +58,7 @@ function forgetfulLeader(): () => void {
   return together(
     replace(LogDriver.prototype, 'receive', (original) => {
       return function (this: LogDriver, from, frame, start, end) {
-        return frame.readUInt8(5) === FrameKind.propose
-          ? start
-          : original.call(this, from, frame, start, end);
+        return frame[5] === FrameKind.propose ? start : original.call(this, from, frame, start, end);
       };
     }),
     replace(ShardDriver.prototype, 'proposal', (original) => {

@@ -134,10 +134,7 @@ export class VirtualPlatform {
       list: (_, deps) =>
         settings.isDiscovered && deployment && cache
           ? new DiscoveredList(deployment.names.readerOf(peer, process, cache), { ...deps, clock, probe })
-          : Object.assign(new FixedList(settings.peers, settings.self, clock), {
-              start() {},
-              async close() {},
-            }),
+          : new FixedList(settings.peers, settings.self, clock, { probe, onChange: deps.onChange }),
       directorySocket: () =>
         joined && {
           dials: true,

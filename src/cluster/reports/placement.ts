@@ -125,4 +125,5 @@ export class Placement {
   }
 }
 
-const reachOf = ({ report }: ConnectedPeer): number => report?.reach ?? 0;
+/** Like a closing member, a member that is waiting for its disk must not be handed any shards. */
+const reachOf = ({ report }: ConnectedPeer): number => (report?.diskWait ? 0 : (report?.reach ?? 0));

@@ -61,7 +61,9 @@ export class Reports {
       const isResigning = placement.isResigning(report.shard);
       return isResigning ? { ...report, isResigning } : report;
     });
+    roster.diskWait = statuses[0]?.diskWait;
     const own = {
+      diskWait: roster.diskWait,
       feedReadAtMs: run.noteFeeds(),
       processes: roster.processes,
       reach: placement.reach,
@@ -140,7 +142,8 @@ export class Reports {
       sockets.dial();
     }
     if (isNew('links')) sockets.dial();
-    if (isNew('resp') || isNew('processes') || listing || hasNewCluster) this.deps.changed('none');
+    if (isNew('resp') || isNew('processes') || isNew('diskWait') || listing || hasNewCluster)
+      this.deps.changed('none');
     // A process may have ignored our members until it joined the cluster, so resend them in the next report.
     if (hasNewCluster) this.#sentState = undefined;
     if (!membership.sharesCluster(from)) return;

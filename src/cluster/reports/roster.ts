@@ -2,6 +2,7 @@ import { type Hello, zeroId } from '../../net/handshake.js';
 import type { Link } from '../../net/link.js';
 import { type Member, memberOf } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
+import { type DiskWait, diskStallOf } from '../../status/disk-stall.js';
 import type { RespPort } from '../../status/status.js';
 import type { KnownMembers, KnownProcess } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
@@ -25,6 +26,8 @@ export class Roster {
   resp: RespPort | undefined;
   readonly #respPorts = new RespPorts();
   readonly #deps: RosterDeps;
+  /** What the log writes of this process were waiting for at its last report. */
+  diskWait: DiskWait | undefined;
 
   constructor(deps: RosterDeps) {
     this.#deps = deps;
@@ -62,13 +65,15 @@ export class Roster {
 function processOf(
   process: Member & Pick<Hello, 'clusterId' | 'peerKind'>,
   isStandby: boolean,
-  { processes }: Pick<Report, 'processes'> = {},
+  { processes, diskWait }: Pick<Report, 'processes' | 'diskWait'> = {},
 ): KnownProcess {
+  const diskStall = diskStallOf(diskWait);
   return {
     ...memberOf(process),
     ...(process.clusterId === zeroId && { isEmpty: true }),
     ...(process.peerKind === 'replica' && { isReplica: true }),
     ...(isStandby && { isStandby }),
     ...(processes && { processes }),
+    ...(diskStall && { diskStall }),
   };
 }

@@ -56,6 +56,7 @@ export class PeerNetwork implements Network {
       mesh: this.mesh,
       needsSuccessor: isDiscovered && dir === undefined,
       leader: () => this.#leader(),
+      status: () => run.worker.status(),
       change: (request) => run.worker.change(request),
       recover: run.recover,
       peers: () => this.roster.list(),

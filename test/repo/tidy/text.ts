@@ -202,7 +202,6 @@ export function preloadedThreads(file: SourceFile): string[] {
 /** The files that may search a message, and why its text is not ours to change. */
 const MESSAGE_READERS: Readonly<Record<string, string>> = {
   'src/cli/rdb/remote.ts': 'a RESP error code',
-  'src/cluster/app/peer-engine.ts': 'the last copy of the data has no field yet',
   'src/cluster/archive/storage/s3-errors.ts': 'errors of the SDK and of OpenSSL',
   'src/commands/api/discarded.ts': 'a reply of Redis',
   'src/commands/call-error.ts': 'a RESP error code',
