@@ -1,6 +1,7 @@
 /** What probes, `safeToStop()` and errors say about full and hung disks (rule C20). */
-import type { Problem } from 'holdfast';
+import type { Problem, StoreStatus } from 'holdfast';
 import { describe, expect, test } from 'vitest';
+import { LIMITS } from '../../../src/raft/limits.js';
 import { Machines } from '../../chaos/machines.js';
 import { variants } from '../../support/effort.js';
 import { type PeerProcess, ProcessCluster } from '../../support/processes.js';
@@ -9,6 +10,8 @@ const PATIENT = { timeout: 30_000 };
 const HUNG_MS = 600_000;
 /** More than fits into the reserve of a log. */
 const VALUE = 'x'.repeat(20_000);
+/** A key in each of four shards. */
+const KEY_OF_SHARD = ['b', 'c', 'd', 'a'];
 
 const problemsOf = async (peer: PeerProcess) =>
   (await peer.ask<Problem[]>('problems')).map(({ name, title }) => `${name}: ${title}`);
@@ -31,13 +34,18 @@ describe.skipIf(!Machines.areSupported())('bad disks (needs unshare)', { timeout
     const askAll = (method: string) => Promise.all(peers.map((peer) => peer.ask(method)));
     if (problem === 'DiskFull') await machines.fill(bad);
     else machines.slowDisk(bad, HUNG_MS);
-    await cluster.peer(leader).ask('call', 'SET', 'k', VALUE);
-    const healthAfterWrites = async () => {
-      for (let i = 0; i < 30; i++) await cluster.peer(leader).ask('call', 'INCR', `n${i}`);
-      return askAll('health');
+    // A member still commits in the shards that it leads, through its followers.
+    const { shards } = await cluster.peer(leader).ask<StoreStatus>('status');
+    const key = KEY_OF_SHARD[shards.findLastIndex((shard) => shard.leader !== bad)];
+    const afterWrite = (method: string) => async () => {
+      await cluster.peer(leader).ask('call', 'SET', key, 'small');
+      return askAll(method);
     };
-    await expect.poll(healthAfterWrites, PATIENT).toEqual(['stalled', 'ready', 'ready']);
-    await expect.poll(() => askAll('safeToStop'), PATIENT).toEqual([true, false, false]);
+    await cluster.peer(leader).ask('call', 'SET', key, VALUE);
+    await expect.poll(afterWrite('safeToStop'), PATIENT).toEqual([true, false, false]);
+    // The member keeps serving from memory until the leader's window of unacknowledged entries is full.
+    await cluster.peer(leader).ask('setLong', key, LIMITS.inflightBytesMax);
+    await expect.poll(afterWrite('health'), PATIENT).toEqual(['stalled', 'ready', 'ready']);
     for (const peer of peers)
       expect(await problemsOf(peer)).toContain(`${problem}: The log of ${bad} cannot be written`);
     if (problem !== 'DiskFull') return;
