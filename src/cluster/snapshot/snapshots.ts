@@ -291,7 +291,9 @@ export class Snapshots {
   }
 
   protected shortenFiles(entryId: EntryId): void {
-    this.#deps.log.compact(this.#freesVolume ? Number.POSITIVE_INFINITY : entryId.index);
+    this.#deps.log.compact(entryId.index);
+    // This cannot replace the call above, because it deletes nothing if an entry follows the snapshot.
+    if (this.#freesVolume) this.#deps.log.compact(Number.POSITIVE_INFINITY);
   }
 
   /**

@@ -23,6 +23,8 @@ import {
   type SnapshotAck,
 } from '../../../src/net/codec/snapshot-codec.js';
 import type { EntryId } from '../../../src/raft/types.js';
+import { openLog } from '../../disk/directories.js';
+import { entry, vote } from '../../disk/records.js';
 import { until } from '../../net/links.js';
 
 const time = { groupMs: 0, wallMs: 0, trustedMs: 0, addedMs: 0, outagePending: false };
@@ -224,10 +226,27 @@ const setUp = (overrides: Overrides = {}) => {
     frames
       .filter(({ to, kind }) => kind === FrameKind.snapshotAck && (from === undefined || to === from))
       .map(({ body }) => decodeSnapshotAck(body));
-  return { snapshots, events, frames, way, acks, state, status, saving, loading, offer, chunk };
+  return { snapshots, parts, events, frames, way, acks, state, status, saving, loading, offer, chunk };
 };
 
 const aWhile = () => sleep(30);
+
+it('a snapshot frees a full volume even if an entry follows it', async () => {
+  const { snapshots, parts, saving } = setUp();
+  const logDir = join(dir, 'log');
+  const { log } = openLog(logDir, { shard: 0, clusterId: 'c1'.repeat(16), segmentBytes: 400 });
+  log.append([vote(1, 1)]);
+  for (let index = 1; index <= parts.machine.applied + 1; index++)
+    log.append([entry(index, 1, 'x'.repeat(400))]);
+  const filesBefore = readdirSync(logDir).length;
+  Object.assign(parts, { fullVolume: { prepareCompaction: () => true } });
+  Object.assign(parts.log, { setBase: log.setBase.bind(log), compact: log.compact.bind(log) });
+  saving.open();
+  snapshots.tick();
+  await until(() => !snapshots.isCompacting);
+  log.close();
+  expect(readdirSync(logDir).length).toBeLessThan(filesBefore);
+});
 
 describe('chunks that arrive in one turn', () => {
   const texts = [...'abcdefghijklmnopqrstuvwxyz0123'].map((letter) => letter.repeat(200_000));
