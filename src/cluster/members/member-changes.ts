@@ -23,6 +23,7 @@ import {
 } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
+import { diskStallOf } from '../../status/disk-stall.js';
 import type { Clock } from '../clock.js';
 import { isCurrent, readiestOf } from '../followers.js';
 import type { DriverStatus, VoteState } from '../protocol.js';
@@ -328,7 +329,7 @@ export class MemberChanges {
     if (member !== undefined) return this.#add(configuration, { action: 'add', name }, member);
     const process = this.processOf(name);
     if (process === undefined) return waiting(this.#whyMissing(name));
-    if (!isCurrent(this.#deps.driver.raft, process.id)) return waiting(`${name} is copying the data`);
+    if (!this.hasData(process.id)) return waiting(`${name} is copying the data`);
     return this.startWhenConnected(configuration, [...configuration.members, process]);
   }
 
@@ -353,7 +354,7 @@ export class MemberChanges {
     if (successor !== undefined) throw refused(`${by} is already a member`);
     const process = this.processOf(by);
     if (process === undefined) return waiting(this.#whyMissing(by));
-    if (!isCurrent(this.#deps.driver.raft, process.id)) return waiting(`${by} is copying the data`);
+    if (!this.hasData(process.id)) return waiting(`${by} is copying the data`);
     return this.remove(configuration, member, process);
   }
 
@@ -373,8 +374,14 @@ export class MemberChanges {
     return [members];
   }
 
+  /** C20: whether a process is caught up and can stay so. In an idle shard, only its report reveals a bad disk. */
+  protected readonly hasData = (id: MemberId): boolean => {
+    const { driver, network } = this.#deps;
+    return isCurrent(driver.raft, id) && !diskStallOf(network.connected.get(id)?.report?.diskWait);
+  };
+
   protected succession(configuration = this.#deps.driver.raft.members.configuration): Succession {
-    const { network, driver, voters, isVolatile = false } = this.#deps;
+    const { network, voters, isVolatile = false } = this.#deps;
     return new Succession(configuration, {
       self: this.#self,
       stays: this.stays,
@@ -382,7 +389,7 @@ export class MemberChanges {
       voters,
       isVolatile,
       passesToSpares: this.#givesUpTheDead,
-      hasData: (id) => isCurrent(driver.raft, id),
+      hasData: this.hasData,
       isOverdue: ({ name }) => this.#givenUp.includes(name),
     });
   }
@@ -478,7 +485,7 @@ export class MemberChanges {
    * could commit until that transfer finished.
    */
   #isSafe(before: readonly MemberId[], after: readonly MemberId[]): boolean {
-    const hasData = (id: MemberId) => isCurrent(this.#deps.driver.raft, id);
+    const { hasData } = this;
     const added = after.filter((id) => !before.includes(id));
     return added.every(hasData) && after.filter(hasData).length >= majority(after.length);
   }
@@ -492,7 +499,7 @@ export class MemberChanges {
     const { driver, network, self } = this.#deps;
     const staying = votersOf(next);
     const candidates = votersOf(current).filter((id) => staying.includes(id) && network.isUp(id));
-    const transferee = readiestOf(driver.raft, candidates) ?? candidates[0];
+    const transferee = readiestOf(driver.raft, candidates.filter(this.hasData)) ?? candidates[0];
     if (!staying.includes(self.id) && transferee !== undefined) driver.transfer(transferee);
     else if (staying.includes(self.id) || next.outgoing.length > 0) driver.change(next);
   }

@@ -56,6 +56,15 @@ it('a spare replaces one of two members that are down (C8)', () => {
   expect(run()).toEqual([1, 6, 3, 4, 5]);
 });
 
+it('a spare with a bad disk gets no vote, even if it has every entry of an idle shard (C20)', () => {
+  const { run, connected } = lead(new Cluster({ replicas: 1 }), [2, 4]);
+  const spare = connected.get(4) ?? expect.fail('not connected');
+  spare.report = rowOf(4, { diskWait: 'space' }).report;
+  expect(run()).toEqual([1, 2, 3]);
+  spare.report = rowOf(4, { diskWait: 'slow' }).report;
+  expect(run()).toEqual([1, 2, 4]);
+});
+
 it('adding a voter completes only once its new process can vote', () => {
   const { changes, run, connected } = lead(new Cluster({ replicas: 1 }), [2, 4]);
   connected.set(4, { ...(connected.get(4) ?? expect.fail('not connected')), name: 'p3' });
@@ -103,6 +112,18 @@ describe('a departure (C12)', () => {
     }
     const waits = { done: false, reason: 'the new process of p2 is copying the data' };
     expect([leave(2), leave(3)]).toEqual([waits, waits]);
+  });
+
+  it('does not count on a voter with a bad disk (C20)', () => {
+    const { changes, run, connected } = lead(new Cluster({ peers: 5 }), [2, 3, 4]);
+    connected.set(6, rowOf(6, undefined, { name: 'p5', address: '' }));
+    const leave = () =>
+      changes.request({ action: 'leave', id: 2, runId: 'run', isDurable: true, connected: [] });
+    leave();
+    run();
+    expect(leave().done).toBe(true);
+    Object.assign(connected.get(3) ?? {}, rowOf(3, { diskWait: 'hung' }));
+    expect(leave()).toEqual({ done: false, reason: 'the new process of p5 is copying the data' });
   });
 
   it('of a dispensable voter waits for its own successor, even one that the leader has not seen yet', () => {

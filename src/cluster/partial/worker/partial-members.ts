@@ -7,7 +7,6 @@ import {
   rowOf,
 } from '../../../raft/configuration.js';
 import type { MemberId } from '../../../raft/types.js';
-import { isCurrent } from '../../followers.js';
 import type { LeaderReports } from '../../leader-reports.js';
 import {
   hasReached,
@@ -86,9 +85,9 @@ export class PartialModeMembers extends MemberChanges {
    * that only shard 0 stores are left out.
    */
   protected override adopt(current: Configuration, decided: Configuration): void {
-    const { shard, driver } = this.#deps;
+    const { shard } = this.#deps;
     const { copies: _, placement: __, recoveries: ___, ...shared } = decided;
-    const view = { hasData: (id: MemberId) => isCurrent(driver.raft, id), isRunning: this.#isRunning };
+    const view = { hasData: this.hasData, isRunning: this.#isRunning };
     const next = { ...shared, members: nextOfRow(current, decided, shard, view) };
     if (!hasReached(current, next)) this.begin(current, next);
   }
