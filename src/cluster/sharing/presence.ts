@@ -58,12 +58,20 @@ export function protectProcessesFolder(dir: string): void {
     if (user === undefined) return;
     if (!mayWriteBeside(found, user)) checkDataDirectory(dir);
     if ((found.mode & 0o077) === 0) return;
-    // Only its owner can tighten a folder that the store's previous user has left. Its group was granted the data anyway.
+    // Only its owner can tighten a folder that the store's previous user has left.
     if (!isGranted(found, user)) chmodSync(folder, 0o700);
     else if ((found.mode & 0o007) !== 0) throw unsafeFolder(folder, 'is open to all users');
+    else if (!sharesDataWith(dir, found.gid))
+      throw unsafeFolder(folder, 'is open to a group that cannot use the data');
   } catch (error) {
     throw error instanceof HoldfastError ? error : fileError('restrict access to', folder, error);
   }
+}
+
+/** Whether the group `gid` has full access to the logs. If not, one of its members may have planted the folder of the socket. */
+function sharesDataWith(dir: string, gid: number): boolean {
+  const logs = lstatSync(join(dir, 'shard-0'), { throwIfNoEntry: false });
+  return logs?.gid === gid && (logs.mode & 0o070) === 0o070;
 }
 
 /**
