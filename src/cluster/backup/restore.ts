@@ -239,7 +239,7 @@ export class Restore {
 function refusalOf(error: unknown, shard: ShardId): unknown {
   if (codeOf(error) !== 'ARCHIVE') return error;
   const remedy =
-    'To accept the loss instead, run `holdfast backups rewind --latest`, and start all peers with empty directories';
+    'Other peers may have finished their restore, so check `holdfast status`. If none has, and you accept the loss, run `holdfast backups rewind --latest`, move the directories of all peers aside, and start them again';
   const text = `shard ${shard} cannot be restored: ${messageOf(error)}`;
   return withRemedy(tagged(tagOf(error), archiveError(text)), remedy);
 }

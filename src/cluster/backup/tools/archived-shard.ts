@@ -1,6 +1,6 @@
 /** Reads the entries of one shard from an archive, without executing them. */
 
-import { tagOf } from '../../../base/error-tags.js';
+import { codeOf } from '../../../base/kinds.js';
 import type { RestorePoint } from '../../../disk/archive-origin.js';
 import type { ShardHistory, Span, Step } from '../../archive/history.js';
 import { compareEntryIds, newestEntryId, OBJECT_BYTES, type SnapshotObject } from '../../archive/layout.js';
@@ -104,7 +104,8 @@ export class ArchivedShard {
     } catch (error) {
       // Reading backwards may hit the damaged metadata of an earlier cluster's backups. Just stop there: the restorable
       // ranges found so far do not depend on it.
-      if (spans.length === 0 || tagOf(error) !== 'damaged') throw error;
+      const endsAtDamage = codeOf(error) === 'ARCHIVE' && this.timelines.damagedEarlier.size > 0;
+      if (spans.length === 0 || !endsAtDamage) throw error;
     }
     return spans;
   }

@@ -1,7 +1,7 @@
 /** Resolves the point in time that an operator has requested to a restorable state of each shard. */
 
+import { tagOf } from '../../../base/error-tags.js';
 import { HoldfastError } from '../../../base/errors.js';
-import { codeOf } from '../../../base/kinds.js';
 import type { RestorePoint } from '../../../disk/archive-origin.js';
 import { native } from '../../../native/addon.js';
 import type { LogIndex } from '../../../raft/types.js';
@@ -64,7 +64,7 @@ export async function positionsAt(shards: readonly ArchivedShard[], moment: Mome
  * Downloads every object that restoring `position` needs, because a listing does not reveal damage. Returns `position`
  * if all are intact. With `mayGoBack`, a damaged log object yields the position just before that object.
  *
- * @throws HoldfastError `ARCHIVE` for any other damage.
+ * @throws HoldfastError `ARCHIVE` for any other damage, or if access to an object is denied.
  */
 export async function intact(position: Position, mayGoBack: boolean, signal: AbortSignal): Promise<Position> {
   const { shard, steps } = position;
@@ -76,7 +76,7 @@ export async function intact(position: Position, mayGoBack: boolean, signal: Abo
         else for (const entry of await shard.entriesOf(step)) shard.describe(step, entry);
       }
     } catch (error) {
-      if (codeOf(error) !== 'ARCHIVE') throw error;
+      if (tagOf(error) !== 'damaged') throw error;
       if (step.kind === 'snapshot') throw damagedSnapshot(step, error);
       if (!mayGoBack || step.kind !== 'log')
         throw withRemedy(error, 'Choose an earlier time, or use --latest');
