@@ -77,7 +77,6 @@ spec:
       securityContext:
         runAsNonRoot: true
         fsGroup: 1000
-        fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
       affinity:
         podAntiAffinity:
