@@ -22,6 +22,7 @@ import { openStorage } from '../../../dist/cluster/archive/storage/index.js';
 import { copyAddon } from '../../support/cargo.js';
 import { temporaryDirectory } from '../../support/cluster.js';
 import { PeerProcess } from '../../support/processes.js';
+import { forge } from '../archive/forged.js';
 import { SOON } from './workers.js';
 
 vi.setConfig({ testTimeout: 60_000 });
@@ -139,6 +140,29 @@ describe.runIf(process.getuid?.() === 0)('another user (needs root)', () => {
     expect(await restored.get('starts')).toBe('3');
     grant(dir, 0);
     await expect(open({ dir })).rejects.toThrow('who could not open');
+  });
+
+  test('a group member cannot plant the folder of the socket next to private data', async () => {
+    const dir = directoryOf(0, 0o3770);
+    await openAs(SERVICE, { dir });
+    const folder = join(dir, 'processes');
+    mkdirSync(folder, 0o700);
+    chownSync(folder, COLLEAGUE, GROUP);
+    grant(folder);
+    await expect(openAs(SERVICE, { dir })).rejects.toThrow('must be a private directory');
+    expect(namesIn(folder)).toEqual([]);
+  });
+
+  test('a rewind gives up no writes because access is denied', async () => {
+    const forged = await forge();
+    const { name } = await forged.log([['SET a 1', 10]]);
+    const archive = directoryOf(SERVICE);
+    cpSync(forged.to, archive, { recursive: true });
+    execFileSync('chown', ['-R', `${SERVICE}`, archive]);
+    chmodSync(join(archive, name), 0);
+    const rewind = [join(release.path, 'dist/cli/main.js'), 'backups', 'rewind', archive, '--latest'];
+    const user = { uid: SERVICE, gid: SERVICE, cwd: '/tmp' };
+    await expect(promisify(execFile)(process.execPath, rewind, user)).rejects.toThrow(`read ${name}`);
   });
 
   test('the first user can read what a second user adds to a granted archive', async () => {
