@@ -133,7 +133,8 @@ export class Client {
       return length;
     };
     const later = new Promise<void>((resolve) => this.#process.after(random.around(1), 'io', resolve));
-    const [first, second] = await Promise.all([read(), later.then(read)]);
+    const readAgain = () => (this.#process.isClosing ? undefined : read());
+    const [first, second = first] = await Promise.all([read(), later.then(readAgain)]);
     // H11: a recovery between the two reads can end the generation of the key, and lose its newest elements.
     const kept = this.#world.recoveries?.keptOf(`${shard}/${key}`) ?? first;
     check(

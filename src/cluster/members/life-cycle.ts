@@ -128,7 +128,8 @@ export async function leave(
 /**
  * C17: waits while the other running voters are numerous enough for a majority, but cannot form one without this
  * process because they are not connected to each other. Returns a description of that problem if it persists at the
- * deadline. Does not wait for voters that are down, so a whole cluster can be stopped one process at a time.
+ * deadline. Does not count or wait for voters that are down or cannot store entries, so a whole cluster can be stopped one
+ * process at a time.
  */
 async function othersConnected(
   deps: LifeCycleDeps,
@@ -136,7 +137,9 @@ async function othersConnected(
   deadlineMs: Milliseconds,
 ): Promise<string | undefined> {
   for (; ; await delay(deps.clock, ASK_EVERY_MS)) {
-    const others = deps.peers().filter(({ id, isConnected }) => isConnected && id !== self.id);
+    const others = deps
+      .peers()
+      .filter(({ id, isConnected, diskStall }) => isConnected && !diskStall && id !== self.id);
     if (others.length < 2) return undefined;
     const shards = (await deps.status()).filter(({ voters }) => voters.includes(self.id));
     const remains = (voter: MemberId) => others.some(({ id }) => id === voter);

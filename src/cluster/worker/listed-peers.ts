@@ -299,6 +299,7 @@ export class ListedPeers {
    * (rule C16).
    */
   isLongListed(id: MemberId): boolean {
+    if (this.list.fixed !== undefined) return false;
     const { addresses = [], askedAtMs = 0 } = this.list.answer ?? {};
     return addresses.some((address) => {
       const found = this.list.processAt(address);

@@ -291,7 +291,9 @@ export class ShardWorker {
   transfer(shard: ShardId, to: MemberId | undefined): boolean {
     let hasBegun = false;
     this.#guard(() => {
-      hasBegun = this.driver(shard)?.transfer(to) ?? false;
+      const driver = this.driver(shard);
+      const target = to ?? (driver && this.#transfereeOf(driver));
+      hasBegun = target !== undefined && driver?.transfer(target) === true;
     });
     return hasBegun;
   }
