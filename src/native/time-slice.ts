@@ -15,35 +15,35 @@ class TimeSlice {
   #endMs = 0;
   /** Set from the start of the slice until the event loop turns. */
   #turn: Promise<void> | undefined;
-  /** The same promise, once the slice is used up. */
-  #overdueTurn: Promise<void> | undefined;
+  /** The same promise, once the slice is used up. Only this class sets it. */
+  overdueTurn: Promise<void> | undefined;
 
   /** Records a call at `nowMs` of `stopwatchMs`. Callers of very fast reads may record only a sample. */
   note(nowMs: number): void {
-    if (nowMs < this.#endMs || this.#overdueTurn !== undefined) return;
+    if (nowMs < this.#endMs || this.overdueTurn !== undefined) return;
     if (this.#turn === undefined) {
       this.#endMs = nowMs + SLICE_MS;
       this.#turn = nextTurn().then(this.#turned);
     } else {
-      this.#overdueTurn = this.#turn;
+      this.overdueTurn = this.#turn;
       native.setOverdue(true);
     }
   }
 
   readonly #turned = (): void => {
-    if (this.#overdueTurn !== undefined) native.setOverdue(false);
+    if (this.overdueTurn !== undefined) native.setOverdue(false);
     this.#turn = undefined;
-    this.#overdueTurn = undefined;
+    this.overdueTurn = undefined;
   };
 
   /** Like `Promise.resolve`, but waits for the next turn if the event loop is overdue. */
   resolve<R>(reply: R): Promise<R> {
-    return this.#overdueTurn === undefined ? Promise.resolve(reply) : resolveAfter(this.#overdueTurn, reply);
+    return this.overdueTurn === undefined ? Promise.resolve(reply) : resolveAfter(this.overdueTurn, reply);
   }
 
   /** The same for `Promise.reject`. */
   reject(error: unknown): Promise<never> {
-    return this.#overdueTurn?.then(() => Promise.reject(error)) ?? Promise.reject(error);
+    return this.overdueTurn?.then(() => Promise.reject(error)) ?? Promise.reject(error);
   }
 }
 

@@ -287,7 +287,9 @@ function readAtOnce<A extends readonly unknown[], R>(
       const answer = read(handle, ...args);
       if (answer === undefined) return this[RUN](definition, args);
       counts.end(startedAtMs);
-      return meter.yields ? timeSlice.resolve(answer) : Promise.resolve(answer);
+      // Calling `timeSlice.resolve` every time would make a read about 10% slower.
+      const mustYield = timeSlice.overdueTurn !== undefined && meter.yields;
+      return mustYield ? timeSlice.resolve(answer) : Promise.resolve(answer);
     } catch (error) {
       // Other errors report invalid arguments, and are thrown at once.
       if (!(error instanceof HoldfastError)) throw error;
