@@ -246,5 +246,6 @@ export async function statusCommand(options: StatusOptions): Promise<number> {
   const report = reportOf(replies);
   if (report.shards.length === 0) throw whyNoShards(options.peer, replies);
   printLine(options.json ? JSON.stringify(report, null, 2) : render(report));
+  if (options.waitSafe !== undefined && !options.json) printLine('The peer is safe to stop.');
   return report.shards.every(({ leader }) => leader !== undefined) ? 0 : 1;
 }

@@ -62,7 +62,7 @@ export async function shareWithGroup(path: string, gid: number): Promise<void> {
 /** Returns the alternative to `chown`, which a restricted pod cannot run. Empty for root, which no group admits. */
 function groupAdvice(): string {
   if (userId() === ROOT) return '';
-  return '. Or give a group of this user read and write access to all files (on Kubernetes, set fsGroup without fsGroupChangePolicy: OnRootMismatch)';
+  return '. Or grant all files to a group of this process, with chgrp -R and chmod -R g+rwX. On Kubernetes, set fsGroup, and remove fsGroupChangePolicy';
 }
 
 /** Explains why this process must not write next to `path`, and what to do. */

@@ -320,7 +320,9 @@ export function problemsOf(facts: Facts): Problem[] {
 function* diskStalls(peers: readonly PeerStatus[]): Iterable<Finding> {
   for (const { name, diskStall } of peers) {
     if (diskStall === undefined) continue;
-    const detail = `Its calls may time out, and it does not count towards a majority, because ${DISK_WAIT_TEXTS[diskStall]}.`;
+    const vote =
+      peers.filter(({ isMember }) => isMember).length > 1 ? ', and it does not count towards a majority' : '';
+    const detail = `Its calls may time out${vote}, because ${DISK_WAIT_TEXTS[diskStall]}.`;
     yield [`The log of ${name} cannot be written`, detail];
   }
 }

@@ -79,6 +79,11 @@ export class Client {
     this.finished++;
   }
 
+  #failed(error: HoldfastError): void {
+    // `close()` waits only briefly for a leader, and a shared directory has none while its processes keep being killed.
+    if (error.code !== 'CLOSED' || this.#world.sharing === undefined) this.failure ??= error;
+  }
+
   async #waiting(call: string, outcome: Promise<void>): Promise<void> {
     this.#calls.set(call, this.#world.scheduler.now);
     await outcome;
@@ -101,7 +106,7 @@ export class Client {
       if (!this.#isOutdated) list.executed(push, Number(length), scheduler.now);
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
-      this.failure ??= error;
+      this.#failed(error);
       if (!error.mayTakeEffect) push.outcome = 'refused';
     }
   }
@@ -114,7 +119,7 @@ export class Client {
       await this.#process.clients[shard]?.barrier();
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
-      this.failure ??= error;
+      this.#failed(error);
       return;
     }
     this.#read('barrier', shard, key, start);

@@ -142,6 +142,7 @@ test('an RDB file becomes a new cluster when no peer is left, even after a kill'
   });
   const [safe] = await Promise.all([run(waitSafe), cluster.start('b'), cluster.start('c')]);
   expect(safe.exitCode).toBe(0);
+  expect(safe.stdout).toContain('The peer is safe to stop.');
   await cluster.stop('a');
   expect(await cluster.store('c').dbsize()).toBe(3);
 });
