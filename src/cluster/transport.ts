@@ -126,6 +126,8 @@ export function connectedPeerOf(
 /** The connections to other peers. Messages can be lost. */
 export interface Network {
   readonly connected: ReadonlyMap<MemberId, ConnectedPeer>;
+  /** What this process has last reported about its own disk. */
+  readonly roster?: Pick<Report, 'diskWait'>;
   /** The cluster's bootstrap record. Undefined until this process belongs to a cluster. */
   readonly bootstrap?: BootstrapRecord | undefined;
   /** The state of the peer list: see `ListedPeers`. If absent, the `peers` option does not restrict who can vote. */

@@ -1,4 +1,5 @@
 import { HoldfastError } from '../../src/base/errors.js';
+import { limits } from '../../src/base/limits.js';
 import { decodeText } from '../../src/cluster/app/client.js';
 import { partialModeClientOf } from '../../src/cluster/partial/app/read-path.js';
 import { check } from './checkers/violation.js';
@@ -60,6 +61,8 @@ export class Client {
   }
 
   async #call(): Promise<void> {
+    // A pause can have delayed this call until after `close()`.
+    if (this.#process.isClosing) return;
     const { random, swarm } = this.#world;
     const drawn = `k${random.int(1, swarm.keys)}`;
     const shard = random.int(0, swarm.shards - 1);
@@ -79,9 +82,12 @@ export class Client {
     this.finished++;
   }
 
-  #failed(error: HoldfastError): void {
-    // `close()` waits only briefly for a leader, and a shared directory has none while its processes keep being killed.
-    if (error.code !== 'CLOSED' || this.#world.sharing === undefined) this.failure ??= error;
+  /**
+   * A shared directory has no leader while its processes keep being killed. `close()` then gives up on reads immediately, and on
+   * the writes of an open store after `closeDrainMs`. `isAwaited`: the call is such a write, and that time has not passed.
+   */
+  #failed(error: HoldfastError, isAwaited = false): void {
+    if (isAwaited || error.code !== 'CLOSED' || this.#world.sharing === undefined) this.failure ??= error;
   }
 
   async #waiting(call: string, outcome: Promise<void>): Promise<void> {
@@ -94,7 +100,8 @@ export class Client {
   async #push(shard: number, key: string, element: string, valueBytes?: number): Promise<void> {
     const { scheduler } = this.#world;
     const list = this.#world.list(`${shard}/${key}`);
-    const push = list.begin(element, scheduler.now);
+    const beganAt = scheduler.now;
+    const push = list.begin(element, beganAt);
     const client = this.#process.clients[shard];
     try {
       const request = ['RPUSH', key, push.element];
@@ -106,7 +113,7 @@ export class Client {
       if (!this.#isOutdated) list.executed(push, Number(length), scheduler.now);
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
-      this.#failed(error);
+      this.#failed(error, this.#process.isOpen && scheduler.now < beganAt + limits.closeDrainMs);
       if (!error.mayTakeEffect) push.outcome = 'refused';
     }
   }

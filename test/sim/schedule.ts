@@ -301,7 +301,11 @@ export async function checkLists(world: World, healthy: readonly Peer[]): Promis
     const isConnected = () => peer?.driver(Number(shard))?.hooks.isIsolated === false;
     await runUntil(world, world.scheduler.now + TIMEOUT_MS, isConnected);
     const read = () => readList(world, peer, Number(shard), key);
+    const machine = peer?.process?.machines[Number(shard)];
+    const restores = machine?.restores;
     let elements = await read();
+    // A lagging peer can receive its own read inside a snapshot, which has only the replies to writes (rule X2).
+    if (machine?.restores !== restores && codeOf(elements) === 'TIMEOUT') elements = await read();
     // The session can have expired in a suspension. If the leader then changes during the read, it rightly fails (rule X4).
     const { suspend, suspendAll } = world.swarm.weights;
     if (suspend + suspendAll > 0 && codeOf(elements) === 'SESSION_EXPIRED') elements = await read();

@@ -46,6 +46,8 @@ export class VirtualStateMachine extends PartialModeMachine {
   /** Until when the lease serves reads, on the lease clock. */
   leaseUntil = 0;
   readLeaseUntil = 0;
+  /** The number of snapshots that were loaded. */
+  restores = 0;
   declare log: ReplicatedLog | undefined;
 
   constructor(id: number, options: MachineOptions) {
@@ -86,6 +88,7 @@ export class VirtualStateMachine extends PartialModeMachine {
 
   override restore(entryId: EntryId, state: MachineState): void {
     super.restore(entryId, state);
+    this.restores++;
     this.#options.onRestored(entryId, this);
   }
 

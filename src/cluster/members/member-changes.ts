@@ -320,8 +320,10 @@ export class MemberChanges {
 
   /** Returns a reply that explains why the member `name` is not a voter yet. */
   protected awaitProcess(name: string): MemberReply {
+    const process = this.processOf(name);
+    if (process === undefined) return waiting(this.#whyMissing(name));
     return waiting(
-      this.processOf(name) === undefined ? this.#whyMissing(name) : `${name} is copying the data`,
+      this.#isStalled(process.id) ? `the log of ${name} cannot be written` : `${name} is copying the data`,
     );
   }
 
@@ -329,7 +331,7 @@ export class MemberChanges {
     if (member !== undefined) return this.#add(configuration, { action: 'add', name }, member);
     const process = this.processOf(name);
     if (process === undefined) return waiting(this.#whyMissing(name));
-    if (!this.hasData(process.id)) return waiting(`${name} is copying the data`);
+    if (!this.hasData(process.id)) return this.awaitProcess(name);
     return this.startWhenConnected(configuration, [...configuration.members, process]);
   }
 
@@ -354,7 +356,7 @@ export class MemberChanges {
     if (successor !== undefined) throw refused(`${by} is already a member`);
     const process = this.processOf(by);
     if (process === undefined) return waiting(this.#whyMissing(by));
-    if (!this.hasData(process.id)) return waiting(`${by} is copying the data`);
+    if (!this.hasData(process.id)) return this.awaitProcess(by);
     return this.remove(configuration, member, process);
   }
 
@@ -376,9 +378,14 @@ export class MemberChanges {
 
   /** C20: whether a process is caught up and can stay so. In an idle shard, only its report reveals a bad disk. */
   protected readonly hasData = (id: MemberId): boolean => {
-    const { driver, network } = this.#deps;
-    return isCurrent(driver.raft, id) && !diskStallOf(network.connected.get(id)?.report?.diskWait);
+    return isCurrent(this.#deps.driver.raft, id) && !this.#isStalled(id);
   };
+
+  #isStalled(id: MemberId): boolean {
+    const { self, network } = this.#deps;
+    const reported = id === self.id ? network.roster : network.connected.get(id)?.report;
+    return diskStallOf(reported?.diskWait) !== undefined;
+  }
 
   protected succession(configuration = this.#deps.driver.raft.members.configuration): Succession {
     const { network, voters, isVolatile = false } = this.#deps;

@@ -18,7 +18,7 @@ import type { ShardReport } from '../protocol.js';
 
 /** What the leader of a shard knows about the processes. */
 export interface LeaderView {
-  /** Whether a follower has almost the whole log. */
+  /** Whether a follower is caught up, and can store entries (rule C20). */
   hasData(id: MemberId): boolean;
   isRunning(id: MemberId): boolean;
 }

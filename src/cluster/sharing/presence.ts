@@ -20,6 +20,7 @@ import { codeOf } from '../../base/kinds.js';
 import { systemError } from '../../base/system-error.js';
 import { openedTwice, ownNote } from '../../disk/directory-lock.js';
 import { fileError, isStillThere, makeDirectory } from '../../disk/durable-file.js';
+import { shardDirectory } from '../../disk/identity.js';
 import { native } from '../../native/addon.js';
 import { lockUnlessTaken } from '../../native/file-lock.js';
 import { OPEN_OR_CREATE, userId } from '../../platform/files.js';
@@ -70,7 +71,7 @@ export function protectProcessesFolder(dir: string): void {
 
 /** Whether the group `gid` has full access to the logs. If not, one of its members may have planted the folder of the socket. */
 function sharesDataWith(dir: string, gid: number): boolean {
-  const logs = lstatSync(join(dir, 'shard-0'), { throwIfNoEntry: false });
+  const logs = lstatSync(shardDirectory(dir, 0), { throwIfNoEntry: false });
   return logs?.gid === gid && (logs.mode & 0o070) === 0o070;
 }
 

@@ -299,6 +299,7 @@ export class ListedPeers {
    * (rule C16).
    */
   isLongListed(id: MemberId): boolean {
+    // A stale entry among named peers stays until the operator removes it, so its age proves nothing.
     if (this.list.fixed !== undefined) return false;
     const { addresses = [], askedAtMs = 0 } = this.list.answer ?? {};
     return addresses.some((address) => {

@@ -114,15 +114,16 @@ describe('a departure (C12)', () => {
     expect([leave(2), leave(3)]).toEqual([waits, waits]);
   });
 
-  it('does not count on a voter with a bad disk (C20)', () => {
-    const { changes, run, connected } = lead(new Cluster({ peers: 5 }), [2, 3, 4]);
+  it.each(['follower', 'leader'])('does not count on a voter with a bad disk (C20): %s', (role) => {
+    const { changes, run, connected, network } = lead(new Cluster({ peers: 5 }), [2, 3, 4]);
     connected.set(6, rowOf(6, undefined, { name: 'p5', address: '' }));
     const leave = () =>
       changes.request({ action: 'leave', id: 2, runId: 'run', isDurable: true, connected: [] });
     leave();
     run();
     expect(leave().done).toBe(true);
-    Object.assign(connected.get(3) ?? {}, rowOf(3, { diskWait: 'hung' }));
+    if (role === 'leader') Object.assign(network, { roster: { diskWait: 'hung' } });
+    else Object.assign(connected.get(3) ?? {}, rowOf(3, { diskWait: 'hung' }));
     expect(leave()).toEqual({ done: false, reason: 'the new process of p5 is copying the data' });
   });
 

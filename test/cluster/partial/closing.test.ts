@@ -4,6 +4,7 @@ import { type LifeCycleDeps, leave } from '../../../src/cluster/members/life-cyc
 import { Mesh } from '../../../src/cluster/members/mesh.js';
 import { OWN_ROWS } from '../../../src/cluster/partial/vote-rules.js';
 import type { DriverStatus, PeerInfo } from '../../../src/cluster/protocol.js';
+import { rowOf } from '../connected.js';
 
 const SELF = { id: 1, runId: 'run', isDurable: true };
 const LIMITS = { timeoutMs: 10_000, isolatedMs: 1_000 };
@@ -42,6 +43,26 @@ describe('a closing process', () => {
     await leave({ ...deps, status }, SELF, LIMITS);
     return deps.clock.now();
   }
+
+  it('does not count a voter with a bad disk towards the connected majority (C17, C20)', async () => {
+    const [deps, voters] = [closing(), [1, 2, 3, 4, 5]];
+    // Only 4 and 5 cannot reach each other, so the others form a connected majority only with the help of 2.
+    const linksOf = (id: number) =>
+      voters.filter((other) => id + other !== 9).map((other) => ({ id: other }));
+    const connected = new Map(voters.slice(1).map((id) => [id, rowOf(id, { links: linksOf(id) })]));
+    const mesh = () => new Mesh({ self: 1, connected, sharesCluster: () => true });
+    const status = async () =>
+      (await deps.status()).map((shard) => ({ ...shard, voters, voteState: 'voter' as const }));
+    const leaveWith = (diskStall: PeerInfo['diskStall']) => {
+      const peers = () =>
+        voters.map(
+          (id) => ({ id, name: `p${id}`, isConnected: true, ...(id === 2 && { diskStall }) }) as PeerInfo,
+        );
+      return leave({ ...deps, rules: undefined, mesh, status, peers }, SELF, LIMITS);
+    };
+    expect(await leaveWith(undefined)).toBeUndefined();
+    expect((await leaveWith('hung'))?.reason).toContain('are not connected to each other');
+  });
 
   it('waits for a shard outside of its rows that may still need its vote', async () => {
     const first = { shard: 0, revision: 1 };

@@ -17,12 +17,13 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { type OpenOptions, open } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { names } from '../../../dist/cluster/archive/layout.js';
 import { grantIdOf } from '../../../dist/cluster/archive/one-writer.js';
 import { openStorage } from '../../../dist/cluster/archive/storage/index.js';
 import { copyAddon } from '../../support/cargo.js';
 import { temporaryDirectory } from '../../support/cluster.js';
 import { PeerProcess } from '../../support/processes.js';
-import { forge } from '../archive/forged.js';
+import { forge, TIMELINE } from '../archive/forged.js';
 import { SOON } from './workers.js';
 
 vi.setConfig({ testTimeout: 60_000 });
@@ -153,17 +154,22 @@ describe.runIf(process.getuid?.() === 0)('another user (needs root)', () => {
     expect(namesIn(folder)).toEqual([]);
   });
 
-  test('a rewind gives up no writes because access is denied', async () => {
-    const forged = await forge();
-    const { name } = await forged.log([['SET a 1', 10]]);
-    const archive = directoryOf(SERVICE);
-    cpSync(forged.to, archive, { recursive: true });
-    execFileSync('chown', ['-R', `${SERVICE}`, archive]);
-    chmodSync(join(archive, name), 0);
-    const rewind = [join(release.path, 'dist/cli/main.js'), 'backups', 'rewind', archive, '--latest'];
-    const user = { uid: SERVICE, gid: SERVICE, cwd: '/tmp' };
-    await expect(promisify(execFile)(process.execPath, rewind, user)).rejects.toThrow(`read ${name}`);
-  });
+  test.each(['log', 'timeline'])(
+    'a rewind gives up no writes because access is denied: %s',
+    async (denied) => {
+      const forged = await forge();
+      const log = await forged.log([['SET a 1', 10]]);
+      if (denied === 'timeline') await forged.objects.putTimeline({ ...TIMELINE, number: 2 });
+      const name = denied === 'log' ? log.name : names.timeline(2);
+      const archive = directoryOf(SERVICE);
+      cpSync(forged.to, archive, { recursive: true });
+      execFileSync('chown', ['-R', `${SERVICE}`, archive]);
+      chmodSync(join(archive, name), 0);
+      const rewind = [join(release.path, 'dist/cli/main.js'), 'backups', 'rewind', archive, '--latest'];
+      const user = { uid: SERVICE, gid: SERVICE, cwd: '/tmp' };
+      await expect(promisify(execFile)(process.execPath, rewind, user)).rejects.toThrow(`read ${name}`);
+    },
+  );
 
   test('the first user can read what a second user adds to a granted archive', async () => {
     const archive = directoryOf(0, 0o770);

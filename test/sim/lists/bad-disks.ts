@@ -55,6 +55,8 @@ function noWritableQuorum(processes: number, victimsOf: (byRole: Peer[]) => Peer
     await script.write(leader, 1);
     const safe = await askAll(script, OUTAGE_MS);
     check(processes === 1 || safe.length === 0, 'storing majority', () => `${safe[0]?.id} is safe to stop`);
+    const transfers = leader.process?.worker.transfer(0, undefined);
+    check(!transfers, 'storing majority', () => `${leader.id} transfers to a member with a bad disk`);
     const isLeased = leader.driver(0)?.status().hasLeaderLease === true;
     check(isLeased, 'reads without disks', () => `${leader.id} has given up its lease`);
     for (const { disk } of victims) disk.trouble = undefined;
