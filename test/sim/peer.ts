@@ -1,5 +1,6 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Attempt } from '../../src/cluster/members/repair.js';
 import type { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
 import { identityOptionsOf } from '../../src/cluster/sharing/settings.js';
 import { unlessCorrupt } from '../../src/disk/durable-file.js';
@@ -132,9 +133,9 @@ export class Peer {
   }
 
   /** Starts a process, which calls `open()`. */
-  start(): Process {
+  start(attempt?: Attempt): Process {
     this.#world.releases.install(this);
-    const process = new Process(this.#world, this);
+    const process = new Process(this.#world, this, attempt);
     this.adopt(process);
     process.start();
     return process;

@@ -3,7 +3,7 @@ import { deferred } from '../../src/base/wait.js';
 import type { ShardClient } from '../../src/cluster/app/client.js';
 import { PeerEngine } from '../../src/cluster/app/peer-engine.js';
 import type { Clock } from '../../src/cluster/clock.js';
-import { OrphanedError } from '../../src/cluster/members/repair.js';
+import { type Attempt, nextAttempt } from '../../src/cluster/members/repair.js';
 import { PartialModeEngine } from '../../src/cluster/partial/app/partial-engine.js';
 import type { FromWorker, WorkerSetup } from '../../src/cluster/protocol.js';
 import type { Run } from '../../src/cluster/worker/run.js';
@@ -31,6 +31,8 @@ type Phase = (typeof PHASES)[number];
 
 /** How long a call may take, as users choose it with `timeoutMs`. */
 export const TIMEOUT_MS = 10_000;
+/** Faults can delay `open()` for any time. The checks of liveness limit it afterwards. */
+const OPEN_TIMEOUT_MS = 1e9;
 
 /** A store with a logger prints no warnings. */
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
@@ -64,6 +66,9 @@ export class Process {
   readonly startedAt: number;
   /** Its publisher and subscribers, in schedules with events. */
   readonly events: ProcessEvents | undefined;
+  /** Set if `open()` has abandoned this attempt. */
+  nextAttempt: Attempt | undefined;
+  readonly #afterFailure: (error: unknown) => Attempt | undefined;
   readonly #platform: VirtualPlatform;
   readonly #opening = deferred<OpenOutcome>();
   /** While the process is held back: continues each shard that has begun an entry. */
@@ -73,7 +78,7 @@ export class Process {
   #hasEnded = false;
   #waiting: Record<Phase, (() => void)[]> | undefined;
 
-  constructor(world: World, peer: Peer) {
+  constructor(world: World, peer: Peer, attempt: Attempt = { timeoutMs: OPEN_TIMEOUT_MS }) {
     this.world = world;
     this.peer = peer;
     this.pid = ++world.lastPid;
@@ -87,7 +92,7 @@ export class Process {
     this.#platform = new VirtualPlatform(this);
     const options = this.#options();
     const Engine = options.copies === undefined ? PeerEngine : PartialModeEngine;
-    const attempt = { timeoutMs: options.openTimeoutMs };
+    this.#afterFailure = (error) => nextAttempt(options, attempt, error, this.engine.hasLock);
     this.engine = new Engine(options, this.store, attempt, this.#platform.ofApplication());
     this.clients = this.engine.peer.worker.mailbox.clients;
     this.freshness = this.engine.peer.shards.freshness;
@@ -145,7 +150,11 @@ export class Process {
         this.isOpen = !this.isClosing;
         resolve('open');
       },
-      (error) => (error instanceof OrphanedError ? resolve('abandoned') : reject(error)),
+      (error) => {
+        this.nextAttempt = this.#afterFailure(error);
+        if (this.nextAttempt === undefined) reject(error);
+        else resolve('abandoned');
+      },
     );
   }
 
@@ -191,6 +200,8 @@ export class Process {
   /** Shows the checkers a message from the shard worker, just before the application's thread handles it. */
   overhear(message: FromWorker): void {
     const { world, peer } = this;
+    // C10: `open()` has to handle this fault by itself.
+    if (message.type === 'fault' && peer.hasLostLog) return;
     // B6: an outdated process is faulted a moment later.
     if (message.type === 'fault' || (message.type === 'event' && message.event.event === 'outdated'))
       this.#opening.resolve('ended');
@@ -368,7 +379,7 @@ export class Process {
       shards: swarm.shards,
       copies: (swarm.partialMode ?? swarm.lists)?.copies,
       timeoutMs: TIMEOUT_MS,
-      openTimeoutMs: 1e9,
+      openTimeoutMs: OPEN_TIMEOUT_MS,
       dir: host.hasDirectory ? host.disk.dir : undefined,
       snapshotLogBytes: swarm.snapshotLogBytes,
       readLeases: swarm.readers !== undefined,

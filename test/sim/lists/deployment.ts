@@ -1,6 +1,7 @@
 /** A platform that runs identical processes: it starts, closes and replaces them, and publishes their addresses. */
 import { cpSync } from 'node:fs';
 import { limits } from '../../../src/base/limits.js';
+import type { Attempt } from '../../../src/cluster/members/repair.js';
 import type { Failure } from '../../../src/cluster/protocol.js';
 import { splitAddress } from '../../../src/net/address.js';
 import type { PeerKind } from '../../../src/net/handshake.js';
@@ -172,21 +173,29 @@ export class Deployment {
     return peer;
   }
 
-  #start(peer: Peer): void {
+  /** Makes the next attempt of an `open()`. A repair gives the directory a new member id, so its files move to a new host. */
+  #retry(peer: Peer, attempt: Attempt): void {
+    this.crash(peer);
+    peer.isGone ||= attempt.lost !== undefined;
+    const next = peer.isGone ? this.#create(this.specOf(peer)) : peer;
+    if (attempt.lost !== undefined) cpSync(peer.disk.dir, next.disk.dir, { recursive: true });
+    this.#start(next, attempt);
+  }
+
+  #start(peer: Peer, attempt?: Attempt): void {
     const world = this.#world;
     const { peerKind } = this.specOf(peer);
     if (peerKind !== 'replica') this.#addresses.set(peer, this.#newAddress(this.specOf(peer)));
     world.trace(() => `${peer.id} starts as ${peerKind ?? 'member'} at ${this.#addresses.get(peer)}`);
     for (const { id } of [...world.peers, ...world.neighbours]) world.network.close(peer.id, id);
     if (!this.#isolated.includes(peer)) for (const other of this.#isolated) this.cut(peer, other);
-    const process = peer.start();
+    const process = peer.start(attempt);
     process.opened
       .then((outcome) => {
         if (process.hasEnded || outcome === 'ended') return;
         world.trace(() => `${peer.id} is ${outcome}`);
         if (outcome === 'open') return peer.isNeighbour ? undefined : world.startCallers(peer, process);
-        this.crash(peer);
-        this.replace(peer);
+        this.#retry(peer, process.nextAttempt as Attempt);
       })
       .catch((error) => world.failed(error));
   }

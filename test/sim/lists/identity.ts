@@ -1,4 +1,6 @@
 /** Scenarios for the rules of identity (I5, I6 and I9): reused addresses, copied directories and killed pods. */
+import { readdirSync } from 'node:fs';
+import { lostName } from '../../../src/disk/lost-files.js';
 import { check } from '../checkers/violation.js';
 import type { Peer } from '../peer.js';
 import type { Swarm } from '../swarm.js';
@@ -83,6 +85,29 @@ export const IDENTITY_SCENARIOS = {
         await writeAmong(script, script.deployment.listed);
         neighbour.heal();
         await script.require(() => (clone.isAlive ? 'the copy does not stop' : undefined));
+      },
+    },
+    { withoutDirectory: 0 },
+  ),
+  /** A member restarts without its log. `open()` starts again, and the member returns under a new id (rule C10). */
+  repairedMember: scenario(
+    {
+      isFixed: true,
+      play: async (script) => {
+        const { deployment, world } = script;
+        const damaged = world.random.pick(deployment.listed);
+        await writeAmong(script, deployment.listed);
+        script.crash(damaged);
+        damaged.loseLog(0);
+        deployment.replace(damaged);
+        await script.require(() => (damaged.isGone ? undefined : `${damaged.id} does not start a repair`));
+        await script.opened(deployment.running);
+        const files = readdirSync((deployment.running.at(-1) as Peer).disk.dir);
+        check(
+          files.some((name) => lostName.test(name)),
+          'repair',
+          () => `the old files are not among ${files}`,
+        );
       },
     },
     { withoutDirectory: 0 },
