@@ -202,6 +202,9 @@ export class Process {
     const { world, peer } = this;
     // C10: `open()` has to handle this fault by itself.
     if (message.type === 'fault' && peer.hasLostLog) return;
+    // Stopping the worker aborts a restore. The application has closed the store by then, and sees no fault.
+    const isAborted = message.type === 'fault' && message.failure.code === 'CLOSED';
+    if (isAborted && this.engine.peer.state.isIn('closed')) return;
     // B6: an outdated process is faulted a moment later.
     if (message.type === 'fault' || (message.type === 'event' && message.event.event === 'outdated'))
       this.#opening.resolve('ended');

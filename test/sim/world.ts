@@ -402,7 +402,8 @@ export class World {
   }
 
   event(peer: Peer, event: WorkerEvent): void {
-    if (event.event !== 'role') this.trace(() => `${peer.id} reports ${JSON.stringify(event)}`);
+    if (event.event !== 'role' && this.archive === undefined)
+      this.trace(() => `${peer.id} reports ${JSON.stringify(event)}`);
     if (peer.isNeighbour) return;
     this.archive?.event(peer, event);
     if (event.event !== 'role' || this.archive !== undefined) return;
