@@ -40,6 +40,8 @@ export interface Unlisted {
    * process.
    */
   readonly lacksVoter?: true;
+  /** Set while a probe may still show that the missing address is another spelling of a listed one. */
+  readonly isPending?: true;
 }
 
 /** A connection that a process reports having to a voter or potential voter. */

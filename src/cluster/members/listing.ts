@@ -59,10 +59,14 @@ export function caughtUpByMs({ listLagMs }: ListOptions, sinceMs: Milliseconds):
 /** Returns why the peer lists keep `process` from joining `voters`, or undefined if they allow it. */
 export function whyUnlisted(process: ListedProcess, voters: readonly ListedProcess[]): Unlisted | undefined {
   const lister = voters.find((voter) => !lists(voter, process));
-  if (lister !== undefined) return { reason: notListed(lister, process) };
+  if (lister !== undefined)
+    return { reason: notListed(lister, process), ...(lister.listing?.isProbing && { isPending: true }) };
   const lacked = process.listing?.addresses && voters.find((voter) => !lists(process, voter));
   return (
-    lacked && { reason: notListed(process, lacked), ...(!process.listing?.isProbing && { lacksVoter: true }) }
+    lacked && {
+      reason: notListed(process, lacked),
+      ...(process.listing?.isProbing ? { isPending: true } : { lacksVoter: true }),
+    }
   );
 }
 

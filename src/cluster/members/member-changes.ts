@@ -179,7 +179,9 @@ export class MemberChanges {
       return outgoing.length === 0 || outgoing.includes(self.id) ? 'voter' : 'joining';
     // A standalone store that was reopened under a new name is a voter, but the log briefly still has its old name.
     if (votersOf(committed).includes(self.id)) return 'joining';
-    return network.listed?.awaitsListing || this.succession(committed).isVoteDue ? 'joining' : 'spare';
+    const succession = this.succession(committed);
+    if (network.listed?.awaitsListing || succession.isVoteDue) return 'joining';
+    return succession.whyUnlisted(({ id }) => id === self.id)?.isPending ? 'joining' : 'spare';
   }
 
   /**

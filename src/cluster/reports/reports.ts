@@ -43,7 +43,7 @@ export class Reports {
   protected readonly deps: ReportsDeps;
   /** The serialized state last sent to all peers, for change detection. Undefined forces a complete report. */
   #sentState: string | undefined;
-  #sentAddresses: Listing['addresses'];
+  #sentListing: Listing | undefined;
 
   constructor(deps: ReportsDeps) {
     this.deps = deps;
@@ -77,8 +77,8 @@ export class Reports {
       hasJoined: run.lasting.hasJoined,
     };
     const { listing } = listed;
-    if (!isDeepStrictEqual(listing.addresses, this.#sentAddresses)) this.#sentState = undefined;
-    this.#sentAddresses = listing.addresses;
+    if (!isDeepStrictEqual(listing, this.#sentListing)) this.#sentState = undefined;
+    this.#sentListing = listing;
     const state = JSON.stringify(own);
     if (shards.length === 0 && state === this.#sentState) return;
     const frame = encodeJson(FrameKind.report, {

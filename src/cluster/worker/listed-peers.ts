@@ -171,11 +171,12 @@ export class ListedPeers {
    * Called when the addresses in `peers` or the connections change.
    */
   tick(): void {
-    this.#identify();
+    this.identify();
     this.#run.guard(() => this.rollCall.tick());
   }
 
-  #identify(): void {
+  /** Probes the listed addresses of connected processes that advertise other ones (rule I5). */
+  identify(): void {
     const isNeeded = this.needsList || !this.#run.membership.hasRecord;
     this.list.identify?.(isNeeded ? [...this.#network.connected.values()] : []);
   }
@@ -331,7 +332,7 @@ export class ListedPeers {
 
   /** Notifies the application thread when the reason for waiting changes, or when the peer list keeps failing. */
   report(): void {
-    this.#identify();
+    this.identify();
     this.#reportOutage();
     const { wait } = this;
     if (!isDeepStrictEqual(wait, this.#reportedWait)) this.#run.emit({ event: 'listWait', wait });

@@ -137,6 +137,8 @@ export class PeerNetwork implements Network {
     run.worker.up(peer.id);
     run.emit({ event: 'peer', name: peer.name, isConnected: true });
     this.subscribers.up(peer);
+    // The first report must say whether a probe may still find the new peer in our list.
+    this.listed.identify();
     // The new peer needs the membership to find the leaders, and our RESP address before it serves a Redis client.
     this.changed('complete');
     run.guard(() => run.membership.up(peer));
