@@ -211,7 +211,10 @@ describe.each([false, true])('with a log: %s', { timeout: 120_000 }, (hasLog) =>
       return { longest, (next(missing)) }`;
     const [longest, missing] = (await opened.store.eval(script)) as [number, string?];
     expect(missing).toBeUndefined();
-    expect([50, 51]).toContain(longest);
+    // The page that moves on to the expiring fields adds at least 1/128 of them to the last permanent ones.
+    const excess = put.includes('HEXPIRE') ? 2_100 / 128 : 1;
+    expect(longest).toBeGreaterThanOrEqual(50);
+    expect(longest).toBeLessThanOrEqual(50 + excess);
   });
 
   test('a cursor may pass into a script and out again, and SCAN honours COUNT', async () => {
