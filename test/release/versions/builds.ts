@@ -37,7 +37,7 @@ const NEXT_RELEASE: readonly Patch[] = [
   [
     'cluster/transport.ts',
     'const connection = URGENT',
-    `if (message.type === 'vote' && this.#network.connected.get(message.to)?.newest >= 2)
+    `if (message.type === 'vote' && this.#network.connected.get(message.to)?.versions.newest >= 2)
        message = { ...message, type: 'nextVote', nextField: 1 }; $&`,
   ],
 ];
