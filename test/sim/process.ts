@@ -3,7 +3,7 @@ import { deferred } from '../../src/base/wait.js';
 import type { ShardClient } from '../../src/cluster/app/client.js';
 import { PeerEngine } from '../../src/cluster/app/peer-engine.js';
 import type { Clock } from '../../src/cluster/clock.js';
-import { type Attempt, nextAttempt } from '../../src/cluster/members/repair.js';
+import { type Attempt, LOST_CODES, nextAttempt } from '../../src/cluster/members/repair.js';
 import { PartialModeEngine } from '../../src/cluster/partial/app/partial-engine.js';
 import type { FromWorker, WorkerSetup } from '../../src/cluster/protocol.js';
 import type { Run } from '../../src/cluster/worker/run.js';
@@ -201,7 +201,7 @@ export class Process {
   overhear(message: FromWorker): void {
     const { world, peer } = this;
     // C10: `open()` has to handle this fault by itself.
-    if (message.type === 'fault' && peer.hasLostLog) return;
+    if (message.type === 'fault' && peer.hasLostLog && LOST_CODES.has(message.failure.code)) return;
     // Stopping the worker aborts a restore. The application has closed the store by then, and sees no fault.
     const isAborted = message.type === 'fault' && message.failure.code === 'CLOSED';
     if (isAborted && this.engine.peer.state.isIn('closed')) return;

@@ -18,7 +18,7 @@ import { memberIdOf } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import { type Clock, processClock, repeat } from '../clock.js';
 import { type AddressReader, checkAddresses, EmptyListError } from './addresses.js';
-import type { FoundProcess, ListAnswer, PeerList } from './peer-list.js';
+import type { Connected, FoundProcess, ListAnswer, PeerList } from './peer-list.js';
 
 /** What a {@link DiscoveredList} needs from its process. */
 export interface DiscoveryDeps {
@@ -71,6 +71,8 @@ class Listed {
   probedAtMs = Number.NEGATIVE_INFINITY;
   /** Number of probes since the process at this address was last connected. Drives the backoff. */
   attempts = 0;
+  /** Set from when an unlisted process connects until a probe that started afterwards has finished. */
+  recheck: 'due' | 'running' | undefined;
 
   constructor(address: string) {
     this.address = address;
@@ -97,6 +99,8 @@ export class DiscoveredList implements PeerList {
   readonly #pace: Pace;
   readonly #clock: Pick<Clock, 'now' | 'after'>;
   #listed = new Map<string, Listed>();
+  /** The run ids of the connected processes at the last {@link identify}. */
+  #identified: ReadonlySet<string> = new Set();
   /** Set while a lookup is in flight. */
   #question: AbortController | undefined;
   #askedAtMs = Number.NEGATIVE_INFINITY;
@@ -119,7 +123,22 @@ export class DiscoveredList implements PeerList {
 
   get isProbed(): boolean {
     const all = [...this.#listed.values()];
-    return this.answer !== undefined && all.every(({ probedAtMs }) => Number.isFinite(probedAtMs));
+    return this.answer !== undefined && all.every((one) => Number.isFinite(one.probedAtMs) && !one.recheck);
+  }
+
+  /** Only a constant list is compared with the addresses of other processes. */
+  identify(connected: readonly Connected[]): void {
+    if (this.constant === undefined) return;
+    const added = connected.filter(({ runId }) => !this.#identified.has(runId));
+    this.#identified = new Set(connected.map(({ runId }) => runId));
+    if (added.every(({ address }) => this.#listed.has(address))) return;
+    for (const listed of this.#listed.values()) if (!this.#isTaken(listed)) listed.recheck = 'due';
+    this.#startProbes();
+  }
+
+  /** Whether the process at an address is known, because it is this one or is connected. */
+  #isTaken({ process }: Listed): boolean {
+    return process !== undefined && (process.runId === this.#deps.runId || this.#deps.isUp(process.id));
   }
 
   /** Starts polling. The `Link` should already be listening, so that the first probe finds this process. */
@@ -204,8 +223,8 @@ export class DiscoveredList implements PeerList {
     const isUrgent = this.#deps.isUrgent();
     const due: Listed[] = [];
     for (const listed of this.#listed.values()) {
-      const { process, probe, probedAtMs } = listed;
-      if (process && (process.runId === this.#deps.runId || this.#deps.isUp(process.id))) listed.attempts = 0;
+      const { probe, probedAtMs, recheck } = listed;
+      if (this.#isTaken(listed) && !recheck) listed.attempts = 0;
       else if (probe === undefined && nowMs - probedAtMs >= this.#delayOf(listed, isUrgent)) due.push(listed);
     }
     due.sort((a, b) => Math.sign(a.probedAtMs - b.probedAtMs) || 0);
@@ -218,7 +237,8 @@ export class DiscoveredList implements PeerList {
     }
   }
 
-  #delayOf({ isRefused, attempts }: Listed, isUrgent: boolean): Milliseconds {
+  #delayOf({ isRefused, attempts, recheck }: Listed, isUrgent: boolean): Milliseconds {
+    if (recheck) return 0;
     const { probeMs, askMs } = this.#pace;
     const delayMs = isUrgent ? probeMs : Math.min(askMs, probeMs * 2 ** attempts);
     // Retry refused probes slowly, because both sides log every refusal.
@@ -228,6 +248,7 @@ export class DiscoveredList implements PeerList {
   async #probe(listed: Listed): Promise<void> {
     const { address, process: before, error: errorBefore } = listed;
     listed.probe = new AbortController();
+    listed.recheck &&= 'running';
     const { signal } = listed.probe;
     try {
       const hello = await probeAddress(this.#deps, address, signal, listed.lookup);
@@ -241,10 +262,17 @@ export class DiscoveredList implements PeerList {
     listed.probe = undefined;
     listed.probedAtMs = this.#clock.now();
     listed.attempts += 1;
+    const isRechecked = listed.recheck === 'running';
+    if (isRechecked) listed.recheck = undefined;
     if (signal.aborted) return;
     const { process, error } = listed;
     if (error !== undefined && listed.isRefused) this.#deps.onRefused(error);
-    if (this.#findOwnAddress() || process !== before || error?.message !== errorBefore?.message)
+    if (
+      this.#findOwnAddress() ||
+      isRechecked ||
+      process !== before ||
+      error?.message !== errorBefore?.message
+    )
       this.#changed();
   }
 

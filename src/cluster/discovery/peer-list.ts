@@ -35,7 +35,7 @@ export interface PeerList {
   readonly isEmpty?: boolean;
   /** The address of this process. Empty until the process has found itself in the list. It never changes afterwards. */
   readonly ownAddress: string;
-  /** Whether a lookup has succeeded and each address has been probed at least once. For named peers, see `identify`. */
+  /** Whether a lookup has succeeded and each address has been probed, including the probes that `identify` needs. */
   readonly isProbed: boolean;
   /** The listed processes to dial. A list of named peers can include this process. */
   targets(): readonly LinkTarget[];
@@ -45,11 +45,12 @@ export interface PeerList {
   errorAt(address: string): string | undefined;
   /** Like {@link errorAt}, but only if a process runs there and refuses us, for example over a wrong secret. */
   refusalAt(address: string): string | undefined;
-  /** Only for named peers: see {@link FixedList.identify}. */
+  /** Probes whether a connected process with an unlisted address is at a listed one under another spelling (rule I5). */
   identify?(connected: readonly Connected[]): void;
 }
 
-type Connected = LinkPeer & { readonly id: MemberId; readonly runId: string };
+/** A connected process, with the address that it advertises. */
+export type Connected = LinkPeer & { readonly id: MemberId; readonly runId: string };
 
 /** How a {@link FixedList} finds out which process is at an address. */
 export interface Prober {
@@ -61,7 +62,7 @@ export interface Prober {
 interface AliasCheck {
   readonly address: string;
   readonly abort: AbortController;
-  /** Undefined while the probe is in flight. Infinite once any process has answered. */
+  /** Undefined during the first probe. Infinite during a retry, and once any process has answered. */
   retryAtMs?: Milliseconds;
   found?: FoundProcess;
 }
@@ -129,7 +130,7 @@ export class FixedList implements PeerList {
   async #check(address: string, { id, runId }: Connected): Promise<void> {
     const last = this.#checks.get(runId);
     if (this.#prober === undefined || (last && this.#clock.now() < (last.retryAtMs ?? Infinity))) return;
-    const check: AliasCheck = { address, abort: new AbortController() };
+    const check: AliasCheck = { address, abort: new AbortController(), ...(last && { retryAtMs: Infinity }) };
     this.#checks.set(runId, check);
     const hello = await this.#prober.probe(address, check.abort.signal).catch(() => undefined);
     const nowMs = this.#clock.now();

@@ -116,6 +116,20 @@ describe('the list result', () => {
 });
 
 describe('the probes', () => {
+  test('check a constant list again as soon as a process connects under another spelling', async () => {
+    const address = await freeAddress();
+    const reader = { label: 'peers', constant: [address], read: async () => [address] };
+    const list = new DiscoveredList(reader, DEPS, { ...PACE, askMs: 600_000, probeMs: 600_000 });
+    onTestFinished(() => list.close());
+    list.start();
+    await until(() => list.isProbed);
+    const { name, runId } = (await processAt(address, 2)).hello;
+    list.identify([{ id: 2, name, runId, address: address.replace('127.0.0.1', 'localhost') }]);
+    expect(list.isProbed).toBe(false);
+    await until(() => list.isProbed);
+    expect(list.processAt(address)).toMatchObject({ runId });
+  });
+
   test('identify this process and its peers, let the link connect, and then stop', async () => {
     const addresses = [await freeAddress(), await freeAddress(), await freeAddress()] as const;
     const a = await processAt(addresses[0], 1, { secret: 's' });

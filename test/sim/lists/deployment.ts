@@ -26,6 +26,8 @@ export interface Spec {
   readonly slots?: readonly number[];
   /** Where a process with a slot listens, if not at the address of the slot. */
   readonly listen?: string;
+  /** Another spelling of the address of its slot, which only this process lists and advertises. */
+  readonly alias?: string;
   /** Whether it runs in another network, so that it cannot dial the members that its directory names. */
   readonly isRemote?: true;
 }
@@ -84,7 +86,7 @@ export class Deployment {
 
   /** Returns the process that listens at an address. */
   at(address: string): Peer | undefined {
-    return [...this.#addresses].find(([, own]) => own === address)?.[0];
+    return [...this.#addresses].find(([peer, own]) => [own, this.specOf(peer).alias].includes(address))?.[0];
   }
 
   /** Returns the host and the zone of a process. Each host is in one zone. */
@@ -97,7 +99,7 @@ export class Deployment {
   /** Returns the options with which a process finds its peers. */
   optionsOf(peer: Peer): OpenOptions {
     const { isFixed, processes, voters, lagMs, dnsName, closeTimeoutMs } = this.swarm;
-    const { peerKind, slot, slots } = this.specOf(peer);
+    const { peerKind, slot, slots, alias } = this.specOf(peer);
     const shared = {
       name: peer.name,
       replica: peerKind === 'replica',
@@ -109,7 +111,8 @@ export class Deployment {
       return { ...shared, peers: dnsName ? `${dnsName}:7000` : () => [], voters, listLagMs: lagMs };
     const all = Array.from({ length: processes }, (_, at) => at + 1);
     const named = (slots ?? [...all, slot ?? 1]).map((one) => this.#peerInSlot(one));
-    return { ...shared, peers: Object.fromEntries(named.map(({ name, address }) => [name, address])) };
+    const peers = Object.fromEntries(named.map(({ name, address }) => [name, address]));
+    return { ...shared, peers: alias === undefined ? peers : { ...peers, [peer.name]: alias } };
   }
 
   #peerInSlot(slot: number): LinkPeer {

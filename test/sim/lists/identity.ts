@@ -1,7 +1,9 @@
 /** Scenarios for the rules of identity (I5, I6 and I9): reused addresses, copied directories and killed pods. */
 import { readdirSync } from 'node:fs';
+import { limits } from '../../../src/base/limits.js';
 import { lostName } from '../../../src/disk/lost-files.js';
 import { check } from '../checkers/violation.js';
+import type { VirtualLink } from '../link.js';
 import type { Peer } from '../peer.js';
 import type { Swarm } from '../swarm.js';
 import type { Neighbour } from './neighbour.js';
@@ -9,6 +11,43 @@ import { LAG_MS, PLAIN, ROLL_CALL_MS, scenario, writeAmong } from './scenarios.j
 import { Script } from './script.js';
 
 type Three = [Peer, Peer, Peer];
+
+/** Makes the next probe of a process take as long as a handshake may. */
+function delayNextProbe({ process }: Peer, fails: boolean): void {
+  const link = process?.link as VirtualLink;
+  const probe = link.probe.bind(link);
+  link.probe = async (address) => {
+    link.probe = probe;
+    await new Promise<void>((resolve) => process?.after(limits.linkHandshakeMs, 'io', resolve));
+    if (fails) throw new Error('the probe has timed out');
+    return probe(address);
+  };
+}
+
+/**
+ * A successor advertises another spelling of its listed address, and catches up before a follower has probed that address.
+ * `open()` must wait for the probe, or a rollout would stop the next voter too early (rules I5, C13). If the probe fails,
+ * the successor opens as a spare, and the next probe earns it the vote.
+ */
+function respelledSuccessor(probeFails: boolean): Partial<Swarm> {
+  return scenario({
+    isFixed: true,
+    play: async (script) => {
+      const { deployment } = script;
+      const [, follower, old] = script.byRole as Three;
+      await script.close([old]);
+      delayNextProbe(follower, probeFails);
+      const successor = deployment.add({ ...deployment.specOf(old), alias: 'alias.test:7000' });
+      await script.wait(limits.linkHandshakeMs - 100);
+      check(successor.driver(0)?.ready === true, 'liveness', () => `${successor.id} has not caught up`);
+      check(!successor.process?.isOpen, 'ready means voting', () => `${successor.id} opens during a probe`);
+      await script.opened([successor]);
+      if (probeFails) check(!successor.votes(0), 'liveness', () => `${successor.id} waits for a retry`);
+      else check(successor.votes(0), 'ready means voting', () => `${successor.id} is ready as a spare`);
+      await script.require(() => (successor.votes(0) ? undefined : `${successor.id} gets no vote`));
+    },
+  });
+}
 
 /** A single voter whose addresses are always reused. */
 const SMALL = { processes: 1, voters: 1, lagMs: LAG_MS, reuse: 1 } as const;
@@ -127,6 +166,8 @@ export const IDENTITY_SCENARIOS = {
     },
     { withoutDirectory: 0 },
   ),
+  slowAliasProbe: respelledSuccessor(false),
+  failedAliasProbe: respelledSuccessor(true),
   /** A voter is partitioned from the others, and its list shrinks to itself, which violates rule M5. */
   shrunkenList: scenario({
     play: async (script) => {
