@@ -99,8 +99,8 @@ export class DiscoveredList implements PeerList {
   readonly #pace: Pace;
   readonly #clock: Pick<Clock, 'now' | 'after'>;
   #listed = new Map<string, Listed>();
-  /** The run ids of the connected processes at the last {@link identify}. */
-  #identified: ReadonlySet<string> = new Set();
+  /** The run ids of the connected processes that may vote, at the last {@link identify}. */
+  #identified = '';
   /** Set while a lookup is in flight. */
   #question: AbortController | undefined;
   #askedAtMs = Number.NEGATIVE_INFINITY;
@@ -127,11 +127,14 @@ export class DiscoveredList implements PeerList {
   }
 
   /** Only a constant list is compared with the addresses of other processes. */
-  identify(connected: readonly Connected[]): void {
+  identify(connected: readonly (Connected & Pick<Hello, 'peerKind'>)[]): void {
     if (this.constant === undefined) return;
-    const added = connected.filter(({ runId }) => !this.#identified.has(runId));
-    this.#identified = new Set(connected.map(({ runId }) => runId));
-    if (added.every(({ address }) => this.#listed.has(address))) return;
+    const members = connected.filter(({ peerKind }) => peerKind === 'member');
+    const runIds = members.map(({ runId }) => runId).join();
+    // A disconnect counts too, because it may be the predecessor's, whose address has seemed taken so far.
+    if (runIds === this.#identified) return;
+    this.#identified = runIds;
+    if (members.every(({ address }) => this.#listed.has(address))) return;
     for (const listed of this.#listed.values()) if (!this.#isTaken(listed)) listed.recheck = 'due';
     this.#startProbes();
   }

@@ -46,7 +46,7 @@ export interface PeerList {
   /** Like {@link errorAt}, but only if a process runs there and refuses us, for example over a wrong secret. */
   refusalAt(address: string): string | undefined;
   /** Probes whether a connected process with an unlisted address is at a listed one under another spelling (rule I5). */
-  identify?(connected: readonly Connected[]): void;
+  identify?(connected: readonly (Connected & Pick<Hello, 'peerKind'>)[]): void;
 }
 
 /** A connected process, with the address that it advertises. */

@@ -124,7 +124,9 @@ describe('the probes', () => {
     list.start();
     await until(() => list.isProbed);
     const { name, runId } = (await processAt(address, 2)).hello;
-    list.identify([{ id: 2, name, runId, address: address.replace('127.0.0.1', 'localhost') }]);
+    list.identify([
+      { id: 2, name, runId, peerKind: 'member', address: address.replace('127.0.0.1', 'localhost') },
+    ]);
     expect(list.isProbed).toBe(false);
     await until(() => list.isProbed);
     expect(list.processAt(address)).toMatchObject({ runId });
