@@ -58,6 +58,7 @@ pub use memory::meter::{
     Caller, ELEMENT_STEPS, EntryRoom, READ_BYTES_PER_STEP, REPLY_BYTES_MAX, REQUEST_STEPS_MAX,
     WRITTEN_BYTES_PER_STEP,
 };
+pub use memory::pacing::EvictionPlan;
 pub use memory::size::{Footprint, GROUP_BYTES, PACKED_BYTES, SLOT_BYTES, size_within};
 pub use memory::usage::{NO_TOUCH, Usage};
 pub use scan::SCAN_CURSOR_BITS;

@@ -13,8 +13,10 @@ pub struct Room {
     pub is_full: bool,
     /// The encoded request that evicts keys, if any must be evicted.
     pub eviction: Option<Vec<u8>>,
-    /// Whether more keys must be evicted after this entry's, in which case the entry carries no client requests.
+    /// Whether more keys must be evicted after this entry's, even if no further request arrives.
     pub needs_more: bool,
+    /// Whether the entry carries no client requests, because earlier ones have added more than has been evicted.
+    pub holds_requests: bool,
 }
 
 /// The state of one shard. Every error is fatal to the store.

@@ -39,6 +39,8 @@ pub struct Proposing {
     /// The index of the last entry proposed in this term, and of the last such entry that evicts keys.
     proposed: Index,
     evicting: Index,
+    /// Whether that entry has left keys to evict.
+    needs_eviction: bool,
 }
 
 impl Proposing {
@@ -54,12 +56,13 @@ impl Proposing {
             clock_at: 0.0,
             proposed: 0,
             evicting: 0,
+            needs_eviction: false,
         }
     }
 
     /// Stops waiting for the entries proposed in earlier terms, which may have been overwritten.
     pub(super) fn begin_term(&mut self) {
-        (self.proposed, self.evicting) = (0, 0);
+        (self.proposed, self.evicting, self.needs_eviction) = (0, 0, false);
         self.uncommitted.clear();
     }
 
@@ -118,13 +121,14 @@ impl<M: Machine> ShardLog<M> {
         Ok(())
     }
 
-    /// Whether the queued batches may be appended now. Among other limits, they wait until an entry with evictions is
+    /// Whether queued batches or further evictions may be appended now. Among other limits, they wait until the last eviction is
     /// applied: until then, memory still looks full, and the leader would evict for the same excess twice.
     fn may_propose_batches(&self, now: Ms) -> bool {
         let (proposing, applied) = (&self.proposing, self.entries.applied());
         proposing
             .queue
             .next_bytes()
+            .or(proposing.needs_eviction.then_some(0))
             .is_some_and(|bytes| self.accepts(bytes))
             && proposing.proposed < applied + ENTRIES_UNDER_WAY_MAX
             && proposing.evicting <= applied
@@ -152,14 +156,15 @@ impl<M: Machine> ShardLog<M> {
                 self.proposing.evicting = index;
             }
         }
-        if !room.is_some_and(|room| room.needs_more) {
+        self.proposing.needs_eviction = room.as_ref().is_some_and(|room| room.needs_more);
+        if !room.is_some_and(|room| room.holds_requests) {
             self.take_batches(index, &mut payload);
         }
         self.append_proposal(time.now, &payload.finish());
         Ok(())
     }
 
-    /// Moves at least one batch into the entry at `index`, and then as many as fit.
+    /// Moves the first batch, if any, into the entry at `index`, and then as many as fit.
     fn take_batches(&mut self, index: Index, payload: &mut PayloadWriter) {
         let mut bytes = 0;
         while let Some((sender, batch)) = self.proposing.queue.take() {

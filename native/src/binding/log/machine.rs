@@ -1,8 +1,8 @@
 //! Connects a shard's log to its state machine.
 
 use super::super::state_machine::{registered, shard, with_machine};
-use crate::keyspace::Pressure;
 use crate::keyspace::changes::history::TermStart;
+use crate::keyspace::{EvictionPlan, Pressure};
 use crate::log::{EntryId, Fault, Index, Machine, Room};
 use crate::state_machine::{Control, EntryPayload, Outcomes, SessionId, mark_entry};
 use crc_fast::CrcAlgorithm;
@@ -31,7 +31,9 @@ impl Machine for MachineRef {
         if let Some(id) = self.machine {
             let crc = crc_fast::checksum(CrcAlgorithm::Crc32IsoHdlc, data) as u32;
             let start = TermStart { index, term, crc };
-            registered(id)?.keyspace.listeners().history.begin_term(start);
+            let keyspace = &registered(id)?.keyspace;
+            keyspace.listeners().history.begin_term(start);
+            keyspace.forget_ceiling();
         }
         Ok(())
     }
@@ -61,10 +63,15 @@ impl Machine for MachineRef {
             return Ok(self.next_room.take());
         };
         let keyspace = &registered(id)?.keyspace;
-        let Some(bytes) = keyspace.room() else {
+        let Some(EvictionPlan {
+            victims,
+            pressure,
+            holds_requests,
+            room,
+        }) = keyspace.plan_eviction()
+        else {
             return Ok(None);
         };
-        let (victims, pressure) = keyspace.choose_victims();
         let databases: Vec<_> = victims.iter().map(|(database, _)| *database).collect();
         let eviction = (!victims.is_empty()).then(|| Control::Evict {
             databases: &databases,
@@ -72,9 +79,10 @@ impl Machine for MachineRef {
             only_expiring: keyspace.evicts_expiring(),
         });
         Ok(Some(Room {
-            bytes: bytes as u64,
+            bytes: room as u64,
             is_full: pressure == Pressure::Full,
-            needs_more: eviction.is_some() && pressure == Pressure::Tight,
+            needs_more: pressure == Pressure::Tight,
+            holds_requests,
             eviction: eviction.map(|request| request.to_batch()),
         }))
     }

@@ -205,12 +205,12 @@ impl Budget {
 
     /// Returns the bytes that a request of one of `shards` may add, or `None` if there is no limit. The shards run at
     /// the same time, so each gets a part of the memory up to the margin: if each could fill all of it, a faulty script
-    /// that is called for many keys would need the limit once for each shard.
-    pub(in crate::keyspace) fn room(&self, shards: usize) -> Option<usize> {
+    /// that is called for many keys would need the limit once for each shard. `ignored` bytes do not count as used.
+    pub(in crate::keyspace) fn room(&self, shards: usize, ignored: usize) -> Option<usize> {
         let limit = self.bytes()?;
         let shards = self.partial.sharing(shards);
         let margin = (limit / MARGIN_DIVISOR).max(MARGIN_BYTES_MIN);
-        let left = limit.saturating_add(margin).saturating_sub(self.used());
+        let left = limit.saturating_add(margin + ignored).saturating_sub(self.used());
         Some((left / shards).max(left.clamp(ROOM_BYTES_MIN, MARGIN_BYTES_MIN)))
     }
 
@@ -226,9 +226,19 @@ impl Budget {
     /// use.
     pub(in crate::keyspace) fn excess(&self) -> usize {
         let used = self.used();
-        let own = (self.own.0.load(Ordering::Relaxed).max(0) as usize).min(used);
+        let own = self.own().min(used);
         let excess = self.bytes().map_or(0, |bytes| used.saturating_sub(bytes));
         (excess as u128 * own as u128).div_ceil(used.max(1) as u128) as usize
+    }
+
+    /// Returns the memory use of this keyspace alone.
+    pub(in crate::keyspace) fn own(&self) -> usize {
+        self.own.0.load(Ordering::Relaxed).max(0) as usize
+    }
+
+    /// Converts a part of [`Budget::excess`] to the same part of the excess of all keyspaces.
+    pub(in crate::keyspace) fn scale_to_all(&self, bytes: usize) -> usize {
+        (bytes as u128 * self.used() as u128 / self.own().max(bytes).max(1) as u128) as usize
     }
 
     pub(in crate::keyspace) fn add(&self, bytes: isize) {

@@ -44,6 +44,8 @@ pub(in crate::keyspace) struct Pool {
     /// Whether a segment was skipped because it was locked.
     skipped: bool,
     rng: Rng,
+    /// See [`super::pacing`].
+    pub(super) ceiling: Option<usize>,
 }
 
 impl Default for Pool {
@@ -51,6 +53,7 @@ impl Default for Pool {
         Pool {
             candidates: Vec::with_capacity(POOL_KEYS),
             skipped: false,
+            ceiling: None,
             rng: Rng::new(clock::boottime_ns()),
         }
     }
@@ -149,11 +152,11 @@ impl Keyspace {
 
     /// Chooses keys to evict for a keyspace that follows a log, in which evictions are entries. Does not
     /// remove them, and skips locked keys. Also returns whether a command that needs memory may run
-    /// afterwards.
-    pub fn choose_victims(&self) -> (Vec<DatabaseKey>, Pressure) {
+    /// afterwards, and the memory of the keys.
+    pub(in crate::keyspace) fn choose_victims(&self) -> (Vec<DatabaseKey>, Pressure, usize) {
         let (mut chosen, mut taken) = (Vec::new(), HashSet::new());
         let Some(budget) = self.budget().filter(|budget| budget.is_exceeded()) else {
-            return (chosen, Pressure::Fits);
+            return (chosen, Pressure::Fits, 0);
         };
         let mut pool = self.pool.lock();
         pool.skipped = false;
@@ -161,7 +164,8 @@ impl Keyspace {
         let (excess, mut bytes, mut exhausted) = (budget.excess(), 0, false);
         while bytes < excess && chosen.len() < VICTIMS_MAX {
             let Some(victim) = self.draw(&mut pool, budget, &taken) else {
-                exhausted = true;
+                // `volatile-ttl` sees only the first key of each segment, so it finds more once these are evicted.
+                exhausted = chosen.is_empty() || budget.limit().policy != Policy::VolatileTtl;
                 break;
             };
             bytes += victim.bytes;
@@ -179,7 +183,7 @@ impl Keyspace {
         } else {
             Pressure::Tight
         };
-        (chosen, pressure)
+        (chosen, pressure, bytes)
     }
 
     /// Evicts a key that a log entry names. If `expiring`, only if the key still has an expiry. Returns

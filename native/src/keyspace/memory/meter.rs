@@ -86,8 +86,13 @@ impl Keyspace {
     /// Returns the bytes that requests may add now: this shard's part of the free memory and the margin. Returns
     /// `None` without a limit.
     pub fn room(&self) -> Option<usize> {
+        self.room_without(0)
+    }
+
+    /// Like [`Keyspace::room`], as if `ignored` bytes were already evicted.
+    pub(super) fn room_without(&self, ignored: usize) -> Option<usize> {
         let shards = self.scripts().shard.get().map_or(1, |&(_, shards)| shards);
-        self.budget.room(shards.max(1))
+        self.budget.room(shards.max(1), ignored)
     }
 }
 

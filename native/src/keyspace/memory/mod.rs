@@ -5,5 +5,6 @@ pub(super) mod budget;
 pub(super) mod eviction;
 pub(super) mod extent;
 pub(super) mod meter;
+pub(super) mod pacing;
 pub(super) mod size;
 pub(super) mod usage;

@@ -2,7 +2,7 @@
 
 use super::run;
 use crate::command::execute;
-use crate::keyspace::{Budget, Keyspace, MemoryLimit, Policy, Pressure, Scope, registry};
+use crate::keyspace::{Budget, EvictionPlan, Keyspace, MemoryLimit, Policy, Pressure, Scope, registry};
 use crate::reply::Reply;
 use std::time::{Duration, Instant};
 
@@ -61,7 +61,7 @@ fn a_shard_with_a_divided_limit_ignores_the_memory_of_other_shards() {
     fill(&small, 1_000, "");
     fill(&large, 100_000, "");
     assert!(used(&small) + used(&large) > 8 * MIB);
-    assert_eq!(small.choose_victims(), (Vec::new(), Pressure::Fits));
+    assert_eq!(small.choose_victims(), (Vec::new(), Pressure::Fits, 0));
 
     fill(&small, 30_000, "");
     assert!(used(&small).abs_diff(2 * MIB) < 64 * 1024, "{}", used(&small));
@@ -231,7 +231,7 @@ fn keys_to_evict_stay_until_the_log_evicts_them() {
     let keys = (left.statistics().keys, right.statistics().keys);
     for _ in 0..1000 {
         for keyspace in [&left, &right] {
-            let (victims, pressure) = keyspace.choose_victims();
+            let (victims, pressure, _) = keyspace.choose_victims();
             assert_ne!(pressure, Pressure::Full);
             assert!(victims.iter().all(|(_, key)| keyspace.evict_key(0, key, false)));
         }
@@ -239,6 +239,56 @@ fn keys_to_evict_stay_until_the_log_evicts_them() {
     assert!(used(&left) + used(&right) < 2 * MIB + 64 * 1024);
     let removed = (keys.0 - left.statistics().keys, keys.1 - right.statistics().keys);
     assert!(removed.0 > 100 && removed.1 > 100, "{removed:?}");
+}
+
+/// Applies writes of about 150 bytes each, as a log does.
+fn apply_writes(keyspace: &Keyspace, numbers: impl Iterator<Item = usize>) {
+    for n in numbers {
+        let key = format!("key:{n}");
+        execute(
+            keyspace,
+            &[b"SET", key.as_bytes(), &[b'v'; 100], b"EX", b"1000"],
+            1,
+            1,
+        )
+        .expect("a log is not refused");
+    }
+}
+
+fn apply_plan(keyspace: &Keyspace) -> EvictionPlan {
+    let plan = keyspace.plan_eviction().expect("there is a limit");
+    assert!(
+        plan.victims
+            .iter()
+            .all(|(_, key)| keyspace.evict_key(0, key, false))
+    );
+    plan
+}
+
+#[test]
+fn requests_run_during_a_backlog_but_cannot_outpace_its_eviction() {
+    for policy in [Policy::AllKeysLru, Policy::VolatileTtl] {
+        let keyspace = Keyspace::with_log_clock(1).with_budget(limited(MIB, policy).share_budget());
+        let mut numbers = 0..;
+        apply_writes(&keyspace, numbers.by_ref().take(20_000));
+        let before = used(&keyspace);
+        let mut plan = apply_plan(&keyspace);
+        assert_eq!((plan.pressure, plan.holds_requests), (Pressure::Tight, false));
+        assert_eq!(plan.room, 16 * MIB, "the whole margin");
+        while plan.pressure == Pressure::Tight {
+            if !plan.holds_requests {
+                // More keys than any entry evicts.
+                apply_writes(&keyspace, numbers.by_ref().take(5_000));
+                assert!(used(&keyspace) < before + 2 * MIB && numbers.start < 50_000);
+            }
+            plan = apply_plan(&keyspace);
+        }
+        assert!(used(&keyspace) < MIB + 64 * 1024);
+
+        apply_writes(&keyspace, numbers.take(6_000));
+        while apply_plan(&keyspace).holds_requests {}
+        assert!(used(&keyspace) < MIB + 64 * 1024, "a burst is no backlog");
+    }
 }
 
 #[test]
@@ -255,7 +305,7 @@ fn a_leader_chooses_no_victims_while_their_keys_are_locked() {
         execute(&keyspace, &[b"SET", key.as_bytes(), value.as_bytes()], 1, 1).expect("a log is not refused");
     }
     let reader = keyspace.db(Scope::All);
-    assert_eq!(keyspace.choose_victims(), (Vec::new(), Pressure::Fits));
+    assert_eq!(keyspace.choose_victims(), (Vec::new(), Pressure::Fits, 0));
     drop(reader);
     assert!(!keyspace.choose_victims().0.is_empty());
 }

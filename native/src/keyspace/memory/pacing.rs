@@ -1,0 +1,56 @@
+//! How a leader shares the log between evictions and requests (rule D4).
+//!
+//! Requests wait for the eviction of what earlier requests have added, which bounds the memory. Any other excess, as after
+//! `maxmemory` was lowered, is a *backlog* that can take seconds to evict, so requests continue meanwhile.
+//!
+//! To tell the two apart, the leader keeps a *ceiling*: the memory that the shard may use when requests run. Each eviction
+//! lowers the ceiling by half of what it frees. So requests can refill only the other half, and the backlog shrinks under
+//! any write load.
+
+use crate::keyspace::{DatabaseKey, Keyspace, Pressure};
+
+/// The shard may exceed its ceiling by this fraction of the backlog. Segments report their memory in steps, so the first
+/// megabytes of evictions seem to free nothing.
+const SLACK_DIVISOR: usize = 16;
+
+/// The memory decisions for one log entry.
+#[derive(Debug)]
+pub struct EvictionPlan {
+    /// The keys to evict.
+    pub victims: Vec<DatabaseKey>,
+    /// The state after their eviction.
+    pub pressure: Pressure,
+    /// Whether requests must wait for a later entry.
+    pub holds_requests: bool,
+    /// The bytes that requests may add. The backlog does not use up their margin.
+    pub room: usize,
+}
+
+impl Keyspace {
+    /// Plans the next log entry, or returns `None` if there is no limit. The previous plan's victims must have been evicted.
+    pub fn plan_eviction(&self) -> Option<EvictionPlan> {
+        let previous = self.pool.lock().ceiling.take();
+        let budget = self.budget()?;
+        let (used, excess) = (budget.own(), budget.excess());
+        let (victims, pressure, freed) = self.choose_victims();
+        let is_tight = pressure == Pressure::Tight;
+        let ceiling = previous.map_or(used, |ceiling| ceiling.min(used));
+        let grown = used - ceiling;
+        let backlog = if is_tight { excess.saturating_sub(grown) } else { 0 };
+        self.pool.lock().ceiling = Some(match is_tight {
+            true => ceiling.saturating_sub(freed / 2),
+            false => used.saturating_sub(freed),
+        });
+        Some(EvictionPlan {
+            victims,
+            pressure,
+            holds_requests: is_tight && grown > freed / 2 + backlog / SLACK_DIVISOR,
+            room: self.room_without(budget.scale_to_all(backlog))?,
+        })
+    }
+
+    /// Makes the whole excess a backlog. A new leader has not seen which part of it recent requests have added.
+    pub fn forget_ceiling(&self) {
+        self.pool.lock().ceiling = None;
+    }
+}
