@@ -78,8 +78,10 @@ export const limits = {
   logSegmentBytesMin: 2 * MiB,
   /** Bytes that wait for the disk thread, for each shard. Above this, the leader accepts no more requests. */
   logQueueBytesMax: 128 * MiB,
-  /** Interval of syncs with `fsync: 'everysec'`. */
-  everysecSyncMs: 1_000,
+  /** Interval of syncs with `fsync: 'everysec'`. It leaves a sync the other half of the second that rule P1 allows. */
+  everysecSyncMs: 500,
+  /** Interval at which the logs are checked with `fsync: 'always'`. */
+  logCheckMs: 1_000,
   /** Length of the path of a Unix domain socket. Linux allows 107 bytes, macOS 103. */
   socketPathBytesMax: 103,
   /** The default of `resp.maxClients`, as in Redis. */

@@ -31,7 +31,7 @@ const CHECK_GAP_MS_MAX = 500;
 export interface DiskThreadOptions extends WriteOptions {
   /** The first shard of the store. Its native logs are woken when writes have finished. */
   readonly keyspace?: number | undefined;
-  /** The time between two periodic syncs and checks of the logs. Default: `everysecSyncMs`. */
+  /** The time between two periodic syncs and checks of the logs. Default: `everysecSyncMs` or `logCheckMs`. */
   readonly tickMs?: number;
   /** Default: `logQueueBytesMax`. */
   readonly queueBytesMax?: number;
@@ -123,10 +123,14 @@ export class DiskThread {
       if (syncDurations) addDuration(syncDurations, ms);
   }
 
+  protected get tickMs(): number {
+    const { tickMs, fsync } = this.options;
+    return tickMs ?? (fsync === 'everysec' ? limits.everysecSyncMs : limits.logCheckMs);
+  }
+
   /** Starts the native thread. The simulator replaces this method and the next one. */
   protected start(): Running {
-    const { keyspace, tickMs = limits.everysecSyncMs } = this.options;
-    const disk = onLogFiles(() => native.diskOpen(keyspace, tickMs));
+    const disk = onLogFiles(() => native.diskOpen(this.options.keyspace, this.tickMs));
     let failure: HoldfastError | undefined;
     const stopListening = listenForWakeUps(
       () => disk.listen(),
@@ -205,6 +209,8 @@ export class LogWriter {
   #onError: ((error: HoldfastError) => void) | undefined;
   #failure: HoldfastError | undefined;
   #isClosing = false;
+  /** With `everysec`, the queue counts a base as finished before its sync. Only a report proves that it is durable. */
+  #hasUnreportedBase = false;
 
   constructor(queue: NativeLogQueue, requested: () => void) {
     this.queue = queue;
@@ -241,6 +247,7 @@ export class LogWriter {
   /** Queues a new log base: the entry id of the newest snapshot, which must be durable. Throws like {@link append}. */
   setBase(base: EntryId): void {
     this.#request((queue) => queue.setBase(base));
+    this.#hasUnreportedBase = true;
   }
 
   /** Queues a call of `LogFile.compact`. */
@@ -250,9 +257,11 @@ export class LogWriter {
 
   /** Resolves when all earlier requests are durable, and rejects if they never will be. */
   async drained(): Promise<void> {
-    if (this.queue.finished() === this.queue.added()) return;
+    if (!this.#hasUnreportedBase && this.queue.finished() === this.queue.added())
+      return this.#waiting.at(-1)?.promise;
     const done = deferred();
     this.#request((queue) => queue.report());
+    this.#hasUnreportedBase = false;
     this.#waiting.push(done);
     return done.promise;
   }

@@ -16,7 +16,7 @@ import { ByteReader } from './byte-cursor.js';
 import { checkEntryVersions, type VersionRange } from './entry-version.js';
 import { snapshotPath } from './snapshot-files.js';
 
-/** When a write counts as durable. `always`: after a sync. `everysec`: after the write, with a sync each second. */
+/** When a write counts as durable. `always`: after a sync. `everysec`: after the write, with a sync within a second. */
 export type FsyncMode = 'always' | 'everysec';
 
 /** Where the log of a shard is, and what its files must match. */

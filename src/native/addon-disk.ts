@@ -146,11 +146,15 @@ export interface NativeDisk {
   /** Closes the remaining logs without their queued requests, and blocks until the thread has exited. Without a thread, it drops them like a crash. */
   close(): void;
   /** Without a thread: makes one write in each log with requests. Returns false if there was nothing to do. */
-  write(device: TestDevice): boolean;
+  write(device: TestDevice, nowMs: number): boolean;
   /** Without a thread: syncs and acknowledges these writes. */
   settle(device: TestDevice): void;
-  /** Without a thread: does the work that is due every `tickMs`, and lets the next `write` retry after a shortage. */
-  tick(device: TestDevice): void;
+  /** Without a thread: returns the ids of the background syncs and removals that begin now. Not between `write` and `settle`. */
+  startTasks(device: TestDevice): number[];
+  /** Without a thread: runs one of these tasks. The next `write` sees its result. */
+  runTask(task: number, device: TestDevice): void;
+  /** Without a thread: schedules the work that is due every `tickMs`, and lets the next `write` retry after a shortage. */
+  tick(): void;
 }
 
 /** The functions for log files, and for the log objects of the archive. */

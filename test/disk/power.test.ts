@@ -1,6 +1,7 @@
 /** Logs on a disk that loses unsynced data. */
-import { fstatSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { FsyncMode } from '../../src/disk/log-content.js';
@@ -8,24 +9,42 @@ import { LogFile, type LogFileOptions, type OpenedLog } from '../../src/disk/log
 import type { TestDevice } from '../../src/native/addon-disk.js';
 import { realDevice } from '../support/devices.js';
 import { emptyDirectory } from './directories.js';
+import { entry, vote } from './records.js';
+import { clusterId, SteppedDisk } from './stepped-disk.js';
 
 /** A disk that simulates power failures. */
 class FragileDisk implements TestDevice {
-  /** Content of each file when it was last synced, by inode. */
-  readonly #synced = new Map<number, Buffer>();
+  /** Content of each file when it was last synced, by path. */
+  readonly #synced = new Map<string, Buffer>();
 
   readonly write = realDevice.write;
 
-  readonly sync = (fd: number): number => {
-    this.#synced.set(fstatSync(fd).ino, readFileSync(`/proc/self/fd/${fd}`));
+  readonly sync = (fd: number, path: string): number => {
+    this.#synced.set(path, readFileSync(`/proc/self/fd/${fd}`));
     return 0;
   };
 
-  /** Of each write that was not synced, all is lost, or nothing, or a part in the middle. */
-  fail(dir: string, loss: Loss): void {
-    for (const name of readdirSync(dir)) {
+  /** Returns a sync that covers only what is written by now. */
+  beginSync(dir: string): TestDevice['sync'] {
+    const paths = readdirSync(dir).map((name) => join(dir, name));
+    const contents = new Map(paths.map((path) => [path, readFileSync(path)]));
+    return (_, path) => {
+      this.#synced.set(path, contents.get(path) as Buffer);
+      return 0;
+    };
+  }
+
+  /** Forgets the files that were removed, because a new segment can get the name of a lost one. */
+  forgetRemoved(): void {
+    for (const path of this.#synced.keys()) if (!existsSync(path)) this.#synced.delete(path);
+  }
+
+  /** Of each write that was not synced, all is lost, or nothing, or a part in the middle. The files take turns in `losses`. */
+  fail(dir: string, ...losses: Loss[]): void {
+    for (const [i, name] of readdirSync(dir).entries()) {
+      const loss = losses[i % losses.length];
       const path = join(dir, name);
-      const synced = this.#synced.get(statSync(path).ino) ?? Buffer.alloc(0);
+      const synced = this.#synced.get(path) ?? Buffer.alloc(0);
       const written = readFileSync(path);
       if (loss === 'nothing') continue;
       // A watermark is one sector, which is written at once.
@@ -37,8 +56,6 @@ class FragileDisk implements TestDevice {
 }
 
 type Loss = 'all' | 'middle' | 'nothing';
-
-const clusterId = 'c1'.repeat(16);
 
 /** A log that loses power and processes, and the entries that it must have. */
 class Machine {
@@ -110,6 +127,82 @@ class Machine {
   }
 }
 
+/** The disk thread's writer with `everysec`, whose background tasks finish late and in any order. */
+class BusyMachine {
+  readonly #dir = emptyDirectory();
+  readonly #disk = new FragileDisk();
+  #boot = 1;
+  #thread!: SteppedDisk;
+  #log!: Awaited<ReturnType<SteppedDisk['openLog']>>;
+  /** The entries of this run, with the number of their request and the time of their acknowledgement. */
+  #entries: { index: number; request: number; atMs?: number }[] = [];
+  #lastIndex = 0;
+  /** The last entry that no power failure may lose. */
+  #durable = 0;
+
+  constructor() {
+    LogFile.create(this.#dir, { shard: 0, clusterId, device: this.#disk });
+  }
+
+  async start(): Promise<void> {
+    const bootId = `${this.#boot}`.padStart(32, '0');
+    const { base, entries } = LogFile.read({ dir: this.#dir, shard: 0, clusterId }, bootId);
+    this.#lastIndex = base.index + entries.length;
+    expect(this.#lastIndex).toBeGreaterThanOrEqual(this.#durable);
+    [this.#durable, this.#entries] = [this.#lastIndex, []];
+    this.#thread = Object.assign(new SteppedDisk({ fsync: 'everysec', segmentBytes: 200, bootId }), {
+      isSlow: true,
+      sync: this.#disk.sync,
+      beginSync: () => this.#disk.beginSync(this.#dir),
+    });
+    this.#log = await this.#thread.openLog(0, this.#dir);
+    this.#disk.forgetRemoved();
+  }
+
+  act(action: Action): void {
+    const [thread, { writer, errors }] = [this.#thread, this.#log];
+    thread.nowMs += 150;
+    if (action === 'tick') thread.tick();
+    else if (typeof action === 'number') thread.finishTask(action % thread.tasks.length);
+    else this.#write(action);
+    thread.run();
+    expect(errors).toEqual([]);
+    for (const written of this.#entries)
+      if (written.request <= writer.queue.finished()) written.atMs ??= thread.nowMs;
+    const lastMs = this.#entries.findLast(({ atMs }) => atMs !== undefined)?.atMs ?? 0;
+    this.#require(this.#entries.findLast(({ atMs = lastMs }) => lastMs - atMs >= 1_000)?.index);
+  }
+
+  #write(action: Action): void {
+    const [{ writer }, index] = [this.#log, ++this.#lastIndex];
+    writer.append([entry(index, 1)]);
+    this.#entries.push({ index, request: writer.queue.added() });
+    if (action === 'append') return;
+    if (action === 'vote') writer.append([vote(1, 1)]);
+    else writer.setBase({ index, term: 1 });
+    void writer.drained().then(() => this.#require(index));
+    writer.compact(index);
+  }
+
+  #require(index = 0): void {
+    this.#durable = Math.max(this.#durable, index);
+  }
+
+  /** Without `losses`, only the process is killed. */
+  async stop(losses: Loss[]): Promise<void> {
+    await setImmediate();
+    this.#thread.kill();
+    if (losses.length === 0)
+      return this.#require(this.#entries.findLast(({ atMs }) => atMs !== undefined)?.index);
+    this.#disk.fail(this.#dir, ...losses);
+    this.#boot += 1;
+  }
+}
+
+/** A number selects the background task that finishes. */
+const ACTIONS = ['append', 'append', 'append', 'append', 'tick', 'vote', 'snapshot', 0, 0, 1, 2, 3] as const;
+type Action = (typeof ACTIONS)[number];
+
 const step = fc.oneof(
   { weight: 5, arbitrary: fc.record({ type: fc.constant('append' as const), bytes: fc.nat(150) }) },
   { weight: 2, arbitrary: fc.record({ type: fc.constantFrom('sync', 'idle', 'close', 'kill') }) },
@@ -140,4 +233,22 @@ describe('a log after a power failure', () => {
     },
     60_000,
   );
+
+  it('has lost at most a second of commands if writes, syncs, rollovers and compactions overlap', async () => {
+    const run = fc.record({
+      actions: fc.array(fc.constantFrom(...ACTIONS), { maxLength: 30, size: 'max' }),
+      losses: fc.array(fc.constantFrom<Loss>('all', 'middle', 'nothing'), { maxLength: 3 }),
+    });
+    const survives = fc.asyncProperty(fc.array(run, { minLength: 3, maxLength: 3 }), async (runs) => {
+      const machine = new BusyMachine();
+      await machine.start();
+      for (const { actions, losses } of runs) {
+        for (const action of actions) machine.act(action);
+        await machine.stop(losses);
+        await machine.start();
+      }
+      await machine.stop([]);
+    });
+    await fc.assert(survives, { numRuns: 60 });
+  }, 60_000);
 });

@@ -1,21 +1,14 @@
 /** How the disk thread's writer handles failing system calls. The test drives it step by step. */
-import { statSync } from 'node:fs';
-import { constants } from 'node:os';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
-import type { HoldfastError } from '../../src/base/errors.js';
+import { expect, test } from 'vitest';
 import { histogramOf, newDurations } from '../../src/base/histogram.js';
-import { type Shortage, shortageOf } from '../../src/base/shortage.js';
-import { DiskThread, type DiskThreadOptions, type Running } from '../../src/disk/disk-thread.js';
+import { shortageOf } from '../../src/base/shortage.js';
 import { fileError } from '../../src/disk/durable-file.js';
-import { LogFile, readWatermark } from '../../src/disk/log-file.js';
-import { native } from '../../src/native/addon.js';
-import type { TestDevice } from '../../src/native/addon-disk.js';
-import { realDevice } from '../support/devices.js';
-import { createLog, emptyDirectory, segmentPath } from './directories.js';
+import { LogFile } from '../../src/disk/log-file.js';
+import { emptyDirectory, segmentPath } from './directories.js';
 import { entry } from './records.js';
+import { type Code, clusterId, failing, SteppedDisk } from './stepped-disk.js';
 
-const clusterId = 'c1'.repeat(16);
 const PASSING = {
   ENOSPC: 'space',
   EDQUOT: 'space',
@@ -24,62 +17,6 @@ const PASSING = {
   ENOMEM: 'memory',
   ENOBUFS: 'memory',
 };
-type Code = keyof typeof constants.errno;
-
-class SteppedDisk extends DiskThread {
-  /** Returns the error of a call, if it has one. */
-  fails: (call: 'write' | 'sync', path: string) => Code | undefined = () => undefined;
-  readonly shortages: (Shortage | undefined)[];
-  readonly #disk = native.diskOpen(undefined, undefined);
-  readonly #device: TestDevice = {
-    write: (fd, bytes, offset, path) =>
-      this.#errno('write', path) ?? realDevice.write(fd, bytes, offset, path),
-    sync: (fd, path) => this.#errno('sync', path) ?? realDevice.sync(fd, path),
-  };
-
-  constructor(options: DiskThreadOptions = {}) {
-    const shortages: (Shortage | undefined)[] = [];
-    super({ ...options, onShortage: (shortage) => shortages.push(shortage) });
-    this.shortages = shortages;
-    onTestFinished(() => this.#disk.close());
-  }
-
-  /** Makes rounds until nothing more can be done. */
-  run(): void {
-    while (this.#disk.write(this.#device)) this.#disk.settle(this.#device);
-    this.takeEvents();
-  }
-
-  tick(): void {
-    this.#disk.tick(this.#device);
-    this.takeEvents();
-  }
-
-  async openLog(shard = 0, dir = emptyDirectory()) {
-    const errors: HoldfastError[] = [];
-    createLog(dir, { shard, clusterId });
-    const timer = setInterval(() => this.run(), 1);
-    const opening = this.open({ dir, shard, clusterId }, (error) => errors.push(error));
-    const { writer } = await opening.finally(() => clearInterval(timer));
-    const { queue } = writer;
-    const isSynced = () => readWatermark(dir).position.bytes === statSync(segmentPath(dir, 1)).size;
-    return { dir, writer, errors, isSynced, unfinished: () => queue.added() - queue.finished() };
-  }
-
-  protected override start(): Running {
-    return { disk: this.#disk, stop: () => {} };
-  }
-
-  #errno(call: 'write' | 'sync', path: string): number | undefined {
-    const code = this.fails(call, path);
-    return code && -constants.errno[code];
-  }
-}
-
-const failing =
-  (failed: 'write' | 'sync', code: Code, part = '.log'): SteppedDisk['fails'] =>
-  (call, path) =>
-    call === failed && path.includes(part) ? code : undefined;
 
 test.each(Object.entries(PASSING))(
   'a write waits for %s to clear, and loses nothing',

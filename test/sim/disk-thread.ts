@@ -1,5 +1,4 @@
-import { dirname } from 'node:path';
-import { limits } from '../../src/base/limits.js';
+import { basename, dirname } from 'node:path';
 import {
   DiskThread,
   type DiskThreadOptions,
@@ -8,10 +7,14 @@ import {
 } from '../../src/disk/disk-thread.js';
 import { native } from '../../src/native/addon.js';
 import type { NativeDisk, TestDevice } from '../../src/native/addon-disk.js';
+import { check } from './checkers/violation.js';
 import type { Disk } from './disk.js';
 import type { DurableLog } from './durable-log.js';
 import type { Peer } from './peer.js';
 import type { Process } from './process.js';
+
+/** With `everysec`, segments are so small that crashes often meet an unsynced rollover. */
+const EVERYSEC = { segmentBytes: 2_000 };
 
 /** A log that the process has opened. */
 export interface WatchedLog {
@@ -33,12 +36,13 @@ export class VirtualDiskThread extends DiskThread {
   /** What the device has seen during the current native call. A violation could not be thrown through that call. */
   readonly #seen: (() => void)[] = [];
   #writtenBytes = 0;
-  #wasRefused = false;
+  /** Whether the writer may have events although no round begins. */
+  #mayHaveEvents = false;
   #isBusy = false;
   #isTickDue = false;
 
   constructor(process: Process, { disk, clocks }: Peer, options: DiskThreadOptions) {
-    super({ ...options, bootId: clocks.bootId });
+    super({ ...options, ...(options.fsync === 'everysec' && EVERYSEC), bootId: clocks.bootId });
     this.process = process;
     this.#disk = disk;
   }
@@ -69,13 +73,14 @@ export class VirtualDiskThread extends DiskThread {
   serve(): void {
     const disk = this.#native;
     if (disk === undefined || this.#isBusy) return;
-    if (this.#isTickDue && this.#disk.trouble !== 'hung') this.#run(() => disk.tick(this.#device));
+    if (this.#isTickDue && this.#disk.trouble !== 'hung') disk.tick();
     this.#isTickDue = false;
+    this.#startTasks(disk);
     this.#writtenBytes = 0;
-    this.#isBusy = this.#run(() => disk.write(this.#device));
-    // A refused write starts no round, but the shortage has to be reported.
-    if (this.#wasRefused) this.process.after(0, 'io', () => this.#native === disk && this.takeEvents());
-    this.#wasRefused = false;
+    this.#isBusy = this.#run(() => disk.write(this.#device, this.process.now));
+    // A refused write or a finished task starts no round, but its events have to be reported.
+    if (this.#mayHaveEvents) this.process.after(0, 'io', () => this.#native === disk && this.takeEvents());
+    this.#mayHaveEvents = false;
     if (!this.#isBusy) return;
     this.#disk.complete(this.process, this.#writtenBytes, () => {
       this.#isBusy = false;
@@ -101,11 +106,33 @@ export class VirtualDiskThread extends DiskThread {
   }
 
   #scheduleTick(disk: NativeDisk): void {
-    this.process.after(limits.everysecSyncMs, 'io', () => {
+    this.process.after(this.tickMs, 'io', () => {
       if (this.#native !== disk) return;
       this.#isTickDue = true;
       this.#scheduleTick(disk);
     });
+  }
+
+  /** Rounds continue during a task, whose syncs cover only what was written before it began. */
+  #startTasks(disk: NativeDisk): void {
+    for (const task of this.#run(() => disk.startTasks(this.#device))) {
+      const { writes } = this.#disk;
+      const device: TestDevice = { ...this.#device, sync: (fd, path) => this.#sync(fd, path, writes) };
+      this.#disk.complete(this.process, 0, () => {
+        this.#run(() => disk.runTask(task, device));
+        this.#mayHaveEvents = true;
+      });
+    }
+  }
+
+  /** A power failure would reveal a watermark that is ahead as damage, which a cluster then silently repairs. */
+  #checkWatermark(dir: string): void {
+    const { sequence, bytes } = native.logWatermark(dir).position;
+    const isDurable = native.logPaths(dir).segments.every((path) => {
+      const later = Number.parseInt(basename(path), 10) - sequence;
+      return later > 0 || this.#disk.isDurable(path, later === 0 ? bytes : Number.POSITIVE_INFINITY);
+    });
+    check(isDurable, 'watermark', () => `byte ${bytes} of segment ${sequence} is not durable`);
   }
 
   #run<T>(call: () => T): T {
@@ -117,23 +144,27 @@ export class VirtualDiskThread extends DiskThread {
   readonly #device: TestDevice = {
     write: (fd, bytes, offset, path) => {
       const result = this.#disk.write(fd, bytes, offset);
-      this.#wasRefused ||= result < 0;
+      this.#mayHaveEvents ||= result < 0;
       if (result < 0) return result;
-      const log = this.#logOf(path);
+      if (this.options.fsync === 'everysec' && basename(path) === 'watermark')
+        this.#seen.push(() => this.#checkWatermark(dirname(path)));
+      const [log, { writes }] = [this.#logOf(path), this.#disk];
       this.#writtenBytes += bytes.length;
       if (log !== undefined && offset > 0)
         this.#seen.push(
-          () => log.durable.append(bytes),
+          () => log.durable.append(bytes, path, writes),
           () => this.written(log),
         );
       return result;
     },
-    sync: (fd, path) => {
-      const log = this.#logOf(path);
-      if (log !== undefined) this.#seen.push(() => log.durable.synced());
-      return this.#disk.sync(fd);
-    },
+    sync: (fd, path) => this.#sync(fd, path, this.#disk.writes),
   };
+
+  #sync(fd: number, path: string, upTo: number): number {
+    const log = this.#logOf(path);
+    if (log !== undefined) this.#seen.push(() => log.durable.synced(path, upTo));
+    return this.#disk.sync(fd, upTo);
+  }
 
   #logOf(path: string): WatchedLog | undefined {
     return path.endsWith('.log') ? this.#watched.get(dirname(path)) : undefined;

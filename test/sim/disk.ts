@@ -19,6 +19,8 @@ import type { World } from './world.js';
 
 /** A write that is not synced, and what the file contained there before. */
 interface Write {
+  /** {@link Disk.writes} after this write. */
+  readonly serial: number;
   readonly position: number;
   readonly bytes: number;
   readonly before: Buffer;
@@ -48,6 +50,8 @@ export class Disk {
     messages: {},
   };
   trouble: DiskTrouble | undefined;
+  /** The number of writes so far. */
+  writes = 0;
   readonly #logs: readonly DurableLog[];
   /** By inode, also of processes that have ended. */
   readonly #unsynced = new Map<number, Write[]>();
@@ -99,13 +103,20 @@ export class Disk {
     readSync(fd, before, 0, before.length, position);
     const writes = this.#unsynced.get(ino) ?? [];
     this.#unsynced.set(ino, writes);
-    writes.push({ position, bytes: bytes.length, before, size });
+    writes.push({ serial: ++this.writes, position, bytes: bytes.length, before, size });
     return writeSync(fd, bytes, 0, bytes.length, position);
   }
 
-  sync(fd: number): number {
-    this.#unsynced.delete(fstatSync(fd).ino);
+  /** Completes a sync that began when the disk had seen `upTo` writes. */
+  sync(fd: number, upTo: number): number {
+    const { ino } = fstatSync(fd);
+    this.#unsynced.set(ino, this.#unsynced.get(ino)?.filter(({ serial }) => serial > upTo) ?? []);
     return 0;
+  }
+
+  /** Whether a power failure would keep the first `bytes` of a file. */
+  isDurable(path: string, bytes: number): boolean {
+    return (this.#unsynced.get(statSync(path).ino) ?? []).every(({ position }) => position >= bytes);
   }
 
   /** Each file loses a random part of its writes that are not synced. */
@@ -115,7 +126,7 @@ export class Disk {
       for (const name of readdirSync(dir)) {
         const path = join(dir, name);
         const writes = this.#unsynced.get(statSync(path).ino);
-        if (writes !== undefined) this.#lose(path, writes);
+        if (writes?.length) this.#lose(path, writes);
       }
     }
     this.#unsynced.clear();

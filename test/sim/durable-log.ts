@@ -8,7 +8,8 @@ export class DurableLog {
   base: EntryId = { index: 0, term: 0 };
   readonly #terms = new Map<LogIndex, Term>();
   #lastIndex: LogIndex = 0;
-  #written: WrittenRecord[] = [];
+  /** The blocks from the first unsynced one on. */
+  #written: { records: WrittenRecord[]; path: string; serial: number; isSynced?: boolean }[] = [];
 
   /** A process has opened the log. */
   recover(recovered: {
@@ -29,18 +30,24 @@ export class DurableLog {
     }
   }
 
-  /** A block was written. */
-  append(block: Buffer): void {
-    for (const record of recordsOf(block)) this.#written.push(record);
+  /** A block was written to the segment at `path`, as the disk's write number `serial`. */
+  append(block: Buffer, path: string, serial: number): void {
+    this.#written.push({ records: recordsOf(block), path, serial });
   }
 
   /** Whether a term or a vote is written but not synced. */
   get hasUnsyncedHardState(): boolean {
-    return this.#written.some((record) => 'hardState' in record);
+    return this.#written.some(({ records }) => records.some((record) => 'hardState' in record));
   }
 
-  synced(): void {
-    for (const record of this.#written.splice(0)) {
+  /** The segment at `path` is durable up to the write number `upTo`. */
+  synced(path: string, upTo: number): void {
+    for (const block of this.#written) block.isSynced ||= block.path === path && block.serial <= upTo;
+    while (this.#written[0]?.isSynced) this.#apply(this.#written.shift()?.records ?? []);
+  }
+
+  #apply(records: readonly WrittenRecord[]): void {
+    for (const record of records) {
       if ('entry' in record) this.#put(record.entry.index, record.entry.term);
       else if ('hardState' in record) this.hardState = record.hardState;
       else this.#setBase(record.snapshot, record.keepsLog);

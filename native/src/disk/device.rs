@@ -7,8 +7,14 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::thread;
 
-/// The sync threads only make a system call. On Windows, each library of the process also runs code on a new thread.
+/// The sync threads only make system calls. On Windows, each library of the process also runs code on a new thread.
 const SYNC_STACK_BYTES: usize = 256 * 1024;
+
+/// Prepares a short-lived thread that waits for the disk.
+pub fn sync_thread() -> thread::Builder {
+    let builder = thread::Builder::new().name("holdfast-sync".into());
+    builder.stack_size(SYNC_STACK_BYTES)
+}
 
 /// Writes and syncs. Tests replace it with a disk that fails or loses power.
 pub trait Device {
@@ -45,12 +51,8 @@ impl Device for SystemDevice {
         thread::scope(|scope| {
             let mut threads = Vec::new();
             for &file in others {
-                let builder = thread::Builder::new().name("holdfast-sync".into());
                 let sync = move || SystemDevice.sync(file);
-                threads.push((
-                    file,
-                    builder.stack_size(SYNC_STACK_BYTES).spawn_scoped(scope, sync),
-                ));
+                threads.push((file, sync_thread().spawn_scoped(scope, sync)));
             }
             let mut results = vec![self.sync(first)];
             results.extend(threads.into_iter().map(|(file, thread)| match thread {

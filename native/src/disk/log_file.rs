@@ -1,16 +1,24 @@
-//! The open log of one shard. All calls block, and come from one thread.
+//! The open log of one shard. All calls block, and come from one thread. `background` has the work that does not block.
+
+mod background;
 
 use super::block::{Change, encode_block};
-use super::device::{Device, OpenFile, change_directory};
+use super::device::{Device, OpenFile, change_directory, read_file};
 use super::error::{Context, Error, Result, SYNC};
 use super::recovery::{Repairs, Tail, recover};
-use super::segment::{Header, Segment, create_segment, draft_path, remove_leftover, segment_path};
+use super::segment::{
+    Header, Segment, create_segment, create_unsynced_segment, draft_path, remove_leftover, segment_bytes,
+    segment_path,
+};
 use super::state::LogState;
 use super::watermark::WatermarkFile;
 use super::{Content, Id, Location, Position, Watermark, read_watermark};
 use crate::log::{EntryId, Index, Record};
 use crate::platform;
+use background::{Background, Rollover};
 use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::sync::Arc;
 
 /// How a log is written.
 #[derive(Clone, Copy, Debug)]
@@ -32,10 +40,11 @@ pub struct LogFile {
     options: WriteOptions,
     tail: Tail,
     /// The last segment.
-    file: OpenFile,
+    file: Arc<OpenFile>,
     watermark: WatermarkFile,
     /// The log is durable up to here.
     synced: Position,
+    background: Background,
     /// Set until [`LogFile::start`] has succeeded.
     repairs: Option<Repairs>,
     failure: Option<Error>,
@@ -63,7 +72,8 @@ impl LogFile {
         let watermark = WatermarkFile::open(&location.dir)?;
         let (content, tail, repairs) = recover(&location, Some(options.boot))?;
         let log = LogFile {
-            file: OpenFile::open(segment_path(&location.dir, tail.end.sequence))?,
+            file: OpenFile::open(segment_path(&location.dir, tail.end.sequence))?.into(),
+            background: Background::default(),
             synced: tail.end,
             repairs: Some(repairs),
             failure: None,
@@ -90,10 +100,14 @@ impl LogFile {
                     .iter()
                     .try_for_each(|path| remove_leftover(path))?;
             }
+            if let Some(sequence) = repairs.lost_segment {
+                remove_files(&log.location.dir, &log.file, &[sequence])?;
+            }
             // The last run may have stopped between the rename of a new segment and the sync of the directory. A power
             // failure would then remove the segment with all later writes.
             if repairs.is_segment_new {
                 change_directory(&log.location.dir, &log.file.file, || Ok(()))?;
+                log.rewrite_previous_segment(device)?;
             }
             log.rewrite_end(device, repairs)?;
             // With `everysec`, the boot id must be on the disk before the first unsynced write is acknowledged. Otherwise
@@ -122,6 +136,27 @@ impl LogFile {
         self.file
             .write_all(device, unsynced, end - unsynced.len() as u64)?;
         self.file.sync(device)
+    }
+
+    /// Like [`LogFile::rewrite_end`], for the segment before the last one, which `everysec` may have left unsynced too.
+    fn rewrite_previous_segment(&self, device: &mut dyn Device) -> Result<()> {
+        let (dir, sequence) = (&self.location.dir, self.tail.end.sequence - 1);
+        let Watermark {
+            position,
+            unsynced_boot: Some(_),
+        } = read_watermark(dir)?
+        else {
+            return Ok(());
+        };
+        let file = OpenFile::open(segment_path(dir, sequence))?;
+        let content = read_file(&file.path).trying_to("read", &file.path)?;
+        let from = if position.sequence == sequence {
+            position.bytes
+        } else {
+            0
+        };
+        file.write_all(device, content.get(from as usize..).unwrap_or_default(), from)?;
+        file.sync(device)
     }
 
     /// The index of the last entry, or that of the base.
@@ -153,7 +188,8 @@ impl LogFile {
             return Ok(());
         }
         assert!(self.repairs.is_none(), "a log is started before it is written");
-        if self.tail.end.bytes >= self.options.segment_bytes {
+        // Recovery accepts only one unsynced rollover, so a segment grows further until the previous one is durable.
+        if self.tail.end.bytes >= self.options.segment_bytes && self.background.rollover.is_none() {
             self.start_segment(device)?;
         }
         let (mut state, mut max_index) = (self.tail.state.clone(), 0);
@@ -177,22 +213,35 @@ impl LogFile {
     }
 
     fn start_segment(&mut self, device: &mut dyn Device) -> Result<()> {
-        // The new header records where this segment ends. Recovery accepts an incomplete write only in the last segment,
-        // so this one must be durable before the next one exists.
-        self.sync(device)?;
         let (header, key, end) = Header::encode(&self.location, &self.tail.state, self.tail.end);
-        self.file = create_segment(device, &self.location.dir, end.sequence, &header)?;
+        if self.options.is_unsynced {
+            // While the last rollover was unsynced, an attempt to write the next block here may have met a full disk.
+            let dir = &self.location.dir;
+            if segment_bytes(dir, self.tail.end.sequence)? > self.tail.end.bytes {
+                self.file.truncate(self.tail.end.bytes)?;
+            }
+            let folder = platform::Folder::open(dir).trying_to("open", dir)?.into();
+            let file = create_unsynced_segment(device, dir, end.sequence, &header)?;
+            let previous = std::mem::replace(&mut self.file, file.into());
+            self.background.rollover = Some(Rollover { previous, folder });
+        } else {
+            // The new header records where this segment ends. With `always`, recovery accepts an incomplete write only in
+            // the last segment, so this one must be durable before the next one exists.
+            self.sync(device)?;
+            self.file = create_segment(device, &self.location.dir, end.sequence, &header)?.into();
+            self.synced = end;
+        }
         self.tail.segments.push(Segment {
             sequence: end.sequence,
             max_index: 0,
         });
-        (self.tail.key, self.tail.end, self.synced) = (key, end, end);
+        (self.tail.key, self.tail.end) = (key, end);
         self.advance_watermark(device)
     }
 
     /// Returns the file that [`LogFile::sync`] would sync now, if any.
     pub fn unsynced(&self) -> Option<&OpenFile> {
-        (self.synced != self.tail.end && self.failure.is_none()).then_some(&self.file)
+        (self.synced != self.tail.end && self.failure.is_none()).then_some(&*self.file)
     }
 
     /// Makes all previous writes durable, and then moves the watermark to the end of the log.
@@ -205,19 +254,19 @@ impl LogFile {
     pub fn finish_sync(&mut self, device: &mut dyn Device, result: io::Result<()>) -> Result<()> {
         self.attempt(|log| {
             result.trying_to(SYNC, &log.file.path)?;
-            log.synced = log.tail.end;
-            log.advance_watermark(device)
+            for task in log.rollover_tasks() {
+                task.run(device);
+                task.result()?;
+            }
+            log.background.written_at = None;
+            log.mark_synced(device, log.tail.end)
         })
     }
 
     /// A file system with copy-on-write needs space even for the watermark. The synced writes need not wait for that space,
     /// because the watermark may lag. [`LogFile::sync_watermark`] catches up.
     fn advance_watermark(&mut self, device: &mut dyn Device) -> Result<()> {
-        let watermark = Watermark {
-            position: self.synced,
-            unsynced_boot: self.unsynced_boot(),
-        };
-        match self.watermark.write(device, watermark) {
+        match self.write_watermark(device, self.unsynced_boot()) {
             Err(error) if error.shortage().is_some() => Ok(()),
             result => result,
         }
@@ -230,14 +279,16 @@ impl LogFile {
     }
 
     fn store_watermark(&mut self, device: &mut dyn Device, unsynced_boot: Option<Id>) -> Result<()> {
-        self.watermark.write(
-            device,
-            Watermark {
-                position: self.synced,
-                unsynced_boot,
-            },
-        )?;
+        self.write_watermark(device, unsynced_boot)?;
         self.watermark.sync(device)
+    }
+
+    fn write_watermark(&mut self, device: &mut dyn Device, unsynced_boot: Option<Id>) -> Result<()> {
+        let watermark = Watermark {
+            position: self.synced,
+            unsynced_boot,
+        };
+        self.watermark.write(device, watermark)
     }
 
     fn unsynced_boot(&self) -> Option<Id> {
@@ -248,7 +299,7 @@ impl LogFile {
     /// but the next start would not find them.
     pub fn check_directory(&mut self) -> Result<()> {
         self.attempt(|log| {
-            let OpenFile { file, path } = &log.file;
+            let OpenFile { file, path } = &*log.file;
             let is_there = match platform::is_at(file, path) {
                 Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
                     Ok(false)
@@ -279,6 +330,10 @@ impl LogFile {
     /// Removes all entries from the files, unless one follows the base. Otherwise the newest segment would stay until it is
     /// full, which never happens in a log that receives no further entries.
     fn erase(&mut self, device: &mut dyn Device) -> Result<()> {
+        // The disk may be full, so the next write must find the space that a scheduled compaction frees.
+        if let Some(up_to) = self.background.compact_to {
+            self.remove_segments(device, up_to)?;
+        }
         if self.last_index() > self.tail.state.base.index {
             return Ok(());
         }
@@ -293,26 +348,24 @@ impl LogFile {
 
     /// Removes the oldest segments that have no entry after `up_to`, but never the newest one.
     fn remove_segments(&mut self, device: &mut dyn Device, up_to: Index) -> Result<()> {
-        let is_obsolete = |segments: &[Segment]| segments.len() > 1 && segments[0].max_index <= up_to;
-        if !is_obsolete(&self.tail.segments) {
+        let obsolete = self.obsolete(up_to, self.tail.end);
+        if obsolete.is_empty() {
             return Ok(());
         }
         // Recovery needs the segment of the watermark, and all entries after the base. If a power failure kept the removal
         // but lost the newest base or watermark, the log would be refused as damaged. So both are synced first.
         self.sync(device)?;
         self.sync_watermark(device)?;
-        let (dir, segments) = (&self.location.dir, &mut self.tail.segments);
-        change_directory(dir, &self.file.file, || {
-            while is_obsolete(segments) {
-                let (path, aside) = (
-                    segment_path(dir, segments[0].sequence),
-                    draft_path(dir, segments[0].sequence),
-                );
-                platform::remove_open_file(&path, &aside).trying_to("remove", &path)?;
-                segments.remove(0);
-            }
-            Ok(())
-        })
+        remove_files(&self.location.dir, &self.file, &obsolete)?;
+        self.tail.segments.drain(..obsolete.len());
+        Ok(())
+    }
+
+    /// Returns the sequence numbers of the oldest segments that have no entry after `up_to`, and end before `kept`.
+    fn obsolete(&self, up_to: Index, kept: Position) -> Vec<u64> {
+        let is_obsolete = |segment: &&Segment| segment.sequence < kept.sequence && segment.max_index <= up_to;
+        let obsolete = self.tail.segments.iter().take_while(is_obsolete);
+        obsolete.map(|segment| segment.sequence).collect()
     }
 
     /// Syncs the log and records a clean end. The caller then drops the log. The data of a failed write is not part of it.
@@ -324,7 +377,12 @@ impl LogFile {
         self.check_directory()?;
         self.sync(device)?;
         // All writes are durable now. Without the boot id, a later reboot does not count as a loss.
-        self.attempt(|log| log.store_watermark(device, None))
+        self.attempt(|log| log.store_watermark(device, None))?;
+        // If a pending compaction fails here, the next run removes its files.
+        let pending = self.background.compact_to.take();
+        let obsolete = pending.map_or_else(Vec::new, |up_to| self.obsolete(up_to, self.synced));
+        drop(remove_files(&self.location.dir, &self.file, &obsolete));
+        Ok(())
     }
 
     /// Clears the last error if it was a shortage, so that the caller can retry the operation.
@@ -341,4 +399,19 @@ impl LogFile {
         }
         self.failure.clone().map_or(Ok(()), Err)
     }
+}
+
+/// Removes segments durably. `file` is any open file in `dir`. An attempt that met a shortage may have removed some of them.
+fn remove_files(dir: &Path, file: &OpenFile, sequences: &[u64]) -> Result<()> {
+    if sequences.is_empty() {
+        return Ok(());
+    }
+    let remove = |&sequence: &u64| {
+        let path = segment_path(dir, sequence);
+        match platform::remove_open_file(&path, &draft_path(dir, sequence)) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+            result => result.trying_to("remove", &path),
+        }
+    };
+    change_directory(dir, &file.file, || sequences.iter().try_for_each(remove))
 }

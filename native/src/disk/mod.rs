@@ -12,6 +12,7 @@
 //! - `recovery` reads a log, `log_file` writes it, and `salvage` rebuilds a damaged one.
 //! - `shard_writer` and `writer` decide when to write, sync and acknowledge. They have no thread and no timer, so the
 //!   simulator runs them with its own [`Device`]. `thread` runs them in a real process.
+//! - `log_file/background` turns the syncs and removals that no write waits for into a [`Task`] for another thread.
 
 mod block;
 mod device;
@@ -23,6 +24,7 @@ mod salvage;
 mod segment;
 mod shard_writer;
 mod state;
+mod task;
 mod thread;
 mod watermark;
 mod writer;
@@ -33,6 +35,7 @@ pub use log_file::{LogFile, WriteOptions};
 pub use recovery::{Content, read_log};
 pub use salvage::{Salvaged, read_salvage, write_salvage};
 pub use segment::{has_records, log_files};
+pub use task::Task;
 pub use thread::DiskThread;
 pub use watermark::{Watermark, is_log_open, read_watermark};
 pub use writer::{Event, LogId, Opening, Shared, Writer};
@@ -54,7 +57,7 @@ pub struct Location {
 }
 
 /// A position in a log: the end of a block or of a segment header.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Position {
     /// The sequence number of the segment.
     pub sequence: u64,

@@ -5,7 +5,7 @@ use super::device::read_file;
 use super::error::{Context, Error, Result};
 use super::segment::{Header, Listing, Segment, draft_path, segment_path};
 use super::state::{LogState, replace_from};
-use super::{Id, Location, Position, hex, read_watermark};
+use super::{Id, Location, Position, Watermark, hex, read_watermark};
 use crate::log::{EntryId, HardState, Record, StoredEntry};
 use std::path::{Path, PathBuf};
 
@@ -42,6 +42,8 @@ pub struct Repairs {
     pub is_segment_new: bool,
     /// The files of an interrupted compaction, or of an interrupted creation of a segment.
     pub leftovers: Vec<PathBuf>,
+    /// The segment of a rollover that a power failure has interrupted. It is not part of the log.
+    pub lost_segment: Option<u64>,
 }
 
 /// Returns the content of a log, which another process may have open.
@@ -53,7 +55,36 @@ pub fn read_log(location: &Location, boot: Option<Id>) -> Result<Content> {
 
 pub fn recover(location: &Location, boot: Option<Id>) -> Result<(Content, Tail, Repairs)> {
     let (dir, watermark) = (&location.dir, read_watermark(&location.dir)?);
-    let listing = Listing::of(dir)?;
+    let mut listing = Listing::of(dir)?;
+    let result = recover_segments(location, boot, watermark, &listing);
+    // With `everysec`, writes continue in a new segment before its header and the end of the previous segment are synced.
+    // If a power failure has lost either, nothing in the new segment was durable, and the log ends in the previous one.
+    // Damage in any other place fails the second attempt too.
+    let has_lost_power = watermark.unsynced_boot.is_some() && watermark.unsynced_boot != boot;
+    let newest = match listing.segments[..] {
+        [.., previous, newest] if previous + 1 == newest && newest > watermark.position.sequence => {
+            segment_path(dir, newest)
+        }
+        _ => return result,
+    };
+    if !has_lost_power
+        || !matches!(&result, Err(Error::Corrupt { path, offset, .. }) if *path != newest || *offset == 0)
+    {
+        return result;
+    }
+    let lost_segment = listing.segments.pop();
+    let (content, tail, mut repairs) = recover_segments(location, boot, watermark, &listing)?;
+    repairs.lost_segment = lost_segment;
+    Ok((content, tail, repairs))
+}
+
+fn recover_segments(
+    location: &Location,
+    boot: Option<Id>,
+    watermark: Watermark,
+    listing: &Listing,
+) -> Result<(Content, Tail, Repairs)> {
+    let dir = &location.dir;
     let (old, needed) = split_at_gap(dir, &listing.segments, watermark.position.sequence)?;
     let mut recovery = Recovery {
         location,

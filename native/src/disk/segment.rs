@@ -1,7 +1,8 @@
 //! The files of a log: `0000000000000001.log`, `0000000000000002.log` and so on.
 //!
 //! The header of a segment contains the state after all previous ones, so earlier segments can be removed. It also says
-//! where the previous segment ends, which was durable when this one was created.
+//! where the previous segment ends. With `always`, that segment was durable when this one was created. With `everysec`, the
+//! two are synced together, before a third one is created.
 //!
 //! ```text
 //! "HOLDFLOG", version u16, shard u16, salt u32, cluster 16 bytes, sequence u64, last index u64, term u64, vote u64,
@@ -197,17 +198,41 @@ pub fn create_segment(
     sequence: u64,
     content: &[u8],
 ) -> Result<OpenFile> {
+    with_draft(dir, sequence, |created, rename| {
+        created.write_all(device, content, 0)?;
+        created.sync(device)?;
+        change_directory(dir, &created.file, rename)
+    })
+}
+
+/// Creates a segment without a sync. A killed process leaves all of it or nothing, but a power failure can leave a part.
+pub fn create_unsynced_segment(
+    device: &mut dyn Device,
+    dir: &Path,
+    sequence: u64,
+    content: &[u8],
+) -> Result<OpenFile> {
+    with_draft(dir, sequence, |created, rename| {
+        created.write_all(device, content, 0)?;
+        rename()
+    })
+}
+
+/// Calls `complete` with an empty draft, and with a function that gives the draft its final name.
+fn with_draft(
+    dir: &Path,
+    sequence: u64,
+    complete: impl FnOnce(&OpenFile, &dyn Fn() -> Result<()>) -> Result<()>,
+) -> Result<OpenFile> {
     let (draft, path) = (draft_path(dir, sequence), segment_path(dir, sequence));
-    let mut create = || {
+    let create = || {
         remove_leftover(&draft)?;
         let file = platform::create_private(&draft).trying_to("create", &path)?;
         let created = OpenFile {
             file,
             path: path.clone(),
         };
-        created.write_all(device, content, 0)?;
-        created.sync(device)?;
-        change_directory(dir, &created.file, || {
+        complete(&created, &|| {
             platform::rename(&draft, &path).trying_to("create", &path)
         })?;
         Ok(created)

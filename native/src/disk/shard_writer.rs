@@ -2,8 +2,8 @@
 
 use super::error::{Error, Result, Shortage};
 use super::reserve::Reserve;
-use super::{Device, Event, LogFile, LogId, OpenFile, Opening, Shared};
-use crate::log::{DiskQueue, DiskRequest, Record};
+use super::{Device, Event, LogFile, LogId, OpenFile, Opening, Shared, Task};
+use crate::log::{DiskQueue, DiskRequest, Index, Ms, Record};
 use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
@@ -38,6 +38,8 @@ pub struct ShardWriter {
     /// The number of the newest acknowledged request.
     finished: u64,
     unacknowledged: Unacknowledged,
+    /// The number of [`Event::Finished`] that wait for the background work of earlier requests.
+    reports: u32,
     /// Why the first request waits.
     pub shortage: Option<Shortage>,
     /// Whether the next write may retry that request.
@@ -71,6 +73,7 @@ impl ShardWriter {
             block: Vec::new(),
             finished: 0,
             unacknowledged: Unacknowledged::default(),
+            reports: 0,
             shortage: None,
             may_retry: false,
             is_started: false,
@@ -92,7 +95,8 @@ impl ShardWriter {
     ///
     /// The caller syncs and acknowledges before the next call. So with `always`, a block is written only when the previous
     /// one is durable, which lets recovery tell an incomplete write from damage.
-    pub fn write(&mut self, device: &mut dyn Device, is_ending: bool) -> bool {
+    pub fn write(&mut self, device: &mut dyn Device, now: Ms, is_ending: bool) -> bool {
+        self.finish_tasks(device);
         self.queue.take(&mut self.requests);
         if is_ending {
             self.requests.push_back(DiskRequest::Close);
@@ -109,10 +113,13 @@ impl ShardWriter {
             self.shortage = None;
             return false;
         }
+        if self.awaits_task(now) {
+            return false;
+        }
         if !std::mem::take(&mut self.may_retry) && self.shortage.is_some() && self.shared.waits() {
             return false;
         }
-        self.shortage = self.carry_out_or_wait(device);
+        self.shortage = self.carry_out_or_wait(device, now);
         while self.block.is_empty()
             && self
                 .requests
@@ -123,6 +130,19 @@ impl ShardWriter {
             self.unacknowledged.reports += 1;
         }
         self.shortage.is_none()
+    }
+
+    /// Whether the next request would sync a file that a task is still syncing.
+    fn awaits_task(&self, now: Ms) -> bool {
+        let Some(file) = &self.file else { return false };
+        if !self.block.is_empty() {
+            return file.is_syncing() && needs_sync(file, &self.block, now);
+        }
+        file.has_tasks()
+            && matches!(
+                self.requests.front(),
+                Some(DiskRequest::Close | DiskRequest::Compact(Index::MAX))
+            )
     }
 
     fn gather_block(&mut self) {
@@ -139,12 +159,12 @@ impl ShardWriter {
 
     /// Returns the shortage for which the request has to wait. A failed open or write has lost nothing, so it is retried
     /// until it succeeds, as on a slow disk.
-    fn carry_out_or_wait(&mut self, device: &mut dyn Device) -> Option<Shortage> {
-        let error = self.carry_out(device).err()?;
+    fn carry_out_or_wait(&mut self, device: &mut dyn Device, now: Ms) -> Option<Shortage> {
+        let error = self.carry_out(device, now).err()?;
         if let Some((shortage, file)) = error.shortage().zip(self.file.as_mut()) {
             file.resume();
             if shortage == Shortage::Space && self.reserve.release() {
-                return self.carry_out_or_wait(device);
+                return self.carry_out_or_wait(device, now);
             }
             // Only a log that is in use waits. A start reports the shortage instead of hanging.
             if self.is_started && !self.has_failed && self.shared.waits() {
@@ -159,7 +179,7 @@ impl ShardWriter {
     }
 
     /// Removes the request only if it has succeeded.
-    fn carry_out(&mut self, device: &mut dyn Device) -> Result<()> {
+    fn carry_out(&mut self, device: &mut dyn Device, now: Ms) -> Result<()> {
         let Some(file) = &mut self.file else {
             self.release();
             return Ok(());
@@ -167,11 +187,12 @@ impl ShardWriter {
         let done = &mut self.unacknowledged;
         if !self.block.is_empty() {
             file.append(device, self.block.iter().cloned())?;
+            done.needs_sync |= needs_sync(file, &self.block, now);
+            file.note_write(now);
             self.is_busy = true;
             for record in self.block.drain(..) {
                 done.requests += 1;
                 done.bytes += record.bytes();
-                done.needs_sync |= record.needs_sync();
             }
             return Ok(());
         }
@@ -183,13 +204,16 @@ impl ShardWriter {
             }
             Some(&DiskRequest::SetBase(entry_id)) => {
                 file.set_base(device, entry_id)?;
-                // The driver removes the previous snapshot next. After a power failure, a log with the previous base would
-                // refer to a file that no longer exists (rule S2).
-                (done.needs_sync, self.is_busy) = (true, true);
+                // The driver removes the previous snapshot after its next report. After a power failure, a log with the
+                // previous base would refer to a file that no longer exists (rule S2). So that report waits for a sync.
+                file.sync_soon();
+                self.is_busy = true;
             }
-            Some(&DiskRequest::Compact(index)) => file.compact(device, index)?,
+            Some(DiskRequest::Compact(Index::MAX)) => file.compact(device, Index::MAX)?,
+            Some(&DiskRequest::Compact(index)) => file.compact_soon(index),
             Some(DiskRequest::Close) => {
                 file.close(device)?;
+                self.send_reports();
                 self.release();
                 return Ok(());
             }
@@ -234,17 +258,43 @@ impl ShardWriter {
         }
         self.finished += requests;
         self.queue.finish(self.finished, bytes);
-        (0..reports).for_each(|_| self.shared.report(Event::Finished(self.id)));
+        self.reports += reports;
+        self.send_reports();
         true
     }
 
-    /// The periodic work, after the caller has synced the log.
-    pub fn tick(&mut self, device: &mut dyn Device) {
-        self.maintain(LogFile::check_directory);
-        // Syncing the watermark of a busy log would cost a further sync, so it waits for a whole interval without writes.
-        if !std::mem::take(&mut self.is_busy) {
-            self.maintain(|file| file.sync_watermark(device));
+    fn send_reports(&mut self) {
+        if self.reports > 0 && !self.has_failed && self.file.as_ref().is_some_and(LogFile::is_settled) {
+            (0..std::mem::take(&mut self.reports)).for_each(|_| self.shared.report(Event::Finished(self.id)));
         }
+    }
+
+    /// Checks the directory, and schedules the periodic syncs.
+    pub fn tick(&mut self) {
+        let is_idle = !std::mem::take(&mut self.is_busy);
+        self.maintain(|file| {
+            file.tick(is_idle);
+            file.check_directory()
+        });
+    }
+
+    /// Adds the background work that is due to `tasks`.
+    pub fn start_tasks(&mut self, device: &mut dyn Device, tasks: &mut Vec<Arc<Task>>) {
+        self.maintain(|file| file.start_tasks(device, tasks));
+        self.send_reports();
+    }
+
+    /// Also runs after a failure, because the log cannot close before its tasks have finished.
+    fn finish_tasks(&mut self, device: &mut dyn Device) {
+        let Some(file) = self.file.as_mut().filter(|file| file.has_tasks()) else {
+            return;
+        };
+        match file.finish_tasks(device) {
+            Ok(Some(sync_ms)) => self.shared.record_sync(sync_ms),
+            Ok(None) => {}
+            Err(error) => self.maintain(|_| Err(error)),
+        }
+        self.send_reports();
     }
 
     /// Runs work that no request waits for. After a shortage, the next tick tries again.
@@ -265,4 +315,9 @@ impl ShardWriter {
             self.shared.report(Event::Failed(self.id, error));
         }
     }
+}
+
+/// Whether `block` must be synced before its acknowledgement, even with `everysec` (rule P1).
+fn needs_sync(file: &LogFile, block: &[Record], now: Ms) -> bool {
+    file.is_sync_late(now) || block.iter().any(Record::needs_sync)
 }

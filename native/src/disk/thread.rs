@@ -1,7 +1,8 @@
 //! The thread that runs a [`Writer`]. It has no other work, because even a write to the page cache can block for seconds,
 //! and heartbeats must continue meanwhile (rule G4).
 
-use super::{Event, Shared, SystemDevice, Writer};
+use super::device::sync_thread;
+use super::{Event, Shared, SystemDevice, Task, Writer};
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -42,16 +43,51 @@ impl Drop for DiskThread {
     }
 }
 
+/// The threads of the tasks in flight. Dropping it blocks until they have exited.
+#[derive(Default)]
+struct TaskThreads(Vec<JoinHandle<()>>);
+
+impl TaskThreads {
+    fn start(&mut self, task: Arc<Task>, shared: &Shared) {
+        let signal = shared.signal.clone();
+        let run = move || {
+            task.run(&mut SystemDevice);
+            signal.raise();
+        };
+        match sync_thread().spawn(run.clone()) {
+            Ok(thread) => self.0.push(thread),
+            // A shortage of threads passes, so it must not fail the log.
+            Err(_) => run(),
+        }
+    }
+
+    fn join_finished(&mut self) {
+        let finished = self.0.extract_if(.., |thread| thread.is_finished());
+        finished.for_each(|thread| drop(thread.join()));
+    }
+}
+
+impl Drop for TaskThreads {
+    fn drop(&mut self) {
+        self.0.drain(..).for_each(|thread| drop(thread.join()));
+    }
+}
+
 fn run(shared: &Arc<Shared>, tick_interval: Duration) {
     let (mut writer, device) = (Writer::new(shared.clone()), &mut SystemDevice);
     let (mut tick_at, mut retry_at) = (Instant::now() + tick_interval, Instant::now());
+    let (mut threads, started_at) = (TaskThreads::default(), Instant::now());
     while !writer.has_ended() {
-        let has_worked = writer.write(device);
+        let has_worked = writer.write(device, started_at.elapsed().as_secs_f64() * 1e3);
         writer.settle(device);
         let now = Instant::now();
         if now >= tick_at {
-            writer.tick(device);
+            writer.tick();
             tick_at = now + tick_interval;
+        }
+        threads.join_finished();
+        for task in writer.start_tasks(device) {
+            threads.start(task, shared);
         }
         if writer.is_waiting() && now >= retry_at {
             writer.allow_retry();

@@ -15,6 +15,7 @@ use crate::platform;
 use std::fs::TryLockError;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
@@ -95,7 +96,7 @@ fn lock_unless_taken(file: &std::fs::File) -> bool {
 
 /// The locked watermark of an open log. The lock ensures that the log has only one writer (rule I8).
 pub struct WatermarkFile {
-    file: OpenFile,
+    file: Arc<OpenFile>,
     /// What this run has written last.
     written: Option<Watermark>,
     is_synced: bool,
@@ -120,7 +121,7 @@ impl WatermarkFile {
         for _ in 0..LOCK_ATTEMPTS {
             if lock_unless_taken(&file.file) {
                 return Ok(WatermarkFile {
-                    file,
+                    file: Arc::new(file),
                     written: None,
                     is_synced: true,
                 });
@@ -139,6 +140,17 @@ impl WatermarkFile {
             self.written = Some(watermark);
         }
         Ok(())
+    }
+
+    /// Whether a sync has begun since the last write.
+    pub fn is_synced(&self) -> bool {
+        self.is_synced
+    }
+
+    /// Returns the file, which the caller must sync.
+    pub fn begin_sync(&mut self) -> Arc<OpenFile> {
+        self.is_synced = true;
+        self.file.clone()
     }
 
     /// Makes the last write durable.

@@ -2,7 +2,7 @@
 //! the acknowledgements.
 
 use super::shard_writer::ShardWriter;
-use super::{Content, Device, Error, Location, Shortage, WriteOptions};
+use super::{Content, Device, Error, Location, Shortage, Task, WriteOptions};
 use crate::log::{DiskQueue, Mailbox, Ms};
 use crate::queue::{Queue, Signal};
 use parking_lot::Mutex;
@@ -34,7 +34,7 @@ pub struct Opening {
 pub enum Event {
     /// The log is locked and read, and waits for `DiskRequest::Start`.
     Opened(LogId, Content),
-    /// All requests up to the next `DiskRequest::Report` are finished.
+    /// All requests up to the next `DiskRequest::Report` are finished, and a new base among them is durable.
     Finished(LogId),
     /// No further request will finish. Only [`Event::Closed`] can follow.
     Failed(LogId, Error),
@@ -51,7 +51,7 @@ pub enum Event {
 pub struct Shared {
     /// For the driver.
     pub events: Queue<Event>,
-    /// The duration of each round of syncs, until the driver takes them for the metrics.
+    /// The duration of each round of syncs and of each background sync, until the driver takes them for the metrics.
     pub sync_durations: Mutex<Vec<Ms>>,
     pub(super) signal: Arc<Signal>,
     openings: Queue<Opening>,
@@ -106,14 +106,21 @@ impl Shared {
         !self.fails_on_shortage.load(Ordering::Acquire)
     }
 
+    pub(super) fn record_sync(&self, ms: Ms) {
+        let mut durations = self.sync_durations.lock();
+        if durations.len() < DURATIONS_MAX {
+            durations.push(ms);
+        }
+    }
+
     pub(super) fn report(&self, event: Event) {
         self.events.add([event]);
         self.events.wake();
     }
 }
 
-/// The work of the disk thread. Its caller alternates [`Writer::write`] and [`Writer::settle`], and calls
-/// [`Writer::tick`] once a second, but never between those two.
+/// The work of the disk thread. Its caller repeats [`Writer::write`], [`Writer::settle`] and [`Writer::start_tasks`], and
+/// calls [`Writer::tick`] periodically, but never between the first two.
 pub struct Writer {
     shared: Arc<Shared>,
     logs: Vec<ShardWriter>,
@@ -134,7 +141,7 @@ impl Writer {
     }
 
     /// Opens new logs, and makes one write in each log that has requests. Returns false if there was nothing to do.
-    pub fn write(&mut self, device: &mut dyn Device) -> bool {
+    pub fn write(&mut self, device: &mut dyn Device, now: Ms) -> bool {
         self.is_ending = self.shared.is_ending.load(Ordering::Acquire);
         let mut openings = VecDeque::new();
         self.shared.openings.take(&mut openings);
@@ -142,7 +149,7 @@ impl Writer {
         let open = |opening| ShardWriter::open(opening, self.shared.clone());
         self.logs.extend(openings.into_iter().map(open));
         for log in &mut self.logs {
-            has_worked |= log.write(device, self.is_ending);
+            has_worked |= log.write(device, now, self.is_ending);
         }
         self.logs.retain(|log| !log.is_closed);
         let shortage = self.logs.iter().find_map(|log| log.shortage);
@@ -154,7 +161,7 @@ impl Writer {
 
     /// Syncs the writes that need it, acknowledges all writes, and wakes the shard worker.
     pub fn settle(&mut self, device: &mut dyn Device) {
-        self.sync(device, ShardWriter::awaits_sync);
+        self.sync(device);
         let mut has_finished = false;
         for log in &mut self.logs {
             has_finished |= log.acknowledge();
@@ -166,10 +173,18 @@ impl Writer {
         }
     }
 
-    /// Syncs all logs, and checks that they are still in their directories.
-    pub fn tick(&mut self, device: &mut dyn Device) {
-        self.sync(device, |_| true);
-        self.logs.iter_mut().for_each(|log| log.tick(device));
+    /// Schedules a sync of all logs, and checks that they are still in their directories.
+    pub fn tick(&mut self) {
+        self.logs.iter_mut().for_each(ShardWriter::tick);
+    }
+
+    /// Returns the background work that is due. The caller runs the tasks in any order, and calls [`Writer::write`] after each.
+    pub fn start_tasks(&mut self, device: &mut dyn Device) -> Vec<Arc<Task>> {
+        let mut tasks = Vec::new();
+        for log in &mut self.logs {
+            log.start_tasks(device, &mut tasks);
+        }
+        tasks
     }
 
     /// Lets the next [`Writer::write`] retry the requests that wait for a resource. A failing attempt can be expensive, so
@@ -188,9 +203,9 @@ impl Writer {
         self.is_ending && self.logs.is_empty()
     }
 
-    /// Syncs the chosen logs at the same time, so that their writes wait for the disk once instead of once for each shard.
-    fn sync(&mut self, device: &mut dyn Device, is_chosen: fn(&ShardWriter) -> bool) {
-        let is_due = |log: &&mut ShardWriter| is_chosen(log) && log.unsynced().is_some();
+    /// Syncs the logs at the same time, so that their writes wait for the disk once instead of once for each shard.
+    fn sync(&mut self, device: &mut dyn Device) {
+        let is_due = |log: &&mut ShardWriter| log.awaits_sync() && log.unsynced().is_some();
         let due: Vec<_> = self.logs.iter_mut().filter(is_due).collect();
         if due.is_empty() {
             return;
@@ -200,11 +215,7 @@ impl Writer {
             Instant::now(),
         );
         let results = device.sync_together(&files);
-        let mut durations = self.shared.sync_durations.lock();
-        if durations.len() < DURATIONS_MAX {
-            durations.push(started_at.elapsed().as_secs_f64() * 1e3);
-        }
-        drop(durations);
+        self.shared.record_sync(started_at.elapsed().as_secs_f64() * 1e3);
         for (log, result) in due.into_iter().zip(results) {
             log.finish_sync(device, result);
         }

@@ -38,11 +38,13 @@ test('keep the same keys under eviction, and after a failover', { timeout: 60_00
   await cluster.start(leader.name).catch(() => undefined);
 });
 
-test('accept writes while evicting down to a lower limit, and finish without them', { timeout: 60_000 }, async () => {
+test('accept writes while evicting down to a lower limit, and finish without them', {
+  timeout: 60_000,
+}, async () => {
   await using cluster = await TestCluster.open({ maxMemory: 64 * MIB, maxMemoryPolicy: 'allkeys-lru' });
   const store = cluster.store('a');
   await write(store, 0, 20_000);
-  await store.call('CONFIG', 'SET', 'maxmemory', MIB);
+  await store.call('HOLDFAST.CONFIG', 'maxmemory', MIB);
   // The script counts the keys at its place in the log.
   const script = "redis.call('SET', KEYS[1], 'v') return redis.call('DBSIZE')";
   expect(await store.call('EVAL', script, 1, 'k')).toBeGreaterThan(10_000);

@@ -5,11 +5,11 @@ use super::super::runtime::guard::{Refused, finalize, guarded};
 use super::super::state_machine::IO;
 use super::LogQueue;
 use super::values::{DiskFailure, LogContent, LogLocation, LogWriteOptions, TestDevice};
-use crate::disk::{DiskThread, Event, Shared, Shortage, Writer};
+use crate::disk::{DiskThread, Event, Shared, Shortage, Task, Writer};
 use napi::Env;
 use napi_derive::napi;
 use std::collections::VecDeque;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 finalize!(Disk);
@@ -27,6 +27,8 @@ enum Runner {
 pub struct Disk {
     shared: Arc<Shared>,
     runner: Runner,
+    /// The tasks that the simulator has started. Those of a dropped writer never run, as in a crash.
+    tasks: Vec<Weak<Task>>,
 }
 
 #[napi(object, object_from_js = false)]
@@ -80,7 +82,11 @@ pub fn disk_open(machine: Option<u32>, tick_ms: Option<f64>) -> Result<Disk, Ref
         Some(Err(error)) => return Err(Refused::new(IO, format!("cannot start the disk thread: {error}"))),
         None => Runner::Stepped(Writer::new(shared.clone())),
     };
-    Ok(Disk { shared, runner })
+    Ok(Disk {
+        shared,
+        runner,
+        tasks: Vec::new(),
+    })
 }
 
 impl Disk {
@@ -142,8 +148,8 @@ impl Disk {
     }
 
     #[napi(catch_unwind)]
-    pub fn write(&mut self, mut device: TestDevice<'_>) -> Result<bool, Refused> {
-        self.step(|writer| writer.write(&mut device))
+    pub fn write(&mut self, mut device: TestDevice<'_>, now_ms: f64) -> Result<bool, Refused> {
+        self.step(|writer| writer.write(&mut device, now_ms))
     }
 
     #[napi(catch_unwind)]
@@ -152,9 +158,24 @@ impl Disk {
     }
 
     #[napi(catch_unwind)]
-    pub fn tick(&mut self, mut device: TestDevice<'_>) -> Result<(), Refused> {
+    pub fn start_tasks(&mut self, mut device: TestDevice<'_>) -> Result<Vec<u32>, Refused> {
+        let first = self.tasks.len() as u32;
+        let started = self.step(|writer| writer.start_tasks(&mut device))?;
+        self.tasks.extend(started.iter().map(Arc::downgrade));
+        Ok((first..self.tasks.len() as u32).collect())
+    }
+
+    #[napi(catch_unwind)]
+    pub fn run_task(&self, task: u32, mut device: TestDevice<'_>) {
+        if let Some(task) = self.tasks.get(task as usize).and_then(Weak::upgrade) {
+            task.run(&mut device);
+        }
+    }
+
+    #[napi(catch_unwind)]
+    pub fn tick(&mut self) -> Result<(), Refused> {
         self.step(|writer| {
-            writer.tick(&mut device);
+            writer.tick();
             writer.allow_retry();
         })
     }
