@@ -14,7 +14,12 @@ use std::time::Duration;
 const WRITE_BYTES: usize = 1 << 20;
 /// Minimum number of new bytes for a sync.
 const SYNC_BYTES: u64 = 1 << 20;
-/// How long the writing thread waits for other encoder threads.
+/// With this many new bytes, the writing thread waits for the sync in flight. A sync of the log queues behind the snapshot's
+/// bytes on the same disk, so the larger each sync of the snapshot, the longer the writes of the store take.
+const UNSYNCED_BYTES_MAX: u64 = 4 << 20;
+/// It waits at most this often for each [`SYNC_BYTES`]. Otherwise a snapshot would take minutes where even small syncs are slow.
+const SYNC_WAITS_MAX: u64 = 10;
+/// How long the writing thread waits for other threads.
 const WAIT: Duration = Duration::from_millis(2);
 
 /// Saves a snapshot atomically. Returns the file size, or `None` if the snapshot was cancelled.
@@ -83,7 +88,8 @@ fn write_all<S: Source>(
         file.write_all(piece)?;
         written += piece.len() as u64;
         if written - sent >= SYNC_BYTES {
-            match sender.try_send(written) {
+            let waits = sync_waits(written - sent, piece.len());
+            match offer(&sender, written, waits, || thread::sleep(WAIT)) {
                 Ok(()) => sent = written,
                 Err(TrySendError::Full(_)) => {}
                 // A sync failed.
@@ -92,6 +98,30 @@ fn write_all<S: Source>(
         }
         Ok(true)
     })
+}
+
+/// Returns how often to wait for the sync thread after writing a piece.
+fn sync_waits(unsynced_bytes: u64, piece_bytes: usize) -> u64 {
+    if unsynced_bytes < UNSYNCED_BYTES_MAX {
+        return 0;
+    }
+    (SYNC_WAITS_MAX * piece_bytes as u64).div_ceil(SYNC_BYTES)
+}
+
+/// Passes a position to the sync thread. While that is busy, calls `wait` up to `waits` times.
+fn offer(
+    sender: &SyncSender<u64>,
+    position: u64,
+    waits: u64,
+    mut wait: impl FnMut(),
+) -> Result<(), TrySendError<u64>> {
+    for _ in 0..waits {
+        match sender.try_send(position) {
+            Err(TrySendError::Full(_)) => wait(),
+            result => return result,
+        }
+    }
+    sender.try_send(position)
 }
 
 /// Encodes a snapshot, and passes its bytes to `write` in order. Returns their number, or `None` if the snapshot
@@ -122,4 +152,23 @@ pub fn write_pieces<S: Source>(
         snapshot.reuse(chunk);
     }
     Ok(None)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_save_that_is_far_ahead_of_its_syncs_slows_down_but_never_stops() {
+        let (sender, _busy) = sync_channel(0);
+        let waits_at = |unsynced_bytes| {
+            let (mut count, waits) = (0, sync_waits(unsynced_bytes, WRITE_BYTES));
+            assert_eq!(
+                offer(&sender, 1, waits, || count += 1),
+                Err(TrySendError::Full(1))
+            );
+            count
+        };
+        assert_eq!([2 << 20, 4 << 20, 1 << 30].map(waits_at), [0, 10, 10]);
+    }
 }
