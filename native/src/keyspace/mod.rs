@@ -198,6 +198,8 @@ pub struct Keyspace {
     /// Whether a key was ever watched. Until then, writes do not look for watches.
     has_watched: AtomicBool,
     pool: Mutex<Pool>,
+    /// See [`memory::pacing`].
+    ceiling: Mutex<Option<usize>>,
     evicted: AtomicU64,
     /// See [`Keyspace::recent_statistics`].
     last_statistics: Mutex<Statistics>,
@@ -259,6 +261,7 @@ impl Keyspace {
             listeners: Listeners::default(),
             has_watched: AtomicBool::new(false),
             pool: Mutex::default(),
+            ceiling: Mutex::default(),
             evicted: AtomicU64::new(0),
             last_statistics: Mutex::default(),
             peak_bytes: AtomicUsize::new(0),

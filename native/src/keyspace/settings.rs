@@ -191,8 +191,13 @@ impl Db<'_> {
         let refusal =
             Status::Text("ERR this process has used too many different values of limits; restart it");
         keyspace.limits.set(limits.ok_or(refusal)?);
-        // All segments report their memory when the command ends.
+        let is_new_limit = keyspace.budget.limit().bytes != settings.memory.bytes;
         keyspace.budget.set_limit(settings.memory);
+        if is_new_limit {
+            // Under a lower limit, segments report in smaller steps. Writes must not wait for the eviction of what shows up.
+            self.locked.report(&keyspace.budget);
+            keyspace.forget_ceiling();
+        }
         keyspace.listeners().set_classes(settings.events);
         keyspace.changed_settings.lock().extend(changed);
         Ok(())

@@ -1,7 +1,7 @@
 //! How a leader builds entries from the queued request batches, its clocks, a random seed and its memory limit.
 
 use super::requests::Proposals;
-use super::{Condition, EntryKind, Fault, Index, LONG_AGO, Machine, Ms, ShardLog, Time};
+use super::{Condition, EntryKind, Fault, Index, LONG_AGO, Machine, Ms, NEVER, ShardLog, Time};
 use crate::random::Rng;
 use crate::state_machine::{Control, PayloadHeader, PayloadWriter};
 use crate::version;
@@ -39,8 +39,8 @@ pub struct Proposing {
     /// The index of the last entry proposed in this term, and of the last such entry that evicts keys.
     proposed: Index,
     evicting: Index,
-    /// Whether that entry has left keys to evict.
-    needs_eviction: bool,
+    /// When to continue an unfinished eviction if no request arrives.
+    evict_at: Ms,
 }
 
 impl Proposing {
@@ -56,13 +56,13 @@ impl Proposing {
             clock_at: 0.0,
             proposed: 0,
             evicting: 0,
-            needs_eviction: false,
+            evict_at: NEVER,
         }
     }
 
     /// Stops waiting for the entries proposed in earlier terms, which may have been overwritten.
     pub(super) fn begin_term(&mut self) {
-        (self.proposed, self.evicting, self.needs_eviction) = (0, 0, false);
+        (self.proposed, self.evicting, self.evict_at) = (0, 0, NEVER);
         self.uncommitted.clear();
     }
 
@@ -128,7 +128,7 @@ impl<M: Machine> ShardLog<M> {
         proposing
             .queue
             .next_bytes()
-            .or(proposing.needs_eviction.then_some(0))
+            .or((now >= proposing.evict_at).then_some(0))
             .is_some_and(|bytes| self.accepts(bytes))
             && proposing.proposed < applied + ENTRIES_UNDER_WAY_MAX
             && proposing.evicting <= applied
@@ -156,7 +156,12 @@ impl<M: Machine> ShardLog<M> {
                 self.proposing.evicting = index;
             }
         }
-        self.proposing.needs_eviction = room.as_ref().is_some_and(|room| room.needs_more);
+        self.proposing.evict_at = match room.as_ref().filter(|room| room.needs_more) {
+            Some(room) if room.eviction.is_some() => time.now,
+            // A slow read has locked the keys.
+            Some(_) => time.now + CLOCK_CHECK_MS_MAX,
+            None => NEVER,
+        };
         if !room.is_some_and(|room| room.holds_requests) {
             self.take_batches(index, &mut payload);
         }

@@ -41,7 +41,7 @@ test('keep the same keys under eviction, and after a failover', { timeout: 60_00
 test('accept writes while evicting down to a lower limit, and finish without them', {
   timeout: 60_000,
 }, async () => {
-  await using cluster = await TestCluster.open({ maxMemory: 64 * MIB, maxMemoryPolicy: 'allkeys-lru' });
+  await using cluster = await TestCluster.open({ maxMemory: 4_096 * MIB, maxMemoryPolicy: 'allkeys-lru' });
   const store = cluster.store('a');
   await write(store, 0, 20_000);
   await store.call('HOLDFAST.CONFIG', 'maxmemory', MIB);

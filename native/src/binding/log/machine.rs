@@ -1,8 +1,8 @@
 //! Connects a shard's log to its state machine.
 
 use super::super::state_machine::{registered, shard, with_machine};
+use crate::keyspace::EvictionPlan;
 use crate::keyspace::changes::history::TermStart;
-use crate::keyspace::{EvictionPlan, Pressure};
 use crate::log::{EntryId, Fault, Index, Machine, Room};
 use crate::state_machine::{Control, EntryPayload, Outcomes, SessionId, mark_entry};
 use crc_fast::CrcAlgorithm;
@@ -65,7 +65,8 @@ impl Machine for MachineRef {
         let keyspace = &registered(id)?.keyspace;
         let Some(EvictionPlan {
             victims,
-            pressure,
+            is_full,
+            needs_more,
             holds_requests,
             room,
         }) = keyspace.plan_eviction()
@@ -80,8 +81,8 @@ impl Machine for MachineRef {
         });
         Ok(Some(Room {
             bytes: room as u64,
-            is_full: pressure == Pressure::Full,
-            needs_more: pressure == Pressure::Tight,
+            is_full,
+            needs_more,
             holds_requests,
             eviction: eviction.map(|request| request.to_batch()),
         }))

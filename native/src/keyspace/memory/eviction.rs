@@ -42,10 +42,8 @@ pub(in crate::keyspace) struct Pool {
     /// In ascending order of scores.
     candidates: Vec<Candidate>,
     /// Whether a segment was skipped because it was locked.
-    skipped: bool,
+    pub(super) skipped: bool,
     rng: Rng,
-    /// See [`super::pacing`].
-    pub(super) ceiling: Option<usize>,
 }
 
 impl Default for Pool {
@@ -53,7 +51,6 @@ impl Default for Pool {
         Pool {
             candidates: Vec::with_capacity(POOL_KEYS),
             skipped: false,
-            ceiling: None,
             rng: Rng::new(clock::boottime_ns()),
         }
     }

@@ -18,8 +18,10 @@ const SLACK_DIVISOR: usize = 16;
 pub struct EvictionPlan {
     /// The keys to evict.
     pub victims: Vec<DatabaseKey>,
-    /// The state after their eviction.
-    pub pressure: Pressure,
+    /// Whether requests that need memory are rejected.
+    pub is_full: bool,
+    /// Whether a later entry has to evict further keys.
+    pub needs_more: bool,
     /// Whether requests must wait for a later entry.
     pub holds_requests: bool,
     /// The bytes that requests may add. The backlog does not use up their margin.
@@ -29,28 +31,37 @@ pub struct EvictionPlan {
 impl Keyspace {
     /// Plans the next log entry, or returns `None` if there is no limit. The previous plan's victims must have been evicted.
     pub fn plan_eviction(&self) -> Option<EvictionPlan> {
-        let previous = self.pool.lock().ceiling.take();
+        let mut stored = self.ceiling.lock();
+        let previous = stored.take();
         let budget = self.budget()?;
         let (used, excess) = (budget.own(), budget.excess());
         let (victims, pressure, freed) = self.choose_victims();
         let is_tight = pressure == Pressure::Tight;
+        // A slow read can hide the remaining keys. Requests need not wait for it, but what they add is not forgotten.
+        let is_blocked = pressure == Pressure::Fits && freed < excess && self.pool.lock().skipped;
+        let needs_more = is_tight || is_blocked;
         let ceiling = previous.map_or(used, |ceiling| ceiling.min(used));
         let grown = used - ceiling;
-        let backlog = if is_tight { excess.saturating_sub(grown) } else { 0 };
-        self.pool.lock().ceiling = Some(match is_tight {
+        let backlog = if needs_more {
+            excess.saturating_sub(grown)
+        } else {
+            0
+        };
+        *stored = Some(match needs_more {
             true => ceiling.saturating_sub(freed / 2),
             false => used.saturating_sub(freed),
         });
         Some(EvictionPlan {
             victims,
-            pressure,
+            is_full: pressure == Pressure::Full,
+            needs_more,
             holds_requests: is_tight && grown > freed / 2 + backlog / SLACK_DIVISOR,
             room: self.room_without(budget.scale_to_all(backlog))?,
         })
     }
 
-    /// Makes the whole excess a backlog. A new leader has not seen which part of it recent requests have added.
+    /// Makes the whole excess a backlog, after a change of the leader or of the limit.
     pub fn forget_ceiling(&self) {
-        self.pool.lock().ceiling = None;
+        *self.ceiling.lock() = None;
     }
 }

@@ -273,13 +273,15 @@ fn requests_run_during_a_backlog_but_cannot_outpace_its_eviction() {
         apply_writes(&keyspace, numbers.by_ref().take(20_000));
         let before = used(&keyspace);
         let mut plan = apply_plan(&keyspace);
-        assert_eq!((plan.pressure, plan.holds_requests), (Pressure::Tight, false));
+        assert!(plan.needs_more && !plan.holds_requests);
         assert_eq!(plan.room, 16 * MIB, "the whole margin");
-        while plan.pressure == Pressure::Tight {
+        while plan.needs_more {
             if !plan.holds_requests {
                 // More keys than any entry evicts.
                 apply_writes(&keyspace, numbers.by_ref().take(5_000));
                 assert!(used(&keyspace) < before + 2 * MIB && numbers.start < 50_000);
+                let _reader = keyspace.db(Scope::All);
+                assert!(apply_plan(&keyspace).needs_more);
             }
             plan = apply_plan(&keyspace);
         }
