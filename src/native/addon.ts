@@ -450,6 +450,8 @@ export interface Native
   machineCollect(id: number, isRead?: boolean): Buffer | null;
   /** Returns the bytes of long requests of which parts are missing. */
   machineReceivedBytes(id: number): number;
+  /** Returns how long the applied entries after `index` took to execute. Does not wait for a running entry. */
+  machineWorkMsAfter(id: number, index: number): number;
   /** What a snapshot contains besides the keys. */
   machineSave(id: number): NativeMachineState;
   /** The field `terms` of that state. Does not wait for an entry that another thread executes. */

@@ -206,7 +206,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   timers?: TimerOptions;
   /**
    * Combined size of all shard logs at which the longest log is compacted into a snapshot. Default: 64 MiB. With `dir`,
-   * the default grows to a quarter of the data size, capped at 64 MiB per shard.
+   * the default grows to a third of the data size. A log that is slow to replay is compacted earlier.
    */
   snapshotLogBytes?: Size;
   /**

@@ -480,12 +480,13 @@ export const OPTIONS = {
   },
   snapshotLogBytes: {
     kind: kind.bytes(1024, HUGE),
-    defaultText: '64 MiB, and more for large shards',
+    defaultText: '64 MiB, and more for large stores',
     stores: DATA,
     scope: 'store',
     flag: '--snapshot-log-bytes',
     help: 'total size of all logs at which the longest one is replaced by a snapshot',
-    details: 'With `dir`, the default grows to a quarter of the data, but at most to 64 MiB for each shard',
+    details:
+      'With `dir`, the default grows to a third of the data. A log that is slow to replay is replaced earlier',
   },
   timers: {
     kind: kind.group(TIMER_OPTIONS, { example: '{ leaseMs: 1000 }', noun: 'timer' }),

@@ -1,3 +1,4 @@
+import { MEDIUM_LOG_BYTES } from './swarm.js';
 import { EventEmitter } from 'node:events';
 import { deferred } from '../../src/base/wait.js';
 import type { ShardClient } from '../../src/cluster/app/client.js';
@@ -293,6 +294,7 @@ export class Process {
     const { state } = this.world.truths[shard] ?? {};
     const term = () => this.worker.driver(shard)?.raft.status().term ?? 0;
     return new VirtualStateMachine(this.events?.createMachine() ?? native.machineCreate(), {
+      entryWorkMs: this.world.swarm.snapshotLogBytes === MEDIUM_LOG_BYTES ? 10 : 0,
       onApplied: (entry, machine) => this.world.applied(this.peer, shard, entry, machine),
       onRestored: (entryId, machine) => {
         this.events?.restored(shard, entryId.index);

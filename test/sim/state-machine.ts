@@ -8,6 +8,8 @@ import type { Entry, EntryId, LogIndex } from '../../src/raft/types.js';
 
 /** What a {@link VirtualStateMachine} reports, and how long entries take. */
 export interface MachineOptions {
+  /** What each entry adds to the cost of a replay. Real execution times do not follow from the seed. */
+  readonly entryWorkMs: number;
   /** Called after each entry. */
   readonly onApplied: (entry: Entry, machine: VirtualStateMachine) => void;
   /** Called when the keys of a snapshot are in the keyspace. */
@@ -58,6 +60,10 @@ export class VirtualStateMachine extends PartialModeMachine {
   /** The real size does not follow from the seed. With 0, the limit of the swarm alone decides rule S6. */
   override get memoryBytes(): number {
     return 0;
+  }
+
+  override workMsAfter(index: LogIndex): number {
+    return Math.max(0, this.applied - index) * this.#options.entryWorkMs;
   }
 
   override awaitEntry(onEnd: () => void): void {

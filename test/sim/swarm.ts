@@ -13,6 +13,9 @@ import { type SharingSwarm, sharing } from './sharing.js';
 import { slowNetwork } from './slow-network.js';
 import type { Scenario } from './stage.js';
 
+/** In schedules with this `snapshotLogBytes`, entries also count as work, so either cost can trigger a snapshot. */
+export const MEDIUM_LOG_BYTES = 50_000;
+
 /** What one schedule is like. Drawn per seed, so that each kind of trouble meets each other kind undiluted. */
 export interface Swarm {
   /** Whether isolated peers reject calls at once. */
@@ -529,7 +532,7 @@ function drawOrdinary(random: Random): Swarm {
     },
     disk: { syncMs: random.pick([0.1, 0.5, 5, 40]), bytesPerMs: random.pick([10_000, 100_000]) },
     apply: { slowChance: random.pick([0, 0, 0.05, 0.5]), slowMs: random.pick([5, 100, 500]) },
-    snapshotLogBytes: random.pick([5_000, 50_000, 1e9]),
+    snapshotLogBytes: random.pick([5_000, MEDIUM_LOG_BYTES, 1e9]),
     valueBytes: 0,
     clients: random.int(1, 4),
     keys: random.int(1, 5),

@@ -7,13 +7,15 @@ use super::memory_limit::{MemoryLimitOptions, limited};
 use super::partial;
 use super::runtime::env::{is_main_thread, thread_state};
 use super::runtime::guard::{Refused, caught, guarded, keys_locked, panicked};
-use crate::clock::boottime_ns;
+use crate::clock::{boottime_ns, thread_cpu_ns};
 use crate::keyspace::changes::history::{TermStart, Terms};
 use crate::keyspace::registry::{self, Registered};
 use crate::keyspace::{KeyHasher, Keyspace};
 use crate::log::Mailbox;
 use crate::nonblocking;
-use crate::state_machine::{ApplyError, Background, Clocks, EntryPayload, Outcomes, SessionId, StateMachine};
+use crate::state_machine::{
+    ApplyError, Background, Clocks, EntryPayload, Outcomes, SessionId, StateMachine, Work,
+};
 use crate::version::{NEWEST, OLDEST};
 use napi::Env;
 use napi::bindgen_prelude::{Buffer, BufferSlice, Either, Null, Uint8ArraySlice};
@@ -46,6 +48,8 @@ pub(super) struct Shard {
     cross_shard_reader: OnceLock<Executor>,
     /// The commit index at the last [`Shard::fence`]. The reads behind that fence were called after the writes up to here.
     fenced_index: AtomicU64,
+    /// Has its own lock, because the worker reads it while the apply thread holds `machine`.
+    work: Mutex<Work>,
     pub partial: partial::Extension,
     /// The queues of the callers. A store uses that of its first shard for all shards.
     pub mailbox: Arc<Mailbox>,
@@ -118,6 +122,7 @@ impl Shard {
         };
         let parsed = EntryPayload::parse(payload).map_err(|error| refused(&error))?;
         let mut fence = None;
+        let start_ns = boottime_ns();
         let stopped = self.run(|machine| {
             if parsed.batches.iter().any(|batch| batch.session == own) {
                 fence = self.fence(machine, index);
@@ -125,10 +130,13 @@ impl Shard {
             let until_ns = if fence.is_some() {
                 0
             } else {
-                boottime_ns() + INLINE_NS_MAX
+                start_ns + INLINE_NS_MAX
             };
             machine.apply_inline(index, &parsed, own, &mut outcomes, until_ns)
         })?;
+        // Reading the CPU time would cost each entry two system calls. The limit excludes a paused process instead.
+        let inline_ns = boottime_ns().saturating_sub(start_ns).min(2 * INLINE_NS_MAX);
+        self.work.lock().add(index, inline_ns);
         let Some(position) = stopped.map_err(|error| refused(&error))? else {
             return Ok(Some(outcomes));
         };
@@ -141,7 +149,13 @@ impl Shard {
                 let _closed = fence.recv();
             }
             let parsed = EntryPayload::parse(&payload).map_err(|error| refused(&error))?;
+            // Waiting for a snapshot's encoders must not count, or each snapshot would make the next one due.
+            let start_ns = thread_cpu_ns();
             owner.run(|machine| machine.finish(&parsed, position, own, &mut outcomes))?;
+            owner
+                .work
+                .lock()
+                .add(index, thread_cpu_ns().saturating_sub(start_ns));
             Ok(outcomes)
         });
         self.background.wait(wait);
@@ -210,6 +224,7 @@ pub fn machine_create(
         reader: OnceLock::new(),
         cross_shard_reader: OnceLock::new(),
         fenced_index: AtomicU64::new(0),
+        work: Mutex::default(),
         partial: partial::Extension::default(),
         mailbox: Arc::default(),
     };
@@ -421,6 +436,12 @@ pub struct FirstEntry {
 #[napi(catch_unwind)]
 pub fn machine_received_bytes(id: u32) -> Result<f64, Refused> {
     with_machine(id, |machine| machine.received_bytes() as f64)
+}
+
+/// Returns how long the applied entries after `index` took to execute. Does not wait for a running entry.
+#[napi(catch_unwind)]
+pub fn machine_work_ms_after(id: u32, index: f64) -> Result<f64, Refused> {
+    Ok(shard(id)?.work.lock().ns_after(index as u64) as f64 / NS_PER_MS)
 }
 
 /// Returns the first entries of the newest applied terms. Does not wait for an entry that another thread executes.

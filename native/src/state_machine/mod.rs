@@ -16,6 +16,7 @@ mod session;
 #[cfg(test)]
 mod tests;
 mod watches;
+mod work;
 
 pub use background::Background;
 pub use control::{Control, EVICT, EVICT_EXPIRING};
@@ -26,6 +27,7 @@ pub use entry_payload::{
 };
 pub use outcomes::{Outcome, OutcomeKind, Outcomes};
 pub use session::{IDLE_MS, SessionId, Sessions};
+pub use work::Work;
 
 use std::sync::Arc;
 

@@ -79,6 +79,8 @@ export interface Chain {
   readonly snapshotBytes: number;
   readonly logBytes: number;
   readonly logCount: number;
+  /** The index of that snapshot, or 0. */
+  readonly snapshotIndex: number;
   /** How many earlier restores and rewinds lie within the log that a restore would now replay. */
   readonly startCount: number;
   /** The wall-clock time of the snapshot that a restore would load, or else of the first log object, if any. */
@@ -314,6 +316,7 @@ export class Archive {
       snapshotBytes: snapshot?.sizeBytes ?? 0,
       logBytes: logs.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
       logCount: logs.length,
+      snapshotIndex: snapshot?.end.index ?? 0,
       startCount: steps?.filter((step) => step.kind === 'start').length ?? 0,
       sinceMs: (snapshot ?? logs[0])?.wallMs,
       untilMs: (logs.at(-1) ?? snapshot)?.wallMs,

@@ -1,12 +1,26 @@
 /** Thresholds at which a shard's archived log is long enough to need a new snapshot (rule B2). */
 import type { Chain } from '../archive/archive.js';
 import { OBJECT_BYTES } from '../archive/layout.js';
+import { replayMsMax } from '../snapshot/replay-cost.js';
 
 /**
  * A snapshot is due when the log after the previous one is larger than both that snapshot and this size, or has this number
- * of objects. So a restore downloads about twice the data at most, and the snapshots at most double the uploads.
+ * of objects. So a restore downloads about twice the data at most, and snapshots that are due by size at most
+ * double the uploads.
  */
-export const SNAPSHOT_AFTER = { bytes: 64 * 1024 * 1024, objects: 2_000 } as const;
+const SNAPSHOT_AFTER = { bytes: 64 * 1024 * 1024, objects: 2_000 } as const;
+
+/** A log that is only slow to replay (rule S5) is replaced at most this often, because uploads cost more than files. */
+const SLOW_LOG_EVERY_MS = 3_600_000;
+
+/** Whether the log after the chain's snapshot, which took `workMs` to execute, should be replaced by a snapshot. */
+export function isLogLong({ snapshotBytes, logBytes, logCount }: Chain, workMs: number, ageMs: number): boolean {
+  return (
+    logCount >= SNAPSHOT_AFTER.objects ||
+    logBytes >= Math.max(snapshotBytes, SNAPSHOT_AFTER.bytes) ||
+    (ageMs >= SLOW_LOG_EVERY_MS && workMs >= replayMsMax(snapshotBytes))
+  );
+}
 
 /**
  * Each restore starts a new timeline on top of the previous one. Every such timeline costs later restores a few round

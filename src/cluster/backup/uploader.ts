@@ -24,7 +24,7 @@ import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
 import type { Snapshots } from '../snapshot/snapshots.js';
 import { LateObjects } from './late-objects.js';
 import type { OwnChain } from './own-chain.js';
-import { crossesManyStarts, SNAPSHOT_AFTER } from './snapshot-due.js';
+import { crossesManyStarts, isLogLong } from './snapshot-due.js';
 import { SnapshotUpload } from './snapshot-upload.js';
 import { Task } from './task.js';
 import type { Heavy, UploaderDeps } from './uploader-deps.js';
@@ -392,7 +392,7 @@ export class Uploader {
    * writes trigger one after `retentionMs / 2`.
    */
   #isSnapshotDue(state: Chain): boolean {
-    const { snapshotBytes, logBytes, logCount, sinceMs } = state;
+    const { logCount, sinceMs } = state;
     // Take a snapshot if a restore would have to replay the logs of many earlier clusters. Do so even while closing,
     // because a short-lived store has no other chance to speed up its next restore.
     if (
@@ -402,11 +402,9 @@ export class Uploader {
     )
       return true;
     if (logCount === 0 || this.#flushed !== undefined) return false;
-    const isOld =
-      sinceMs !== undefined && this.#shard.clock.wall() - sinceMs >= this.#deps.options.retentionMs / 2;
-    return (
-      isOld || logCount >= SNAPSHOT_AFTER.objects || logBytes >= Math.max(snapshotBytes, SNAPSHOT_AFTER.bytes)
-    );
+    const ageMs = sinceMs === undefined ? 0 : this.#shard.clock.wall() - sinceMs;
+    const workMs = this.#shard.machine.workMsAfter(state.snapshotIndex);
+    return ageMs >= this.#deps.options.retentionMs / 2 || isLogLong(state, workMs, ageMs);
   }
 
   #maySnapshot({ snapshot, stored }: OwnChain): boolean {
@@ -601,6 +599,7 @@ export class Uploader {
       snapshotBytes: facts.sizeBytes,
       logBytes: 0,
       logCount: 0,
+      snapshotIndex: facts.end.index,
       startCount: 0,
       sinceMs: this.#shard.clock.wall(),
     };

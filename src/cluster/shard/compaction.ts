@@ -17,6 +17,8 @@ export interface Allowance {
   readonly shardCount: number;
   /** The sum of {@link lagBytes} over the other shards. */
   readonly otherLagBytes: number;
+  /** A follower that is behind this index would catch up faster from a snapshot than by executing the entries. */
+  readonly cheapIndex?: LogIndex;
   /** The entries after this index are not in the archive yet (rule B2). */
   readonly archivedIndex?: LogIndex | undefined;
 }
@@ -49,7 +51,7 @@ export function lagBytes(
 /**
  * Returns the index up to which the log can be compacted after a durable snapshot at `entryId`.
  *
- * The shards together always retain a quarter of `logBytesMax`, so that a briefly disconnected follower needs no
+ * The shards together retain up to a quarter of `logBytesMax`, so that a briefly disconnected follower needs no
  * snapshot. The log also retains what connected followers need, up to a limit. A follower can take longer to load a
  * snapshot than the leader takes to produce the next one, and without the entries in between it would need one snapshot
  * after another. Each shard is guaranteed an equal share of the limit, so that a large lag in one shard does not force
@@ -58,10 +60,11 @@ export function lagBytes(
 export function compactIndex(
   raft: Pick<Raft, 'followers' | 'lowestIndexWithin'>,
   entryId: EntryId,
-  { logBytesMax, share, shardCount, otherLagBytes, archivedIndex = entryId.index }: Allowance,
+  { logBytesMax, share, shardCount, otherLagBytes, cheapIndex = 0, archivedIndex = entryId.index }: Allowance,
   sent: SentSnapshots,
 ): LogIndex {
-  const recent = Math.min(archivedIndex, raft.lowestIndexWithin(entryId.index, (share * logBytesMax) / 4));
+  const small = raft.lowestIndexWithin(entryId.index, (share * logBytesMax) / 4);
+  const recent = Math.min(archivedIndex, Math.max(small, cheapIndex));
   const needed = Math.min(recent, ...positions(raft.followers(), sent));
   if (needed === recent) return recent;
   const allBytesMax = Math.max(logBytesMax, KEPT_BYTES_MAX);

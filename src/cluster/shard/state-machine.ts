@@ -124,6 +124,11 @@ export class StateMachine {
     return native.machineReceivedBytes(this.id);
   }
 
+  /** Returns how long this process took to execute the applied entries after `index`. */
+  workMsAfter(index: LogIndex): Milliseconds {
+    return native.machineWorkMsAfter(this.id, index);
+  }
+
   /** The memory used by the keys. While a slow command runs on another thread, this is an earlier sample. */
   get memoryBytes(): number {
     return native.statistics(this.id).memoryBytes;

@@ -1,6 +1,7 @@
 import { limits } from '../../base/limits.js';
 import type { ShardId } from '../../engine/router.js';
 import type { Allowance } from '../shard/compaction.js';
+import { replayBytesMax, replayMsMax } from './replay-cost.js';
 
 /** What a shard has recorded about its log at its last tick. */
 export interface LogUsage {
@@ -8,53 +9,52 @@ export interface LogUsage {
   bytes: number;
   /** The part of `bytes` that a snapshot would cover. 0 if the shard cannot take one now. */
   coverableBytes: number;
+  /** The time that a snapshot would save the next start. 0 if the shard cannot take one now. */
+  coverableMs: number;
   /** On the leader: how many bytes of entries the slowest follower is behind. */
   lagBytes: number;
   /** 1 while the shard takes a snapshot, and otherwise 0. */
   saves: number;
-  /** The keyspace's memory usage at its last snapshot file. 0 before the first one, and so always without `dir`. */
-  savedBytes: number;
+  /** The keyspace's memory usage. */
+  dataBytes: number;
 }
 
 /** With this many snapshots running, a requested or post-upgrade snapshot waits. Each needs threads and buffers. */
 const SAVES_MAX = 2;
-/** For large datasets, the default log size that triggers a snapshot is this fraction of the data size. */
-const LOG_TO_DATA = 0.25;
 
-/** Divides the memory for logs among the shards of a process, and chooses the shard that takes a snapshot (rule S5). */
+/** Divides the log budget among the shards of a process, and chooses the shard that takes a snapshot (rule S5). */
 export class LogBudget {
   /** The option `snapshotLogBytes`. */
   readonly #configuredBytes: number | undefined;
+  readonly #isDurable: boolean;
   readonly #usages: readonly LogUsage[];
   /** The share of each shard in the recent writes. The sum is 1. */
   #shares: readonly number[];
   #compactions = 0;
 
-  constructor(configuredBytes: number | undefined, shardCount: number) {
+  constructor(configuredBytes: number | undefined, shardCount: number, isDurable = false) {
+    this.#isDurable = isDurable;
     this.#configuredBytes = configuredBytes;
     this.#usages = Array.from({ length: shardCount }, () => ({
       bytes: 0,
       coverableBytes: 0,
+      coverableMs: 0,
       lagBytes: 0,
       saves: 0,
-      savedBytes: 0,
+      dataBytes: 0,
     }));
     this.#shares = this.#usages.map(() => 1 / shardCount);
   }
 
-  /**
-   * The combined size of all logs that triggers a snapshot.
-   *
-   * The default grows with the data, because a snapshot writes all keys of its shard. With 2 GB in 16 shards and a
-   * fixed budget, every 8 MB of writes would produce a 125 MB file. Each shard's contribution is capped, because a
-   * restart has to replay the log.
-   */
+  /** The combined size of all logs that triggers a snapshot. A log in memory is compacted for free, so it stays small. */
   get bytesMax(): number {
     if (this.#configuredBytes !== undefined) return this.#configuredBytes;
-    let bytes = 0;
-    for (const { savedBytes } of this.#usages)
-      bytes += Math.min(limits.snapshotLogBytes, savedBytes * LOG_TO_DATA);
-    return Math.max(limits.snapshotLogBytes, bytes);
+    return this.#isDurable ? replayBytesMax(this.total('dataBytes')) : limits.snapshotLogBytes;
+  }
+
+  /** The combined execution time of all logs that triggers a snapshot. */
+  get workMsMax(): number {
+    return replayMsMax(this.total('dataBytes'));
   }
 
   /** Returns the mutable log size statistics of `shard`, which the shard must keep up to date. */
@@ -70,16 +70,18 @@ export class LogBudget {
   }
 
   /**
-   * Returns whether the logs together exceed `limitBytes`, and a snapshot of `shard` would free the most.
+   * Returns whether the logs together exceed `fraction` of the budget, in bytes or in work, and a snapshot of `shard`
+   * would save the most.
    *
    * Each running snapshot raises the limit, or heavy writes would start snapshots of all shards simultaneously. A
    * running snapshot does not block others outright, because it can be stuck behind a slow entry or a save while the
    * other logs keep growing.
    */
-  isDue(shard: ShardId, limitBytes: number): boolean {
-    const own = this.usageOf(shard).coverableBytes;
-    if (own === 0 || this.#usages.some(({ coverableBytes }) => coverableBytes > own)) return false;
-    return this.total('coverableBytes') > limitBytes * (1 + this.total('saves'));
+  isDue(shard: ShardId, fraction: number): boolean {
+    const exceeds = (cost: 'coverableBytes' | 'coverableMs', budget: number): boolean =>
+      this.total(cost) > budget * fraction * (1 + this.total('saves')) &&
+      this.#usages.every((usage) => usage[cost] <= this.usageOf(shard)[cost]);
+    return exceeds('coverableBytes', this.bytesMax) || exceeds('coverableMs', this.workMsMax);
   }
 
   /** Whether a snapshot may start for a reason other than log size. Such reasons affect all shards simultaneously. */

@@ -51,7 +51,15 @@ export interface SnapshotsDeps {
   readonly driver: SnapshotsDriver;
   readonly machine: Pick<
     StateMachine,
-    'id' | 'applied' | 'appliedTerm' | 'receivedBytes' | 'memoryBytes' | 'save' | 'restore' | 'drop'
+    | 'id'
+    | 'applied'
+    | 'appliedTerm'
+    | 'receivedBytes'
+    | 'memoryBytes'
+    | 'workMsAfter'
+    | 'save'
+    | 'restore'
+    | 'drop'
   >;
   readonly log: Pick<LogStorage, 'bytes' | 'base' | 'drained' | 'setBase' | 'compact'>;
   readonly store: Omit<SnapshotStore, 'loadAt'>;

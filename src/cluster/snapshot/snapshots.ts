@@ -21,6 +21,7 @@ import { isCloseBehind } from '../followers.js';
 import { ApplyPause } from './apply-pause.js';
 import type { LogUsage } from './log-budget.js';
 import { ACK_TIMEOUT_MS, OutgoingTransfer } from './outgoing-transfer.js';
+import { indexBeforeWork, loadMs } from './replay-cost.js';
 import { describeApplied, isEnding, logExceedsData, type SnapshotsDeps } from './snapshot-deps.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
 import { openFileSource, type SnapshotSource } from './snapshot-source.js';
@@ -35,6 +36,8 @@ const LIMIT_SPREAD = 0.25;
 const OVERDUE_BYTES = 256 * 1024 * 1024;
 /** How often to check the lag of followers. */
 const LIMIT_EVERY_MS = 100;
+/** How often to read the size of the data while it changes. */
+const MEASURE_EVERY_MS = 500;
 /** How long to wait when the connection is full. */
 const FULL_WAIT_MS = 5;
 /** How often an empty chunk is sent while the next one is not ready. Far below {@link ACK_TIMEOUT_MS}. */
@@ -56,9 +59,13 @@ export class Snapshots {
   #retryAtMs = 0;
   #limitedAtMs = 0;
   readonly #usage: LogUsage;
+  /** The applied index at which `LogUsage.dataBytes` was last updated, and when the next update may happen. */
+  #measured = { index: -1, nextAtMs: 0 };
+  /** The index of the last snapshot, and the memory that the keys used at about that time. */
+  #base = { index: -1, dataBytes: 0 };
   /** The value of `LogBudget.compactions` when this log was last shortened. */
   #trimmedAt = 0;
-  /** This shard may take its next snapshot once all logs together exceed this random fraction of their size limit. */
+  /** This shard may take its next snapshot once all logs together exceed this random fraction of their budget. */
   #dueFraction: number;
   #isRequested = false;
   /** Whether the next compaction is meant to free a full volume, and so deletes the newest segment too. */
@@ -104,18 +111,30 @@ export class Snapshots {
       // After a compaction, an empty follower needs a snapshot anyway.
       driver.preferSnapshots(driver.leads && driver.raft.base.index === 0 && logExceedsData(this.#deps, 0));
     }
-    this.#usage.bytes = log.bytes;
-    this.#usage.coverableBytes = 0;
+    this.#measure(now);
+    this.#usage.coverableBytes = this.#usage.coverableMs = 0;
     if (this.#taking !== undefined || this.receiver.isReceiving || now < this.#retryAtMs) return;
     if (this.#trimmedAt !== budget.compactions && driver.raft.base.index < log.base.index)
       this.#trim(log.base);
     if (!this.isDue()) return;
     this.#isRequested = false;
-    this.#usage.coverableBytes = 0;
+    this.#usage.coverableBytes = this.#usage.coverableMs = 0;
     this.#dueFraction = this.#randomDueFraction();
     // A peer without a directory reads nothing after a restart, so its log is compacted without a snapshot.
     if (store.isDurable) this.runReporting(this.#take().then(() => {}));
     else this.runReporting(this.#compact({ index: machine.applied, term: machine.appliedTerm }));
+  }
+
+  /** Updates the sizes of the log and the data. */
+  #measure(nowMs: number): void {
+    const { log, machine } = this.#deps;
+    this.#usage.bytes = log.bytes;
+    if (this.receiver.isReceiving) return;
+    const hasNewBase = this.#base.index !== log.base.index;
+    if (!hasNewBase && (this.#measured.index === machine.applied || nowMs < this.#measured.nextAtMs)) return;
+    this.#measured = { index: machine.applied, nextAtMs: nowMs + MEASURE_EVERY_MS };
+    this.#usage.dataBytes = machine.memoryBytes;
+    if (hasNewBase) this.#base = { index: log.base.index, dataBytes: this.#usage.dataBytes };
   }
 
   /** Whether no snapshot is being taken, sent or received, and the shard is still open. */
@@ -150,11 +169,13 @@ export class Snapshots {
     this.#freesVolume =
       !driver.applying && fullVolume?.prepareCompaction(clock.now(), machine.applied) === true;
     if (this.#freesVolume) return true;
-    if (budget.total('bytes') <= budget.bytesMax * (1 - LIMIT_SPREAD)) return false;
     // A restarted peer has a long log, but has applied little of it. If all entries counted, it would take a
     // snapshot near the start of its log, which frees almost nothing.
     this.#usage.coverableBytes = Math.max(0, log.bytes - driver.raft.bytesAfter(machine.applied));
-    return budget.isDue(shard, budget.bytesMax * this.#dueFraction);
+    // After a `FLUSHALL`, the log is cheap to replay, but each start would first load all the deleted keys.
+    const deletedBytes = Math.max(0, this.#base.dataBytes - this.#usage.dataBytes);
+    this.#usage.coverableMs = machine.workMsAfter(log.base.index) + loadMs(deletedBytes);
+    return budget.isDue(shard, this.#dueFraction);
   }
 
   /**
@@ -274,8 +295,8 @@ export class Snapshots {
       this.#usage.saves = 0;
       pause.end();
     });
-    this.#usage.savedBytes = memoryBytes;
     await this.#compact(entryId);
+    this.#base = { index: entryId.index, dataBytes: memoryBytes };
     await store.keepOnly(entryId);
     return path;
   }
@@ -307,10 +328,13 @@ export class Snapshots {
   }
 
   protected removeEntries(entryId: EntryId): void {
-    const { shard, driver, budget } = this.#deps;
+    const { shard, driver, machine, budget, hasFeeds } = this.#deps;
+    const allowance = budget.allowanceOf(shard);
+    // A restarted consumer of a change feed needs the entries, however long they take (rule S6).
+    const cheapIndex = hasFeeds() ? 0 : indexBeforeWork(machine, entryId.index, budget.workMsMax / allowance.shardCount);
     driver.compact(
       entryId,
-      { ...budget.allowanceOf(shard), archivedIndex: this.#deps.archivedIndex?.() },
+      { ...allowance, cheapIndex, archivedIndex: this.#deps.archivedIndex?.() },
       this.sent,
     );
   }

@@ -110,7 +110,8 @@ export class ShardWorker {
     this.#onFault = onFault;
     this.#platform = platform;
     this.#reports = new LeaderReports(platform.clock);
-    this.#budget = new LogBudget(setup.settings.snapshotLogBytes, setup.shards.length);
+    const { snapshotLogBytes, dir } = setup.settings;
+    this.#budget = new LogBudget(snapshotLogBytes, setup.shards.length, dir !== undefined);
     this.alarm = new Alarm(platform.clock, (maintains) => this.#try(() => this.#tick(maintains)));
     this.logDriver = new LogDriver({
       logs: platform.logs(setup.shards[0]?.keyspace),

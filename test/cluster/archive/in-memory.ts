@@ -96,6 +96,8 @@ export class MemoryArchive {
   readonly archive = new Archive(this.storage, OPTIONS);
   /** The size of the next snapshot of each shard. */
   snapshotBytes = 10;
+  /** How long each entry takes to execute. */
+  entryMs = 0;
   /** When each snapshot was taken, by the monotonic clock. */
   readonly snapshotsAtMs: number[] = [];
   /** How far the wall clock of the peers is ahead of the storage. */
@@ -199,6 +201,7 @@ export class MemoryArchive {
         return applied[shard]?.index;
       },
       appliedTerm: term,
+      workMsAfter: (index: number) => this.entryMs * ((applied[shard]?.index ?? 0) - index),
       terms: [],
       save: () => ({ time: { wallMs: clock.wall() } }),
     };

@@ -65,20 +65,37 @@ describe('the shards of a process (S5)', () => {
   });
 
   it('get a larger default budget as their data grows, but keep a configured budget', () => {
-    const budgetMiB = (configured: number | undefined, shards: number, shardMiB: number) => {
-      const budget = new LogBudget(configured, shards);
-      for (let shard = 0; shard < shards; shard++) budget.usageOf(shard).savedBytes = shardMiB * MiB;
+    const budgetMiB = (
+      configured: number | undefined,
+      shards: number,
+      shardMiB: number,
+      isDurable = true,
+    ) => {
+      const budget = new LogBudget(configured, shards, isDurable);
+      for (let shard = 0; shard < shards; shard++) budget.usageOf(shard).dataBytes = shardMiB * MiB;
       return budget.bytesMax / MiB;
     };
-    expect([0, 16, 128, 1024].map((size) => budgetMiB(undefined, 16, size))).toEqual([64, 64, 512, 1024]);
-    expect([budgetMiB(undefined, 1, 1024), budgetMiB(8 * MiB, 16, 1024)]).toEqual([64, 8]);
+    expect([0, 12, 96, 768].map((size) => budgetMiB(undefined, 16, size))).toEqual([64, 64, 512, 4096]);
+    expect([budgetMiB(undefined, 1, 1200), budgetMiB(8 * MiB, 16, 1024)]).toEqual([400, 8]);
+    expect(budgetMiB(undefined, 1, 1200, false)).toBe(64);
+  });
+
+  it('take a snapshot for work in proportion to their data', () => {
+    const budget = new LogBudget(undefined, 2, true);
+    Object.assign(budget.usageOf(0), { coverableBytes: MiB, coverableMs: 2_000 });
+    Object.assign(budget.usageOf(1), { coverableBytes: 100, coverableMs: 3_000 });
+    const due = (dataBytes: number) => {
+      budget.usageOf(0).dataBytes = dataBytes;
+      return [0, 1].filter((shard) => budget.isDue(shard, 1));
+    };
+    expect([due(0), due(5e8), due(1e9)]).toEqual([[1], [1], []]);
   });
 
   it('take the snapshot that frees the most, and a second one only at twice the limit', () => {
     const budget = new LogBudget(100, 3);
     const due = (...sizes: number[]) => {
       for (const [shard, bytes] of sizes.entries()) budget.usageOf(shard).coverableBytes = bytes;
-      return [...sizes.keys()].filter((shard) => budget.isDue(shard, 100));
+      return [...sizes.keys()].filter((shard) => budget.isDue(shard, 1));
     };
     expect([due(0, 99, 0), due(30, 50, 40)]).toEqual([[], [1]]);
     budget.usageOf(1).saves = 1;

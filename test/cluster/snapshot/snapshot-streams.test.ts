@@ -155,6 +155,7 @@ class Peer {
       appliedTerm: 1,
       receivedBytes: 0,
       memoryBytes: 0,
+      workMsAfter: () => 0,
       drop: () => {},
       save: () => ({ version: 1, time, terms: [], sessions: Buffer.alloc(0) }),
       restore: ({ index }: { index: number }) => void Object.assign(this, { applied: index }),

@@ -135,6 +135,7 @@ const setUp = (overrides: Overrides = {}) => {
       appliedTerm: 1,
       receivedBytes: 0,
       memoryBytes: 0,
+      workMsAfter: () => 0,
       drop: () => {},
       save: () => ({ version: 1, time, terms: [], sessions: Buffer.alloc(0) }),
       restore: () => {},
@@ -230,6 +231,17 @@ const setUp = (overrides: Overrides = {}) => {
 };
 
 const aWhile = () => sleep(30);
+
+it('a snapshot replaces one whose keys have been deleted', () => {
+  const { snapshots, parts, state } = setUp();
+  const isDueAt = (memoryBytes: number) => {
+    Object.assign(parts.machine, { memoryBytes });
+    Object.assign(state, { applied: state.applied + 1, nowMs: state.nowMs + 1_000 });
+    snapshots.tick();
+    return snapshots.isCompacting;
+  };
+  expect([1e9, 8e8, 1e8].map(isDueAt)).toEqual([false, false, true]);
+});
 
 it('a snapshot frees a full volume even if an entry follows it', async () => {
   const { snapshots, parts, saving } = setUp();
