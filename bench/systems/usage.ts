@@ -30,14 +30,20 @@ export function watchCpu(pids: readonly number[]): () => number | null {
  * Starts counting `write` and `writev` calls in `pids`, for sockets, files and thread wakeups. Linux does not
  * include `send` in this counter. The returned function gives the count so far, or null if it is unavailable.
  */
-export function watchWriteCalls(pids: readonly number[]): () => number | null {
-  const callsOf = (pid: number) => Number(/^syscw: (\d+)/m.exec(read(`/proc/${pid}/io`))?.[1]);
-  const total = () => pids.reduce((sum, pid) => sum + callsOf(pid), 0);
+export const watchWriteCalls = (pids: readonly number[]): (() => number | null) => watchIo('syscw', pids);
+
+/** Like {@link watchWriteCalls}, for the bytes that `pids` and their exited children have sent to a disk. */
+export const watchDiskBytes = (pids: readonly number[]): (() => number | null) =>
+  watchIo('write_bytes', pids);
+
+function watchIo(field: string, pids: readonly number[]): () => number | null {
+  const line = new RegExp(`^${field}: (\\d+)`, 'm');
+  const total = () => pids.reduce((sum, pid) => sum + Number(line.exec(read(`/proc/${pid}/io`))?.[1]), 0);
   const before = total();
   return () => (Number.isNaN(before) ? null : total() - before);
 }
 
-function memoryMb(field: 'VmRSS' | 'RssAnon', pids: readonly number[]): number | null {
+function memoryMb(field: 'VmRSS' | 'VmHWM' | 'RssAnon', pids: readonly number[]): number | null {
   if (!HAS_USAGE) return null;
   const line = new RegExp(`^${field}:\\s*(\\d+)`, 'm');
   const kibibytes = (pid: number) => Number(line.exec(read(`/proc/${pid}/status`))?.[1]);
@@ -49,3 +55,6 @@ export const residentMb = (pids: readonly number[]): number | null => memoryMb('
 
 /** Like {@link residentMb}, without mapped files such as the code of Node.js, which all processes share. */
 export const anonymousMb = (pids: readonly number[]): number | null => memoryMb('RssAnon', pids);
+
+/** Returns the sum of each process's highest resident memory so far, in MB. */
+export const peakMb = (pids: readonly number[]): number | null => memoryMb('VmHWM', pids);

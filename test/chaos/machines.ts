@@ -15,6 +15,11 @@ const PORT = 7000;
 const DISK_BYTES = 64 * 1024 * 1024;
 const source = fileURLToPath(new URL('faulty-system.c', import.meta.url));
 
+/** Compiles `faulty-system.c` to `path`. */
+export function buildFaultLibrary(path: string): void {
+  execFileSync(process.env.CC ?? 'cc', ['-shared', '-fPIC', '-o', path, source, '-ldl']);
+}
+
 /** The network is a star: a machine reaches the others through the router, which drops the packets in the set `cut`. */
 const ROUTER = `
   mount -t tmpfs tmpfs /run
@@ -50,7 +55,7 @@ export class Machines implements AsyncDisposable {
   private constructor(names: readonly string[]) {
     this.#names = names;
     try {
-      execFileSync(process.env.CC ?? 'cc', ['-shared', '-fPIC', '-o', this.#library, source, '-ldl']);
+      buildFaultLibrary(this.#library);
     } catch (error) {
       this.#directory.remove();
       throw error;

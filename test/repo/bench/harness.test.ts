@@ -148,6 +148,13 @@ test.runIf(IS_LONG)('the questions about the console have figures', async () => 
   expect(run.files()).toEqual([]);
 });
 
+test.runIf(IS_LONG)('the questions about size have figures', { timeout: 600_000 }, async () => {
+  const run = start(SUITE, '--tiny', 'size-starts', 'size-delays', 'size-peers');
+  expect(await run.code, run.output.stdout).toBe(0);
+  expect(run.result().answers.map(({ figures }) => figures.length)).toEqual([3, 1, 2]);
+  expect(run.files()).toEqual([]);
+});
+
 test.runIf(IS_LONG)('`stalls` measures each operation through both APIs, and no request fails', async () => {
   const run = start(SUITE, '--tiny', 'stalls');
   expect(await run.code, run.output.stdout).toBe(0);
