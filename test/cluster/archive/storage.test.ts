@@ -1,4 +1,5 @@
 /** The contract that both archive storage backends share, and how each one fails. */
+
 import { execFile, execFileSync } from 'node:child_process';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -7,6 +8,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { syncBuiltinESMExports } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import { dirname, join, resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { inspect, promisify } from 'node:util';
 import { open } from 'holdfast';
@@ -336,6 +338,15 @@ describe('an S3 server', () => {
     const { options, connections } = await serve(() => {});
     await expectAllToFail(await opened(options, SHORT_TIMEOUT_MS), 'IO', /no reply within/);
     await expect.poll(connections).toBe(0);
+  });
+
+  test('that keeps sending may take longer than the time limit', async () => {
+    const { options } = await serve(async (response) => {
+      response.writeHead(200, { 'content-length': 25 });
+      for (let i = 0; i < 25; i++) response.write(await sleep(100, 'x'));
+      response.end();
+    });
+    expect(await (await opened(options, 2_000)).get('slow')).toHaveLength(25);
   });
 
   test('that stalls or disconnects mid-body fails the call', async () => {

@@ -152,7 +152,7 @@ class S3Storage implements ObjectStorage {
       }
       call.allowTimeFor(announced);
       // A chunked reply announces no length.
-      return readBody(body, bytesMax);
+      return readBody(body, bytesMax, () => call.allowTimeFor(announced));
     });
   }
 
@@ -238,13 +238,18 @@ class S3Storage implements ObjectStorage {
 }
 
 /** Reads the body of a reply. Above `bytesMax`, leaving the loop closes the connection. */
-async function readBody(body: Readable, bytesMax: number): Promise<Buffer | 'tooLarge'> {
+async function readBody(
+  body: Readable,
+  bytesMax: number,
+  onProgress?: () => void,
+): Promise<Buffer | 'tooLarge'> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of body) {
     bytes += chunk.length;
     if (bytes > bytesMax) return 'tooLarge';
     chunks.push(chunk);
+    onProgress?.();
   }
   return Buffer.concat(chunks);
 }
