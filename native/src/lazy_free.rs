@@ -24,6 +24,8 @@ struct Queue {
     values: VecDeque<(Garbage, usize)>,
     bytes: usize,
     running: bool,
+    /// The number of values that were ever queued.
+    added: u64,
     /// The number of values that the thread has dropped.
     freed: u64,
 }
@@ -32,6 +34,7 @@ static QUEUE: Mutex<Queue> = Mutex::new(Queue {
     values: VecDeque::new(),
     bytes: 0,
     running: false,
+    added: 0,
     freed: 0,
 });
 static MORE: Condvar = Condvar::new();
@@ -45,11 +48,11 @@ pub fn drop_lazily<T: Send + 'static>(value: T, bytes: usize) {
     }
 }
 
-/// Returns the numbers of values in the queue, and of those that the thread has dropped.
+/// Returns the numbers of values that are queued or being dropped, and of those that the thread has dropped.
 #[cfg(all(feature = "node", not(test)))]
 pub fn counts() -> (usize, u64) {
     let queue = QUEUE.lock();
-    (queue.values.len(), queue.freed)
+    ((queue.added - queue.freed) as usize, queue.freed)
 }
 
 fn enqueue(value: Garbage, bytes: usize) -> Option<Garbage> {
@@ -67,6 +70,7 @@ fn enqueue(value: Garbage, bytes: usize) -> Option<Garbage> {
     }
     queue.values.push_back((value, bytes));
     queue.bytes += bytes;
+    queue.added += 1;
     MORE.notify_one();
     None
 }

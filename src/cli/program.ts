@@ -108,7 +108,9 @@ function members(): Command {
   const sub = (usage: string, text: string) =>
     onAnyPeer(command.command(usage))
       .description(text)
-      .addOption(timeoutFlag('for the change; while shards move, the longest wait without progress', 60_000));
+      .addOption(
+        timeoutFlag('for the change; while data is copied, the longest wait without progress', 60_000),
+      );
   sub('list', 'list the members and the connected spares and replicas').action((options) =>
     run(undefined, options),
   );

@@ -13,6 +13,7 @@ import type { EntryId, MemberId, RaftStatus } from '../raft/types.js';
 import type { DiskWait } from '../status/disk-stall.js';
 import type { StoreEvents } from '../status/events.js';
 import type { PeerInfo } from '../status/opening.js';
+import type { Work } from '../status/progress.js';
 import type { RespPort, ShardStatus, StoreStatus, VersionStatus } from '../status/status.js';
 import type { Target } from './archive/archive.js';
 import type { ShardProgress } from './archive/layout.js';
@@ -322,6 +323,8 @@ export type WorkerEvent =
   /** Why a process without a leader or a vote is waiting for the processes in `peers`. `wait` is undefined afterwards. */
   | { readonly event: 'listWait'; readonly wait: ListWait | undefined }
   | { readonly event: 'archiveWait'; readonly wait: ArchiveWait | undefined }
+  /** During `open()`: the work of this process, followed by that of the processes that it may be waiting for. */
+  | { readonly event: 'work'; readonly work: readonly Work[] }
   /** `close()` has started waiting for a process that can take over the last copy of the data (rule C19). */
   | { readonly event: 'awaitsSuccessor' }
   /** The archive has newer data than the cluster. An open store then faults, while a pending `open()` retries. */
@@ -362,6 +365,9 @@ export interface Failure {
   readonly message: string;
 }
 
+/** The code of a {@link Failure} after which `open()` starts over from the files (rule S8). The application never sees it. */
+export const KEYS_DROPPED = 'KEYS_DROPPED';
+
 /** What the shard worker receives at startup: the store's options and the peer's resources. */
 export interface WorkerSetup {
   readonly settings: WorkerSettings;
@@ -390,6 +396,8 @@ export interface WorkerSetup {
   readonly tls?: TlsMaterial | undefined;
   /** Whether the files in the directory have lost data. They are replaced once the cluster is working without them. */
   readonly lostData: boolean;
+  /** Whether `open()` is pending and can start over, so that rule S8 applies. */
+  readonly dropsStaleKeys?: boolean;
   /** Set while another process holds the directory lock. `settings` then describe a replica (rule W1). */
   readonly joined?:
     | { readonly dir: string; readonly identity: StoredIdentity; readonly backup?: WorkerSettings['backup'] }

@@ -9,6 +9,7 @@ import type { PeerConnection } from '../net/peer-link.js';
 import { type Configuration, memberIdOf, memberOf } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message, Milliseconds } from '../raft/types.js';
 import type { DiskWait } from '../status/disk-stall.js';
+import type { Work } from '../status/progress.js';
 import type { PeerStatus, RespPort } from '../status/status.js';
 import { type DigestReport, encodeDigestReport } from './comparison.js';
 import type { PartialModeReport } from './partial-protocol.js';
@@ -84,6 +85,8 @@ export interface Report extends PartialModeReport {
   readonly processes?: PeerStatus['processes'];
   /** C20: what the sender's log writes are waiting for. */
   readonly diskWait?: DiskWait | undefined;
+  /** S7: the sender's work that other processes may have to wait for. */
+  readonly work?: readonly Work[] | undefined;
   /** S6: the last wall-clock time at which any process had a change feed, if recent. Every process gossips it. */
   readonly feedReadAtMs?: number | undefined;
 }
@@ -123,6 +126,11 @@ export function connectedPeerOf(
   const unset = { report: undefined, listing: undefined, members: undefined, offer: undefined };
   const member = memberOf({ ...hello, zone, id: memberIdOf(hello.incarnation) });
   return { ...hello, ...member, ...unset, isAdmitted: false, sinceMs, host };
+}
+
+/** Returns the work that a process has reported, under its name. */
+export function workOf({ name, report }: ConnectedPeer): Work[] {
+  return report?.work?.map((work) => ({ ...work, peer: name })) ?? [];
 }
 
 /** The connections to other peers. Messages can be lost. */

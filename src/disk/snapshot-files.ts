@@ -25,6 +25,23 @@ export function removedPath(path: string): string {
   return join(dirname(path), `snapshot-0-0.rdb.0.tmp.${randomUUID()}.tmp`);
 }
 
+/** Returns all snapshots in the directory of a shard, the newest first. Needs no lock. */
+export function listSnapshots(dir: string): SnapshotFile[] {
+  try {
+    return readdirSync(dir)
+      .flatMap((name) => describe(dir, name))
+      .sort((a, b) => b.entryId.index - a.entryId.index || b.entryId.term - a.entryId.term);
+  } catch (error) {
+    throw fileError('list', dir, error);
+  }
+}
+
+function describe(dir: string, name: string): SnapshotFile[] {
+  const [, term, index] = published.exec(name) ?? [];
+  if (term === undefined || index === undefined) return [];
+  return [{ path: join(dir, name), entryId: { index: Number(index), term: Number(term) } }];
+}
+
 /**
  * The names of the snapshot files of one shard (rule S2). `SnapshotStore` writes a snapshot to a draft, and renames it when
  * it is durable, so a crash never damages the newest snapshot.
@@ -53,19 +70,7 @@ export class SnapshotFiles {
 
   /** Returns all snapshots, the newest first. */
   list(): SnapshotFile[] {
-    try {
-      return readdirSync(this.#dir)
-        .flatMap((name) => this.#describe(name))
-        .sort((a, b) => b.entryId.index - a.entryId.index || b.entryId.term - a.entryId.term);
-    } catch (error) {
-      throw fileError('list', this.#dir, error);
-    }
-  }
-
-  #describe(name: string): SnapshotFile[] {
-    const [, term, index] = published.exec(name) ?? [];
-    if (term === undefined || index === undefined) return [];
-    return [{ path: join(this.#dir, name), entryId: { index: Number(index), term: Number(term) } }];
+    return listSnapshots(this.#dir);
   }
 
   /** Returns a path for a new snapshot. Several drafts can be written at the same time. */

@@ -16,6 +16,7 @@ import type { Address } from '../net/address.js';
 import type { PeerKind } from '../net/handshake.js';
 import type { PeerCredentials } from '../net/tls.js';
 import type { ClusterMetrics } from '../status/metrics.js';
+import type { Work } from '../status/progress.js';
 import type { RespPort, StoreStatus } from '../status/status.js';
 import type { LoadOptions, LoadResult } from './load.js';
 import type { MemberReply, MemberRequest } from './member-requests.js';
@@ -148,6 +149,8 @@ export interface Cluster {
   credentials(): PeerCredentials;
   /** Returns what `open()` waits for, and what to do. */
   reasonOfWaiting(): string;
+  /** The work that `open()` waits for, if any. */
+  readonly work: Work | undefined;
   /** Never rejects. Given a `status`, it never waits either: it skips the worker query and each shard's `data`. */
   metrics(status?: StoreStatus): Promise<ClusterMetrics>;
   /** Sets the function that returns the metrics of this process to the others that share its directory. */

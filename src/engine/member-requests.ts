@@ -1,6 +1,8 @@
 /** What `store.members` and the command line can ask of a cluster, and the replies. */
+
 import type { Departure } from '../raft/configuration.js';
 import type { MemberId } from '../raft/types.js';
+import type { Work } from '../status/progress.js';
 import type {
   PartialModeDone,
   PartialModeRecovery,
@@ -83,7 +85,13 @@ export interface Done extends PartialModeDone {
 /** The state of a requested change. `reason`: why it has not been made yet. `hasBegun`: see {@link MemberChange}. */
 export type MemberReply =
   | Done
-  | ({ readonly done: false; readonly reason: string; readonly hasBegun?: boolean } & PartialModeWaiting);
+  | ({
+      readonly done: false;
+      readonly reason: string;
+      readonly hasBegun?: boolean;
+      /** What the leader and the process that is to get a vote are busy with. */
+      readonly work?: readonly Work[];
+    } & PartialModeWaiting);
 
 /** Ends the rollback window. `without`: names of members that need not be connected. */
 export interface UpgradeRequest {

@@ -7,6 +7,7 @@ import { clearTimeout, setTimeout, sleep } from '../base/timers.js';
 import { checkNames } from '../commands/options.js';
 import { parseAddress } from '../net/address.js';
 import { memberRows } from '../status/peers.js';
+import { ProgressWatch } from '../status/progress.js';
 import type { PeerStatus } from '../status/status.js';
 import type { Done, MemberChange, MemberReply, MemberRequest } from './member-requests.js';
 import { MoveWatch } from './partial/move-watch.js';
@@ -18,14 +19,14 @@ const BEGUN = { hasBegun: true };
 /**
  * Repeats a request until it is complete. Rejects with `TIMEOUT` and the last reason after `timeoutMs`, and
  * with the leader's error if the change can never be made or was cancelled. Moving gigabytes takes longer than any sensible `timeoutMs`, so the time
- * starts again whenever the moves of shards advance.
+ * starts again whenever the moves of shards, or the new member's copy of the data, advance.
  */
 export async function untilDone(
   request: MemberRequest,
   ask: (request: MemberRequest) => Promise<MemberReply>,
   timeoutMs: number,
 ): Promise<Done> {
-  const watch = new MoveWatch();
+  const [watch, copying] = [new MoveWatch(), new ProgressWatch()];
   let [isExpired, hasBegun] = [false, false];
   const timer = setTimeout(() => {
     isExpired = true;
@@ -35,7 +36,8 @@ export async function untilDone(
       const reply = await ask(hasBegun && 'name' in request ? { ...request, ...BEGUN } : request);
       if (reply.done) return reply;
       hasBegun ||= reply.hasBegun === true;
-      if (reply.moves !== undefined && watch.advances(reply.moves, stopwatchMs())) {
+      const hasMoved = reply.moves !== undefined && watch.advances(reply.moves, stopwatchMs());
+      if (copying.advancing(reply.work ?? []).length > 0 || hasMoved) {
         isExpired = false;
         timer.refresh();
       }

@@ -109,6 +109,8 @@ export interface NativeActivity {
   setNoTouch(isOn: boolean): void;
   /** Returns the numbers of large values that are freed in the background, for the whole process. */
   lazyFreeCounts(): [pending: number, freed: number];
+  /** Returns the size of the log files that this process has read while opening logs. */
+  recoveredLogBytes(): number;
   /** Stops the running script of a shard. Returns the text of an error, or `null`. */
   killScript(id: number): string | null;
   /** Removes and returns the warnings about scripts of a shard that were stopped after a write. */

@@ -187,7 +187,8 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
    */
   readLeases?: boolean | undefined;
   /**
-   * Time in milliseconds after which `open` rejects with `NO_QUORUM` if the other peers cannot be reached.
+   * Milliseconds without progress after which `open` rejects, with `NO_QUORUM` if the other peers cannot be reached.
+   * Loading, copying and replaying data count as progress, so a large store needs no higher value.
    * Default: 60,000.
    */
   openTimeoutMs?: Duration;

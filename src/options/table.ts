@@ -446,9 +446,9 @@ export const OPTIONS = {
     stores: ALL_STORES,
     scope: 'process',
     flag: '--open-timeout-ms',
-    help: 'milliseconds that startup may wait for the other peers and their data',
+    help: 'milliseconds that startup may wait without progress; loading or copying data is progress',
     details:
-      'Then `open()` rejects with `NO_QUORUM` if they cannot be reached, or with `TIMEOUT` if this peer is too slow',
+      'Then `open()` rejects with `NO_QUORUM` if the other peers cannot be reached, or with `TIMEOUT` if this peer cannot catch up',
   },
   closeTimeoutMs: {
     kind: kind.milliseconds(1),

@@ -72,6 +72,7 @@ export interface StoreEvents {
   tooFewMembers: [{ readonly members: readonly string[]; readonly copies: number; readonly message: string }];
   /**
    * `open()` is still waiting. `missing` lists the disconnected members, and `reason` explains the wait and what to do.
+   * While data is being loaded, copied or replayed, `reason` begins with that step and how far it has come.
    * Emitted every 5 s until the store is open. With unnamed peers and no listener or `logger`, the first event becomes
    * a `HOLDFAST_WAITING` process warning.
    *

@@ -1,6 +1,8 @@
 /** The state of a store for liveness and readiness probes, and the HTTP routes that report it. */
+
 import { codeOf, messageOf } from '../base/kinds.js';
 import { object, trueOrFalse, unknownNames } from '../base/option-checks.js';
+import { stepText, type Work, withAmount } from './progress.js';
 
 /**
  * The store's health. Only `'ready'` passes the readiness probe, and only `'faulted'` fails the liveness probe.
@@ -56,6 +58,7 @@ export interface HealthSource {
   isClosed(): boolean;
   hasQuorum(): boolean;
   isStalled(): boolean;
+  work(): Work | undefined;
   unavailableShards(): readonly number[];
   metricsText(): Promise<string>;
 }
@@ -148,7 +151,8 @@ export class Health {
 
   /**
    * Replies to `GET /healthz` with {@link isLive}, and to `GET /readyz` with {@link isReady}. The status is 200, or 503
-   * with the state as the body. For other paths it calls `next`, and without `next` it replies with 404.
+   * with the state as the body, followed by the progress of a long start.
+   * For other paths it calls `next`, and without `next` it replies with 404.
    *
    * With Express, write `app.use(health.handler)`. With Fastify, write `app.addHook('onRequest', health.handler)`.
    *
@@ -202,8 +206,15 @@ export class Health {
     if (shards.length > 0) return [200, `ok, but unavailable shards: ${shards.join(', ')}\n`];
     if (path === '/healthz' ? this.isLive : this.isReady) return [200, 'ok\n'];
     // The message of a fault contains paths and addresses, and the port may be public. So the body has only its code.
-    const code = codeOf(this.#source?.fault() ?? this.#openError);
-    return [503, code === undefined ? `${this.state}\n` : `${this.state}: ${code}\n`];
+    const { work } = this;
+    const detail =
+      codeOf(this.#source?.fault() ?? this.#openError) ?? (work && withAmount(stepText(work), work));
+    return [503, detail === undefined ? `${this.state}\n` : `${this.state}: ${detail}\n`];
+  }
+
+  /** @internal The work that a pending `open()` is waiting for. */
+  get work(): Work | undefined {
+    return this.#open === 'pending' ? this.#source?.work() : undefined;
   }
 
   /** @internal The newest store, whether its `open()` has resolved, and the error of the store or of `open()`. */

@@ -2,12 +2,14 @@
  * Explains what `open()` waits for: the real reason first, then the state of each member, then the next step. The text is that
  * of the event `waiting`, of the error of `open()`, and of the problem `NotOpen` in `problems.ts`.
  */
+
 import type { HoldfastError } from '../base/errors.js';
 import { majority } from '../raft/quorum.js';
 import type { MemberId } from '../raft/types.js';
 import { withDeadNodeAdvice, withNewPodAdvice } from './kubernetes.js';
 import { type AwaitedShard, diagnoseAwaitedShards, RECOVER_A_SHARD } from './partial.js';
 import { capitalized, lacksMajority, missingMembers, namesOf } from './peers.js';
+import { type Work, workText } from './progress.js';
 import type { PeerStatus } from './status.js';
 
 /** What is wrong, and what to do next. Both begin in lower case, and have no period at their end. */
@@ -48,6 +50,8 @@ export interface Opening {
   readonly listWait?:
     | { readonly reason: string; readonly step: string; readonly leftMs: number | undefined }
     | undefined;
+  /** What it is busy with, or else the process that it waits for. */
+  readonly work?: Work | undefined;
   /** The last refusal of a connection, in either direction. */
   readonly refusal: { readonly name: string | undefined; readonly message: string } | undefined;
   /** Why the data in its directory cannot be used. */
@@ -60,12 +64,14 @@ const GUIDE = 'see "Recover from a survivor" in docs/operations/recovery.md';
 export function reasonOfWaiting(opening: Opening): string {
   const { peers, refusal, lost } = opening;
   const [reason, step] = diagnose(opening);
+  const work = opening.work && workText(opening.work);
   // A refusal by a stranger does not concern this process, so only that of a missing member comes first.
   const isRefused = missingMembers(peers).some(({ name }) => name === refusal?.name);
   const states = peers.filter(({ isMember }) => isMember).map((member) => stateOf(member, opening));
   const sentences = [
     lost && `the data of this peer cannot be used (${lost.code}: ${lost.message})`,
     isRefused ? `a connection was refused (${refusal?.message})` : undefined,
+    work === reason ? undefined : work,
     reason,
     states.length === 0 ? undefined : `members: ${states.join('; ')}`,
     isRefused || refusal === undefined ? undefined : `last refused connection: ${refusal.message}`,
@@ -75,7 +81,7 @@ export function reasonOfWaiting(opening: Opening): string {
 }
 
 function diagnose(opening: Opening): Diagnosis {
-  const { peers, hasLeaders, hasData, awaited = [], listWait } = opening;
+  const { peers, hasLeaders, hasData, awaited = [], listWait, work } = opening;
   if (listWait !== undefined) {
     const { reason, step, leftMs } = listWait;
     if (leftMs === undefined) return [reason, step];
@@ -87,7 +93,9 @@ function diagnose(opening: Opening): Diagnosis {
     const self = peers.find(({ id }) => id === opening.id);
     return diagnoseLostMajority(peers, { ...opening, opening: self });
   }
-  const step = 'if the peers are just slow, raise openTimeoutMs. `holdfast status` shows their progress';
+  const step = 'if this persists, check `holdfast status` and the logs of the other processes';
+  if (work !== undefined && awaited.length === 0 && !(hasLeaders && hasData))
+    return [workText(work), 'the start continues as long as this makes progress'];
   if (!hasLeaders)
     return ['a majority of the voters is connected, but not all shards have a leader yet', step];
   const unreached = namesOf(peers.filter(({ hasVote, isReachedByOthers }) => hasVote && isReachedByOthers));
@@ -103,7 +111,7 @@ function diagnose(opening: Opening): Diagnosis {
     ];
   const reason = hasData
     ? 'this peer has the data, and is waiting for the cluster to accept it as a voter'
-    : 'this peer is still copying the data';
+    : 'this peer is waiting for data from the leader';
   return diagnoseAwaitedShards(awaited, peers, step) ?? [reason, step];
 }
 

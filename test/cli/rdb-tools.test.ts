@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { lineOf } from '../../dist/cli/rdb/progress.js';
+import { lineOf } from '../../dist/cli/common/progress.js';
 import { writeRdb } from '../../dist/rdb/tools/index.js';
 import { file, smallFile, stringKey } from '../rdb/build.js';
 import { run, start } from './run-cli.js';

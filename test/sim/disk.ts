@@ -52,6 +52,10 @@ export class Disk {
   trouble: DiskTrouble | undefined;
   /** The number of writes so far. */
   writes = 0;
+  /** How many extra seconds it takes to load or save a snapshot file. */
+  snapshotSeconds = 0;
+  /** Called with each snapshot file just before it is loaded. */
+  onLoad: ((path: string) => void) | undefined;
   readonly #logs: readonly DurableLog[];
   /** By inode, also of processes that have ended. */
   readonly #unsynced = new Map<number, Write[]>();

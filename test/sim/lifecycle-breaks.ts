@@ -1,6 +1,7 @@
 /** Deliberate defects in the steps of a peer's lifecycle. `sharing-breaks.ts` has those in what a promotion stores. */
 
 import { Threads } from '../../src/cluster/app/threads.js';
+import { KEYS_DROPPED } from '../../src/cluster/protocol.js';
 import { DirectoryAccess } from '../../src/cluster/sharing/directory-access.js';
 import { Standby } from '../../src/cluster/sharing/standby.js';
 import { PeerWorker } from '../../src/cluster/worker/peer-worker.js';
@@ -8,6 +9,7 @@ import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { DiskThread } from '../../src/disk/disk-thread.js';
 import { type Defect, replace, replaceGetter } from './defect.js';
 import { IDENTITY_SCENARIOS } from './lists/identity.js';
+import { SCENARIOS } from './scenarios.js';
 
 const SHARED = { flavour: 'sharing', swarm: { peers: 1 } } as const;
 
@@ -29,6 +31,17 @@ export const LIFECYCLE_DEFECTS = {
     symptom: /ready means voting/,
     install: () => replace(PeerWorker.prototype, 'joined', () => async () => {}),
     swarm: IDENTITY_SCENARIOS.killedInRollout,
+  },
+  'open-continues-without-keys': {
+    text: 'S8: a peer that has dropped its stale keys carries on after the load has failed',
+    symptom: /dropped keys/,
+    install: () =>
+      replace(ShardWorker.prototype, 'fault', (original) => {
+        return function (this: ShardWorker, failure) {
+          if (failure.code !== KEYS_DROPPED) original.call(this, failure);
+        };
+      }),
+    scenario: SCENARIOS.unreadableSnapshot,
   },
   'declined-promotion-keeps-logs': {
     text: 'W3: a standby whose promotion has failed releases the lock, but not the logs',

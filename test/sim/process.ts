@@ -6,7 +6,7 @@ import { PeerEngine } from '../../src/cluster/app/peer-engine.js';
 import type { Clock } from '../../src/cluster/clock.js';
 import { type Attempt, LOST_CODES, nextAttempt } from '../../src/cluster/members/repair.js';
 import { PartialModeEngine } from '../../src/cluster/partial/app/partial-engine.js';
-import type { FromWorker, WorkerSetup } from '../../src/cluster/protocol.js';
+import { type FromWorker, KEYS_DROPPED, type WorkerSetup } from '../../src/cluster/protocol.js';
 import type { Run } from '../../src/cluster/worker/run.js';
 import { type NativeHandle, native } from '../../src/native/addon.js';
 import { type CheckedOptions, checkOpenOptions } from '../../src/options/open.js';
@@ -32,8 +32,6 @@ type Phase = (typeof PHASES)[number];
 
 /** How long a call may take, as users choose it with `timeoutMs`. */
 export const TIMEOUT_MS = 10_000;
-/** Faults can delay `open()` for any time. The checks of liveness limit it afterwards. */
-const OPEN_TIMEOUT_MS = 1e9;
 
 /** A store with a logger prints no warnings. */
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
@@ -79,7 +77,7 @@ export class Process {
   #hasEnded = false;
   #waiting: Record<Phase, (() => void)[]> | undefined;
 
-  constructor(world: World, peer: Peer, attempt: Attempt = { timeoutMs: OPEN_TIMEOUT_MS }) {
+  constructor(world: World, peer: Peer, attempt: Attempt = { timeoutMs: world.openTimeoutMs }) {
     this.world = world;
     this.peer = peer;
     this.pid = ++world.lastPid;
@@ -201,8 +199,9 @@ export class Process {
   /** Shows the checkers a message from the shard worker, just before the application's thread handles it. */
   overhear(message: FromWorker): void {
     const { world, peer } = this;
-    // C10: `open()` has to handle this fault by itself.
+    // C10, S8: `open()` has to handle these faults by itself.
     if (message.type === 'fault' && peer.hasLostLog && LOST_CODES.has(message.failure.code)) return;
+    if (message.type === 'fault' && message.failure.code === KEYS_DROPPED) return;
     // Stopping the worker aborts a restore. The application has closed the store by then, and sees no fault.
     const isAborted = message.type === 'fault' && message.failure.code === 'CLOSED';
     if (isAborted && this.engine.peer.state.isIn('closed')) return;
@@ -238,6 +237,7 @@ export class Process {
   #stepped(): void {
     this.#platform.disk?.serve();
     this.#checkAlarm();
+    this.#checkEmptied();
     if (this.engine.peer.ended.aborted) return;
     if (!this.#hasEnded) this.engine.peer.worker.mailbox.takeReplies();
     if (!this.#hasEnded) this.events?.stepped();
@@ -248,6 +248,21 @@ export class Process {
   message(shard: number, message: Message, frame: Buffer | undefined): void {
     if (frame !== undefined) this.link?.receive(message.from, frame);
     else if (this.run?.membership.sharesCluster(message.from)) this.worker.message(shard, message);
+  }
+
+  /** S8: only a starting peer with a directory is ever without its keys, and it cannot use them meanwhile. */
+  #checkEmptied(): void {
+    if (this.#hasEnded || !this.#isTicking) return;
+    for (const [shard, { isEmptied }] of this.machines.entries()) {
+      const driver = isEmptied ? this.worker.driver(shard) : undefined;
+      if (driver === undefined) continue;
+      const isInUse = this.isOpen || driver.ready || driver.leads || driver.raft.hosting.hasState;
+      check(
+        this.peer.hasDirectory && !isInUse,
+        'dropped keys',
+        () => `${this.peer.id}/${shard} needs its keys`,
+      );
+    }
   }
 
   /** No shard sleeps beyond one of its timers. */
@@ -384,7 +399,7 @@ export class Process {
       shards: swarm.shards,
       copies: (swarm.partialMode ?? swarm.lists)?.copies,
       timeoutMs: TIMEOUT_MS,
-      openTimeoutMs: OPEN_TIMEOUT_MS,
+      openTimeoutMs: this.world.openTimeoutMs,
       dir: host.hasDirectory ? host.disk.dir : undefined,
       snapshotLogBytes: swarm.snapshotLogBytes,
       readLeases: swarm.readers !== undefined,

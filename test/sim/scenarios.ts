@@ -1,4 +1,5 @@
 /** The interleavings that some deliberate defects need, and that only one of hundreds of random schedules contains. */
+import { truncateSync } from 'node:fs';
 import { type FullMessage, unpackMessage } from '../support/log-messages.js';
 import type { Peer } from './peer.js';
 import type { Scenario, Stage } from './stage.js';
@@ -215,6 +216,21 @@ export const SCENARIOS = {
       stage.allow((message) => message.type !== 'append' || message.entries.length === 0);
       await stage.wait(1_000);
       await stage.restart(a);
+    },
+  },
+  /** A returning peer drops its stale keys, and then cannot read the snapshot that it has received. */
+  unreadableSnapshot: {
+    swarm: SHORT_LOG,
+    async play(stage, a, b) {
+      await outrunLog(stage, a);
+      b.end('kill');
+      stage.world.network.ended(b.id);
+      await outrunLog(stage, a);
+      b.disk.onLoad = (path) => path.endsWith('.tmp') && truncateSync(path, 20);
+      await stage.restart(b);
+      await stage.wait(1_000);
+      b.disk.onLoad = undefined;
+      await stage.restart(b);
     },
   },
   /** A follower receives a snapshot of entries that it has committed, because its acknowledgements were lost. */

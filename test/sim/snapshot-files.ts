@@ -1,7 +1,7 @@
 import { closeSync, fstatSync, fsyncSync, openSync, readSync, renameSync, rmSync, writeSync } from 'node:fs';
 import type { OpenFile, SnapshotIo } from '../../src/cluster/shard/platform.js';
 import { type NativeJob, type NativeSnapshot, native } from '../../src/native/addon.js';
-import type { saveSnapshot } from '../../src/rdb/index.js';
+import type { saveSnapshot, Watched } from '../../src/rdb/index.js';
 import type { SnapshotToSave } from '../../src/rdb/save.js';
 import type { LoadStream, SaveStream } from '../../src/rdb/streams.js';
 import type { Disk } from './disk.js';
@@ -49,7 +49,7 @@ export class VirtualSnapshotFiles implements SnapshotIo {
     return this.#work(0, () => {});
   };
 
-  readonly save: typeof saveSnapshot = async (_keyspaces, take, { signal } = {}) => {
+  readonly save: typeof saveSnapshot = async (_keyspaces, take, { signal, onProgress } = {}) => {
     this.#disk.checkSpace();
     let taken = take();
     while (taken === undefined) {
@@ -60,14 +60,27 @@ export class VirtualSnapshotFiles implements SnapshotIo {
     const saved = taken;
     const { snapshot } = saved;
     this.#snapshots.add(snapshot);
+    if (this.#disk.snapshotSeconds > 0) await this.#crawl(onProgress);
     return this.#work(0, () => {
       this.#snapshots.delete(snapshot);
       return write(saved);
     });
   };
 
-  load(path: string, keyspace: number): ReturnType<SnapshotIo['load']> {
-    return this.#work(0, () => resultOf(native.loadJob(keyspace, path), path));
+  async load(path: string, keyspace: number, { onProgress }: Watched = {}): ReturnType<SnapshotIo['load']> {
+    if (this.#disk.snapshotSeconds > 0) await this.#crawl(onProgress);
+    return this.#work(0, () => {
+      this.#disk.onLoad?.(path);
+      return resultOf(native.loadJob(keyspace, path), path);
+    });
+  }
+
+  async #crawl(onProgress: Watched['onProgress']): Promise<void> {
+    const { snapshotSeconds } = this.#disk;
+    for (let second = 0; second < snapshotSeconds; second++) {
+      onProgress?.(second, snapshotSeconds);
+      await this.#work(1_000 * this.#disk.bytesPerMs, () => {});
+    }
   }
 
   readonly isSaving = (keyspace: number): boolean => {

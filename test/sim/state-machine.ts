@@ -50,6 +50,8 @@ export class VirtualStateMachine extends PartialModeMachine {
   readLeaseUntil = 0;
   /** The number of snapshots that were loaded. */
   restores = 0;
+  /** Whether the stale keys are dropped, and no snapshot has replaced them yet (rule S8). */
+  isEmptied = false;
   declare log: ReplicatedLog | undefined;
 
   constructor(id: number, options: MachineOptions) {
@@ -95,12 +97,19 @@ export class VirtualStateMachine extends PartialModeMachine {
   override restore(entryId: EntryId, state: MachineState): void {
     super.restore(entryId, state);
     this.restores++;
+    this.isEmptied = false;
     this.#options.onRestored(entryId, this);
   }
 
   override drop(): void {
     super.drop();
     this.#options.onDropped(this);
+  }
+
+  /** The real thread that frees the keys does not follow virtual time. */
+  override async dropAndFree(): Promise<void> {
+    this.isEmptied = true;
+    this.drop();
   }
 
   override memory(): ShardMemory | null {

@@ -95,6 +95,8 @@ export class World {
   /** Of everything that was sent, and when: equal for equal seeds. */
   hash = 0;
   lastPid = 0;
+  /** For the processes that start from now on. Faults can delay `open()` for any time, so the checks of liveness limit it instead. */
+  openTimeoutMs = 1e9;
   /** Voters that lost their data, so that another process took their place. */
   replaced = 0;
   /** Reads that were served under a read lease, and compared with the newest state. */

@@ -308,6 +308,12 @@ pub fn lazy_free_counts() -> (f64, f64) {
     (pending as f64, freed as f64)
 }
 
+/// Returns the size of the log files that this process has read while opening logs.
+#[napi(catch_unwind)]
+pub fn recovered_log_bytes() -> f64 {
+    crate::disk::RECOVERED_BYTES.load(std::sync::atomic::Ordering::Relaxed) as f64
+}
+
 /// Whether a text matches a pattern as in `KEYS`, or `None` if the pattern needs too many steps.
 #[napi(catch_unwind)]
 pub fn matches_glob(pattern: String, text: String) -> Option<bool> {

@@ -32,7 +32,7 @@ mod writer;
 pub use device::{Device, OpenFile, SystemDevice};
 pub use error::{Error, Shortage};
 pub use log_file::{LogFile, WriteOptions};
-pub use recovery::{Content, read_log};
+pub use recovery::{Content, RECOVERED_BYTES, read_log};
 pub use salvage::{Salvaged, read_salvage, write_salvage};
 pub use segment::{has_records, log_files};
 pub use task::Task;

@@ -8,6 +8,10 @@ use super::state::{LogState, replace_from};
 use super::{Id, Location, Position, Watermark, hex, read_watermark};
 use crate::log::{EntryId, HardState, Record, StoredEntry};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// The size of all segments that this process has read to open logs. While it rises, a start is progressing (rule S7).
+pub static RECOVERED_BYTES: AtomicU64 = AtomicU64::new(0);
 
 /// What a log contains.
 #[derive(Debug, Default)]
@@ -160,6 +164,7 @@ impl Recovery<'_> {
     fn read(&mut self, before: Option<Tail>, sequence: u64, is_last: bool) -> Result<Tail> {
         let path = &segment_path(&self.location.dir, sequence);
         let file = read_file(path).trying_to("read", path)?;
+        RECOVERED_BYTES.fetch_add(file.len() as u64, Ordering::Relaxed);
         let header = Header::decode(path, &file)?;
         self.check(path, sequence, &header, before.as_ref())?;
         let Header { key, end, state, .. } = header;

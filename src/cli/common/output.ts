@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { codeOf } from '../../base/kinds.js';
 import { printable } from '../../base/printable.js';
 import { EXIT } from './failure.js';
+import { clearProgressLine } from './progress.js';
 
 let gone = false;
 
@@ -32,6 +33,7 @@ export function isClosedPipe(error: unknown): boolean {
 
 /** Prints a line to stdout. */
 export function printLine(text: string): void {
+  clearProgressLine();
   if (!gone) process.stdout.write(`${text}\n`);
 }
 
@@ -51,5 +53,6 @@ export async function printAll(chunks: AsyncIterable<string>, signal: AbortSigna
 
 /** Prints a message to stderr. */
 export function warn(text: string): void {
+  clearProgressLine();
   process.stderr.write(`holdfast: ${printable(text)}\n`);
 }

@@ -8,13 +8,12 @@ import type { Flag } from '../../options/flags.js';
 import type { OpenOptions } from '../../options/open.js';
 import type { RespAddress } from '../../resp-server/endpoint/endpoint.js';
 import { Health } from '../../status/health.js';
-import { open } from '../../store/open/open.js';
 import { hasDesktop, openInBrowser } from '../common/browser.js';
 import { asFileUse, UsageError } from '../common/failure.js';
 import { printLine } from '../common/output.js';
 import { type ConsoleAddressFlags, startConsole, withoutToken } from '../serve/console.js';
 import { loggerOf, printingLog } from '../serve/event-log.js';
-import { type LifeCycle, runStore } from '../serve/life-cycle.js';
+import { type LifeCycle, openWithProgress, runStore } from '../serve/life-cycle.js';
 import { forwardIpv6, isTaken } from './loopback.js';
 import { isFirstStart, noteAddresses, projectDataDir, refuseSecondProcess } from './project.js';
 
@@ -63,7 +62,7 @@ function devStore(options: OpenOptions, dir: string, flags: DevOptions): LifeCyc
       // The elections of a single store are of no interest, but a full disk is.
       const logger = { ...loggerOf(printingLog(false)), info() {} };
       const resp = { ...options.resp, port: flags.respPort };
-      return open({ ...options, ...ending, dir, resp, health, logger });
+      return openWithProgress({ ...options, ...ending, dir, resp, health, logger });
     },
 
     async ready(store) {

@@ -21,10 +21,10 @@ import { readTls } from '../common/credentials.js';
 import { asUsage, FileError, UsageError } from '../common/failure.js';
 import { Interrupted } from '../common/interrupt.js';
 import { printLine } from '../common/output.js';
+import { ProgressLine } from '../common/progress.js';
 import { tableOf } from '../common/table.js';
 import { consistencyRows } from './consistency.js';
 import type { SelectionFlags } from './convert.js';
-import { ProgressLine } from './progress.js';
 import { interruptibly } from './run.js';
 import { unsupportedLines } from './unsupported.js';
 

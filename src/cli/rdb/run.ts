@@ -7,7 +7,7 @@ import { closePool, type Watched } from '../../rdb/index.js';
 import type { RdbSource } from '../../rdb/source.js';
 import { FileError, UsageError } from '../common/failure.js';
 import { abortOnInterrupt } from '../common/interrupt.js';
-import { ProgressLine } from './progress.js';
+import { ProgressLine } from '../common/progress.js';
 
 /** A command in progress. */
 export interface About {

@@ -2,9 +2,30 @@
 import { once } from 'node:events';
 import type { HoldfastError } from '../../base/errors.js';
 import type { OpenOptions } from '../../options/open.js';
+import type { Health } from '../../status/health.js';
+import { STEPS, stepText } from '../../status/progress.js';
+import { open } from '../../store/open/open.js';
 import type { Store } from '../../store/store.js';
 import { asUsage } from '../common/failure.js';
 import { abortOnInterrupt, Interrupted } from '../common/interrupt.js';
+import { ProgressLine } from '../common/progress.js';
+
+const PROGRESS_EVERY_MS = 250;
+
+/** Opens a store, and shows a progress bar on the terminal during a long start. */
+export function openWithProgress(options: OpenOptions & { readonly health: Health }): Promise<Store> {
+  const line = new ProgressLine('');
+  const timer = setInterval(() => {
+    const { work } = options.health;
+    if (work === undefined) return line.end();
+    line.begin(stepText(work));
+    line.show(work.done, work.total, STEPS[work.step].isBytes);
+  }, PROGRESS_EVERY_MS);
+  return open(options).finally(() => {
+    clearInterval(timer);
+    line.end();
+  });
+}
 
 /** A Redis client has ended the process. */
 class Shutdown extends Error {}

@@ -6,11 +6,11 @@ import { messageOf } from '../../base/kinds.js';
 import { formatAddress } from '../../net/address.js';
 import type { OpenOptions } from '../../options/open.js';
 import { Health } from '../../status/health.js';
-import { open } from '../../store/open/open.js';
 import type { Store } from '../../store/store.js';
 import { UsageError } from '../common/failure.js';
 import { type ConsoleFlags, checkConsoleFlags, LoggedConsole } from './console.js';
 import { type Log, loggerOf, printingLog } from './event-log.js';
+import { openWithProgress } from './life-cycle.js';
 import { Notifier } from './notifier.js';
 
 const HTTP_CONNECTIONS_MAX = 256;
@@ -74,7 +74,7 @@ export class Monitoring {
   /** Opens the store. A start that fails is reported as a fault. */
   async open(options: OpenOptions): Promise<Store> {
     try {
-      const store = await open({ ...options, logger: loggerOf(this.log), health: this.#health });
+      const store = await openWithProgress({ ...options, logger: loggerOf(this.log), health: this.#health });
       await this.#console.checkUser(store.health);
       return store;
     } catch (error) {

@@ -5,6 +5,7 @@ import type { StoreEvents } from '../../status/events.js';
 import { reasonOfWaiting } from '../../status/opening.js';
 import type { AwaitedShard } from '../../status/partial.js';
 import { missingMembers } from '../../status/peers.js';
+import { type Work, withAmount } from '../../status/progress.js';
 import type { PeerStatus } from '../../status/status.js';
 import { checkSdk } from '../archive/storage/sdk.js';
 import { repeat } from '../clock.js';
@@ -27,6 +28,8 @@ const ORPHANED_MS = 2_000;
  */
 export class Opening {
   isOpen = false;
+  /** The work to show to the user. */
+  work: Work | undefined;
   readonly #options: CheckedOptions;
   readonly #attempt: Attempt;
   protected readonly peer: Peer;
@@ -37,6 +40,8 @@ export class Opening {
   /** Set while `open()` waits. */
   #timer: OpenTimer | undefined;
   #refusal: StoreEvents['refused'][0] | undefined;
+  /** The work of this process, followed by that of the processes that it may be waiting for. */
+  #allWork: readonly Work[] = [];
   #listWait: ListWait | undefined;
   #archiveWait: ArchiveWait | undefined;
   /** The final `restore` event of each shard that this process has restored. */
@@ -62,14 +67,15 @@ export class Opening {
 
   /** Resolves once this peer has caught up and, if it is in line for a vote, has become a voter. */
   async start(): Promise<void> {
-    const { signal } = this.#options;
+    const { signal, openTimeoutMs } = this.#options;
     const { clock } = this.peer;
     // The signal may have been aborted while this module was loading. In that case, do not start any thread.
     signal?.throwIfAborted();
     if (this.#options.backup !== undefined) checkSdk(this.#options.backup.archive);
     const { promise, resolve, reject } = this.#outcome;
-    const timer = new OpenTimer(clock, this.#attempt.timeoutMs, () => reject(this.#notJoined()));
-    timer.setRunning(true);
+    const timer = new OpenTimer(clock, openTimeoutMs, this.#attempt.timeoutMs, () =>
+      reject(this.#notJoined()),
+    );
     this.#timer = timer;
     let reports = 0;
     const stopReporting = repeat(clock, WAITING_EVERY_MS, () => this.#reportWaiting(++reports === 1));
@@ -87,7 +93,8 @@ export class Opening {
     try {
       await untilAborted(promise, signal);
     } finally {
-      timer.setRunning(false);
+      timer.stop();
+      this.work = undefined;
       this.#timer = undefined;
       stopReporting();
       stopWatching();
@@ -124,12 +131,17 @@ export class Opening {
     else if (event.event === 'outdated') {
       this.isOutdated = true;
       this.abandon();
-    } else if (event.event === 'listWait' || event.event === 'archiveWait') {
-      if (event.event === 'listWait') this.#listWait = event.wait;
-      else this.#archiveWait = event.wait;
-      // Only the time without progress counts against `openTimeoutMs`.
-      this.#timer?.setRunning(!(this.#archiveWait?.endsByItself ?? this.#listWait?.untilMs !== undefined));
-    }
+    } else if (event.event === 'listWait') this.#listWait = event.wait;
+    else if (event.event === 'archiveWait') this.#archiveWait = event.wait;
+    else if (event.event === 'work') this.#allWork = event.work;
+    if ('wait' in event || 'work' in event) this.#noteProgress();
+  }
+
+  #noteProgress(): void {
+    if (this.#timer === undefined) return;
+    const wait = this.#archiveWait ?? { endsByItself: this.#listWait?.untilMs !== undefined };
+    const [advancing] = this.#timer.observe([wait, ...this.#allWork]);
+    this.work = advancing ?? this.#allWork[0];
   }
 
   /** The members that this process cannot reach. */
@@ -167,7 +179,11 @@ export class Opening {
 
   reasonOfWaiting(): string {
     if (this.peer.reasonOfWaiting !== undefined) return this.peer.reasonOfWaiting;
-    if (this.#archiveWait !== undefined) return this.#archiveWait.reason;
+    const { work } = this;
+    if (this.#archiveWait !== undefined) {
+      const { reason, endsByItself } = this.#archiveWait;
+      return endsByItself && work?.step === 'restore' ? withAmount(reason, work) : reason;
+    }
     // Until a worker has reported, nothing is known about the directory or the other peers.
     if (this.peer.peers.length === 0 && this.#attempt.lost === undefined)
       return 'this peer has not finished starting. If its machine is slow, raise openTimeoutMs';
@@ -177,6 +193,7 @@ export class Opening {
         ...wait,
         leftMs: wait.untilMs && Math.max(0, wait.untilMs - this.peer.clock.now()),
       },
+      work,
       name: this.#options.self.name,
       id: this.peer.id,
       peers: this.#known,
@@ -193,7 +210,7 @@ export class Opening {
   }
 
   #notJoined(): HoldfastError {
-    const text = `${this.reasonOfWaiting()} (open() has waited for ${this.#options.openTimeoutMs} ms, the value of openTimeoutMs)`;
+    const text = `${this.reasonOfWaiting()} (open() has waited for ${this.#options.openTimeoutMs} ms without progress, the value of openTimeoutMs)`;
     if ((this.peer.reasonOfWaiting ?? this.#archiveWait) !== undefined) return new HoldfastError('IO', text);
     return new HoldfastError(this.hasLeaders ? 'TIMEOUT' : 'NO_QUORUM', text);
   }

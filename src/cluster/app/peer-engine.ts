@@ -14,6 +14,7 @@ import type { CheckedOptions } from '../../options/open.js';
 import { isLeftBehind } from '../../status/disk-stall.js';
 import type { StoreEvents } from '../../status/events.js';
 import type { ClusterMetrics } from '../../status/metrics.js';
+import type { Work } from '../../status/progress.js';
 import type { RespPort, StoreStatus } from '../../status/status.js';
 import type { Clock } from '../clock.js';
 import { type Attempt, nextAttempt } from '../members/repair.js';
@@ -79,6 +80,7 @@ export class PeerEngine implements Engine, Cluster {
       platform,
       Client: this.readPath.Client,
       lostData: attempt.lost !== undefined,
+      keepsStaleKeys: attempt.keepsStaleKeys,
       onEvent: (event) => this.emit(event),
       onUnsafeClose: (unsafe) => this.#warnOfUnsafeClose(unsafe),
       onNotUploaded: (reason) => {
@@ -184,6 +186,10 @@ export class PeerEngine implements Engine, Cluster {
 
   start(): Promise<void> {
     return this.opening.start();
+  }
+
+  get work(): Work | undefined {
+    return this.opening.work;
   }
 
   reasonOfWaiting(): string {
@@ -339,6 +345,7 @@ export class PeerEngine implements Engine, Cluster {
           leader: this.peer.nameOf(event.leader) ?? '',
         });
         break;
+      case 'work':
       case 'listWait':
       case 'archiveWait':
       case 'outdated':

@@ -54,6 +54,8 @@ export interface PeerDeps {
   readonly Client?: typeof ShardClient | undefined;
   /** Whether the files in `dir` have lost data, which must then be copied from other peers. */
   readonly lostData: boolean;
+  /** See `Attempt.keepsStaleKeys`. */
+  readonly keepsStaleKeys?: boolean | undefined;
   readonly onEvent: (event: WorkerEvent) => void;
   /** Called if `close()` could not leave the cluster safely. */
   readonly onUnsafeClose: (unsafe: UnsafeClose) => void;
@@ -114,7 +116,8 @@ export class Peer {
     if (role === undefined || !this.state.isIn('opening')) return this.#caughtUp.promise;
     this.#become(role);
     const { standby } = this.state;
-    const setup = { ...this.#newSetup(standby), lostData: this.#deps.lostData };
+    const { lostData, keepsStaleKeys } = this.#deps;
+    const setup = { ...this.#newSetup(standby), lostData, dropsStaleKeys: !keepsStaleKeys };
     this.threads.startWorker(setup, (notice) => this.#receive(notice));
     this.worker.tell('setOptionDifferences', this.directory?.options.differences ?? []);
     if (standby !== undefined) this.#event({ event: 'directory', hasLock: false });

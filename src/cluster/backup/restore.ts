@@ -9,6 +9,7 @@ import type { BootstrapRecord } from '../../disk/identity.js';
 import type { ShardId } from '../../engine/router.js';
 import { firstConfiguration, hasVote } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
+import type { Work } from '../../status/progress.js';
 import type { ArchiveCalls } from '../archive/archive.js';
 import type { Step } from '../archive/history.js';
 import { archiveError, withRemedy } from '../archive/objects.js';
@@ -72,6 +73,12 @@ export class Restore {
 
   constructor(deps: RestoreDeps) {
     this.#deps = deps;
+  }
+
+  /** Undefined unless a restore is running. The total grows whenever another shard begins. */
+  get work(): Work | undefined {
+    const [done, total] = [this.#doneBytes, this.#totalBytes];
+    return this.#running.size === 0 ? undefined : { step: 'restore', done, total, position: done };
   }
 
   /** Why `open()` waits for the restore. Undefined if none runs. */

@@ -7,6 +7,7 @@
 import type { HoldfastError } from '../../base/errors.js';
 import { codeOf } from '../../base/kinds.js';
 import type { CheckedOptions } from '../../options/open.js';
+import { KEYS_DROPPED } from '../protocol.js';
 
 /** Error codes which mean that a peer may have lost acknowledged data. */
 export const LOST_CODES: ReadonlySet<unknown> = new Set(['CORRUPT', 'LOST_STATE']);
@@ -17,6 +18,8 @@ export interface Attempt {
   readonly timeoutMs: number;
   /** Why the data in the directory is unusable. If set, this attempt copies the data from other peers. */
   readonly lost?: HoldfastError;
+  /** Set after an attempt has freed its keys for a snapshot that it could not load. The next one may be just as bad. */
+  readonly keepsStaleKeys?: boolean | undefined;
 }
 
 /**
@@ -24,7 +27,7 @@ export interface Attempt {
  * this process has the data. The application never sees this error.
  */
 export class OrphanedError extends Error {
-  /** What remains of `openTimeoutMs`. Time spent waiting for the peer list does not count against it. */
+  /** What remains of `openTimeoutMs`. Only the time since the last progress counts against it. */
   readonly leftMs: number;
 
   constructor(leftMs: number) {
@@ -34,23 +37,25 @@ export class OrphanedError extends Error {
 }
 
 /**
- * Returns the attempt to make after one has failed in `tookMs`, or undefined if `open()` should reject with `error`.
+ * Returns the attempt to make after one has failed, or undefined if `open()` should reject with `error`.
  *
  * @param hasLock - False if another process held the directory lock. The error then says nothing about the files.
  */
 export function nextAttempt(
-  { self, peers, isDiscovered, dir }: CheckedOptions,
+  { self, peers, isDiscovered, dir, openTimeoutMs: timeoutMs }: CheckedOptions,
   failed: Attempt,
   error: unknown,
   hasLock: boolean,
-  tookMs = 0,
 ): Attempt | undefined {
+  if (codeOf(error) === KEYS_DROPPED) return { timeoutMs, keepsStaleKeys: true };
+  const { keepsStaleKeys } = failed;
   // The process or cluster that we were copying from has gone, so retry. With a directory, drop the earlier data-loss
   // error (`failed.lost`): another process was using the directory, and may have repaired the files.
-  if (error instanceof OrphanedError) return { ...(dir === undefined && failed), timeoutMs: error.leftMs };
+  if (error instanceof OrphanedError)
+    return { ...(dir === undefined && failed), keepsStaleKeys, timeoutMs: error.leftMs };
   // A repair needs other peers to copy from, and is tried only once in each call of `open()`.
   const hasOthers = isDiscovered || peers.some(({ name }) => name !== self.name);
   const isLost = LOST_CODES.has(codeOf(error)) && hasOthers && hasLock;
   if (!isLost || failed.lost !== undefined) return undefined;
-  return { timeoutMs: Math.max(1, failed.timeoutMs - tookMs), lost: error as HoldfastError };
+  return { timeoutMs, keepsStaleKeys, lost: error as HoldfastError };
 }

@@ -1,4 +1,5 @@
 /** Validators for the JSON of membership requests and their replies. */
+
 import {
   boolean,
   count,
@@ -18,6 +19,7 @@ import type { Connections, PlannedRecovery, ShardCopy, Survey } from '../../engi
 import { checkJson } from '../../net/codec/json-body.js';
 import { ADDRESS, DEPARTURE_FIELDS, SHARD_RECOVERY_FIELDS } from '../../net/configuration-shapes.js';
 import type { StatusClient } from '../../net/status-client.js';
+import { WORK } from './report-shape.js';
 
 const IDS = listOf(count);
 const CONNECTIONS_FIELDS: Fields<Connections> = { id: count, name: string, connected: IDS };
@@ -74,6 +76,7 @@ const WAITING = objectOf<Exclude<MemberReply, Done>>({
   done: oneOf(false),
   reason: string,
   hasBegun: optional(boolean),
+  work: optional(listOf(WORK)),
   moves: optional(
     objectOf({
       left: optional(number),

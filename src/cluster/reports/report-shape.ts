@@ -18,11 +18,13 @@ import { ENTRY_ID } from '../../disk/entry-id-shape.js';
 import type { MaxMemoryPolicy } from '../../native/addon.js';
 import { ADDRESS, CONFIGURATION } from '../../net/configuration-shapes.js';
 import { DISK_WAIT_TEXTS, type DiskWait } from '../../status/disk-stall.js';
+import { STEPS, type Work } from '../../status/progress.js';
 import { APPLIED } from '../archive/shapes.js';
 import type { Copying } from '../partial-protocol.js';
 import type { BackupReport, ShardBackup, ShardReport } from '../protocol.js';
 import type { Listing, Report } from '../transport.js';
 
+const AMOUNT = shapeOf<number>((value) => Number.isFinite(value) && (value as number) >= 0);
 const IDS = listOf(count);
 const NON_EMPTY_ADDRESS = shapeOf<string>((value) => value !== '' && ADDRESS(value) === undefined);
 const IP_ADDRESS = shapeOf<string>((value) => typeof value === 'string' && isIP(value) !== 0);
@@ -86,6 +88,16 @@ const BACKUP_REPORT = objectOf<BackupReport>({
   outdated: optional(objectOf({ code: string, message: string, clusterId: string })),
 });
 
+export const WORK = objectOf<Work>({
+  step: oneOf(...(Object.keys(STEPS) as Work['step'][])),
+  peer: optional(string),
+  shard: optional(count),
+  done: AMOUNT,
+  total: AMOUNT,
+  position: optional(number),
+  endsByItself: optional(boolean),
+});
+
 export const REPORT = objectOf<Report>({
   clusterId: string,
   historyId: optional(string),
@@ -104,5 +116,6 @@ export const REPORT = objectOf<Report>({
   givenUp: optional(listOf(string)),
   backup: optional(BACKUP_REPORT),
   processes: optional(listOf(objectOf({ pid: count, hasLock: boolean }))),
+  work: optional(listOf(WORK)),
   feedReadAtMs: optional(number),
 });

@@ -5,6 +5,7 @@ import { FrameKind } from '../../net/codec/frame.js';
 import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
 import type { Member } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
+import type { Work } from '../../status/progress.js';
 import type { Backups } from '../backup/backups.js';
 import type { KnownMembers } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
@@ -35,6 +36,7 @@ export interface ReportsDeps extends Pick<Network, 'send' | 'connected'> {
   readonly service: MemberService;
   readonly placement: Placement;
   readonly roster: Roster;
+  readonly work: readonly Work[];
   changed(report: 'none'): void;
 }
 
@@ -75,6 +77,7 @@ export class Reports {
       listedEmpty: this.#listedEmpty(),
       givenUp: statuses[0]?.givenUp,
       hasJoined: run.lasting.hasJoined,
+      ...(this.deps.work.length > 0 && { work: this.deps.work }),
     };
     const { listing } = listed;
     if (!isDeepStrictEqual(listing, this.#sentListing)) this.#sentState = undefined;

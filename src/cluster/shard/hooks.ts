@@ -80,7 +80,8 @@ export class ShardHooks {
    */
   observeReadiness(): void {
     const { raft, machine } = this.#deps;
-    if (this.#isReady) return;
+    // While a snapshot is being installed, the keys may have been dropped (rule S8).
+    if (this.#isReady || !raft.hosting.hasState) return;
     const hasCaughtUp = this.#catchUpIndex !== undefined && machine.applied >= this.#catchUpIndex;
     if (hasCaughtUp || raft.freshAt >= this.#sinceMs) this.#publish(true);
   }

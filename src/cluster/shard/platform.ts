@@ -12,7 +12,7 @@ import { openPrivate } from '../../platform/private-files.js';
 import { directoryId } from '../../platform/system.js';
 import { Rules } from '../../raft/rules.js';
 import type { Limits } from '../../raft/types.js';
-import { loadFile, saveSnapshot } from '../../rdb/index.js';
+import { loadFile, saveSnapshot, type Watched } from '../../rdb/index.js';
 import { translated } from '../../rdb/native-jobs.js';
 import { loadStream, saveStream } from '../../rdb/streams.js';
 import { openArchive } from '../archive/thread.js';
@@ -44,7 +44,11 @@ export interface SnapshotIo {
   /** Writes the keys of a keyspace to a file. */
   readonly save: typeof saveSnapshot;
   /** Replaces the contents of a keyspace with the keys in a file. */
-  load(path: string, keyspace: number): Promise<{ readonly aux: readonly (readonly [string, string])[] }>;
+  load(
+    path: string,
+    keyspace: number,
+    watched?: Watched,
+  ): Promise<{ readonly aux: readonly (readonly [string, string])[] }>;
   /** Streaming variants of `save` and `load`, which need no file. */
   readonly saveStream: typeof saveStream;
   readonly loadStream: typeof loadStream;

@@ -1,4 +1,5 @@
 /** The state that results from committed entries. */
+import { delay } from '../../base/wait.js';
 import { type NativeMachineState, native } from '../../native/addon.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
 import { Field } from '../../raft/native-log.js';
@@ -83,6 +84,13 @@ export class StateMachine {
   /** Frees the keys and the sessions. Afterwards, only {@link restore} may be called. */
   drop(): void {
     native.machineDrop(this.id);
+  }
+
+  /** Like {@link drop}, and resolves once the background thread has freed the keys, so that their memory can be reused. */
+  async dropAndFree(): Promise<void> {
+    this.drop();
+    const [pending, freed] = native.lazyFreeCounts();
+    while (native.lazyFreeCounts()[1] < freed + pending) await delay(processClock, ASK_EVERY_MS);
   }
 
   /**

@@ -1,11 +1,16 @@
 /** Temporary storage for an incoming snapshot until the Raft core accepts it. */
+import { attempt } from '../../base/attempt.js';
+import { listSnapshots, type SnapshotFile } from '../../disk/snapshot-files.js';
 import type { SnapshotOffer } from '../../net/codec/snapshot-codec.js';
 import { writeAll } from '../../platform/new-file.js';
+import type { Watched } from '../../rdb/index.js';
 import type { SnapshotsDeps } from './snapshot-deps.js';
 import type { SnapshotState } from './snapshot-store.js';
 
 /** What error messages call a snapshot that has no file. */
 const RECEIVED = "the leader's snapshot";
+/** A sync shows no progress, so a file is synced in steps of this size instead of all at its end. */
+const SYNC_BYTES = 32 * 1024 * 1024;
 
 /** A snapshot that is being received. Only {@link Draft.load} changes the keyspace. */
 export interface Draft {
@@ -14,7 +19,7 @@ export interface Draft {
   /** Called after the last bytes. Makes them durable. */
   sync(): Promise<void>;
   /** Replaces the keys, as `SnapshotStore.load` does. */
-  load(onReplaced: () => void): Promise<SnapshotState>;
+  load(onReplaced: () => void, watched: Watched): Promise<SnapshotState>;
   /** Keeps the loaded snapshot for the next start, as `SnapshotStore.publish` does. */
   publish(wait: () => Promise<boolean>): Promise<unknown>;
   /** Frees everything that was written. */
@@ -26,19 +31,55 @@ export function createDraft(deps: Pick<SnapshotsDeps, 'store' | 'machine'>, offe
   return (deps.store.isDurable ? fileDraft : stagedDraft)(deps.store, deps.machine.id, offer);
 }
 
+/**
+ * Returns a snapshot in a standby's own directory that can take the place of the offered one (rule S4).
+ *
+ * If the active process is a follower, its snapshots have other indexes than the leader's. An older one is useless, because
+ * the leader may have dropped the entries after it. A newer one is certain to be in the leader's history only if it ends in
+ * the leader's term (rule P4).
+ */
+export function findSharedFile(
+  dir: string,
+  { entryId: offered, term }: SnapshotOffer,
+): SnapshotFile | undefined {
+  return attempt(() => listSnapshots(dir))?.find(
+    ({ entryId }) =>
+      entryId.index >= offered.index &&
+      entryId.term === (entryId.index === offered.index ? offered.term : term),
+  );
+}
+
+/** Loads a file that belongs to the active process. Once the loader has opened it, that process can safely delete it. */
+export function sharedDraft(
+  { store, machine }: Pick<SnapshotsDeps, 'store' | 'machine'>,
+  { path, entryId }: SnapshotFile,
+): Draft {
+  const nothing = async () => {};
+  const load: Draft['load'] = (...how) => store.load(path, machine.id, entryId, ...how);
+  return { load, write: nothing, sync: nothing, publish: nothing, remove: nothing };
+}
+
 /** Receives a snapshot into a temporary file and loads it once complete. A durable peer needs that file anyway. */
 function fileDraft(store: SnapshotsDeps['store'], keyspace: number, { entryId }: SnapshotOffer): Draft {
   const path = store.draftPath(entryId);
   const opening = store.io.open(path, 'w');
   opening.catch(() => {});
+  let unsyncedBytes = 0;
   return {
-    write: async (bytes) => writeAll(await opening, bytes),
+    write: async (bytes) => {
+      const file = await opening;
+      await writeAll(file, bytes);
+      unsyncedBytes += bytes.length;
+      if (unsyncedBytes < SYNC_BYTES) return;
+      unsyncedBytes = 0;
+      await file.sync();
+    },
     sync: async () => {
       const file = await opening;
       await file.sync();
       await file.close();
     },
-    load: (onReplaced) => store.load(path, keyspace, entryId, onReplaced),
+    load: (...how) => store.load(path, keyspace, entryId, ...how),
     publish: (wait) => store.publish(path, entryId, wait),
     remove: async () => {
       await (await opening).close().catch(() => {});

@@ -45,9 +45,14 @@ export class OutgoingTransfer {
     this.#change.wake();
   }
 
-  /** Waits until the bytes up to `offset` may be sent. Returns false if the transfer has ended. */
+  /** Waits until the bytes up to `offset` may be sent or are not needed. Returns false if the transfer has ended. */
   async waitForCredit(offset: number): Promise<boolean> {
-    return this.#waitUntil((ack) => offset <= ack.offset + ack.creditBytes);
+    return this.#waitUntil((ack) => !this.needsChunks || offset <= ack.offset + ack.creditBytes);
+  }
+
+  /** False once the follower has the whole snapshot. A standby can have it from the start, in its directory. */
+  get needsChunks(): boolean {
+    return this.#ack === undefined || this.#ack.state === 'going';
   }
 
   /** The bytes that the follower has acknowledged. */
@@ -57,8 +62,8 @@ export class OutgoingTransfer {
 
   /**
    * Called after the last chunk. Resolves to true once the snapshot is durable on the follower, or false if the
-   * transfer ends first. The follower is silent while it loads, so the timeout grows with the snapshot's size. Without
-   * a timeout, a follower with a hung disk would throttle the cluster's writes forever.
+   * transfer ends first. The follower's progress restarts the timeout, which also allows for steps that it cannot
+   * measure. Without a timeout, a follower with a hung disk would throttle the cluster's writes forever.
    */
   async waitUntilDurable(): Promise<boolean> {
     const timeoutMs = ACK_TIMEOUT_MS + this.sentBytes / LOAD_BYTES_PER_MS;

@@ -68,6 +68,10 @@ export interface SnapshotsDeps {
   readonly budget: LogBudget;
   /** Undefined without a directory. */
   readonly fullVolume?: FullVolume | undefined;
+  /** In a standby: the directory in which the active process keeps this shard's snapshots. */
+  readonly sharedDir?: string | undefined;
+  /** Frees the keys before a received snapshot is loaded. Returns undefined if rule S8 does not allow that now. */
+  readonly dropStaleKeys?: () => Promise<void> | undefined;
   /** Whether the cluster version has risen since `entryId`. Later releases may not support older entries. */
   readonly isOutdated: (entryId: EntryId) => boolean;
   /** Whether the application uses change feeds, in which case a new process needs the log entries (rule S6). */

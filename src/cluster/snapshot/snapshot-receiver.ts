@@ -6,6 +6,7 @@
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { SHORTAGE_RETRY_MS } from '../../base/shortage.js';
 import { delay } from '../../base/wait.js';
+import type { SnapshotFile } from '../../disk/snapshot-files.js';
 import {
   encodeSnapshotAck,
   type SnapshotAck,
@@ -13,8 +14,10 @@ import {
   type SnapshotOffer,
 } from '../../net/codec/snapshot-codec.js';
 import type { EntryId, MemberId } from '../../raft/types.js';
+import { ProgressWatch, type Work } from '../../status/progress.js';
 import { LOST_COMMIT } from '../comparison.js';
-import { createDraft, type Draft } from './draft.js';
+import { KEYS_DROPPED } from '../protocol.js';
+import { createDraft, type Draft, findSharedFile, sharedDraft } from './draft.js';
 import { ACK_TIMEOUT_MS } from './outgoing-transfer.js';
 import type { SnapshotsDeps } from './snapshot-deps.js';
 import { CHUNK_BYTES } from './snapshot-source.js';
@@ -33,8 +36,11 @@ interface IncomingTransfer {
   written: number;
   /** A ring buffer of {@link CREDIT_BYTES} with the bytes from `written` to `received`. */
   readonly ring: Buffer;
-  /** The last chunk has arrived. */
+  /** The last chunk has arrived, or none is needed. */
   isComplete: boolean;
+  /** How much of the file is loaded. */
+  loaded?: Pick<Work, 'done' | 'total'>;
+  readonly progress: ProgressWatch;
   /** Writes the received bytes in order. */
   work: Promise<void>;
   /** When the offer or the most recent chunk arrived. */
@@ -50,6 +56,10 @@ export interface ReceiverDeps extends SnapshotsDeps {
   readonly track: (work: Promise<void>) => void;
   /** Returns the promise of the snapshot that this peer is currently taking itself, if any. */
   readonly taking: () => Promise<unknown> | undefined;
+  /** Returns how far that snapshot has come. */
+  readonly saving: () => Work | undefined;
+  /** Aborted when the shard closes. */
+  readonly signal: AbortSignal;
   readonly onBegun: () => void;
   readonly onFailed: (reason: string) => void;
 }
@@ -60,7 +70,8 @@ export class SnapshotReceiver {
   #incoming: IncomingTransfer | undefined;
   /** The newest reply to each peer that could not be sent because its connection was full. */
   readonly #unsentReplies = new Map<MemberId, Uint8Array>();
-  #closed = false;
+  /** The last file of the active process that was tried. If it was unreadable, the next transfer must use chunks. */
+  #triedPath: string | undefined;
 
   constructor(deps: ReceiverDeps) {
     this.#deps = deps;
@@ -71,9 +82,22 @@ export class SnapshotReceiver {
     return this.#incoming !== undefined;
   }
 
-  /** Aborts a stale transfer, and resends replies that a full connection had blocked. */
+  /** How far the transfer has come. A complete snapshot waits for this peer's own one and for the running command. */
+  get work(): Work | undefined {
+    if (this.#incoming === undefined) return undefined;
+    const { shard, driver, saving } = this.#deps;
+    const { offer, written, loaded, isComplete } = this.#incoming;
+    if (!isComplete) return { step: 'copy', shard, done: written, total: offer.sizeBytes };
+    const amount = loaded ?? { done: 0, total: offer.sizeBytes };
+    return saving() ?? { step: 'load', shard, ...amount, endsByItself: driver.applying };
+  }
+
+  /** Aborts a stale transfer, keeps a progressing one alive, and resends replies that a full connection had blocked. */
   tick(): void {
     this.#endStaleTransfer();
+    const [incoming, { work }] = [this.#incoming, this];
+    if (incoming?.isComplete && work && (work.endsByItself || incoming.progress.advancing([work]).length > 0))
+      this.#acknowledge(incoming, 'loading');
     for (const [to, frame] of this.#unsentReplies) this.#reply(to, frame);
   }
 
@@ -85,7 +109,6 @@ export class SnapshotReceiver {
 
   /** Ends the transfer. The removal of the partly received snapshot is passed to {@link ReceiverDeps.track}. */
   close(): void {
-    this.#closed = true;
     if (this.#incoming !== undefined) this.#abandon(this.#incoming);
   }
 
@@ -93,7 +116,6 @@ export class SnapshotReceiver {
    * A newer offer replaces the current transfer. While a snapshot is being loaded, all offers are refused.
    */
   onOffer(from: MemberId, offer: SnapshotOffer): void {
-    const { clock } = this.#deps;
     const before = this.#incoming;
     if (before?.isComplete) {
       this.#refuse(from, offer.transfer, 'another snapshot is being loaded');
@@ -105,10 +127,15 @@ export class SnapshotReceiver {
       return;
     }
     if (before !== undefined) this.#reject(before, 'a newer snapshot is offered');
+    this.#begin(from, offer);
+  }
+
+  #begin(from: MemberId, offer: SnapshotOffer): void {
     this.#deps.onBegun();
+    const file = this.#takeSharedFile(offer);
     let draft: Draft;
     try {
-      draft = createDraft(this.#deps, offer);
+      draft = file ? sharedDraft(this.#deps, file) : createDraft(this.#deps, offer);
     } catch (error) {
       // Without a directory, receiving needs a loader thread, which may fail to start. The leader will send another
       // offer.
@@ -116,20 +143,34 @@ export class SnapshotReceiver {
       this.#refuse(from, offer.transfer, messageOf(error));
       return;
     }
-    this.#incoming = {
+    const incoming: IncomingTransfer = {
       from,
-      offer,
+      offer: { ...offer, entryId: (file ?? offer).entryId },
       draft,
       received: 0,
       written: 0,
-      ring: Buffer.allocUnsafeSlow(CREDIT_BYTES),
-      isComplete: false,
+      ring: Buffer.allocUnsafeSlow(file ? 0 : CREDIT_BYTES),
+      isComplete: file !== undefined,
+      progress: new ProgressWatch(),
       work: Promise.resolve(),
-      heardAtMs: clock.now(),
+      heardAtMs: this.#deps.clock.now(),
       installing: false,
       ended: false,
     };
-    this.#acknowledge(this.#incoming, 'going');
+    this.#incoming = incoming;
+    this.#acknowledge(incoming, file ? 'loading' : 'going');
+    if (file) this.#enqueue(incoming, () => this.#finish(incoming));
+  }
+
+  /** Returns the file that a standby can load instead of receiving chunks. Each file is tried once. */
+  #takeSharedFile(offer: SnapshotOffer): SnapshotFile | undefined {
+    const { sharedDir, driver } = this.#deps;
+    // A peer that has not adopted the leader's term yet must not install a snapshot of that term.
+    if (sharedDir === undefined || offer.term !== driver.raft.status().term) return undefined;
+    const file = findSharedFile(sharedDir, offer);
+    if (file === undefined || file.path === this.#triedPath) return undefined;
+    this.#triedPath = file.path;
+    return file;
   }
 
   /**
@@ -165,6 +206,7 @@ export class SnapshotReceiver {
       this.#refuse(from, chunk.transfer, 'the transfer has ended');
       return;
     }
+    if (incoming.isComplete) return;
     if (chunk.offset !== incoming.received) {
       this.#reject(incoming, `bytes from ${incoming.received} on are missing`);
       return;
@@ -179,14 +221,18 @@ export class SnapshotReceiver {
     incoming.ring.set(data.subarray(CREDIT_BYTES - start));
     incoming.received += data.length;
     const end = incoming.received;
-    incoming.isComplete ||= last;
+    incoming.isComplete = last;
     incoming.heardAtMs = this.#deps.clock.now();
-    incoming.work = incoming.work.then(async () => {
+    this.#enqueue(incoming, async () => {
       while (!incoming.ended && incoming.written < end) await this.#write(incoming);
       if (incoming.ended) return;
       if (last) await this.#finish(incoming);
       else this.#acknowledge(incoming, 'going');
     });
+  }
+
+  #enqueue(incoming: IncomingTransfer, step: () => Promise<void>): void {
+    incoming.work = incoming.work.then(step);
     this.#deps.track(incoming.work);
     incoming.work.catch((error) => this.#reject(incoming, String(error)));
   }
@@ -235,34 +281,21 @@ export class SnapshotReceiver {
   /**
    * Loads the snapshot, publishes its file and records its entry id, in that order.
    *
-   * Loading comes first because it verifies the file: a corrupt file changes nothing, and the leader sends another.
+   * Loading comes first because it verifies the file: a corrupt one replaces no file, and the leader sends another.
    * After the load, the keyspace no longer matches the log, so there is no way back. From then on, resource exhaustion
    * is retried and any other error faults the store.
    */
-  async #install({ draft }: IncomingTransfer, entryId: EntryId): Promise<void> {
+  async #install(incoming: IncomingTransfer, entryId: EntryId): Promise<void> {
     const { driver, log, machine, clock, fault } = this.#deps;
-    let state: SnapshotState;
-    let isReplaced = false;
-    try {
-      await log.drained();
-      state = await draft.load(() => {
-        isReplaced = true;
-      });
-    } catch (error) {
-      this.#deps.guard(() => driver.raft.snapshotAbandoned(clock.now()));
-      if (codeOf(error) === 'VERSION') fault({ code: 'VERSION', message: messageOf(error) });
-      else if (isReplaced)
-        fault({ code: 'FAULTED', message: `a wrong snapshot was loaded: ${messageOf(error)}` });
-      throw error;
-    }
+    const state = await this.#load(incoming);
     if (this.#hasAppliedLostEntry(entryId, state)) {
       fault({ code: 'LOST_STATE', message: LOST_COMMIT });
       throw new Error(LOST_COMMIT);
     }
     try {
-      await draft.publish(async () => {
+      await incoming.draft.publish(async () => {
         await delay(clock, SHORTAGE_RETRY_MS);
-        return !this.#closed;
+        return !this.#deps.signal.aborted;
       });
       await log.setBase(entryId);
       this.#deps.guard(() => {
@@ -271,6 +304,35 @@ export class SnapshotReceiver {
       });
     } catch (error) {
       fault({ code: 'FAULTED', message: `a snapshot was loaded but could not be kept: ${String(error)}` });
+      throw error;
+    }
+  }
+
+  /**
+   * Replaces the keys. If the stale ones were dropped first and the load fails, only the files still have this peer's state.
+   * The fault then stops the shard before anything can use the empty keyspace, and `open()` starts over (rule S8).
+   */
+  async #load(incoming: IncomingTransfer): Promise<SnapshotState> {
+    const { driver, log, clock, fault, signal, dropStaleKeys } = this.#deps;
+    let dropping: Promise<void> | undefined;
+    let isReplaced = false;
+    const onReplaced = () => {
+      isReplaced = true;
+    };
+    const onProgress = (done: number, total: number) => {
+      if (total > 0) incoming.loaded = { done, total };
+    };
+    try {
+      await log.drained();
+      dropping = dropStaleKeys?.();
+      await dropping;
+      return await incoming.draft.load(onReplaced, { onProgress, signal });
+    } catch (error) {
+      const message = messageOf(error);
+      if (codeOf(error) === 'VERSION') fault({ code: 'VERSION', message });
+      else if (isReplaced) fault({ code: 'FAULTED', message: `a wrong snapshot was loaded: ${message}` });
+      else if (dropping !== undefined && !signal.aborted) fault({ code: KEYS_DROPPED, message });
+      this.#deps.guard(() => driver.raft.snapshotAbandoned(clock.now()));
       throw error;
     }
   }

@@ -12,7 +12,7 @@ import { decodeJson } from '../../net/codec/json-body.js';
 import { CONFIGURATION } from '../../net/configuration-shapes.js';
 import type { Configuration } from '../../raft/configuration.js';
 import type { EntryId } from '../../raft/types.js';
-import { takeSnapshot } from '../../rdb/index.js';
+import { takeSnapshot, type Watched } from '../../rdb/index.js';
 import type { SnapshotIo } from '../shard/platform.js';
 import type { MachineState } from '../shard/state-machine.js';
 import type { TakenSnapshot } from './shared-stream.js';
@@ -123,6 +123,7 @@ export class SnapshotStore {
     keyspace: number,
     describe: () => { entryId: EntryId; state: SnapshotState } | undefined,
     signal: AbortSignal,
+    onProgress: Watched['onProgress'] = () => {},
   ): Promise<{ entryId: EntryId; path: string; memoryBytes: number }> {
     let saved: { entryId: EntryId; draft: string; memoryBytes: number } | undefined;
     const take = () => {
@@ -136,7 +137,7 @@ export class SnapshotStore {
       return { snapshot, path: draft };
     };
     try {
-      await this.io.save([keyspace], take, { signal });
+      await this.io.save([keyspace], take, { signal, onProgress });
     } catch (error) {
       if (saved !== undefined) await this.remove(saved.draft);
       throw error;
@@ -189,10 +190,10 @@ export class SnapshotStore {
   }
 
   /** Loads the snapshot that a log refers to. */
-  async loadAt(entryId: EntryId, keyspace: number): Promise<SnapshotState> {
+  async loadAt(entryId: EntryId, keyspace: number, watched?: Watched): Promise<SnapshotState> {
     const path = this.pathOf(entryId);
     if (path !== undefined) {
-      return this.load(path, keyspace, entryId).catch((error: unknown) => {
+      return this.load(path, keyspace, entryId, undefined, watched).catch((error: unknown) => {
         throw codeOf(error) === 'CORRUPT' ? damaged(messageOf(error)) : error;
       });
     }
@@ -211,8 +212,9 @@ export class SnapshotStore {
     keyspace: number,
     entryId: EntryId,
     onReplaced = (): void => {},
+    watched?: Watched,
   ): Promise<SnapshotState> {
-    const { aux } = await this.io.load(path, keyspace);
+    const { aux } = await this.io.load(path, keyspace, watched);
     onReplaced();
     return this.stateOf(path, aux, entryId);
   }

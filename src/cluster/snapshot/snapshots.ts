@@ -17,6 +17,7 @@ import {
   type SnapshotAck,
 } from '../../net/codec/snapshot-codec.js';
 import type { EntryId, LogIndex, MemberId } from '../../raft/types.js';
+import type { Work } from '../../status/progress.js';
 import { isCloseBehind } from '../followers.js';
 import { ApplyPause } from './apply-pause.js';
 import type { LogUsage } from './log-budget.js';
@@ -73,6 +74,8 @@ export class Snapshots {
   #transfers = 0;
   /** The snapshot in progress, which resolves to its path. Work started by {@link runAlone} resolves to undefined. */
   #taking: Promise<string | undefined> | undefined;
+  /** How much of the snapshot file in progress is written. Undefined while it waits for its turn. */
+  #saved: Pick<Work, 'done' | 'total'> | undefined;
   /** Transfers and other work that may still use files. */
   readonly #pendingWork = new Set<Promise<void>>();
   #closed = false;
@@ -88,6 +91,8 @@ export class Snapshots {
       ...guarded,
       track: (work) => this.#track(work),
       taking: () => this.#taking,
+      saving: () => this.#taking && this.#saving,
+      signal: this.#closing.signal,
       onBegun: () => this.receiving(),
       onFailed: (reason) => this.notReceived(reason),
     });
@@ -215,9 +220,26 @@ export class Snapshots {
    */
   get needsKeyspace(): boolean {
     const { budget } = this.#deps;
-    const isAwaited = [...this.outgoing.keys()].some((to) => !this.sent.has(to));
     const isOverdue = this.#taking !== undefined && budget.total('bytes') > OVERDUE_BYTES + budget.bytesMax;
-    return isAwaited || isOverdue || this.receiver.isReceiving;
+    return this.#isAwaited || isOverdue || this.receiver.isReceiving;
+  }
+
+  /** Whether a follower is waiting for its transfer to begin. */
+  get #isAwaited(): boolean {
+    return [...this.outgoing.keys()].some((to) => !this.sent.has(to));
+  }
+
+  /** The snapshot that this peer is receiving, or that a follower is waiting for. */
+  get work(): Work | undefined {
+    return this.receiver.work ?? (this.#isAwaited ? this.#saving : undefined);
+  }
+
+  /** A snapshot first waits for the running command, and for the save or stream that occupies the keyspace. */
+  get #saving(): Work {
+    const { shard, driver, store, machine } = this.#deps;
+    const { done = 0, total = 0 } = this.#saved ?? {};
+    const endsByItself = this.#saved === undefined && (driver.applying || store.io.isSaving(machine.id));
+    return { step: 'save', shard, done, total, position: done, endsByItself };
   }
 
   /** Sends a snapshot to a follower. */
@@ -288,11 +310,18 @@ export class Snapshots {
   async #takeNow(): Promise<string> {
     const { machine, store } = this.#deps;
     const pause = new ApplyPause(this.#deps, (work) => this.#guard(work));
-    const describe = () => (pause.reached() ? describeApplied(this.#deps) : undefined);
-    const saving = store.save(machine.id, describe, this.#closing.signal);
+    const describe = () => {
+      const described = pause.reached() ? describeApplied(this.#deps) : undefined;
+      this.#saved = described && { done: 0, total: 0 };
+      return described;
+    };
+    const saving = store.save(machine.id, describe, this.#closing.signal, (done, total) => {
+      this.#saved = { done, total };
+    });
     this.#usage.saves = 1;
     const { entryId, path, memoryBytes } = await saving.finally(() => {
       this.#usage.saves = 0;
+      this.#saved = undefined;
       pause.end();
     });
     await this.#compact(entryId);
@@ -401,6 +430,7 @@ export class Snapshots {
     for (let offset = 0; ; ) {
       const chunk = await this.#nextChunk(outgoing, source, offset);
       if (chunk === undefined || !(await outgoing.waitForCredit(offset + chunk.data.length))) return false;
+      if (!outgoing.needsChunks) return true;
       const frame = encodeSnapshotChunk(shard, { transfer, offset, ...chunk });
       if (!(await this.#sendFrame(outgoing, entryId, frame))) return false;
       if (chunk.last) return true;

@@ -2,6 +2,7 @@ import type { DiskThread } from '../../disk/disk-thread.js';
 import { FullVolume } from '../../disk/full-volume.js';
 import { shardDirectory } from '../../disk/identity.js';
 import type { ShardId } from '../../engine/router.js';
+import { native } from '../../native/addon.js';
 import type { NativeLogOptions } from '../../native/addon-log.js';
 import { firstConfiguration } from '../../raft/configuration.js';
 import { LIMITS } from '../../raft/limits.js';
@@ -9,6 +10,7 @@ import { Log } from '../../raft/log.js';
 import { PartialHosting } from '../../raft/partial/partial-hosting.js';
 import { Raft } from '../../raft/raft.js';
 import type { RaftOptions } from '../../raft/types.js';
+import type { Work } from '../../status/progress.js';
 import type { Backups } from '../backup/backups.js';
 import { newestTime } from '../entry-payload.js';
 import type { LeaderReports } from '../leader-reports.js';
@@ -53,6 +55,8 @@ export interface ShardDeps extends Omit<Bootstrapped, 'type'> {
   readonly allHooks: () => readonly ShardHooks[];
   readonly reports: LeaderReports;
   readonly backups: Pick<Backups, 'restore' | 'uploads'>;
+  /** Called with a function that samples the current step of opening the shard. */
+  readonly onStep: (sample: () => Work) => void;
   readonly post: PostFromShard;
   readonly fault: (failure: Failure) => void;
   readonly guard: (work: () => void) => void;
@@ -79,6 +83,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const { setup, shard, bootstrap, platform } = deps;
   const { settings } = setup;
   const dir = settings.dir === undefined ? undefined : shardDirectory(settings.dir, shard);
+  if (dir !== undefined) deps.onStep(logReading(shard));
   const stored = await recover(deps, dir, (index) => replicated.native.bytesAfter(index));
   const { log } = stored;
   const timings = setup.timings?.[shard];
@@ -99,6 +104,12 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   return opened;
 }
 
+/** The disk thread reads the logs of all shards in turn, so each shard waits for their combined progress. */
+function logReading(shard: ShardId): () => Work {
+  const before = native.recoveredLogBytes();
+  return () => ({ step: 'read', shard, done: native.recoveredLogBytes() - before, total: 0 });
+}
+
 type DriverParts = Pick<
   ShardDriverDeps,
   'raft' | 'replicated' | 'machine' | 'log' | 'transport' | 'groupClock'
@@ -112,7 +123,7 @@ function withDriver(
   own: DriverParts,
 ): OpenedShard {
   const { shard, bootstrap, platform, post } = deps;
-  const { settings } = deps.setup;
+  const { settings, joined, dropsStaleKeys } = deps.setup;
   const { replicated, log, groupClock } = own;
   const changing = changesDeps(deps, driver);
   const versions = new VersionChanges({
@@ -132,6 +143,16 @@ function withDriver(
         ? undefined
         : new FullVolume(shardDirectory(settings.dir, shard), bootstrap.shards, () => own.machine.keyBytes),
     isOutdated: (base) => versions.hasRisenSince(base.index),
+    sharedDir: joined && shardDirectory(joined.dir, shard),
+    // With `copies`, `open()` does not wait for every shard, so it could resolve while the keys are gone.
+    dropStaleKeys: () =>
+      dropsStaleKeys &&
+      store.isDurable &&
+      bootstrap.copies === undefined &&
+      !driver.ready &&
+      driver.applied > 0
+        ? own.machine.dropAndFree()
+        : undefined,
     hasFeeds: () => deps.network.hasFeeds === true,
     replayBytesMin: (platform.raft.limits.joinReplayBytesMin ?? LIMITS.joinReplayBytesMin) / bootstrap.shards,
     archivedIndex: () => deps.backups.uploads?.neededAfter(shard),
@@ -193,7 +214,10 @@ async function load(
   const stored = continued?.stored ?? found;
   if (continued?.state !== undefined || stored.base.index === 0)
     return { stored, state: continued?.state, isRestored: false };
-  const state = await store.loadAt(stored.base, machine.id);
+  const state = await store.loadAt(stored.base, machine.id, {
+    onProgress: (done, total) =>
+      deps.onStep(() => ({ step: 'load', shard: deps.shard, done, total, position: done })),
+  });
   machine.restore(stored.base, state);
   return { stored, state, isRestored: true };
 }

@@ -1,8 +1,10 @@
 import type { BootstrapRecord } from '../../disk/identity.js';
+import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import type { PeerConnection } from '../../net/peer-link.js';
 import { type Configuration, type Member, versionOf } from '../../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../../raft/types.js';
+import type { Work } from '../../status/progress.js';
 import type { RespPort } from '../../status/status.js';
 import { repeat } from '../clock.js';
 import { KnownMembers } from '../members/known-members.js';
@@ -14,7 +16,7 @@ import { Placement } from '../reports/placement.js';
 import { Reports } from '../reports/reports.js';
 import { Roster } from '../reports/roster.js';
 import { Siblings } from '../sharing/siblings.js';
-import type { ConnectedPeer, Network } from '../transport.js';
+import { type ConnectedPeer, type Network, workOf } from '../transport.js';
 import { ListedPeers } from './listed-peers.js';
 import type { WorkerPlatform } from './platform.js';
 import type { Run } from './run.js';
@@ -37,6 +39,9 @@ export class PeerNetwork implements Network {
   readonly siblings: Siblings;
   readonly reports: Reports;
   readonly subscribers: ReturnType<WorkerPlatform['subscribers']>;
+  /** The latest sample of this process's work, for its reports. */
+  work: readonly Work[] = [];
+  #hasEmittedWork = false;
   #isClosed = false;
   #cancelMaintenance: (() => void) | undefined;
 
@@ -57,7 +62,7 @@ export class PeerNetwork implements Network {
       needsSuccessor: isDiscovered && dir === undefined,
       leader: () => this.#leader(),
       status: () => run.worker.status(),
-      change: (request) => run.worker.change(request),
+      change: (request) => this.#change(request),
       recover: run.recover,
       peers: () => this.roster.list(),
       clock: platform.clock,
@@ -99,6 +104,7 @@ export class PeerNetwork implements Network {
     const { self, worker, membership, platform } = this.run;
     this.sockets.maintainDirectory();
     const statuses = worker.status();
+    this.#sampleWork(statuses);
     const moves = this.placement.moves(self.id, statuses, platform.clock.now());
     // The report announces the transfers, so it must leave before they start. This call also polls the last connection
     // error of each unreachable member, which changes without an event.
@@ -112,6 +118,18 @@ export class PeerNetwork implements Network {
     this.listed.declineOffers();
     this.subscribers.send();
     this.listed.report();
+  }
+
+  /** Tells a pending `open()` how far this process, the members and its directory's active process have come (rule S7). */
+  #sampleWork(statuses: readonly DriverStatus[]): void {
+    const { worker, lasting } = this.run;
+    this.work = worker.work(statuses, !lasting.hasJoined);
+    if (lasting.hasJoined) return;
+    const isAwaited = ({ id, name, cluster }: ConnectedPeer) =>
+      id === this.sockets.active || cluster?.isVoter || this.known.members?.some((one) => one.name === name);
+    const work = [...this.work, ...[...this.connected.values()].filter(isAwaited).flatMap(workOf)];
+    if (work.length > 0 || this.#hasEmittedWork) this.run.emit({ event: 'work', work });
+    this.#hasEmittedWork = work.length > 0;
   }
 
   /**
@@ -210,6 +228,18 @@ export class PeerNetwork implements Network {
   membersChanged(): void {
     this.sockets.dial();
     this.changed('complete');
+  }
+
+  /** A new member gets its vote once it has the data, so the caller keeps waiting while that copy is progressing. */
+  #change(request: MemberRequest): MemberReply {
+    const reply = this.run.worker.change(request);
+    if (reply.done || !('name' in request)) return reply;
+    const name = request.action === 'replace' ? request.by : request.name;
+    const work = [
+      ...this.work,
+      ...[...this.connected.values()].filter((peer) => peer.name === name).flatMap(workOf),
+    ];
+    return work.length === 0 ? reply : { ...reply, work };
   }
 
   /** Returns the leader of shard 0. */

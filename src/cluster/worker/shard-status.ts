@@ -1,5 +1,6 @@
 /** Fills in the public status of a shard. */
 import type { MemberId } from '../../raft/types.js';
+import type { Work } from '../../status/progress.js';
 import type { ShardStatus } from '../../status/status.js';
 import type { DriverStatus, PeerInfo, ShardReport, WorkerSetup } from '../protocol.js';
 import { nameAmong, withoutWaiting } from '../store-status.js';
@@ -44,6 +45,29 @@ export function shardStatusOf(
     ...(state.backup && { archivedIndex: state.backup.archived.index }),
     ...(isHosted !== undefined && { isHosted, voters, connectedVoters, usedBytes }),
   };
+}
+
+/** After a peer has caught up, only a command that runs this long counts as progress. Shorter ones may never stop coming. */
+const LONG_COMMAND_MS = 1_000;
+
+/**
+ * Returns how far a shard has come in applying its log, if a start may depend on that (rule S7).
+ *
+ * A peer becomes ready at a fixed index, so until then each applied entry is progress. To become a voter it must then
+ * gain on the leader, so only a shrinking backlog counts.
+ */
+export function replayOf(
+  { driver }: OpenedShard,
+  { shard, applied, commit, snapshotIndex, lastIndex }: DriverStatus,
+  { leaderCommit, isOpening }: { readonly leaderCommit: number; readonly isOpening: boolean },
+): Work | undefined {
+  const end = Math.max(commit, leaderCommit);
+  if (applied >= end || lastIndex === 0 || !driver.raft.hosting.hasState) return undefined;
+  const start = Math.min(applied, snapshotIndex);
+  const amount = { shard, done: applied - start, total: end - start };
+  if (!driver.ready) return { step: 'replay', ...amount, position: applied, endsByItself: driver.applying };
+  const endsByItself = driver.applyingMs > LONG_COMMAND_MS;
+  return isOpening || endsByItself ? { step: 'catchUp', ...amount, endsByItself } : undefined;
 }
 
 /** Whether a process with these options fsyncs each entry before acknowledging it. */

@@ -16,6 +16,7 @@ import { type Configuration, electorateOf, quorumOf } from '../../raft/configura
 import { InvariantError } from '../../raft/invariant.js';
 import type { MemberId, Message } from '../../raft/types.js';
 import { type DiskWait, describeDiskWait, diskStallOf, diskWaitOf } from '../../status/disk-stall.js';
+import type { Work } from '../../status/progress.js';
 import { Backups } from '../backup/backups.js';
 import { decodeDigestReport } from '../comparison.js';
 import { failureOf } from '../failure.js';
@@ -46,7 +47,7 @@ import type { Network } from '../transport.js';
 import { diskOptionsOf } from './disk-options.js';
 import { LogDriver } from './log-driver.js';
 import { type OpenedShard, openShard } from './open-shard.js';
-import { shardStatusOf, storedOf, syncsFirst } from './shard-status.js';
+import { replayOf, shardStatusOf, storedOf, syncsFirst } from './shard-status.js';
 
 /**
  * If `Clock.now` gains this much between two ticks on `Clock.awake`, which stops during sleep, the system was
@@ -84,6 +85,8 @@ export class ShardWorker {
   readonly #reports: LeaderReports;
   readonly #budget: LogBudget;
   readonly #shards = new Map<ShardId, OpenedShard>();
+  /** For each shard that is being opened: samples how far it has come. */
+  readonly #opening = new Map<ShardId, () => Work>();
   readonly #onFault: (failure: Failure) => void;
   /** Messages that arrived before all shards were open. Undefined afterwards. */
   #earlyMessages: (() => void)[] | undefined = [];
@@ -202,12 +205,15 @@ export class ShardWorker {
         allHooks: () => [...this.#shards.values()].map(({ driver }) => driver.hooks),
         reports: this.#reports,
         backups: this.backups,
+        onStep: (sample) => this.#opening.set(parts.shard, sample),
         fault: (failure) => this.fault(failure),
         guard: (work) => this.#guard(work),
       });
     } catch (error) {
       this.fault(failureOf(error));
       return undefined;
+    } finally {
+      this.#opening.delete(parts.shard);
     }
   }
 
@@ -356,6 +362,17 @@ export class ShardWorker {
   /** Returns the state of all shards. */
   status(): readonly DriverStatus[] {
     return [...this.#shards.values()].map((shard) => this.#stateOf(shard));
+  }
+
+  /** Samples the work that a start, of this process or another one, may have to wait for (rule S7). */
+  work(statuses: readonly DriverStatus[], isOpening: boolean): Work[] {
+    const ofOpened = statuses.flatMap((status) => {
+      const opened = this.#shards.get(status.shard);
+      const leaderCommit = this.#leaderReport(status)?.commit ?? 0;
+      return opened ? [opened.snapshots.work, replayOf(opened, status, { leaderCommit, isOpening })] : [];
+    });
+    const ofOpening = [...this.#opening.values()].map((sample) => sample());
+    return [this.backups.restore.work, ...ofOpening, ...ofOpened].filter((work) => work !== undefined);
   }
 
   #stateOf({ driver, members, versions }: OpenedShard): DriverStatus {

@@ -39,13 +39,13 @@ export interface SnapshotAck {
   readonly creditBytes: number;
   /**
    * `going`: the transfer continues. `done`: the snapshot is complete and durable. `refused`: the leader
-   * stops sending.
+   * stops sending. `loading`: the follower needs no more chunks, and repeats this while it makes progress.
    */
   readonly state: (typeof ackStates)[number];
   readonly reason: string;
 }
 
-const ackStates = ['going', 'done', 'refused'] as const;
+const ackStates = ['going', 'done', 'refused', 'loading'] as const;
 
 /** Encodes a frame with an offer. */
 export function encodeSnapshotOffer(shard: number, offer: SnapshotOffer): Buffer {

@@ -36,6 +36,7 @@ export function healthSourceOf(
     // counted, the load balancer would send no request that causes this call, and it would never be ready again.
     hasQuorum: () =>
       engine.kind === 'light-client' ? engine.remote?.connections !== 0 : (engine.cluster?.hasQuorum ?? true),
+    work: () => engine.cluster?.work,
     isStalled: () => engine.cluster?.isStalled ?? false,
     unavailableShards: () => engine.cluster?.unavailableShards ?? [],
     metricsText: async () => formatPrometheus(await store.metrics()),

@@ -5,7 +5,6 @@ import { type Attempt, nextAttempt } from '../../cluster/members/repair.js';
 import { throwWithCaller } from '../../commands/call-error.js';
 import type { Engine } from '../../engine/engine.js';
 import { memoryEngine } from '../../engine/memory-engine.js';
-import { native } from '../../native/addon.js';
 import { type CheckedOptions, checkOpenOptions, type OpenOptions, withKeptName } from '../../options/open.js';
 import type { StoreEvents } from '../../status/events.js';
 import { Health } from '../../status/health.js';
@@ -71,7 +70,7 @@ async function openRemote(options: OpenOptions): Promise<Store> {
  * is connected. With `redis`, the same methods run against Redis, Valkey or a Redis Cluster.
  *
  * @throws TypeError or RangeError for an unknown option or an invalid value.
- * @throws HoldfastError `NO_QUORUM` after `openTimeoutMs`, or `TIMEOUT` if the cluster works but this peer is too slow;
+ * @throws HoldfastError `NO_QUORUM` after `openTimeoutMs` without progress, or `TIMEOUT` if this peer cannot catch up;
  * `IO` if the address or directory cannot be used; `FOREIGN` if the directory belongs to another cluster; `CORRUPT` if
  * a file in it is damaged and there are no other peers; `TLS` if a certificate or key cannot be used.
  * @example
@@ -99,7 +98,6 @@ async function openChecked(checked: CheckedOptions, attempt: Attempt): Promise<S
   const events = new StoreEmitter(checked.self.name, checked);
   const engine = checked.replicated ? await peerEngine(checked, events, attempt) : memoryEngine(checked);
   const store = new Store(checked.self.name, engine, events, checked.timeoutMs, checked.health);
-  const beganMs = native.boottimeMs();
   try {
     await store.watchCertificates(checked.tls, checked.resp?.tls);
     await engine.start();
@@ -107,7 +105,7 @@ async function openChecked(checked: CheckedOptions, attempt: Attempt): Promise<S
   } catch (error) {
     await store.close();
     const hasLock = engine.cluster?.hasLock ?? true;
-    const next = nextAttempt(checked, attempt, error, hasLock, native.boottimeMs() - beganMs);
+    const next = nextAttempt(checked, attempt, error, hasLock);
     if (next === undefined) throw error;
     return openChecked(checked, next);
   }

@@ -9,13 +9,20 @@ const MB = 1_000_000;
 /** Moves to the start of the line, and clears it. */
 const EMPTY_LINE = '\r\x1b[2K';
 
+let isDrawn = false;
+
+/** Removes the line until it is next drawn, so that other output starts on an empty line. */
+export function clearProgressLine(): void {
+  if (isDrawn) process.stderr.write(EMPTY_LINE);
+  isDrawn = false;
+}
+
 /** A line on stderr. It shows nothing if stderr is no terminal, or if the command prints to the same terminal. */
 export class ProgressLine {
   readonly #isHidden: boolean;
   #label: string;
   #startMs = performance.now();
   #shownMs = this.#startMs + QUIET_MS - REDRAW_MS;
-  #isThere = false;
 
   constructor(label: string, isPrinting = false) {
     this.#isHidden = !process.stderr.isTTY || (isPrinting && process.stdout.isTTY);
@@ -29,9 +36,13 @@ export class ProgressLine {
     this.#startMs = performance.now();
   }
 
-  /** Shows the number of processed bytes. The total is 0 if unknown. */
-  show(done: number, total: number): void {
-    this.#draw((nowMs) => lineOf(this.#label, done, total, (nowMs - this.#startMs) / 1_000));
+  /** Shows the processed amount. The total is 0 if unknown. Only bytes have a rate. */
+  show(done: number, total: number, isBytes = true): void {
+    this.#draw((nowMs) =>
+      isBytes
+        ? lineOf(this.#label, done, total, (nowMs - this.#startMs) / 1_000)
+        : `${this.#label}  ${barOf(done, total)}`,
+    );
   }
 
   /** Shows what the command is waiting for. */
@@ -41,15 +52,14 @@ export class ProgressLine {
 
   /** Removes the line. */
   end(): void {
-    if (this.#isThere) process.stderr.write(EMPTY_LINE);
-    this.#isThere = false;
+    clearProgressLine();
   }
 
   #draw(textAt: (nowMs: number) => string): void {
     const nowMs = performance.now();
     if (this.#isHidden || nowMs - this.#shownMs < REDRAW_MS) return;
     this.#shownMs = nowMs;
-    this.#isThere = true;
+    isDrawn = true;
     process.stderr.write(EMPTY_LINE + cropped(textAt(nowMs)));
   }
 }
@@ -60,14 +70,18 @@ function cropped(text: string): string {
   return columns > 0 ? text.slice(0, columns - 1) : text;
 }
 
+function barOf(done: number, total: number): string {
+  if (total <= 0) return '';
+  const part = Math.min(done / total, 1);
+  const filled = Math.round(part * BAR_CHARS);
+  return `${'█'.repeat(filled)}${'░'.repeat(BAR_CHARS - filled)}  ${Math.floor(part * 100)} %`;
+}
+
 /** Formats the line: a bar if the total is known, the data rate and the remaining time. */
 export function lineOf(label: string, done: number, total: number, elapsedS: number): string {
   const rate = done / Math.max(elapsedS, 0.001);
   const speed = `${(rate / MB).toFixed(0)} MB/s`;
   if (total <= 0) return `${label}  ${(done / MB).toFixed(0)} MB  ${speed}`;
-  const part = Math.min(done / total, 1);
-  const filled = Math.round(part * BAR_CHARS);
-  const bar = '█'.repeat(filled) + '░'.repeat(BAR_CHARS - filled);
   const leftS = Math.ceil((total - Math.min(done, total)) / Math.max(rate, 1));
-  return `${label}  ${bar}  ${Math.floor(part * 100)} %  ${speed}  ${leftS} s left`;
+  return `${label}  ${barOf(done, total)}  ${speed}  ${leftS} s left`;
 }

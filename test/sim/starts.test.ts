@@ -1,0 +1,172 @@
+/** Starts that take much longer than `openTimeoutMs`, and what they load (rules S4, S7 and S8). */
+import { truncateSync } from 'node:fs';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import type { Attempt } from '../../src/cluster/members/repair.js';
+import type { Peer } from './peer.js';
+import type { Process } from './process.js';
+import { UNTIMED } from './search.js';
+import type { Sharing } from './sharing.js';
+import { FAULTLESS, Stage } from './stage.js';
+import type { Swarm } from './swarm.js';
+import { World } from './world.js';
+
+const SHARED = { sharing: { waiting: 0, isGentle: true } };
+
+/** Opens a cluster that peer 1 leads, and in which each peer has a snapshot. Later starts time out after 3 s. */
+async function cluster(swarm: Partial<Swarm> = {}) {
+  const world = new World(1, { swarm: { ...FAULTLESS, clients: 0, snapshotLogBytes: 3_000, ...swarm } });
+  onTestFinished(() => world.close());
+  const [stage, a] = [new Stage(world), world.peer(1)];
+  for (const peer of world.peers) world.start(peer);
+  const write = () => stage.write(a, 30, 500).then(() => stage.wait(500));
+  await stage.play({ play: write });
+  world.openTimeoutMs = 3_000;
+  const kill = (peer: Peer) => {
+    peer.end('kill');
+    world.network.ended(peer.id);
+  };
+  const restart = (peer: Peer, attempt?: Attempt) => {
+    if (peer.isAlive) kill(peer);
+    const process = peer.start(attempt);
+    world.network.started(peer.id);
+    return process;
+  };
+  /** Resolves to the outcome or error code of `open()`, and the reasons of its `waiting` events. */
+  const finish = async (process: Process) => {
+    const seen = { outcome: 'pending', reasons: '' };
+    process.store.on('waiting', ({ reason }) =>
+      Object.assign(seen, { reasons: `${seen.reasons}${reason}\n` }),
+    );
+    void process.opened.catch(({ code }) => code).then((outcome) => Object.assign(seen, { outcome }));
+    await stage.wait(60_000, () => seen.outcome !== 'pending');
+    return seen;
+  };
+  /** Returns a stopped peer that needs a snapshot. */
+  const outdated = async () => {
+    kill(world.peer(2));
+    await write();
+    return world.peer(2);
+  };
+  const standbyOf = (peer: Peer) => (world.sharing as Sharing).startStandby(peer);
+  return { world, stage, a, kill, restart, finish, outdated, standbyOf };
+}
+
+const openedAfter = (reason: RegExp) => ({ outcome: 'open', reasons: expect.stringMatching(reason) });
+const lengthIn = (process: Process | undefined) => process?.plain[0]?.llen('filler');
+const isReceived = (path: string) => path.endsWith('.tmp');
+
+describe('a start', UNTIMED, () => {
+  it('outlasts the timeout while it loads', async () => {
+    const { a, restart, finish } = await cluster({ peers: 1 });
+    a.disk.snapshotSeconds = 10;
+    expect(await finish(restart(a))).toEqual(
+      openedAfter(/^this process is loading the snapshot of shard 0 \(40 %\)/),
+    );
+  });
+
+  it('outlasts the timeout while one command runs', async () => {
+    const { world, a, restart, finish } = await cluster({ peers: 1 });
+    const process = restart(a);
+    world.scheduler.after(10_000, process.holdBack());
+    expect(await finish(process)).toEqual(openedAfter(/^this process is replaying the log/));
+  });
+
+  it('waits for a peer that is loading', async () => {
+    const { world, a, restart, finish } = await cluster({ peers: 2 });
+    a.disk.snapshotSeconds = 10;
+    restart(a);
+    expect(await finish(restart(world.peer(2)))).toEqual(openedAfter(/^peer \S+ is loading/));
+  });
+
+  it('waits for the leader to take a snapshot', async () => {
+    const { world, a, finish } = await cluster({
+      snapshotLogBytes: 1e9,
+      limits: { joinReplayBytesMin: 100 },
+    });
+    a.disk.snapshotSeconds = 10;
+    expect(await finish(world.join('new').process as Process)).toEqual(
+      openedAfter(/is preparing a snapshot/),
+    );
+  });
+
+  it('keeps its transfer alive during a long load, and reports it to a caller who adds the member', async () => {
+    const { world, stage, a } = await cluster({ peers: 1 });
+    const added = world.join('new');
+    added.disk.snapshotSeconds = 35;
+    let failures = 0;
+    Object.assign(a.driver(0)?.raft ?? {}, { snapshotFailed: () => failures++ });
+    await stage.wait(2_000);
+    const reply = a.process?.engine.changeMembers({ action: 'promote', name: 'new' });
+    await stage.wait(35_000);
+    expect(await reply).toHaveProperty('work', [expect.objectContaining({ peer: 'new', step: 'load' })]);
+    expect([failures, added.process?.isOpen]).toEqual([0, true]);
+  });
+
+  it('times out if its disk hangs during the load', async () => {
+    const { world, a, restart, finish } = await cluster({ peers: 1 });
+    a.disk.snapshotSeconds = 10;
+    world.scheduler.after(5_000, () => Object.assign(a.disk, { trouble: 'hung' }));
+    expect((await finish(restart(a))).outcome).toBe('NO_QUORUM');
+  });
+
+  it('times out if every transfer fails at its end', async () => {
+    const { restart, finish, outdated } = await cluster();
+    const b = await outdated();
+    b.disk.snapshotSeconds = 2;
+    b.disk.onLoad = (path) => isReceived(path) && truncateSync(path, 20);
+    expect((await finish(restart(b, { timeoutMs: 3_000, keepsStaleKeys: true }))).outcome).toBe('TIMEOUT');
+  });
+});
+
+describe('a returning peer', UNTIMED, () => {
+  it('drops its stale keys before it loads, but not again after that load has failed', async () => {
+    const { restart, finish, outdated } = await cluster();
+    const b = await outdated();
+    const hadKeys: boolean[] = [];
+    b.disk.onLoad = (path) => {
+      if (isReceived(path) && hadKeys.push(lengthIn(b.process) !== 0) === 1) truncateSync(path, 20);
+    };
+    const first = restart(b);
+    expect((await finish(first)).outcome).toBe('abandoned');
+    expect((await finish(restart(b, first.nextAttempt))).outcome).toBe('open');
+    expect([hadKeys, lengthIn(b.process)]).toEqual([[false, true], 60]);
+  });
+});
+
+describe('a standby', UNTIMED, () => {
+  it('waits for the active process to load, and then loads the same file', async () => {
+    const { stage, a, restart, finish, standbyOf } = await cluster({ peers: 1, ...SHARED });
+    const loaded: string[] = [];
+    a.disk.snapshotSeconds = 8;
+    a.disk.onLoad = (path) => loaded.push(path);
+    restart(a);
+    await stage.wait(10);
+    const standby = standbyOf(a);
+    expect(await finish(standby)).toEqual(openedAfter(/^peer \S+ is loading.*\nthis process is loading/));
+    expect([loaded, lengthIn(standby)]).toEqual([[loaded[0], loaded[0]], 30]);
+  });
+
+  it('falls back to chunks if it cannot read the file', async () => {
+    const { a, finish, standbyOf } = await cluster({ peers: 1, ...SHARED });
+    let loads = 0;
+    a.disk.onLoad = () => {
+      throw new Error(`load ${++loads} fails`);
+    };
+    const standby = standbyOf(a);
+    expect([(await finish(standby)).outcome, loads, lengthIn(standby)]).toEqual(['open', 1, 30]);
+  });
+
+  it("of a follower loads that one's file if it is newer than the leader's", async () => {
+    const { world, stage, a, finish, standbyOf } = await cluster(SHARED);
+    const b = world.peer(2);
+    for (const { process } of [a, b]) {
+      await stage.write(a, 1);
+      process?.enter('io', () => process.worker.application({ type: 'compact', shard: 0 }));
+      await stage.wait(500);
+    }
+    let loads = 0;
+    b.disk.onLoad = () => loads++;
+    const standby = standbyOf(b);
+    expect([(await finish(standby)).outcome, loads, lengthIn(standby)]).toEqual(['open', 1, 32]);
+  });
+});
