@@ -22,14 +22,13 @@ WORKDIR /data
 # Listen on all interfaces, because the peer's own DNS name may not resolve yet.
 ENV PATH=/opt/holdfast/node_modules/.bin:$PATH \
     HOLDFAST_LISTEN=0.0.0.0:7600 \
-    HOLDFAST_OPEN_TIMEOUT_MS=900000 \
     HOLDFAST_DIR=/data/store \
     HOLDFAST_RESP_HOST=0.0.0.0 \
     HOLDFAST_RESP_PORT=6379 \
     HOLDFAST_HTTP_HOST=0.0.0.0 \
     HOLDFAST_HTTP_PORT=9600
 EXPOSE 6379 7600 9600
-HEALTHCHECK --interval=10s --start-period=1m \
+HEALTHCHECK --interval=10s --start-period=1h \
     CMD ["node", "-e", "fetch('http://127.0.0.1:9600/readyz').then(({ ok }) => process.exit(ok ? 0 : 1))"]
 # Use tini: a shell or npx would not forward SIGTERM, and Node.js as PID 1 would ignore it during startup.
 ENTRYPOINT ["tini", "--", "holdfast"]

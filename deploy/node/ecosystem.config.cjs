@@ -7,7 +7,7 @@ module.exports = {
       exec_mode: 'cluster',
       instances: 2,
       // How long a reload waits for a new worker to load the data and listen before stopping the old one.
-      listen_timeout: 60_000,
+      listen_timeout: 900_000,
       // How long a worker gets to finish its requests and close the store. PM2's default is only 1.6 s.
       kill_timeout: 30_000,
       // Use an absolute path outside the release directory, which a deploy replaces.
