@@ -41,7 +41,7 @@ export async function untilDone(
         isExpired = false;
         timer.refresh();
       }
-      if (!isExpired) continue;
+      if (!isExpired || reply.work?.some(({ endsByItself }) => endsByItself)) continue;
       const recorded = hasBegun ? recordedText(request) : undefined;
       const failure = recorded === undefined ? failureText(request) : 'the change is not complete';
       const text =

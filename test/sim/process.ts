@@ -1,4 +1,3 @@
-import { MEDIUM_LOG_BYTES } from './swarm.js';
 import { EventEmitter } from 'node:events';
 import { deferred } from '../../src/base/wait.js';
 import type { ShardClient } from '../../src/cluster/app/client.js';
@@ -21,6 +20,7 @@ import type { Peer } from './peer.js';
 import { VirtualPlatform } from './platform.js';
 import { generationIn, generationOfKey } from './recoveries.js';
 import { VirtualStateMachine } from './state-machine.js';
+import { MEDIUM_LOG_BYTES } from './swarm.js';
 import type { World } from './world.js';
 
 // Whether an inspection gives up depends on real time and on the real cron thread, so a seed would not replay.

@@ -71,6 +71,15 @@ describe('a start', UNTIMED, () => {
     expect(await finish(process)).toEqual(openedAfter(/^this process is replaying the log/));
   });
 
+  it('counts the bytes of the log that it has read', async () => {
+    const { stage, a, restart } = await cluster({ peers: 1 });
+    a.disk.syncMs = 5_000;
+    const { engine } = restart(a);
+    await stage.wait(600);
+    expect(engine.work?.step).toBe('read');
+    expect(engine.work?.done).toBeGreaterThan(0);
+  });
+
   it('waits for a peer that is loading', async () => {
     const { world, a, restart, finish } = await cluster({ peers: 2 });
     a.disk.snapshotSeconds = 10;

@@ -23,7 +23,11 @@ const UNIONS = 24;
 const WRITES_PER_CHECK = 1_000;
 /** The threshold for a snapshot varies by a quarter, so this part of one cycle's writes does not trigger the next. */
 const LONG_LOG = 0.7;
-const ROWS = { empty: 'empty log', long: '70% of its own snapshot cycle', unions: `after ${UNIONS} ZUNIONSTOREs` };
+const ROWS = {
+  empty: 'empty log',
+  long: '70% of its own snapshot cycle',
+  unions: `after ${UNIONS} ZUNIONSTOREs`,
+};
 
 function directoryMb(dir: string): number {
   const names = readdirSync(dir, { recursive: true, encoding: 'utf8' });

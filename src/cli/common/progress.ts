@@ -21,6 +21,7 @@ export function clearProgressLine(): void {
 export class ProgressLine {
   readonly #isHidden: boolean;
   #label: string;
+  #doneBefore = 0;
   #startMs = performance.now();
   #shownMs = this.#startMs + QUIET_MS - REDRAW_MS;
 
@@ -29,18 +30,19 @@ export class ProgressLine {
     this.#label = label;
   }
 
-  /** Starts another step with its own data rate. */
-  begin(label: string): void {
+  /** Starts another step with its own data rate, which excludes the amount that is already `done`. */
+  begin(label: string, done = 0): void {
     if (label === this.#label) return;
     this.#label = label;
     this.#startMs = performance.now();
+    this.#doneBefore = done;
   }
 
   /** Shows the processed amount. The total is 0 if unknown. Only bytes have a rate. */
   show(done: number, total: number, isBytes = true): void {
     this.#draw((nowMs) =>
-      isBytes
-        ? lineOf(this.#label, done, total, (nowMs - this.#startMs) / 1_000)
+      isBytes && (done === 0 || done > this.#doneBefore)
+        ? lineOf(this.#label, done, total, (nowMs - this.#startMs) / 1_000, this.#doneBefore)
         : `${this.#label}  ${barOf(done, total)}`,
     );
   }
@@ -78,8 +80,8 @@ function barOf(done: number, total: number): string {
 }
 
 /** Formats the line: a bar if the total is known, the data rate and the remaining time. */
-export function lineOf(label: string, done: number, total: number, elapsedS: number): string {
-  const rate = done / Math.max(elapsedS, 0.001);
+export function lineOf(label: string, done: number, total: number, elapsedS: number, doneBefore = 0): string {
+  const rate = Math.max(0, done - doneBefore) / Math.max(elapsedS, 0.001);
   const speed = `${(rate / MB).toFixed(0)} MB/s`;
   if (total <= 0) return `${label}  ${(done / MB).toFixed(0)} MB  ${speed}`;
   const leftS = Math.ceil((total - Math.min(done, total)) / Math.max(rate, 1));

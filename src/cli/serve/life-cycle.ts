@@ -18,7 +18,7 @@ export function openWithProgress(options: OpenOptions & { readonly health: Healt
   const timer = setInterval(() => {
     const { work } = options.health;
     if (work === undefined) return line.end();
-    line.begin(stepText(work));
+    line.begin(stepText(work), work.done);
     line.show(work.done, work.total, STEPS[work.step].isBytes);
   }, PROGRESS_EVERY_MS);
   return open(options).finally(() => {

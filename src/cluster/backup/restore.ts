@@ -78,7 +78,8 @@ export class Restore {
   /** Undefined unless a restore is running. The total grows whenever another shard begins. */
   get work(): Work | undefined {
     const [done, total] = [this.#doneBytes, this.#totalBytes];
-    return this.#running.size === 0 ? undefined : { step: 'restore', done, total, position: done };
+    const { wait } = this;
+    return wait && { step: 'restore', done, total, position: done, endsByItself: wait.endsByItself };
   }
 
   /** Why `open()` waits for the restore. Undefined if none runs. */

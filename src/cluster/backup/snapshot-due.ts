@@ -14,7 +14,11 @@ const SNAPSHOT_AFTER = { bytes: 64 * 1024 * 1024, objects: 2_000 } as const;
 const SLOW_LOG_EVERY_MS = 3_600_000;
 
 /** Whether the log after the chain's snapshot, which took `workMs` to execute, should be replaced by a snapshot. */
-export function isLogLong({ snapshotBytes, logBytes, logCount }: Chain, workMs: number, ageMs: number): boolean {
+export function isLogLong(
+  { snapshotBytes, logBytes, logCount }: Chain,
+  workMs: number,
+  ageMs: number,
+): boolean {
   return (
     logCount >= SNAPSHOT_AFTER.objects ||
     logBytes >= Math.max(snapshotBytes, SNAPSHOT_AFTER.bytes) ||

@@ -4,7 +4,7 @@ import type { ShardDriver } from '../shard/shard-driver.js';
 import type { StateMachine } from '../shard/state-machine.js';
 
 /** The longest a snapshot waits, in total, for multi-part requests to complete. */
-const RECEIVE_MS_MAX = 60_000;
+export const RECEIVE_MS_MAX = 60_000;
 /**
  * A large request spans several log entries. If its parts stay buffered this long, the snapshot stops waiting for it.
  */

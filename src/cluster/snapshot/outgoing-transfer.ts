@@ -5,8 +5,8 @@ import type { Clock } from '../clock.js';
 
 /** After this time without a reply, a transfer has failed. */
 export const ACK_TIMEOUT_MS = 30_000;
-/** The lowest rate at which a follower is expected to sync and load a snapshot, about 4 MB/s. */
-const LOAD_BYTES_PER_MS = 4096;
+/** The lowest rate at which a peer is expected to save, sync or load a snapshot, about 4 MB/s. */
+export const LOAD_BYTES_PER_MS = 4096;
 
 /** The leader's state for one snapshot transfer to a follower. */
 export class OutgoingTransfer {
@@ -66,7 +66,7 @@ export class OutgoingTransfer {
    * measure. Without a timeout, a follower with a hung disk would throttle the cluster's writes forever.
    */
   async waitUntilDurable(): Promise<boolean> {
-    const timeoutMs = ACK_TIMEOUT_MS + this.sentBytes / LOAD_BYTES_PER_MS;
+    const timeoutMs = ACK_TIMEOUT_MS + Math.max(this.sentBytes, this.totalBytes ?? 0) / LOAD_BYTES_PER_MS;
     return this.#waitUntil((ack) => ack.state === 'done', timeoutMs);
   }
 

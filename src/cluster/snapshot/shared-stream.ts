@@ -55,6 +55,11 @@ export class SharedStream {
     return [...this.#positions.keys()];
   }
 
+  /** How many bytes are encoded, and the estimated size. */
+  get progress(): { readonly done: number; readonly total: number } {
+    return { done: (this.#dropped + this.#chunks.length) * CHUNK_BYTES, total: this.#taken.sizeBytes };
+  }
+
   /** Whether another follower can still join, which requires the first chunk to be buffered. */
   get canJoin(): boolean {
     return this.#dropped === 0 && !this.#isCancelled;

@@ -26,6 +26,9 @@ import type { SnapshotState } from './snapshot-store.js';
 /** The flow-control window: how many bytes the leader may send beyond those the follower has written. */
 const CREDIT_BYTES = 16 * CHUNK_BYTES;
 
+/** Counts the advances of all loads on this thread. Only a few run at a time, so a queued load waits for the others. */
+let loadSteps = 0;
+
 /** The transfer of a snapshot from a leader. */
 interface IncomingTransfer {
   readonly from: MemberId;
@@ -95,10 +98,15 @@ export class SnapshotReceiver {
   /** Aborts a stale transfer, keeps a progressing one alive, and resends replies that a full connection had blocked. */
   tick(): void {
     this.#endStaleTransfer();
-    const [incoming, { work }] = [this.#incoming, this];
-    if (incoming?.isComplete && work && (work.endsByItself || incoming.progress.advancing([work]).length > 0))
-      this.#acknowledge(incoming, 'loading');
+    const incoming = this.#incoming;
+    if (incoming?.isComplete && this.#isProgressing(incoming)) this.#acknowledge(incoming, 'loading');
     for (const [to, frame] of this.#unsentReplies) this.#reply(to, frame);
+  }
+
+  #isProgressing({ installing, loaded, progress }: IncomingTransfer): boolean {
+    const samples = [this.work ?? []].flat();
+    if (installing && loaded === undefined) samples.push({ step: 'load', done: loadSteps, total: 0 });
+    return progress.advancing(samples).length > 0 || samples.some(({ endsByItself }) => endsByItself);
   }
 
   /** Aborts the transfer from a disconnected peer, unless the snapshot is already being installed. */
@@ -164,11 +172,13 @@ export class SnapshotReceiver {
 
   /** Returns the file that a standby can load instead of receiving chunks. Each file is tried once. */
   #takeSharedFile(offer: SnapshotOffer): SnapshotFile | undefined {
-    const { sharedDir, driver } = this.#deps;
+    const { sharedDir, driver, hasFeeds } = this.#deps;
     // A peer that has not adopted the leader's term yet must not install a snapshot of that term.
     if (sharedDir === undefined || offer.term !== driver.raft.status().term) return undefined;
     const file = findSharedFile(sharedDir, offer);
     if (file === undefined || file.path === this.#triedPath) return undefined;
+    // A change feed may resume at one of the entries that a newer snapshot would skip (rule S6).
+    if (hasFeeds() && file.entryId.index > offer.entryId.index) return undefined;
     this.#triedPath = file.path;
     return file;
   }
@@ -320,6 +330,7 @@ export class SnapshotReceiver {
       isReplaced = true;
     };
     const onProgress = (done: number, total: number) => {
+      if (done > (incoming.loaded?.done ?? 0)) loadSteps++;
       if (total > 0) incoming.loaded = { done, total };
     };
     try {
@@ -331,7 +342,10 @@ export class SnapshotReceiver {
       const message = messageOf(error);
       if (codeOf(error) === 'VERSION') fault({ code: 'VERSION', message });
       else if (isReplaced) fault({ code: 'FAULTED', message: `a wrong snapshot was loaded: ${message}` });
-      else if (dropping !== undefined && !signal.aborted) fault({ code: KEYS_DROPPED, message });
+      else if (dropping !== undefined && !signal.aborted) {
+        this.#deps.failed({ code: 'IO', message: `${message}; this peer starts again from its own files` });
+        fault({ code: KEYS_DROPPED, message });
+      }
       this.#deps.guard(() => driver.raft.snapshotAbandoned(clock.now()));
       throw error;
     }

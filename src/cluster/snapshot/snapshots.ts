@@ -19,9 +19,9 @@ import {
 import type { EntryId, LogIndex, MemberId } from '../../raft/types.js';
 import type { Work } from '../../status/progress.js';
 import { isCloseBehind } from '../followers.js';
-import { ApplyPause } from './apply-pause.js';
+import { ApplyPause, RECEIVE_MS_MAX } from './apply-pause.js';
 import type { LogUsage } from './log-budget.js';
-import { ACK_TIMEOUT_MS, OutgoingTransfer } from './outgoing-transfer.js';
+import { ACK_TIMEOUT_MS, LOAD_BYTES_PER_MS, OutgoingTransfer } from './outgoing-transfer.js';
 import { indexBeforeWork, loadMs } from './replay-cost.js';
 import { describeApplied, isEnding, logExceedsData, type SnapshotsDeps } from './snapshot-deps.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
@@ -76,6 +76,8 @@ export class Snapshots {
   #taking: Promise<string | undefined> | undefined;
   /** How much of the snapshot file in progress is written. Undefined while it waits for its turn. */
   #saved: Pick<Work, 'done' | 'total'> | undefined;
+  /** Since when a snapshot has been waiting for its turn. */
+  #wantedAtMs = 0;
   /** Transfers and other work that may still use files. */
   readonly #pendingWork = new Set<Promise<void>>();
   #closed = false;
@@ -234,11 +236,17 @@ export class Snapshots {
     return this.receiver.work ?? (this.#isAwaited ? this.#saving : undefined);
   }
 
-  /** A snapshot first waits for the running command, and for the save or stream that occupies the keyspace. */
+  /**
+   * A snapshot first waits for the running command, for large requests (rule X6), and for any save by the application.
+   * That save runs on another thread and may hang, so it gets only the time that a slow disk would need.
+   */
   get #saving(): Work {
-    const { shard, driver, store, machine } = this.#deps;
-    const { done = 0, total = 0 } = this.#saved ?? {};
-    const endsByItself = this.#saved === undefined && (driver.applying || store.io.isSaving(machine.id));
+    const { shard, driver, clock, machine } = this.#deps;
+    const measured = this.#saved ?? this.#streams.progress;
+    const { done = 0, total = 0 } = measured ?? {};
+    const isInTime = () =>
+      clock.now() - this.#wantedAtMs < RECEIVE_MS_MAX + machine.memoryBytes / LOAD_BYTES_PER_MS;
+    const endsByItself = measured === undefined && (driver.applying || isInTime());
     return { step: 'save', shard, done, total, position: done, endsByItself };
   }
 
@@ -251,6 +259,7 @@ export class Snapshots {
       this.refuse(to);
       return;
     }
+    if (!this.#isAwaited) this.#wantedAtMs = this.#deps.clock.now();
     this.sent.delete(to);
     const outgoing = new OutgoingTransfer(++this.#transfers, to, this.#deps.clock);
     this.outgoing.set(to, outgoing);
@@ -309,6 +318,7 @@ export class Snapshots {
 
   async #takeNow(): Promise<string> {
     const { machine, store } = this.#deps;
+    this.#wantedAtMs = this.#deps.clock.now();
     const pause = new ApplyPause(this.#deps, (work) => this.#guard(work));
     const describe = () => {
       const described = pause.reached() ? describeApplied(this.#deps) : undefined;
@@ -360,7 +370,9 @@ export class Snapshots {
     const { shard, driver, machine, budget, hasFeeds } = this.#deps;
     const allowance = budget.allowanceOf(shard);
     // A restarted consumer of a change feed needs the entries, however long they take (rule S6).
-    const cheapIndex = hasFeeds() ? 0 : indexBeforeWork(machine, entryId.index, budget.workMsMax / allowance.shardCount);
+    const cheapIndex = hasFeeds()
+      ? 0
+      : indexBeforeWork(machine, entryId.index, budget.workMsMax / allowance.shardCount);
     driver.compact(
       entryId,
       { ...allowance, cheapIndex, archivedIndex: this.#deps.archivedIndex?.() },

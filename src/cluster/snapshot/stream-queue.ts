@@ -33,6 +33,11 @@ export class StreamQueue {
     this.#statistics = statistics;
   }
 
+  /** How far the stream has come that occupies the keyspace, if there is one. */
+  get progress(): SharedStream['progress'] | undefined {
+    return this.#current?.isOver === false ? this.#current.progress : undefined;
+  }
+
   /**
    * Aborts transfers that have become useless. After a loss of leadership, they would only notice at their next chunk.
    *

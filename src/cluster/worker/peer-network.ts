@@ -237,7 +237,9 @@ export class PeerNetwork implements Network {
     const name = request.action === 'replace' ? request.by : request.name;
     const work = [
       ...this.work,
-      ...[...this.connected.values()].filter((peer) => peer.name === name).flatMap(workOf),
+      ...[...this.connected.values()]
+        .flatMap(workOf)
+        .filter(({ peer, step }) => peer === name || step === 'save'),
     ];
     return work.length === 0 ? reply : { ...reply, work };
   }

@@ -478,6 +478,18 @@ describe('snapshots', () => {
     await until(() => count(FrameKind.snapshotOffer) === 2);
   });
 
+  it('keep a start waiting only for a limited time while they cannot begin', async () => {
+    const blocked = gate();
+    const save = () => blocked.passed.then(() => Promise.reject(new Error('closed')));
+    const { snapshots, state } = setUp({ store: { save } });
+    snapshots.send(2);
+    const early = snapshots.work?.endsByItself;
+    state.nowMs = 61_000;
+    const late = snapshots.work?.endsByItself;
+    blocked.open();
+    expect([early, late]).toEqual([true, false]);
+  });
+
   it('have a load timeout that grows with their size', async () => {
     const delaysMs: number[] = [];
     const after = (ms: number, work: () => void) => {
