@@ -76,6 +76,9 @@ export const limits = {
   logSegmentBytes: 64 * MiB,
   /** Size at which a segment file is closed if `snapshotLogBytes` is small. A single write can be this large. */
   logSegmentBytesMin: 2 * MiB,
+  /** Size of the runs of blocks in which log entries are read back, divided among the shards. */
+  logPageBytes: MiB / 4,
+  logPageBytesMin: MiB / 32,
   /** Bytes that wait for the disk thread, for each shard. Above this, the leader accepts no more requests. */
   logQueueBytesMax: 128 * MiB,
   /** Interval of syncs with `fsync: 'everysec'`. It leaves a sync the other half of the second that rule P1 allows. */

@@ -107,10 +107,10 @@ export class RequestWriter {
   }
 }
 
-/** Returns the clock readings of the newest entry, skipping configuration entries, which carry none. */
-export function newestTime(entries: readonly Entry[]): GroupTime | undefined {
-  const newest = entries.findLast(({ kind }) => kind !== 'configuration');
-  return newest && timeOf(newest.data);
+/** Returns the clock readings of the first of `newestFirst`, skipping configuration entries, which carry none. */
+export function newestTime(newestFirst: Iterable<Entry>): GroupTime | undefined {
+  for (const { kind, data } of newestFirst) if (kind !== 'configuration') return timeOf(data);
+  return undefined;
 }
 
 /** Returns the leader's clock readings from an entry payload, or undefined if the payload is too short. */

@@ -68,13 +68,18 @@ export class DiskThread {
    * Opens an existing log. Rejects with the errors of `LogFile.open`.
    *
    * @param onError - Called once if a later write or sync fails. No further record becomes durable then.
+   * @param applied - In a promotion, the last entry that the standby has applied. Earlier ones may be skipped (rule W3).
    */
   async open(
     location: LogLocation,
     onError: (error: HoldfastError) => void,
+    applied?: LogIndex,
   ): Promise<{ writer: LogWriter; content: LogContent }> {
     const { queueBytesMax = limits.logQueueBytesMax } = this.options;
-    const [id, options] = [++this.#lastId, nativeOptions(this.options)];
+    const [id, options] = [
+      ++this.#lastId,
+      { ...nativeOptions(this.options), ...(applied !== undefined && { applied }) },
+    ];
     this.#running ??= this.start();
     const { disk } = this.#running;
     if (!this.#waitsForResources) disk.stopWaiting();
@@ -201,7 +206,7 @@ export class LogWriter {
   /** For the native log, which adds its own records. */
   readonly queue: NativeLogQueue;
   readonly #requested: () => void;
-  /** Cleared when the content has arrived, which can be large. */
+  /** Cleared when the content has arrived. */
   #opened: Deferred<NativeLogContent> | undefined;
   readonly #closed = deferred();
   /** The callers of {@link drained}, in order. */

@@ -9,12 +9,11 @@ import type {
   NativeWriteOptions,
 } from '../native/addon-disk.js';
 import { readBootId } from '../platform/system.js';
-import { entryOf } from '../raft/log.js';
 import { entryKindCode } from '../raft/native-log.js';
 import type { Entry, EntryId, HardState } from '../raft/types.js';
-import { ByteReader } from './byte-cursor.js';
 import { checkEntryVersions, type VersionRange } from './entry-version.js';
 import { snapshotPath } from './snapshot-files.js';
+import { StoredEntries } from './stored-entries.js';
 
 /** When a write counts as durable. `always`: after a sync. `everysec`: after the write, with a sync within a second. */
 export type FsyncMode = 'always' | 'everysec';
@@ -31,6 +30,8 @@ export interface WriteOptions {
   readonly fsync?: FsyncMode;
   /** Default: `logSegmentBytes`. */
   readonly segmentBytes?: number;
+  /** Default: `logPageBytes`. */
+  readonly pageBytes?: number;
   /** The id of this start of the operating system. Default: {@link readBootId}. */
   readonly bootId?: string;
 }
@@ -44,23 +45,23 @@ export type LogRecord =
 export interface LogContent {
   readonly hardState: HardState;
   readonly base: EntryId;
-  /** The entries after the base, in ascending order and without gaps. */
-  readonly entries: readonly Entry[];
+  readonly entries: StoredEntries;
   /** Bytes of an incomplete write at the end that were dropped. They were never acknowledged. */
   readonly droppedBytes: number;
 }
 
 /** Fills in the defaults. */
-export function nativeOptions({ fsync, segmentBytes, bootId }: WriteOptions): NativeWriteOptions {
+export function nativeOptions({ fsync, segmentBytes, pageBytes, bootId }: WriteOptions): NativeWriteOptions {
   return {
     isUnsynced: fsync === 'everysec',
     segmentBytes: segmentBytes ?? limits.logSegmentBytes,
+    pageBytes: pageBytes ?? limits.logPageBytes,
     bootId: bootId ?? readBootId(),
   };
 }
 
 /** Converts an entry for native code. */
-export const nativeEntry = (entry: Entry): NativeNewEntry => ({ ...entry, kind: entryKindCode(entry.kind) });
+const nativeEntry = (entry: Entry): NativeNewEntry => ({ ...entry, kind: entryKindCode(entry.kind) });
 
 /** Converts a record for native code. */
 export function nativeRecord(record: LogRecord): NativeRecord {
@@ -68,22 +69,14 @@ export function nativeRecord(record: LogRecord): NativeRecord {
 }
 
 /**
- * Unpacks the content of the log at `location`.
+ * Checks the content of the log at `location`.
  *
  * @throws HoldfastError `VERSION` for an entry of an unsupported cluster version (rule V5).
  */
-export function contentOf({ packs, ...facts }: NativeLogContent, { dir, versions }: LogLocation): LogContent {
-  const entries: Entry[] = [];
-  for (const pack of packs) {
-    for (const reader = new ByteReader(pack); reader.remaining > 0; ) {
-      const index = facts.base.index + entries.length + 1;
-      entries.push(
-        entryOf({ index, term: reader.count(), kind: reader.u8(), data: reader.bytes(reader.u32()) }),
-      );
-    }
-  }
-  if (versions !== undefined) checkEntryVersions(entries, versions, dir);
-  return { ...facts, entries };
+export function contentOf(content: NativeLogContent, { dir, versions }: LogLocation): LogContent {
+  const entries = new StoredEntries(content.entries, content.base.index);
+  if (versions !== undefined) checkEntryVersions(entries.samples(), versions, dir);
+  return { ...content, entries };
 }
 
 /** Whether the snapshot exists that the log in `dir` continues. A log that starts at the first entry needs none. */

@@ -8,11 +8,12 @@ import { HoldfastError } from '../base/errors.js';
 import { native } from '../native/addon.js';
 import type { LogPosition } from '../native/addon-disk.js';
 import { openPrivateSync } from '../platform/private-files.js';
-import type { Entry, EntryId, HardState } from '../raft/types.js';
+import type { EntryId, HardState } from '../raft/types.js';
 import { onLogFiles } from './disk-errors.js';
 import { fileError, makeDirectory, syncDirectory, writeAll } from './durable-file.js';
-import { contentOf, type LogLocation, nativeEntry } from './log-content.js';
+import { contentOf, type LogLocation } from './log-content.js';
 import { SnapshotFiles } from './snapshot-files.js';
+import type { StoredEntries } from './stored-entries.js';
 
 /** The part of a log that can be kept. */
 export interface Salvaged {
@@ -20,7 +21,7 @@ export interface Salvaged {
   /** The newest intact snapshot. */
   readonly base: EntryId;
   /** The entries after it. */
-  readonly entries: readonly Entry[];
+  readonly entries: StoredEntries;
   /** How many bytes the log is known to have had after these entries. It may have had more. */
   readonly missingBytes: number;
 }
@@ -58,17 +59,13 @@ async function newestIntact(dir: string, isIntact: (path: string) => Promise<boo
  *
  * @throws HoldfastError `IO`
  */
-export function writeSalvage(
-  location: LogLocation,
-  { hardState, base, entries }: Salvaged,
-  keptIn: string,
-): void {
+export function writeSalvage(location: LogLocation, { entries }: Salvaged, keptIn: string): void {
   try {
     keepFiles(location.dir, keptIn);
   } catch (error) {
     throw error instanceof HoldfastError ? error : fileError('rebuild the log in', location.dir, error);
   }
-  onLogFiles(() => native.logWriteSalvage(location, hardState, base, entries.map(nativeEntry)));
+  onLogFiles(() => native.logWriteSalvage(location, entries.native));
 }
 
 function keepFiles(dir: string, keptIn: string): void {

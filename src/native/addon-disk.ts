@@ -23,6 +23,10 @@ export interface NativeWriteOptions {
   readonly segmentBytes: number;
   /** The current start of the operating system, as 32 hexadecimal digits. */
   readonly bootId: string;
+  /** The size of the runs of blocks in which entries are read back. */
+  readonly pageBytes: number;
+  /** W3: in a promotion, the last entry that the standby has applied. The log need not be verified up to there. */
+  readonly applied?: number;
 }
 
 /** A position in a log: the end of a block or of a segment header. */
@@ -55,12 +59,20 @@ export interface NativeRecord<Entry = NativeNewEntry> {
   readonly entry?: Entry;
 }
 
+/** The entries after the base of a log. `StoredEntries` in `src/disk/stored-entries.ts` describes the methods. */
+export interface NativeLogEntries {
+  lastIndex(): number;
+  termAt(index: number): number | null;
+  samples(): NativeEntry[];
+  /** Reads the entry at `index` together with its neighbours, in ascending order. Blocks. */
+  page(index: number): NativeEntry[];
+}
+
 /** The content of a log. */
 export interface NativeLogContent {
   readonly hardState: HardState;
   readonly base: EntryId;
-  /** The entries after the base, each as `u64 term, u8 kind, u32 length, data`. */
-  readonly packs: readonly Buffer[];
+  readonly entries: NativeLogEntries;
   readonly droppedBytes: number;
 }
 
@@ -145,6 +157,8 @@ export interface NativeDisk {
   stopWaiting(): void;
   /** Closes the remaining logs without their queued requests, and blocks until the thread has exited. Without a thread, it drops them like a crash. */
   close(): void;
+  /** Without a thread: reads the entries that the logs have asked for. Returns false if no read has finished. */
+  read(): boolean;
   /** Without a thread: makes one write in each log with requests. Returns false if there was nothing to do. */
   write(device: TestDevice, nowMs: number): boolean;
   /** Without a thread: syncs and acknowledges these writes. */
@@ -187,11 +201,6 @@ export interface NativeLogFiles {
     snapshot: EntryId,
     closedAt: LogPosition | undefined,
   ): { readonly content: NativeLogContent; readonly missingBytes: number } | null;
-  /** Replaces a log in one durable step. */
-  logWriteSalvage(
-    location: NativeLogLocation,
-    hardState: HardState,
-    snapshot: EntryId,
-    entries: readonly NativeNewEntry[],
-  ): void;
+  /** Replaces a log by the result of {@link logReadSalvage} in one durable step, and frees those entries. */
+  logWriteSalvage(location: NativeLogLocation, salvaged: NativeLogEntries): void;
 }

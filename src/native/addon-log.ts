@@ -3,7 +3,7 @@
 import type { NativeLog } from '../raft/native-log.js';
 import type { Limits } from '../raft/types.js';
 import type { NativeGroupTime } from './addon.js';
-import type { NativeLogQueue } from './addon-disk.js';
+import type { NativeLogEntries, NativeLogQueue } from './addon-disk.js';
 
 /** What does not change while a shard is open. */
 export interface NativeLogOptions extends Omit<Limits, 'replayBytesMax' | 'joinReplayBytesMin' | 'readsMax'> {
@@ -20,6 +20,8 @@ export interface NativeLogOptions extends Omit<Limits, 'replayBytesMax' | 'joinR
   readonly timeoutMs: number;
   /** P1: whether a power failure can remove acknowledged entries. */
   readonly isUnsynced: boolean;
+  /** R12: whether this process is a standby. Default: false. */
+  readonly isStandby?: boolean;
   /** H3: whether this process begins as a non-host. */
   readonly isNonHost: boolean;
   /** The cluster versions of this release. */
@@ -42,17 +44,37 @@ export interface NativeAbandoned {
 export interface NativeExcerpt {
   readonly bytes: Buffer;
   readonly lastIndex: number;
+  /** The CRC-32 of the last entry's data. */
+  readonly lastCrc: number;
   /** The latest wall clock in the entries, or 0 if they are all configurations. */
   readonly wallMs: number;
+}
+
+/** A request to the disk thread for an excerpt. */
+export interface NativeLogRead {
+  /** Returns null until the read has finished, and then the result once. Throws if the log file cannot be read. */
+  take(): NativeExcerpt | null;
 }
 
 /** The log of one shard, with the commands of its driver. Malformed bytes of a peer throw the code `PROTOCOL`. */
 export interface NativeShardLog extends NativeLog {
   /**
    * Copies the entries after `after` up to `until` for the archive, and ends early with the entry that reaches `bytesMax`.
-   * Returns null if the range is empty, or if the log lacks a part of it.
+   * Returns null if the range is empty, or if a part of it is not in memory.
    */
   excerpt(after: number, until: number, bytesMax: number): NativeExcerpt | null;
+  /** Like {@link excerpt}, for committed entries on disk. Returns null unless the first of them is evicted (rule R11). */
+  readBack(after: number, until: number, bytesMax: number): NativeLogRead | null;
+  /** Takes over those entries on disk that continue this empty log. */
+  recoverStored(stored: NativeLogEntries): void;
+  /** W5: queues this log's applied entries after `after` for another log's disk, and replaces the end of `stored` by them. */
+  storeApplied(after: number, stored: NativeLogEntries, queue: NativeLogQueue): void;
+  /** Returns the header of the newest payload, which is empty if the log has none. */
+  newestHeader(): Buffer;
+  /** Returns the size of the entries in memory. */
+  memoryBytes(): number;
+  /** Returns why a log file cannot be read, until the log is compacted up to the entry `until`. */
+  damage(): { readonly until: number; readonly message: string } | null;
   /** D3: continues the group clock from the newest time in storage. */
   recoverClock(now: number, stored: NativeGroupTime, isSameBoot: boolean): void;
   /** Reads the group clock of a leader, and returns a payload without requests. */

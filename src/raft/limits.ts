@@ -7,6 +7,7 @@ export const LIMITS: Limits = {
   inflightBytesMax: 8 * 1024 * 1024,
   inflightMessagesMax: 256,
   uncommittedBytesMax: 64 * 1024 * 1024,
+  memoryBytesMax: 32 * 1024 * 1024,
   replayBytesMax: 1024 * 1024,
   joinReplayBytesMin: 1024 * 1024,
   readsMax: 65_536,

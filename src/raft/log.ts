@@ -17,19 +17,10 @@ export class Log<Native extends NativeLog = NativeLog> {
   /**
    * @param open - Creates an empty native log after the newest snapshot.
    * @param configuration - The configuration at that snapshot.
-   * @param entries - The durable entries after it.
    */
-  constructor(
-    open: (fields: Float64Array) => Native,
-    configuration: Configuration,
-    entries: readonly Entry[],
-  ) {
+  constructor(open: (fields: Float64Array) => Native, configuration: Configuration) {
     this.native = open(this.#fields);
     this.#configurations = new ConfigurationHistory(this.base.index, configuration);
-    for (const { index, term, kind, data } of entries) {
-      invariant(index === this.lastIndex + 1, 'R1: entries are appended in order');
-      this.native.recover(term, entryKindCode(kind), data);
-    }
   }
 
   get(field: Field): number {
@@ -86,10 +77,10 @@ export class Log<Native extends NativeLog = NativeLog> {
     return this.native.termAt(index) ?? undefined;
   }
 
-  /** Returns a copy of an entry, which must be in the log. */
+  /** Returns a copy of an entry, which must be in memory. */
   entry(index: LogIndex): Entry {
     const entry = this.native.entry(index);
-    invariant(entry !== null, 'only entries in the log are read');
+    invariant(entry !== null, 'only entries in memory are read');
     return entryOf(entry);
   }
 

@@ -92,14 +92,16 @@ export interface NativeLog {
   follow(term: Term, leader: MemberId): void;
   /** Leads the current term. Nothing commits before `barrierUntil` (rule E7), or before {@link setMembers}. */
   lead(barrierUntil: Milliseconds): void;
-  /** Adds an entry that was read from disk at startup. */
+  /** For a test that acts as the disk: adds a durable entry at startup. */
   recover(term: Term, kind: number, data: Uint8Array): void;
   /** Adds an entry of the current term, and returns its index. It does not commit within this call. */
   append(now: Milliseconds, kind: number, data: Uint8Array): LogIndex;
   /** Whether this process leads, and may append requests of this size (rules R8 and E9). */
   accepts(bytes: number): boolean;
+  /** Returns null unless the entry is in memory. The one that was applied last, or is being applied, always is. */
   entry(index: LogIndex): NativeEntry | null;
   termAt(index: LogIndex): Term | null;
+  /** Returns the size of all entries after `index`. It is an estimate if that entry is only on disk (rule R11). */
   bytesAfter(index: LogIndex): number;
   /** Returns how far to compact the log so that the remaining entries up to `index` total at most `bytes`. */
   lowestIndexWithin(index: LogIndex, bytes: number): LogIndex;

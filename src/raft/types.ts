@@ -255,6 +255,8 @@ export interface Limits {
   readonly inflightMessagesMax: number;
   /** R8: bytes of uncommitted entries. Above this limit, the leader refuses proposals. */
   readonly uncommittedBytesMax: number;
+  /** R11, R12: bytes of entries, summed over all shards, that stay in memory although they could be read from a disk. */
+  readonly memoryBytesMax: number;
   /** A follower with more bytes than this of committed but unapplied entries reports `isReplaying` (rule G9). */
   readonly replayBytesMax: number;
   /** Up to this log size, summed over all shards, a new process always gets entries, not a snapshot (rule S6). */

@@ -59,7 +59,10 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
       : `is being restored from the archive (${doneBytes} of ${totalBytes} bytes)`;
     return `Shard ${shard} ${state}${skippedTimeline ? `, without the incomplete timeline ${skippedTimeline}` : ''}`;
   },
-  snapshotFailed: ({ shard, message }) => `A snapshot of shard ${shard} has failed: ${message}`,
+  snapshotFailed: ({ shard, code, message }) =>
+    code === 'CORRUPT'
+      ? `A log file of shard ${shard} cannot be read: ${message}`
+      : `A snapshot of shard ${shard} has failed: ${message}`,
   scriptStopped: ({ message }) => message,
   slowEntry: ({ shard, index }) => `Writes to shard ${shard} are waiting for the slow log entry ${index}`,
   shutdown: ({ client }) => `${client} has sent SHUTDOWN`,

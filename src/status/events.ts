@@ -202,7 +202,7 @@ export interface StoreEvents {
   ];
   /**
    * A shard snapshot could not be written, for example because the disk is full. The store continues with a longer log,
-   * and retries after 10 s.
+   * and retries after 10 s. With the code `CORRUPT`, a log file could not be read back, and a snapshot is replacing it.
    */
   snapshotFailed: [{ readonly shard: number; readonly code: string; readonly message: string }];
   /**

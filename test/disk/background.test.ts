@@ -115,7 +115,7 @@ test('a truncated segment is damage as soon as the rollover is synced', async ()
   const { dir, write, read, finishTasks, backgroundSync } = await slowLog(SMALL);
   for (const _ of [1, 2]) write();
   truncateSync(segmentPath(dir, 1), SMALL.segmentBytes);
-  expect(read().entries).toEqual([]);
+  expect([...read().entries]).toEqual([]);
   finishTasks();
   expect(backgroundSync).toHaveBeenLastCalledWith(expect.any(Number), expect.stringMatching(/watermark$/));
   expect(read).toThrow(expect.objectContaining({ code: 'CORRUPT' }));

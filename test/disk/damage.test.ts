@@ -7,10 +7,10 @@ import { storedConfiguration } from '../../dist/cluster/partial/offline.js';
 import { systemIo } from '../../dist/cluster/shard/platform.js';
 import { SnapshotStore } from '../../dist/cluster/snapshot/snapshot-store.js';
 import { Identity, shardDirectory } from '../../dist/disk/identity.js';
-import { LogFile } from '../../dist/disk/log-file.js';
 import type { LogRecord } from '../../src/disk/log-content.js';
 import { testRoot } from '../disk/directories.js';
 import { repetitions } from '../support/effort.js';
+import { loadLog } from './directories.js';
 
 const clusterId = 'c1'.repeat(16);
 const bootstrap = {
@@ -54,7 +54,7 @@ async function write(dir: string): Promise<{ crashed: Files; closed: Files }> {
   const identity = Identity.open(dir, { name: 'a' });
   identity.bootstrapCluster(bootstrap);
   const shard = shardDirectory(dir, 0);
-  const opened = LogFile.open(shard, log);
+  const opened = loadLog(shard, log);
   opened.log.append([{ type: 'hardState', hardState: { term: 1, vote: 1 } }]);
   for (let first = 1; first < 12; first += 3) opened.log.append(entries(first, first + 2));
   const entryId = { index: 8, term: 1 };
@@ -86,7 +86,7 @@ async function write(dir: string): Promise<{ crashed: Files; closed: Files }> {
 async function read(dir: string): Promise<string> {
   const identity = Identity.open(dir, { name: 'a' });
   const shard = shardDirectory(dir, 0);
-  const { log: file, hardState, base, entries } = LogFile.open(shard, log);
+  const { log: file, hardState, base, entries } = loadLog(shard, log);
   try {
     using keyspace = new Keyspace();
     const state = await new SnapshotStore({ clusterId, shard: 0 }, shard, systemIo).loadAt(base, keyspace.id);

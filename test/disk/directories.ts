@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach } from 'vitest';
 import { LogFile, type LogFileOptions, type OpenedLog } from '../../src/disk/log-file.js';
+import type { Entry } from '../../src/raft/types.js';
 
 /** Where tests create their directories: in memory if possible, since some of them sync thousands of times. */
 export const testRoot = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
@@ -24,10 +25,19 @@ export function createLog(dir: string, options: LogFileOptions): void {
   if (readdirSync(dir).length === 0) LogFile.create(dir, options);
 }
 
+/** An open log with all its entries. */
+export type LoadedLog = Omit<OpenedLog, 'entries'> & { readonly entries: readonly Entry[] };
+
+/** Opens the existing log in `dir`, and reads its entries back in small pages. */
+export function loadLog(dir: string, options: LogFileOptions): LoadedLog {
+  const opened = LogFile.open(dir, { pageBytes: 200, ...options });
+  return { ...opened, entries: [...opened.entries] };
+}
+
 /** Opens the log in `dir`, and creates it first if need be. */
-export function openLog(dir: string, options: LogFileOptions): OpenedLog {
+export function openLog(dir: string, options: LogFileOptions): LoadedLog {
   createLog(dir, options);
-  return LogFile.open(dir, options);
+  return loadLog(dir, options);
 }
 
 /** Returns the path of a segment file. */

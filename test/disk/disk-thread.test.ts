@@ -10,9 +10,9 @@ import type { HoldfastError } from '../../src/base/errors.js';
 import { histogramOf, newDurations } from '../../src/base/histogram.js';
 import { DiskThread, type DiskThreadOptions } from '../../src/disk/disk-thread.js';
 import type { LogRecord } from '../../src/disk/log-content.js';
-import { LogFile, readWatermark } from '../../src/disk/log-file.js';
+import { readWatermark } from '../../src/disk/log-file.js';
 import { until } from '../net/links.js';
-import { createLog, emptyDirectory, segmentPath } from './directories.js';
+import { createLog, emptyDirectory, loadLog, segmentPath } from './directories.js';
 
 const compiled = new URL('../../dist/disk/disk-thread.js', import.meta.url).href;
 const clusterId = 'c1'.repeat(16);
@@ -27,7 +27,7 @@ async function openWriter(thread: DiskThread, dir: string, shard = 0) {
   const errors: HoldfastError[] = [];
   createLog(dir, { shard, clusterId });
   const { writer, content } = await thread.open({ dir, shard, clusterId }, (error) => errors.push(error));
-  return { writer, entries: content.entries, errors };
+  return { writer, entries: [...content.entries], errors };
 }
 
 const diskThreads = (): number =>
@@ -108,7 +108,7 @@ describe('the disk thread', () => {
     await writer.close();
     expect(errors).toEqual([]);
     expect(readdirSync(dir).length).toBeLessThan(files);
-    const { base, entries, log } = LogFile.open(dir, { shard: 0, clusterId });
+    const { base, entries, log } = loadLog(dir, { shard: 0, clusterId });
     log.close();
     expect(base).toEqual({ index: 25, term: 1 });
     expect(entries).toHaveLength(5);
@@ -122,7 +122,7 @@ describe('the disk thread', () => {
     data.fill('x');
     await writer.close();
     expect(() => writer.append([entry(2)])).toThrow(expect.objectContaining({ code: 'CLOSED' }));
-    expect(String(LogFile.open(dir, { shard: 0, clusterId }).entries[0]?.data)).toBe('as it was');
+    expect(String(loadLog(dir, { shard: 0, clusterId }).entries[0]?.data)).toBe('as it was');
   });
 
   it('reports a damaged log, and serves the other shards', async () => {
@@ -242,7 +242,7 @@ describe('the disk thread', () => {
       child.kill('SIGKILL');
       await once(child, 'close');
       const acknowledged = Number(output.slice(0, output.lastIndexOf('\n')).split('\n').at(-1));
-      const { entries, log } = LogFile.open(dir, { shard: 0, clusterId });
+      const { entries, log } = loadLog(dir, { shard: 0, clusterId });
       log.close();
       expect(acknowledged).toBeGreaterThan(100);
       expect(entries.length).toBeGreaterThanOrEqual(acknowledged);

@@ -20,9 +20,8 @@ import {
   shardDirectory,
 } from '../../src/disk/identity.js';
 import type { FsyncMode } from '../../src/disk/log-content.js';
-import { LogFile } from '../../src/disk/log-file.js';
 import type { Entry } from '../../src/raft/types.js';
-import { emptyDirectory } from './directories.js';
+import { emptyDirectory, loadLog } from './directories.js';
 
 const boot = 'b1'.repeat(16);
 const nextBoot = 'b2'.repeat(16);
@@ -54,7 +53,7 @@ function run(dir: string, { fsync, clean }: { fsync: FsyncMode; clean: boolean }
   const identity = open(dir);
   for (let shard = 0; shard < bootstrap.shards; shard += 1) {
     const { clusterId } = bootstrap;
-    const { log, entries } = LogFile.open(shardDirectory(dir, shard), {
+    const { log, entries } = loadLog(shardDirectory(dir, shard), {
       shard,
       clusterId,
       fsync,

@@ -4,19 +4,19 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LogRecord } from '../../src/disk/log-content.js';
-import { LogFile, type LogFileOptions, type OpenedLog } from '../../src/disk/log-file.js';
+import { LogFile, type LogFileOptions } from '../../src/disk/log-file.js';
 import type { TestDevice } from '../../src/native/addon-disk.js';
 import type { Entry, EntryId, HardState } from '../../src/raft/types.js';
 import { realDevice } from '../support/devices.js';
-import { emptyDirectory, openLog } from './directories.js';
+import { emptyDirectory, type LoadedLog, openLog } from './directories.js';
 import { entry, vote } from './records.js';
 
 const clusterId = 'c1'.repeat(16);
 const options: LogFileOptions = { shard: 3, clusterId, segmentBytes: 400 };
-const open = (dir: string, fields: Partial<LogFileOptions> = {}): OpenedLog =>
+const open = (dir: string, fields: Partial<LogFileOptions> = {}): LoadedLog =>
   openLog(dir, { ...options, ...fields });
 
-const plain = ({ hardState, base, entries }: OpenedLog): object => ({
+const plain = ({ hardState, base, entries }: LoadedLog): object => ({
   hardState,
   base,
   entries: entries.map(({ index, term, kind, data }) => [index, term, kind, Buffer.from(data).toString()]),

@@ -10,17 +10,17 @@ import {
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import type { LogFile, LogFileOptions, OpenedLog } from '../../src/disk/log-file.js';
-import { emptyDirectory, openLog } from './directories.js';
+import type { LogFile, LogFileOptions } from '../../src/disk/log-file.js';
+import { emptyDirectory, type LoadedLog, openLog } from './directories.js';
 import { entry, vote } from './records.js';
 
 const options: LogFileOptions = { shard: 0, clusterId: 'c1'.repeat(16) };
-const open = (dir: string, fields: Partial<LogFileOptions> = {}): OpenedLog =>
+const open = (dir: string, fields: Partial<LogFileOptions> = {}): LoadedLog =>
   openLog(dir, { ...options, ...fields });
 const only = '0000000000000001.log';
 
 /** What a reader of the log sees: term, vote, base, entries. */
-function seen(opened: OpenedLog): string {
+function seen(opened: LoadedLog): string {
   opened.log.close();
   const { hardState, base, entries } = opened;
   return JSON.stringify([

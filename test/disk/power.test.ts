@@ -5,10 +5,10 @@ import { setImmediate } from 'node:timers/promises';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { FsyncMode } from '../../src/disk/log-content.js';
-import { LogFile, type LogFileOptions, type OpenedLog } from '../../src/disk/log-file.js';
+import { LogFile, type LogFileOptions } from '../../src/disk/log-file.js';
 import type { TestDevice } from '../../src/native/addon-disk.js';
 import { realDevice } from '../support/devices.js';
-import { emptyDirectory } from './directories.js';
+import { emptyDirectory, type LoadedLog, loadLog } from './directories.js';
 import { entry, vote } from './records.js';
 import { clusterId, SteppedDisk } from './stepped-disk.js';
 
@@ -71,7 +71,7 @@ class Machine {
   constructor(fsync: FsyncMode) {
     this.#fsync = fsync;
     LogFile.create(this.#dir, this.#options());
-    this.#log = LogFile.open(this.#dir, this.#options()).log;
+    this.#log = loadLog(this.#dir, this.#options()).log;
   }
 
   append(bytes: number): void {
@@ -116,7 +116,7 @@ class Machine {
 
   #reopen(): string[] {
     this.#log.abandon();
-    const { log, entries }: OpenedLog = LogFile.open(this.#dir, this.#options());
+    const { log, entries }: LoadedLog = loadLog(this.#dir, this.#options());
     this.#log = log;
     return entries.map(({ data }) => String(data));
   }

@@ -27,5 +27,5 @@ test.each([
   writeFileSync(snapshotPath(location.dir, base), '');
 
   const salvaged = await readSalvage(location, undefined, async () => true);
-  expect(salvaged?.entries.map(({ index, term }) => `${index}/${term}`)).toEqual(expected);
+  expect([...(salvaged?.entries ?? [])].map(({ index, term }) => `${index}/${term}`)).toEqual(expected);
 });

@@ -54,6 +54,10 @@ export class SteppedDisk extends DiskThread {
     this.run();
   }
 
+  read(): boolean {
+    return this.#disk.read();
+  }
+
   tick(): void {
     this.#disk.tick();
     this.run();
@@ -63,15 +67,15 @@ export class SteppedDisk extends DiskThread {
     this.#disk.close();
   }
 
-  async openLog(shard = 0, dir = emptyDirectory()) {
+  async openLog(shard = 0, dir = emptyDirectory(), applied?: number) {
     const errors: HoldfastError[] = [];
     createLog(dir, { shard, clusterId });
     const timer = setInterval(() => this.run(), 1);
-    const opening = this.open({ dir, shard, clusterId }, (error) => errors.push(error));
-    const { writer } = await opening.finally(() => clearInterval(timer));
+    const opening = this.open({ dir, shard, clusterId }, (error) => errors.push(error), applied);
+    const { writer, content } = await opening.finally(() => clearInterval(timer));
     const { queue } = writer;
     const isSynced = () => readWatermark(dir).position.bytes === statSync(segmentPath(dir, 1)).size;
-    return { dir, writer, errors, isSynced, unfinished: () => queue.added() - queue.finished() };
+    return { dir, writer, content, errors, isSynced, unfinished: () => queue.added() - queue.finished() };
   }
 
   protected override start(): Running {

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { ENTRY_BYTES } from '../support/log-messages.js';
+import type { Append } from '../../src/raft/types.js';
+import { ENTRY_BYTES, packMessage } from '../support/log-messages.js';
 import { configurationOf } from './cluster.js';
 import { steppedLog } from './stepped-log.js';
 
@@ -15,3 +16,20 @@ it('a log finds the lowest index that fits a byte budget', () => {
   expect(log.lowestIndexWithin(10, 2 * each)).toBe(8);
   expect(log.lowestIndexWithin(13, 1e9)).toBe(3);
 });
+
+it.each([false, true])(
+  'only a standby delays its acknowledgement until it has applied its backlog (%s)',
+  (isStandby) => {
+    const { log, logs, queue } = steppedLog({ isStandby, memoryBytesMax: 1_000 });
+    const entries = [{ index: 1, term: 1, kind: 'normal', data: new Uint8Array(2_000) }] as const;
+    const fields = { from: 2, to: 1, term: 1, prevIndex: 0, prevTerm: 0, commit: 1, sentAt: 0, quiet: false };
+    log.native.follow(1, 2);
+    log.native.receive(0, (packMessage({ type: 'append', ...fields, entries }) as Append).body);
+    queue.finish(queue.added());
+    for (let step = 0; step < 2; step++) logs.advance(0, 0, true);
+    expect(logs.nextReceiver()).toBe(isStandby ? 0 : 2);
+    log.native.finishEntry(0, undefined);
+    logs.advance(0, 0, true);
+    expect(logs.nextReceiver()).toBe(2);
+  },
+);

@@ -6,6 +6,7 @@ import { decodeMessage } from '../../src/net/codec/message-codec.js';
 import type { Configuration } from '../../src/raft/configuration.js';
 import { LIMITS, TIMERS } from '../../src/raft/limits.js';
 import { entryOf, Log } from '../../src/raft/log.js';
+import { entryKindCode } from '../../src/raft/native-log.js';
 import type { Entry, HardState } from '../../src/raft/types.js';
 import { type FullMessage, unpackMessage } from '../support/log-messages.js';
 
@@ -38,14 +39,12 @@ export function steppedLog(
   options: Partial<NativeLogOptions> = {},
   configuration: Configuration = { members: [], outgoing: [] },
   entries: readonly Entry[] = [],
+  queue = native.logQueueOpen(),
 ): SteppedLog {
   const logs = native.logsOpen(undefined, true);
-  const queue = native.logQueueOpen();
-  return {
-    logs,
-    queue,
-    log: new Log((fields) => logs.open({ ...DEFAULTS, ...options }, fields, queue), configuration, entries),
-  };
+  const log = new Log((fields) => logs.open({ ...DEFAULTS, ...options }, fields, queue), configuration);
+  for (const { term, kind, data } of entries) log.native.recover(term, entryKindCode(kind), data);
+  return { logs, queue, log };
 }
 
 /** The records that a log has queued in one step. */

@@ -13,6 +13,7 @@ import type { DurableLog } from './durable-log.js';
 import type { Peer } from './peer.js';
 import type { Process } from './process.js';
 
+const READ_MS = 0.05;
 /** With `everysec`, segments are so small that crashes often meet an unsynced rollover. */
 const EVERYSEC = { segmentBytes: 2_000 };
 
@@ -42,16 +43,21 @@ export class VirtualDiskThread extends DiskThread {
   #isTickDue = false;
 
   constructor(process: Process, { disk, clocks }: Peer, options: DiskThreadOptions) {
-    super({ ...options, ...(options.fsync === 'everysec' && EVERYSEC), bootId: clocks.bootId });
+    super({
+      ...options,
+      ...(options.fsync === 'everysec' && EVERYSEC),
+      ...process.world.swarm.logFiles,
+      bootId: clocks.bootId,
+    });
     this.process = process;
     this.#disk = disk;
   }
 
   override async open(
-    ...[location, onError]: Parameters<DiskThread['open']>
+    ...[location, ...rest]: Parameters<DiskThread['open']>
   ): ReturnType<DiskThread['open']> {
     const { shard, dir } = location;
-    const opened = await super.open(location, onError);
+    const opened = await super.open(location, ...rest);
     const durable = this.#disk.log(shard);
     durable.recover(opened.content);
     this.#watched.set(dir, { shard, writer: opened.writer, durable });
@@ -72,7 +78,11 @@ export class VirtualDiskThread extends DiskThread {
   /** Begins a round if any log has requests. Called after each step of the process. */
   serve(): void {
     const disk = this.#native;
-    if (disk === undefined || this.#isBusy) return;
+    if (disk === undefined) return;
+    // Reads do not wait for the round. With tiny pages and slow syncs, a replay would take longer than a schedule.
+    if (this.#disk.trouble !== 'hung' && disk.read())
+      this.process.after(READ_MS, 'io', () => this.process.worker.logDriver.wake());
+    if (this.#isBusy) return;
     if (this.#isTickDue && this.#disk.trouble !== 'hung') disk.tick();
     this.#isTickDue = false;
     this.#startTasks(disk);

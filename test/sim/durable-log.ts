@@ -1,4 +1,5 @@
-import type { Entry, EntryId, HardState, LogIndex, Term } from '../../src/raft/types.js';
+import type { LogContent } from '../../src/disk/log-content.js';
+import type { EntryId, HardState, LogIndex, Term } from '../../src/raft/types.js';
 import { recordsOf, type WrittenRecord } from '../support/devices.js';
 import { check } from './checkers/violation.js';
 
@@ -12,11 +13,7 @@ export class DurableLog {
   #written: { records: WrittenRecord[]; path: string; serial: number; isSynced?: boolean }[] = [];
 
   /** A process has opened the log. */
-  recover(recovered: {
-    readonly hardState: HardState;
-    readonly base: EntryId;
-    readonly entries: readonly Entry[];
-  }): void {
+  recover(recovered: LogContent): void {
     this.hardState = recovered.hardState;
     this.base = recovered.base;
     this.#written = [];
@@ -25,6 +22,11 @@ export class DurableLog {
     let before = recovered.base.term;
     for (const { index, term } of recovered.entries) {
       check(term >= before, 'ascending terms', () => `entry ${index} of term ${term} follows term ${before}`);
+      check(
+        recovered.entries.termAt(index) === term,
+        'log on disk',
+        () => `recovery misses the term of entry ${index}`,
+      );
       before = term;
       this.#put(index, term);
     }

@@ -1,4 +1,5 @@
 /** Deliberate defects in the rules of the native log, and in what the Raft core and that log tell each other. */
+import { DiskLog } from '../../src/cluster/shard/log-storage.js';
 import { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
 import { LogDriver } from '../../src/cluster/worker/log-driver.js';
 import { ByteReader, ByteWriter } from '../../src/disk/byte-cursor.js';
@@ -150,6 +151,23 @@ export const LOG_DEFECTS = {
     symptom: /durable on a quorum/,
     install: switchOn('truncateWithoutCompare'),
     scenario: SCENARIOS.overtakenAppend,
+  },
+  'files-lose-retained-entries': {
+    text: 'R11: the files are compacted up to the snapshot, although the log retains evicted entries behind it',
+    symptom: /readable log/,
+    install: () =>
+      replace(DiskLog.prototype, 'compact', (original) => {
+        return function (this: DiskLog) {
+          original.call(this, this.base.index);
+        };
+      }),
+    swarm: {
+      peers: 3,
+      thinkMs: 5,
+      snapshotLogBytes: 5_000,
+      limits: { memoryBytesMax: 0, appendBytesMax: 64, inflightMessagesMax: 1 },
+      logFiles: { segmentBytes: 500, pageBytes: 100 },
+    },
   },
   'new-voters-late': {
     text: 'C1: the leader tells the log of the new voters only after their entry is committed',

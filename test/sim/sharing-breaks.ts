@@ -90,8 +90,8 @@ export const SHARING_DEFECTS = {
       replace(Promotion.prototype, 'storeApplied', (original) => {
         return async function (this: Promotion, kept, storage) {
           const { stored, state } = await original.call(this, kept, storage);
-          const entries = stored.entries.filter(({ index }) => index <= kept.replicated.applied);
-          return { stored: { ...stored, entries }, state };
+          if (state !== undefined) this.replaceAfter(kept.replicated.applied, kept.replicated, stored);
+          return { stored, state };
         };
       }),
     flavour: 'sharing',
@@ -100,7 +100,7 @@ export const SHARING_DEFECTS = {
   'promotion-stores-nothing': {
     text: 'W5: the applied entries that the disk lacks are not written',
     symptom: /W5: the log contains the last applied entry/,
-    install: () => replace(Promotion.prototype, 'missingEntries', () => () => []),
+    install: () => replace(Promotion.prototype, 'replaceAfter', () => () => {}),
     flavour: 'sharing',
     swarm: { peers: 3 },
   },

@@ -24,6 +24,8 @@ export interface Swarm {
   readonly shards: number;
   readonly timers: Timers;
   readonly limits: Partial<Limits>;
+  /** Replaces the sizes of segments and pages. */
+  readonly logFiles?: { readonly segmentBytes: number; readonly pageBytes: number };
   readonly faultsMs: number;
   /** Clock rates lie within 1 +- this; `outlier`: one is as slow as may be and all others as fast. */
   readonly clockSpread: number;
@@ -190,6 +192,15 @@ function limits(random: Random): Partial<Limits> {
   };
   // S6: a new process gets a snapshot as soon as the log needs more than one frame.
   return { ...drawn, joinReplayBytesMin: drawn.appendBytesMax };
+}
+
+/** R11: keeps so little of the log in memory that followers, the archive and the state machine read it from many files. */
+export function withSmallMemory(swarm: Swarm, random: Random): Swarm {
+  return {
+    ...swarm,
+    limits: { ...swarm.limits, memoryBytesMax: random.pick([0, 500, 5_000]) },
+    logFiles: { segmentBytes: random.pick([3_000, 50_000]), pageBytes: random.pick([50, 400, 2_000]) },
+  };
 }
 
 function timers(random: Random): Timers {

@@ -41,7 +41,7 @@ import { Scheduler } from './scheduler.js';
 import { Sharing } from './sharing.js';
 import { swarmOf } from './stage.js';
 import type { VirtualStateMachine } from './state-machine.js';
-import { addHostFaults, drawSwarm, type Flavour, type Swarm, withReaders } from './swarm.js';
+import { addHostFaults, drawSwarm, type Flavour, type Swarm, withReaders, withSmallMemory } from './swarm.js';
 
 /** Files in memory cost a tenth of the time. */
 const FILES = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
@@ -128,7 +128,9 @@ export class World {
       ...(flavour === undefined && (defect?.scenario ? swarmOf(defect.scenario) : defect?.swarm)),
       ...swarm,
     };
-    this.swarm = { ...whole, faultsMs: Math.min(whole.faultsMs, faultsMsMax) };
+    const isSmall = broken === undefined && swarm === undefined && seed % 3 !== 0;
+    const sized = isSmall ? withSmallMemory(whole, new Random(seed ^ 0x2545f491)) : whole;
+    this.swarm = { ...sized, faultsMs: Math.min(whole.faultsMs, faultsMsMax) };
     const installed = isIntact ? undefined : defect;
     this.rules = installed?.rules ?? new Rules();
     this.#restore = installed?.install?.();
@@ -406,6 +408,8 @@ export class World {
   event(peer: Peer, event: WorkerEvent): void {
     if (event.event !== 'role' && this.archive === undefined)
       this.trace(() => `${peer.id} reports ${JSON.stringify(event)}`);
+    if (event.event === 'snapshotFailed')
+      check(event.code !== 'CORRUPT', 'readable log', () => event.message);
     if (peer.isNeighbour) return;
     this.archive?.event(peer, event);
     if (event.event !== 'role' || this.archive !== undefined) return;

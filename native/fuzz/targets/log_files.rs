@@ -49,8 +49,12 @@ impl Run {
             is_unsynced: self.is_unsynced,
             segment_bytes: if self.has_small_segments { 150 } else { 1 << 20 },
             boot: BOOT,
+            page_bytes: 100,
+            applied: None,
         };
-        LogFile::open(location.clone(), options).map(|(file, content)| (file, State::of(&content)))
+        let (file, recovered) = LogFile::open(location.clone(), options)?;
+        let content = recovered.load().expect("recovered entries can be read back");
+        Ok((file, State::of(&content)))
     }
 
     /// Starts, writes and closes the log, which must then have the previous content and the new writes.

@@ -103,7 +103,9 @@ impl Driver {
             shard: 0,
             id: SELF,
             base: EntryId::default(),
+            is_standby: false,
             limits: Limits {
+                memory_bytes: u64::MAX,
                 append_bytes: 300,
                 inflight_bytes: 600,
                 inflight_messages: 3,

@@ -49,7 +49,7 @@ impl<'a> Fields<'a> {
         self.0.split_off(..length)
     }
 
-    fn u8(&mut self) -> Option<u8> {
+    pub fn u8(&mut self) -> Option<u8> {
         self.array().map(u8::from_le_bytes)
     }
 
@@ -172,9 +172,8 @@ pub struct Block<'a> {
 }
 
 impl<'a> Block<'a> {
-    /// Returns the block at `offset` of a segment, or `None` if there is no valid one.
-    pub fn at(file: &'a [u8], offset: u64, key: SegmentKey) -> Option<Block<'a>> {
-        let bytes = file.get(offset as usize..)?;
+    /// Returns the block at the start of `bytes`, which are at `offset` of a segment, or `None` if there is no valid one.
+    pub fn parse(bytes: &'a [u8], offset: u64, key: SegmentKey) -> Option<Block<'a>> {
         let mut fields = Fields(bytes);
         let (length, version, shard) = (fields.u32()? as usize, fields.u16()?, fields.u16()?);
         let (previous, fields_crc, crc) = (fields.u32()?, fields.u32()?, fields.u32()?);
@@ -196,7 +195,7 @@ impl<'a> Block<'a> {
     /// Returns the first valid block that starts at or after `offset`.
     pub fn find(file: &'a [u8], offset: u64, key: SegmentKey) -> Option<Block<'a>> {
         let mut offsets = (offset..file.len() as u64).step_by(ALIGN_BYTES);
-        offsets.find_map(|offset| Block::at(file, offset, key))
+        offsets.find_map(|offset| Block::parse(&file[offset as usize..], offset, key))
     }
 
     /// Decodes the records. The version counts only now, so damage is never reported as a newer format (rule V7).

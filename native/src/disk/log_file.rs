@@ -3,17 +3,19 @@
 mod background;
 
 use super::block::{Change, encode_block};
+use super::checkpoint::Checkpoints;
 use super::device::{Device, OpenFile, change_directory, read_file};
 use super::error::{Context, Error, Result, SYNC};
-use super::recovery::{Repairs, Tail, recover};
+use super::recovery::{Repairs, recover};
 use super::segment::{
     Header, Segment, create_segment, create_unsynced_segment, draft_path, remove_leftover, segment_bytes,
     segment_path,
 };
 use super::state::LogState;
+use super::tail::Tail;
 use super::watermark::WatermarkFile;
-use super::{Content, Id, Location, Position, Watermark, read_watermark};
-use crate::log::{EntryId, Index, Record};
+use super::{Id, Location, Position, Recovered, Watermark, read_watermark};
+use crate::log::{EntryId, Index, Reads, Record};
 use crate::platform;
 use background::{Background, Rollover};
 use std::io::{self, ErrorKind};
@@ -29,6 +31,10 @@ pub struct WriteOptions {
     pub segment_bytes: u64,
     /// The current start of the operating system.
     pub boot: Id,
+    /// The size of the runs of blocks in which entries are read back.
+    pub page_bytes: u64,
+    /// In a promotion, the last entry that the standby has applied. The log need not be verified up to there (rule W3).
+    pub applied: Option<Index>,
 }
 
 /// The files of one log.
@@ -39,6 +45,7 @@ pub struct LogFile {
     location: Location,
     options: WriteOptions,
     tail: Tail,
+    checkpoints: Checkpoints,
     /// The last segment.
     file: Arc<OpenFile>,
     watermark: WatermarkFile,
@@ -66,11 +73,12 @@ impl LogFile {
     }
 
     /// Locks and reads a log. No file changes before [`LogFile::start`], so the caller can still refuse the content.
-    pub fn open(location: Location, options: WriteOptions) -> Result<(LogFile, Content)> {
+    pub fn open(location: Location, options: WriteOptions) -> Result<(LogFile, Recovered)> {
         // A missing watermark must be reported as damage, and not as a file that cannot be opened.
         read_watermark(&location.dir)?;
         let watermark = WatermarkFile::open(&location.dir)?;
-        let (content, tail, repairs) = recover(&location, Some(options.boot))?;
+        let (content, tail, repairs, checkpoints) =
+            recover(&location, options.boot, options.page_bytes, options.applied)?;
         let log = LogFile {
             file: OpenFile::open(segment_path(&location.dir, tail.end.sequence))?.into(),
             background: Background::default(),
@@ -81,6 +89,7 @@ impl LogFile {
             location,
             options,
             tail,
+            checkpoints,
             watermark,
         };
         Ok((log, content))
@@ -164,6 +173,11 @@ impl LogFile {
         self.tail.state.last_index
     }
 
+    /// Answers the waiting reads, and returns whether any has finished. A failed read does not fail the log.
+    pub fn serve(&mut self, reads: &Reads) -> bool {
+        reads.serve(|read| self.tail.read(&self.location, read))
+    }
+
     /// Writes records as one block, so that a crash keeps either all or none of them. Durable after [`LogFile::sync`].
     pub fn append(
         &mut self,
@@ -188,27 +202,27 @@ impl LogFile {
             return Ok(());
         }
         assert!(self.repairs.is_none(), "a log is started before it is written");
+        // A damaged segment is closed early, because compaction never removes the newest one.
+        let is_due =
+            self.tail.end.bytes >= self.options.segment_bytes || self.tail.damaged == self.tail.end.sequence;
         // Recovery accepts only one unsynced rollover, so a segment grows further until the previous one is durable.
-        if self.tail.end.bytes >= self.options.segment_bytes && self.background.rollover.is_none() {
+        if is_due && self.background.rollover.is_none() {
             self.start_segment(device)?;
         }
-        let (mut state, mut max_index) = (self.tail.state.clone(), 0);
+        let mut state = self.tail.state.clone();
         for change in changes {
             state
                 .apply(change)
                 .map_err(|reason| Error::Invalid(self.file.path.clone(), reason))?;
-            if let Change::Raft(Record::Entry(entry)) = change {
-                max_index = max_index.max(entry.entry_id.index);
-            }
         }
         let (tail, mut block) = (&mut self.tail, Vec::new());
         let crc = encode_block(&mut block, tail.key, tail.end.crc, changes);
         self.file.write_all(device, &block, tail.end.bytes)?;
-        (tail.state, tail.end.crc) = (state, crc);
-        tail.end.bytes += block.len() as u64;
-        if let Some(segment) = tail.segments.last_mut() {
-            segment.max_index = segment.max_index.max(max_index);
-        }
+        tail.state = state;
+        let page_bytes = self.options.page_bytes;
+        tail.add_block(changes, tail.end.bytes + block.len() as u64, crc, page_bytes);
+        self.checkpoints.note(tail, block.len(), page_bytes, self.synced);
+        self.checkpoints.store(&self.location.dir);
         Ok(())
     }
 
@@ -231,11 +245,7 @@ impl LogFile {
             self.file = create_segment(device, &self.location.dir, end.sequence, &header)?.into();
             self.synced = end;
         }
-        self.tail.segments.push(Segment {
-            sequence: end.sequence,
-            max_index: 0,
-        });
-        (self.tail.key, self.tail.end) = (key, end);
+        self.tail.add_segment(key, end);
         self.advance_watermark(device)
     }
 
@@ -357,7 +367,7 @@ impl LogFile {
         self.sync(device)?;
         self.sync_watermark(device)?;
         remove_files(&self.location.dir, &self.file, &obsolete)?;
-        self.tail.segments.drain(..obsolete.len());
+        self.tail.forget_segments(obsolete.len());
         Ok(())
     }
 

@@ -10,20 +10,24 @@
 //!
 //! - `block`, `segment`, `watermark`: the formats. No other code reads or writes them.
 //! - `recovery` reads a log, `log_file` writes it, and `salvage` rebuilds a damaged one.
+//! - `tail` and `pages` find entries again without keeping them in memory, and `checkpoint` saves that knowledge.
 //! - `shard_writer` and `writer` decide when to write, sync and acknowledge. They have no thread and no timer, so the
 //!   simulator runs them with its own [`Device`]. `thread` runs them in a real process.
 //! - `log_file/background` turns the syncs and removals that no write waits for into a [`Task`] for another thread.
 
 mod block;
+mod checkpoint;
 mod device;
 mod error;
 mod log_file;
+mod pages;
 mod recovery;
 mod reserve;
 mod salvage;
 mod segment;
 mod shard_writer;
 mod state;
+mod tail;
 mod task;
 mod thread;
 mod watermark;
@@ -32,7 +36,7 @@ mod writer;
 pub use device::{Device, OpenFile, SystemDevice};
 pub use error::{Error, Shortage};
 pub use log_file::{LogFile, WriteOptions};
-pub use recovery::{Content, RECOVERED_BYTES, read_log};
+pub use recovery::{Content, EntryFiles, RECOVERED_BYTES, Recovered, read_log, scan_log};
 pub use salvage::{Salvaged, read_salvage, write_salvage};
 pub use segment::{has_records, log_files};
 pub use task::Task;

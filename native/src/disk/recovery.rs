@@ -1,19 +1,23 @@
 //! Reads all segments of a log, and drops only incomplete writes after the watermark (section 2.12). It changes no file.
 
-use super::block::{Block, Change, SegmentKey};
-use super::device::read_file;
-use super::error::{Context, Error, Result};
-use super::segment::{Header, Listing, Segment, draft_path, segment_path};
-use super::state::{LogState, replace_from};
+use super::block::Block;
+use super::checkpoint::{Checkpoints, read_checkpoint};
+use super::error::{Error, Result};
+use super::pages::Pages;
+use super::segment::{Header, Listing, SegmentReader, draft_path, segment_path};
+use super::tail::Tail;
 use super::{Id, Location, Position, Watermark, hex, read_watermark};
-use crate::log::{EntryId, HardState, Record, StoredEntry};
+use crate::log::{EntryId, HardState, Index, Outline, StoredEntry};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The size of all segments that this process has read to open logs. While it rises, a start is progressing (rule S7).
 pub static RECOVERED_BYTES: AtomicU64 = AtomicU64::new(0);
 
-/// What a log contains.
+/// How much of a segment is read at a time.
+const READ_BYTES: u64 = 256 * 1024;
+
+/// What a log contains, with all entries in memory.
 #[derive(Debug, Default)]
 pub struct Content {
     /// The term and the vote.
@@ -26,13 +30,49 @@ pub struct Content {
     pub dropped_bytes: u64,
 }
 
-/// What a writer needs to continue a log.
-pub struct Tail {
-    pub state: LogState,
-    pub segments: Vec<Segment>,
-    /// The key of the last segment.
-    pub key: SegmentKey,
-    pub end: Position,
+/// What a log contains, with the entries left on disk.
+#[derive(Debug)]
+pub struct Recovered {
+    /// The term and the vote.
+    pub hard_state: HardState,
+    /// The newest snapshot, and the entries after it.
+    pub outline: Outline,
+    /// Where those entries are.
+    pub files: EntryFiles,
+    /// See [`Content::dropped_bytes`].
+    pub dropped_bytes: u64,
+}
+
+impl Recovered {
+    /// Reads all entries into memory.
+    pub fn load(&self) -> Result<Content> {
+        let (base, mut entries) = (self.outline.base(), Vec::new());
+        for page in self.files.pages.0.iter().filter(|page| page.last > base.index) {
+            entries.extend(page.read(&self.files.location)?);
+        }
+        entries.retain(|entry| entry.entry_id.index > base.index);
+        Ok(Content {
+            hard_state: self.hard_state,
+            base,
+            entries,
+            dropped_bytes: self.dropped_bytes,
+        })
+    }
+}
+
+/// Blocking access to the entries that recovery has found.
+#[derive(Debug)]
+pub struct EntryFiles {
+    location: Location,
+    pages: Pages,
+}
+
+impl EntryFiles {
+    /// Returns the entry at `index` together with its neighbours, in ascending order.
+    pub fn page(&self, index: Index) -> Result<Vec<StoredEntry>> {
+        let missing = || Error::Invalid(self.location.dir.clone(), format!("there is no entry {index}"));
+        self.pages.find(index).ok_or_else(missing)?.read(&self.location)
+    }
 }
 
 /// What the last run has left unfinished.
@@ -53,14 +93,40 @@ pub struct Repairs {
 /// Returns the content of a log, which another process may have open.
 ///
 /// `boot` is the current start of the operating system. With `None`, any of the writes after the watermark may be missing.
-pub fn read_log(location: &Location, boot: Option<Id>) -> Result<Content> {
-    recover(location, boot).map(|(content, ..)| content)
+pub fn scan_log(location: &Location, boot: Option<Id>) -> Result<Recovered> {
+    recover_all(location, boot, READ_BYTES).map(|(content, ..)| content)
 }
 
-pub fn recover(location: &Location, boot: Option<Id>) -> Result<(Content, Tail, Repairs)> {
+/// Like [`scan_log`], but reads all entries into memory.
+pub fn read_log(location: &Location, boot: Option<Id>) -> Result<Content> {
+    scan_log(location, boot)?.load()
+}
+
+type Outcome = (Recovered, Tail, Repairs, Checkpoints);
+
+/// Reads a log for its writer. It may skip the durable entries up to `applied`, which the caller does not need (rule W3).
+pub fn recover(location: &Location, boot: Id, page_bytes: u64, applied: Option<Index>) -> Result<Outcome> {
+    if let Some(applied) = applied
+        && let Some(checkpoint) = read_checkpoint(location).filter(|tail| tail.state.last_index <= applied)
+        && let (watermark, listing) = (read_watermark(&location.dir)?, Listing::of(&location.dir)?)
+        && let Ok(outcome) = recover_segments(
+            Some(checkpoint),
+            location,
+            Some(boot),
+            page_bytes,
+            watermark,
+            &listing,
+        )
+    {
+        return Ok(outcome);
+    }
+    recover_all(location, Some(boot), page_bytes)
+}
+
+fn recover_all(location: &Location, boot: Option<Id>, page_bytes: u64) -> Result<Outcome> {
     let (dir, watermark) = (&location.dir, read_watermark(&location.dir)?);
     let mut listing = Listing::of(dir)?;
-    let result = recover_segments(location, boot, watermark, &listing);
+    let result = recover_segments(None, location, boot, page_bytes, watermark, &listing);
     // With `everysec`, writes continue in a new segment before its header and the end of the previous segment are synced.
     // If a power failure has lost either, nothing in the new segment was durable, and the log ends in the previous one.
     // Damage in any other place fails the second attempt too.
@@ -77,52 +143,56 @@ pub fn recover(location: &Location, boot: Option<Id>) -> Result<(Content, Tail, 
         return result;
     }
     let lost_segment = listing.segments.pop();
-    let (content, tail, mut repairs) = recover_segments(location, boot, watermark, &listing)?;
+    let (content, tail, mut repairs, checkpoints) =
+        recover_segments(None, location, boot, page_bytes, watermark, &listing)?;
     repairs.lost_segment = lost_segment;
-    Ok((content, tail, repairs))
+    Ok((content, tail, repairs, checkpoints))
 }
 
 fn recover_segments(
+    checkpoint: Option<Tail>,
     location: &Location,
     boot: Option<Id>,
+    page_bytes: u64,
     watermark: Watermark,
     listing: &Listing,
-) -> Result<(Content, Tail, Repairs)> {
+) -> Result<Outcome> {
     let dir = &location.dir;
     let (old, needed) = split_at_gap(dir, &listing.segments, watermark.position.sequence)?;
     let mut recovery = Recovery {
         location,
+        page_bytes,
+        last_sequence: needed[needed.len() - 1],
         watermark: watermark.position,
         is_lossy: boot.is_none()
             || watermark
                 .unsynced_boot
                 .is_some_and(|written| Some(written) != boot),
         has_reached_watermark: false,
-        content: Content::default(),
+        dropped_bytes: 0,
         repairs: Repairs::default(),
+        checkpoints: Checkpoints::default(),
     };
-    let mut tail = recovery.read(None, needed[0], needed.len() == 1)?;
-    for sequence in &needed[1..] {
-        tail = recovery.read(Some(tail), *sequence, Some(sequence) == needed.last())?;
+    let mut tail = match checkpoint {
+        Some(checkpoint) => recovery.resume(checkpoint, needed[0])?,
+        None => recovery.read(None, needed[0])?,
+    };
+    for sequence in tail.end.sequence + 1..=recovery.last_sequence {
+        tail = recovery.read(Some(tail), sequence)?;
     }
-    let Recovery {
-        mut content,
-        mut repairs,
-        ..
-    } = recovery;
-    (content.hard_state, content.base) = (tail.state.hard_state, tail.state.base);
-    if content.entries.len() as u64 != tail.state.last_index - content.base.index {
-        let reason = format!(
-            "the log file is missing, with the entries from {}",
-            content.base.index + 1
-        );
-        return Err(Error::corrupt(&segment_path(dir, needed[0] - 1), 0, reason));
-    }
+    recovery.finish(&tail, needed[0])?;
     let drafts = listing.drafts.iter().map(|sequence| draft_path(dir, *sequence));
-    repairs.leftovers = drafts
+    recovery.repairs.leftovers = drafts
         .chain(old.iter().map(|sequence| segment_path(dir, *sequence)))
         .collect();
-    Ok((content, tail, repairs))
+    let (location, pages) = (location.clone(), tail.pages.clone());
+    let content = Recovered {
+        hard_state: tail.state.hard_state,
+        outline: tail.outline.clone(),
+        files: EntryFiles { location, pages },
+        dropped_bytes: recovery.dropped_bytes,
+    };
+    Ok((content, tail, recovery.repairs, recovery.checkpoints))
 }
 
 /// Splits the segments into obsolete and needed ones. `marked` is the segment of the watermark. It and all later ones must
@@ -150,50 +220,65 @@ fn split_at_gap<'a>(dir: &Path, sequences: &'a [u64], marked: u64) -> Result<(&'
 /// Replays the segments in order, and checks that each block and each segment continues the previous one.
 struct Recovery<'a> {
     location: &'a Location,
+    page_bytes: u64,
+    last_sequence: u64,
     watermark: Position,
     /// Whether a power failure may have lost any of the writes after the watermark. Otherwise only the last write can be
     /// incomplete.
     is_lossy: bool,
     has_reached_watermark: bool,
-    content: Content,
+    dropped_bytes: u64,
     repairs: Repairs,
+    checkpoints: Checkpoints,
 }
 
 impl Recovery<'_> {
     /// Reads the segment that follows `before`.
-    fn read(&mut self, before: Option<Tail>, sequence: u64, is_last: bool) -> Result<Tail> {
+    fn read(&mut self, before: Option<Tail>, sequence: u64) -> Result<Tail> {
         let path = &segment_path(&self.location.dir, sequence);
-        let file = read_file(path).trying_to("read", path)?;
-        RECOVERED_BYTES.fetch_add(file.len() as u64, Ordering::Relaxed);
-        let header = Header::decode(path, &file)?;
+        let mut reader = SegmentReader::open(path)?;
+        let header = reader.header()?;
         self.check(path, sequence, &header, before.as_ref())?;
-        let Header { key, end, state, .. } = header;
-        let (state, segments) = before.map_or((state, Vec::new()), |tail| (tail.state, tail.segments));
-        let (mut tail, mut segment) = (
-            Tail {
-                state,
-                segments,
-                key,
-                end,
-            },
-            Segment {
-                sequence,
-                max_index: 0,
-            },
+        let mut tail = before.unwrap_or_else(|| Tail::before(&header));
+        tail.add_segment(header.key, header.end);
+        self.pass(path, reader.bytes_from(0), tail.end)?;
+        self.read_blocks(reader, tail)
+    }
+
+    /// Reads the rest of the segment that `checkpoint` is in. The segments before `oldest` have been removed since.
+    fn resume(&mut self, mut checkpoint: Tail, oldest: u64) -> Result<Tail> {
+        let (end, path) = (
+            checkpoint.end,
+            &segment_path(&self.location.dir, checkpoint.end.sequence),
         );
-        self.compare_watermark(path, tail.end)?;
-        while let Some(block) = Block::at(&file, tail.end.bytes, key) {
-            self.replay(path, &block, &mut tail, &mut segment)?;
-            self.compare_watermark(path, tail.end)?;
+        let mut reader = SegmentReader::open(path)?;
+        let header = reader.header()?;
+        self.check(path, end.sequence, &header, None)?;
+        checkpoint.segments.retain(|segment| segment.sequence >= oldest);
+        checkpoint.pages.start_at(oldest);
+        // The last byte before the checkpoint proves that the file has not been truncated.
+        reader.seek(end.bytes - 1)?;
+        if header.key.salt != checkpoint.key.salt || !reader.read_more(end.bytes - 1, 1)? {
+            return Err(Error::corrupt(path, 0, "this log does not match its checkpoint"));
         }
-        tail.segments.push(segment);
-        if tail.end.bytes < file.len() as u64 {
-            self.drop_end(path, &file, &tail, is_last)?;
+        self.pass(path, &[], end)?;
+        self.read_blocks(reader, checkpoint)
+    }
+
+    fn read_blocks(&mut self, mut reader: SegmentReader<'_>, mut tail: Tail) -> Result<Tail> {
+        loop {
+            let (offset, rest) = (tail.end.bytes, reader.bytes_from(tail.end.bytes));
+            if let Some(block) = Block::parse(rest, offset, tail.key) {
+                let bytes = &rest[..(block.end - offset) as usize];
+                self.replay(reader.path, &block, &mut tail)?;
+                self.pass(reader.path, bytes, tail.end)?;
+                self.checkpoints
+                    .note(&tail, bytes.len(), self.page_bytes, self.watermark);
+            } else if !reader.read_more(offset, READ_BYTES.max(rest.len() as u64))? {
+                self.drop_end(reader.path, reader.bytes_from(offset), &tail)?;
+                return Ok(tail);
+            }
         }
-        if is_last {
-            self.finish(path, &file, tail.end)?;
-        }
-        Ok(tail)
     }
 
     /// Compares a header with the location and with the previous segment.
@@ -225,13 +310,7 @@ impl Recovery<'_> {
         ))
     }
 
-    fn replay(
-        &mut self,
-        path: &Path,
-        block: &Block<'_>,
-        tail: &mut Tail,
-        segment: &mut Segment,
-    ) -> Result<()> {
+    fn replay(&self, path: &Path, block: &Block<'_>, tail: &mut Tail) -> Result<()> {
         let (changes, offset) = (block.changes(path)?, tail.end.bytes);
         if block.previous != tail.end.crc {
             return Err(Error::corrupt(
@@ -240,24 +319,23 @@ impl Recovery<'_> {
                 "this block does not belong after the previous one",
             ));
         }
-        let entries = &mut self.content.entries;
-        for change in changes {
+        for change in &changes {
             tail.state
-                .apply(&change)
+                .apply(change)
                 .map_err(|reason| Error::corrupt(path, offset, reason))?;
-            match change {
-                Change::Raft(Record::Entry(entry)) => {
-                    segment.max_index = segment.max_index.max(entry.entry_id.index);
-                    replace_from(entries, entry);
-                }
-                Change::Raft(Record::HardState(_)) => {}
-                Change::Snapshot { entry_id, keeps_log } => {
-                    entries.retain(|entry| keeps_log && entry.entry_id.index > entry_id.index);
-                }
-            }
         }
-        (tail.end.bytes, tail.end.crc) = (block.end, block.crc);
+        tail.add_block(&changes, block.end, block.crc, self.page_bytes);
         Ok(())
+    }
+
+    /// Called with each verified header or block, which ends at `end`. Keeps those that have to be written again.
+    fn pass(&mut self, path: &Path, bytes: &[u8], end: Position) -> Result<()> {
+        RECOVERED_BYTES.fetch_add(bytes.len() as u64, Ordering::Relaxed);
+        if self.has_reached_watermark && end.sequence == self.last_sequence {
+            crate::heap::reserve(&mut self.repairs.unsynced, bytes.len());
+            self.repairs.unsynced.extend_from_slice(bytes);
+        }
+        self.compare_watermark(path, end)
     }
 
     /// Notes whether the log has been read exactly up to the watermark. The CRC must match there too, because a log from
@@ -283,31 +361,45 @@ impl Recovery<'_> {
     /// The block is damaged if it was once durable. That is so in any segment but the last, and before the watermark. It is
     /// also so if a valid block follows, because with `always` a block is written only when the previous one is durable.
     /// The exception is a power failure with `everysec`, after which the disk may have any part of the unsynced blocks.
-    fn drop_end(&mut self, path: &Path, file: &[u8], tail: &Tail, is_last: bool) -> Result<()> {
-        let is_followed = || Block::find(file, tail.end.bytes, tail.key).is_some();
+    fn drop_end(&mut self, path: &Path, rest: &[u8], tail: &Tail) -> Result<()> {
+        if rest.is_empty() {
+            return Ok(());
+        }
+        let is_last = tail.end.sequence == self.last_sequence;
+        let is_followed = || Block::find(rest, 0, tail.key).is_some();
         if !is_last || !self.has_reached_watermark || (!self.is_lossy && is_followed()) {
             return Err(Error::corrupt(path, tail.end.bytes, "the log file is damaged"));
         }
-        self.content.dropped_bytes = file.len() as u64 - tail.end.bytes;
+        self.dropped_bytes = rest.len() as u64;
         self.repairs.is_torn = true;
         Ok(())
     }
 
-    fn finish(&mut self, path: &Path, file: &[u8], end: Position) -> Result<()> {
+    /// Checks that nothing is missing at either end of the log. `oldest` is its first segment.
+    fn finish(
+        &mut self,
+        Tail {
+            state, pages, end, ..
+        }: &Tail,
+        oldest: u64,
+    ) -> Result<()> {
+        let (dir, first) = (&self.location.dir, state.base.index + 1);
         if !self.has_reached_watermark {
             let reason = format!(
                 "the log ends here, but was synced up to byte {}",
                 self.watermark.bytes
             );
-            return Err(Error::corrupt(path, end.bytes, reason));
+            return Err(Error::corrupt(
+                &segment_path(dir, end.sequence),
+                end.bytes,
+                reason,
+            ));
+        }
+        if first <= state.last_index && pages.find(first).is_none() {
+            let reason = format!("the log file is missing, with the entries from {first}");
+            return Err(Error::corrupt(&segment_path(dir, oldest - 1), 0, reason));
         }
         self.repairs.is_segment_new = end.sequence != self.watermark.sequence;
-        let synced_bytes = if self.repairs.is_segment_new {
-            0
-        } else {
-            self.watermark.bytes
-        };
-        self.repairs.unsynced = crate::heap::copy(&file[synced_bytes as usize..end.bytes as usize]);
         Ok(())
     }
 }

@@ -18,7 +18,7 @@ use crate::log::Index;
 use crate::platform;
 use std::fs;
 use std::hash::{BuildHasher, RandomState};
-use std::io;
+use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
 const MAGIC: &[u8; 8] = b"HOLDFLOG";
@@ -118,6 +118,57 @@ impl Header {
                 crc,
             },
         })
+    }
+}
+
+/// Reads a segment piece by piece.
+pub struct SegmentReader<'a> {
+    pub path: &'a Path,
+    file: fs::File,
+    /// What has been read from the offset `start` on.
+    bytes: Vec<u8>,
+    start: u64,
+}
+
+impl<'a> SegmentReader<'a> {
+    pub fn open(path: &'a Path) -> Result<SegmentReader<'a>> {
+        let file = platform::retry_while_busy(|| fs::File::open(path)).trying_to("read", path)?;
+        Ok(SegmentReader {
+            path,
+            file,
+            bytes: Vec::new(),
+            start: 0,
+        })
+    }
+
+    /// Reads the header. Must be the first call.
+    pub fn header(&mut self) -> Result<Header> {
+        self.read_more(0, HEADER_BYTES as u64)?;
+        Header::decode(self.path, &self.bytes)
+    }
+
+    /// Continues at `offset`.
+    pub fn seek(&mut self, offset: u64) -> Result<()> {
+        self.bytes.clear();
+        self.start = self
+            .file
+            .seek(SeekFrom::Start(offset))
+            .trying_to("read", self.path)?;
+        Ok(())
+    }
+
+    /// Returns what has been read from `offset` on.
+    pub fn bytes_from(&self, offset: u64) -> &[u8] {
+        &self.bytes[(offset - self.start) as usize..]
+    }
+
+    /// Forgets the bytes before `offset`, and reads up to `count` more. Returns false at the end of the file.
+    pub fn read_more(&mut self, offset: u64, count: u64) -> Result<bool> {
+        self.bytes.drain(..(offset - self.start) as usize);
+        self.start = offset;
+        crate::heap::reserve(&mut self.bytes, count as usize);
+        let read = (&self.file).take(count).read_to_end(&mut self.bytes);
+        Ok(read.trying_to("read", self.path)? > 0)
     }
 }
 

@@ -3,7 +3,7 @@
 use super::error::{Error, Result, Shortage};
 use super::reserve::Reserve;
 use super::{Device, Event, LogFile, LogId, OpenFile, Opening, Shared, Task};
-use crate::log::{DiskQueue, DiskRequest, Index, Ms, Record};
+use crate::log::{DiskQueue, DiskRequest, Index, Ms, Reads, Record};
 use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
@@ -27,6 +27,7 @@ struct Unacknowledged {
 pub struct ShardWriter {
     id: LogId,
     queue: Arc<DiskQueue>,
+    reads: Arc<Reads>,
     shared: Arc<Shared>,
     /// `None` if the log could not be opened, or is closed.
     file: Option<LogFile>,
@@ -65,6 +66,7 @@ impl ShardWriter {
         let mut writer = ShardWriter {
             id,
             queue,
+            reads: Arc::new(Reads::new(shared.signal.clone())),
             shared,
             file: None,
             reserve: Reserve::new(&location.dir),
@@ -84,11 +86,18 @@ impl ShardWriter {
         match LogFile::open(location, options) {
             Ok((file, content)) => {
                 writer.file = Some(file);
-                writer.shared.report(Event::Opened(id, content));
+                writer
+                    .shared
+                    .report(Event::Opened(id, content, writer.reads.clone()));
             }
             Err(error) => writer.fail(error),
         }
         writer
+    }
+
+    /// Answers the waiting reads, and returns whether any has finished.
+    pub fn read(&mut self) -> bool {
+        self.file.as_mut().is_some_and(|file| file.serve(&self.reads))
     }
 
     /// Carries out one request, or all records that share the next block (group commit). Returns whether there was one.

@@ -2,7 +2,7 @@
 
 use super::block::Change;
 use crate::log::breaks::Break;
-use crate::log::{EntryId, HardState, Index, Record, StoredEntry};
+use crate::log::{EntryId, HardState, Index, Record, Span, StoredEntry};
 
 /// What the records of a log amount to, without the data of its entries. Both recovery and the writer apply each record to
 /// it, so a log never contains a record that recovery would refuse.
@@ -26,6 +26,13 @@ impl LogState {
             last_index,
             terms,
         }
+    }
+
+    /// Adds the terms of the entries, for a state that was not built from their records.
+    pub fn with_terms_of(mut self, spans: &[Span]) -> LogState {
+        self.terms = spans.iter().map(|span| span.first).collect();
+        self.terms.dedup_by_key(|first| first.term);
+        self
     }
 
     /// Whether a segment header would contain the same for both states.

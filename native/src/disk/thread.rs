@@ -80,6 +80,7 @@ fn run(shared: &Arc<Shared>, tick_interval: Duration) {
     while !writer.has_ended() {
         let has_worked = writer.write(device, started_at.elapsed().as_secs_f64() * 1e3);
         writer.settle(device);
+        writer.read();
         let now = Instant::now();
         if now >= tick_at {
             writer.tick();

@@ -2,8 +2,8 @@
 //! the acknowledgements.
 
 use super::shard_writer::ShardWriter;
-use super::{Content, Device, Error, Location, Shortage, Task, WriteOptions};
-use crate::log::{DiskQueue, Mailbox, Ms};
+use super::{Device, Error, Location, Recovered, Shortage, Task, WriteOptions};
+use crate::log::{DiskQueue, Mailbox, Ms, Reads};
 use crate::queue::{Queue, Signal};
 use parking_lot::Mutex;
 use std::collections::VecDeque;
@@ -33,7 +33,7 @@ pub struct Opening {
 #[derive(Debug)]
 pub enum Event {
     /// The log is locked and read, and waits for `DiskRequest::Start`.
-    Opened(LogId, Content),
+    Opened(LogId, Recovered, Arc<Reads>),
     /// All requests up to the next `DiskRequest::Report` are finished, and a new base among them is durable.
     Finished(LogId),
     /// No further request will finish. Only [`Event::Closed`] can follow.
@@ -106,6 +106,11 @@ impl Shared {
         !self.fails_on_shortage.load(Ordering::Acquire)
     }
 
+    fn wake_worker(&self) {
+        self.mailbox.finished_writes.add([()]);
+        self.mailbox.finished_writes.wake();
+    }
+
     pub(super) fn record_sync(&self, ms: Ms) {
         let mut durations = self.sync_durations.lock();
         if durations.len() < DURATIONS_MAX {
@@ -140,6 +145,18 @@ impl Writer {
         }
     }
 
+    /// Reads the entries that the logs have asked for, and wakes the shard worker. Returns whether any read has finished.
+    pub fn read(&mut self) -> bool {
+        let mut has_finished = false;
+        for log in &mut self.logs {
+            has_finished |= log.read();
+        }
+        if has_finished {
+            self.shared.wake_worker();
+        }
+        has_finished
+    }
+
     /// Opens new logs, and makes one write in each log that has requests. Returns false if there was nothing to do.
     pub fn write(&mut self, device: &mut dyn Device, now: Ms) -> bool {
         self.is_ending = self.shared.is_ending.load(Ordering::Acquire);
@@ -167,9 +184,7 @@ impl Writer {
             has_finished |= log.acknowledge();
         }
         if has_finished {
-            let notices = &self.shared.mailbox.finished_writes;
-            notices.add([()]);
-            notices.wake();
+            self.shared.wake_worker();
         }
     }
 

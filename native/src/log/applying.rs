@@ -1,7 +1,9 @@
 //! Applies the committed entries of one shard in order, and passes the results of this process's requests to its
 //! session.
 
-use super::{Condition, Entry, EntryId, EntryKind, Fault, Machine, Ms, ShardLog, Term, invariant};
+use super::{
+    Condition, Entry, EntryId, EntryKind, Fault, Index, Machine, Ms, Reader, ShardLog, Term, invariant,
+};
 use crate::heap;
 use crate::state_machine::{PayloadHeader, SessionId};
 use std::borrow::Cow;
@@ -25,6 +27,11 @@ pub struct Applying {
     state: State,
     /// The term of the last applied entry reported to the shard driver. Used to detect a new term's first entry.
     reported_term: Term,
+    reader: Reader,
+    /// Whether the current step has found that the next entry is still being read.
+    pub(super) is_reading: bool,
+    /// The entry that was started last, which the log may evict at any time.
+    started: Option<(Index, Entry)>,
 }
 
 impl Applying {
@@ -57,18 +64,22 @@ impl<M: Machine> ShardLog<M> {
     pub(super) fn apply(&mut self, now: Ms, is_late: &impl Fn() -> bool) -> Result<(), Fault> {
         while self.can_apply() {
             let (index, session) = (self.entries.applied() + 1, self.own.local_session().unwrap_or(0));
-            if let Some(term) = self
-                .entries
-                .term(index)
-                .filter(|term| *term > self.applying.reported_term)
-            {
-                let data = self.entries.get(index).map_or(&[][..], |entry| &entry.data);
-                self.machine.begin_term(EntryId { index, term }, data)?;
+            let commit = self.entries.commit();
+            let Some(entry) = self
+                .applying
+                .reader
+                .fetch(&self.entries, index - 1, commit)?
+                .next()
+            else {
+                self.applying.is_reading = true;
+                break;
+            };
+            let term = entry.term;
+            if term > self.applying.reported_term {
+                self.machine.begin_term(EntryId { index, term }, &entry.data)?;
             }
-            let payload = self.entries.get(index).and_then(Entry::payload);
-            let outcomes = self
-                .machine
-                .apply(index, self.entries.commit(), payload, session)?;
+            let outcomes = self.machine.apply(index, commit, entry.payload(), session)?;
+            self.applying.started = Some((index, entry.clone()));
             self.applying.state = State::Executing(session);
             if let Some(outcomes) = outcomes {
                 self.finish_entry(now, outcomes.into_bytes().into())?;
@@ -80,6 +91,14 @@ impl<M: Machine> ShardLog<M> {
         Ok(())
     }
 
+    /// Returns an entry of the log if it is in memory. The entry that was started last always is.
+    pub fn entry(&self, index: Index) -> Option<&Entry> {
+        match &self.applying.started {
+            Some((started, entry)) if *started == index && index > self.entries.base().index => Some(entry),
+            _ => self.entries.get(index),
+        }
+    }
+
     /// Called when the state machine has finished an entry. Only now may the leader announce its commit (rule R6).
     pub fn finish_entry(&mut self, now: Ms, outcomes: Cow<'_, [u8]>) -> Result<(), Fault> {
         let State::Executing(session) = std::mem::take(&mut self.applying.state) else {
@@ -89,11 +108,7 @@ impl<M: Machine> ShardLog<M> {
         self.proposing.applied(now);
         self.has_report |= self.conditions.has(Condition::ReportsApplied);
         let index = self.entries.applied();
-        if let Some(entry) = self
-            .entries
-            .get(index)
-            .filter(|entry| self.concerns_driver(entry))
-        {
+        if let Some(entry) = self.entry(index).filter(|entry| self.concerns_driver(entry)) {
             self.applying.reported_term = entry.term;
             let outcomes = match outcomes {
                 Cow::Owned(bytes) => bytes,
@@ -117,9 +132,7 @@ impl<M: Machine> ShardLog<M> {
 
     /// Whether the last applied entry tells the peers to compare keyspace digests, which detects divergence.
     pub fn is_at_comparison(&self) -> bool {
-        self.entries
-            .get(self.entries.applied())
-            .is_some_and(is_comparison)
+        self.entry(self.entries.applied()).is_some_and(is_comparison)
     }
 
     /// Delivers the held-back replies and lets the next entry start. Called once the driver has inspected the state.

@@ -3,8 +3,10 @@
 //! Each entry is `u64 term, u32 length, payload`, in little-endian order. A configuration has no payload, because a
 //! restored cluster has other members.
 
-use super::{Entries, Index};
+use super::{Entry, Index};
 use crate::state_machine::PayloadHeader;
+use crc_fast::CrcAlgorithm;
+use std::collections::vec_deque::Iter;
 
 const ENTRY_HEADER_BYTES: usize = 12;
 
@@ -15,31 +17,31 @@ pub struct Excerpt {
     pub bytes: Vec<u8>,
     /// The index of the last entry.
     pub last: Index,
+    /// The CRC-32 of that entry's data.
+    pub last_crc: u32,
     /// The latest wall-clock time in the entries, or 0 if none has a payload.
     pub wall_ms: i64,
 }
 
 impl Excerpt {
-    /// Copies the entries in `(after, until]`, stopping early after the entry that reaches `bytes_max`. Returns `None`
-    /// unless the log has the whole range.
-    pub fn of(entries: &Entries, after: Index, until: Index, bytes_max: usize) -> Option<Excerpt> {
-        if after < entries.base().index || after > until || until > entries.last_index() {
-            return None;
-        }
-        let all_bytes =
-            entries.data_bytes(after, until) as usize + (until - after) as usize * ENTRY_HEADER_BYTES;
+    /// Copies `entries`, which follow the index `after`, stopping early after the entry that reaches `bytes_max`. Returns
+    /// `None` if there are none.
+    pub fn of(entries: Iter<'_, Entry>, after: Index, bytes_max: usize) -> Option<Excerpt> {
+        let mut bytes = 0;
+        let fitting = entries.clone().take_while(|entry| {
+            let has_room = bytes < bytes_max;
+            bytes += ENTRY_HEADER_BYTES + entry.payload().map_or(0, |payload| payload.len());
+            has_room
+        });
+        let (at, last) = fitting.enumerate().last()?;
         let mut excerpt = Excerpt {
-            // The last entry copied usually overshoots `bytes_max`. An extra eighth keeps the vector from doubling for
-            // it.
-            bytes: Vec::with_capacity(all_bytes.min(bytes_max + bytes_max / 8)),
+            bytes: Vec::with_capacity(bytes),
             last: after,
+            last_crc: crc_fast::checksum(CrcAlgorithm::Crc32IsoHdlc, &last.data) as u32,
             wall_ms: 0,
         };
-        for entry in entries.between(after, until) {
+        for entry in entries.take(at + 1) {
             excerpt.push(entry.term, entry.payload().map_or(&[], |payload| payload));
-            if excerpt.bytes.len() >= bytes_max {
-                break;
-            }
         }
         Some(excerpt)
     }

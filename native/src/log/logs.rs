@@ -155,12 +155,15 @@ impl<M: Machine> Logs<M> {
         Ok(self.step_at.iter().copied().fold(NEVER, Ms::min))
     }
 
-    /// Schedules a step for each shard with newly completed disk writes. The notifications are drained first, so that a
+    /// Schedules a step for each shard with newly completed disk I/O. The notifications are drained first, so that a
     /// write that completes after its shard was checked wakes the driver again.
     fn find_finished_writes(&mut self) {
         self.mailbox.finished_writes.take(&mut VecDeque::new());
         for (log, step_at) in self.shards.iter().zip(&mut self.step_at) {
-            if log.as_ref().is_some_and(ShardLog::has_finished_writes) {
+            if log
+                .as_ref()
+                .is_some_and(|log| log.entries.take_finished_reads() || log.has_finished_writes())
+            {
                 *step_at = AT_ONCE;
             }
         }

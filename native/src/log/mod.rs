@@ -26,9 +26,11 @@ mod log_queue;
 mod logs;
 mod machine;
 mod outbox;
+mod outline;
 mod partial;
 mod proposing;
 mod raft;
+mod reading;
 mod receiving;
 mod requests;
 mod shard;
@@ -40,7 +42,9 @@ pub use group_clock::{GroupClock, Time};
 pub use log_queue::LogQueue;
 pub use logs::{AT_ONCE, Logs};
 pub use machine::{Machine, Room};
+pub use outline::{Mark, Outline, Span};
 pub use raft::{ConfigurationChange, Entries, Entry, EntryId, EntryKind, Leader, Progress, Supply, Voters};
+pub use reading::{Damage, Read, Reader, Reads};
 pub use requests::{
     AbandonCode, Abandoned, CALLERS, Call, Mailbox, OutcomeSource, ReadWait, Replies, Submission,
 };
@@ -61,7 +65,7 @@ const NEVER: Ms = Ms::INFINITY;
 /// A time before all others.
 const LONG_AGO: Ms = Ms::NEG_INFINITY;
 
-/// A leader's flow control limits. `LIMITS` in `src/raft/limits.ts` has the defaults.
+/// The limits on flow control and memory. `LIMITS` in `src/raft/limits.ts` has the defaults.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// Bytes of entries in one `append`. A larger entry is sent alone.
@@ -72,6 +76,8 @@ pub struct Limits {
     pub inflight_messages: usize,
     /// Bytes of uncommitted entries, above which the leader appends no requests (rule R8).
     pub uncommitted_bytes: u64,
+    /// Bytes of entries that stay in memory although they could be read from a disk (rules R11 and R12).
+    pub memory_bytes: u64,
 }
 
 /// Why the log cannot continue. The driver puts the store into its fatal error state, and must not advance the log

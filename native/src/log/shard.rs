@@ -30,7 +30,7 @@ pub struct Options {
     pub id: MemberId,
     /// The last entry in the newest snapshot, which is already applied.
     pub base: EntryId,
-    /// A leader's flow control limits.
+    /// The limits on flow control and memory.
     pub limits: Limits,
     /// The heartbeat interval. The probe interval is derived from it.
     pub heartbeat_ms: Ms,
@@ -40,6 +40,8 @@ pub struct Options {
     pub queue: Option<Arc<DiskQueue>>,
     /// Whether a power failure can remove acknowledged entries (rule P1).
     pub is_unsynced: bool,
+    /// Whether this process is a standby, which no quorum needs (rule R12).
+    pub is_standby: bool,
     /// Whether this process gets its requests' results from its own state machine or from the leader. This is the
     /// value at startup; it changes when the process starts or stops hosting the shard.
     pub outcome_source: OutcomeSource,
@@ -196,6 +198,7 @@ impl<M: Machine> ShardLog<M> {
     ) -> Result<Ms, Fault> {
         let now = time.now;
         self.note_finished_writes(now);
+        self.applying.is_reading = false;
         // The leader is waiting for the acknowledgement, so let the driver send it before this follower applies
         // anything.
         if !self.send_replies(outbox) {
@@ -210,6 +213,7 @@ impl<M: Machine> ShardLog<M> {
             leader.send(now, &self.entries, &self.options, self.conditions, outbox);
         }
         self.note_new_writes(now);
+        self.entries.evict(self.options.limits.memory_bytes);
         Ok(self.next_step_at(now, outbox))
     }
 
@@ -225,11 +229,24 @@ impl<M: Machine> ShardLog<M> {
             return false;
         }
         let (to, term, mut has_replied) = (self.follower.leader, self.term, false);
-        while let Some(reply) = self.follower.next_reply(self.entries.durable()) {
+        let limit = self.acknowledgeable();
+        while let Some(reply) = self.follower.next_reply(limit) {
             reply.write(shard, Envelope { from, to, term }, outbox.to(to));
             has_replied = true;
         }
         has_replied
+    }
+
+    /// The highest index that this follower may acknowledge. A standby has no disk to evict entries to, and receives them
+    /// faster than it applies them. Without backpressure, it would hold the leader's whole log while it joins (rule R12).
+    fn acknowledgeable(&self) -> Index {
+        let entries = &self.entries;
+        let backlog = || entries.bytes_after(entries.applied()) - entries.bytes_after(entries.commit());
+        if self.options.is_standby && backlog() > self.options.limits.memory_bytes {
+            entries.applied()
+        } else {
+            entries.durable()
+        }
     }
 
     fn send_requests(&mut self, now: Ms, outbox: &mut Outbox) {
@@ -246,7 +263,7 @@ impl<M: Machine> ShardLog<M> {
 
     fn next_step_at(&self, now: Ms, outbox: &mut Outbox) -> Ms {
         let was_congested = std::mem::take(&mut outbox.was_congested);
-        if std::mem::take(&mut outbox.was_full) || self.can_apply() {
+        if std::mem::take(&mut outbox.was_full) || (self.can_apply() && !self.applying.is_reading) {
             return AT_ONCE;
         }
         let has_unsent = self.leader_id != 0 && self.own.session.has_unsent();

@@ -282,6 +282,11 @@ impl PayloadHeader {
         payload.first_chunk().copied().map(u16::from_le_bytes)
     }
 
+    /// Returns the part of a payload that [`PayloadHeader::peek`] reads.
+    pub fn bytes_of(payload: &[u8]) -> &[u8] {
+        payload.get(..HEADER_BYTES).unwrap_or(payload)
+    }
+
     /// Reads the header without checking it or the batches. Returns `None` if the payload is too short.
     pub fn peek(payload: &[u8]) -> Option<PayloadHeader> {
         let bytes = payload.get(..HEADER_BYTES)?;

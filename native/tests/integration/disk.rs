@@ -72,13 +72,15 @@ impl Driver {
             is_unsynced: log == 0,
             segment_bytes: SEGMENT_BYTES,
             boot: [1; 16],
+            page_bytes: 300,
+            applied: None,
         };
         LogFile::create(&mut SystemDevice, &location).unwrap();
         let queue = self
             .shared
             .open(log as LogId, location.clone(), options, QUEUE_BYTES);
         self.expect_from([log], |event| match event {
-            Event::Opened(id, content) if content.entries.is_empty() => Some(*id),
+            Event::Opened(id, content, _) if content.outline.spans().is_empty() => Some(*id),
             _ => None,
         });
         queue.add(DiskRequest::Start { has_snapshot: true }, 0);

@@ -161,11 +161,6 @@ function firstIndexOf({ origin }: BootstrapRecord, shard: number): number {
 }
 
 /** Returns the wall-clock time of a shard's last write. The shard must not have applied entries since loading. */
-function lastWriteOf({ driver, replicated, machine }: UploadedShard): number {
-  for (let index = driver.raft.status().lastIndex; index > driver.raft.base.index; index--) {
-    const { kind, data } = replicated.entry(index);
-    const time = kind === 'configuration' ? undefined : timeOf(data);
-    if (time !== undefined) return time.wallMs;
-  }
-  return machine.save().time.wallMs;
+function lastWriteOf({ replicated, machine }: UploadedShard): number {
+  return (timeOf(replicated.native.newestHeader()) ?? machine.save().time).wallMs;
 }

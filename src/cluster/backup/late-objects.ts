@@ -56,10 +56,12 @@ export class LateObjects {
    * Lists the log objects beyond where the backup ended when this process began uploading. Returns the first that
    * passes `isForeign` and that the previous search did not find.
    */
-  async search(isForeign: (log: LogObject) => boolean): Promise<LogObject | undefined> {
+  async search(isForeign: (log: LogObject) => Promise<boolean>): Promise<LogObject | undefined> {
     const afterMs = this.#clock.now() - this.#beganAtMs;
     const logs = await this.#archive.logsFrom(this.#place, this.#tip);
-    const foreign = logs.filter((log) => compareEntryIds(log.end, this.#tip) > 0 && isForeign(log));
+    const foreign: LogObject[] = [];
+    for (const log of logs)
+      if (compareEntryIds(log.end, this.#tip) > 0 && (await isForeign(log))) foreign.push(log);
     const found = foreign.find(({ name }) => !this.#found.has(name));
     this.#found = new Set(foreign.map(({ name }) => name));
     this.#nextAfterMs = afterMs >= this.#lastAfterMs ? Number.POSITIVE_INFINITY : 2 * afterMs;

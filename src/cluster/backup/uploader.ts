@@ -1,6 +1,5 @@
 /** Sends the committed entries and the snapshots of one shard to the archive (rules B2 and B3). */
 import { isDeepStrictEqual } from 'node:util';
-import { crc32 } from 'node:zlib';
 import { backoffMs } from '../../base/backoff.js';
 import type { EntryId, LogIndex, MemberId, Milliseconds } from '../../raft/types.js';
 import type { Chain, Target } from '../archive/archive.js';
@@ -23,6 +22,7 @@ import type { StateMachine } from '../shard/state-machine.js';
 import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
 import type { Snapshots } from '../snapshot/snapshots.js';
 import { LateObjects } from './late-objects.js';
+import { LogReader } from './log-reader.js';
 import type { OwnChain } from './own-chain.js';
 import { crossesManyStarts, isLogLong } from './snapshot-due.js';
 import { SnapshotUpload } from './snapshot-upload.js';
@@ -64,6 +64,9 @@ export type Continues = (id: MemberId) => boolean;
 export class Uploader {
   readonly #shard: UploadedShard;
   readonly #deps: UploaderDeps;
+  readonly #log: LogReader;
+  /** The checksum of the local entry at the tip of the chain, which the log may evict at any time. */
+  #ownTip: { readonly index: LogIndex; readonly crc: number } | undefined;
   #target: Target | undefined;
   #chain: OwnChain | undefined;
   /** When a leader was last known to upload. */
@@ -93,6 +96,7 @@ export class Uploader {
   constructor(shard: UploadedShard, deps: UploaderDeps) {
     this.#shard = shard;
     this.#deps = deps;
+    this.#log = new LogReader(shard.replicated, shard.clock);
     this.#ledAtMs = shard.clock.now();
     this.#auditAtMs = shard.clock.now() + Math.min(deps.audit.everyMs, FIRST_AUDIT_MS);
     this.#openedAfter = shard.driver.raft.base.index;
@@ -334,7 +338,7 @@ export class Uploader {
       this.#giveUpSnapshot(chain, chain.stored.upload);
       chain.stored = undefined;
     }
-    const { state, snapshot, stored } = chain;
+    const { state, snapshot } = chain;
     if (snapshot?.usesKeyspace && (this.#shard.snapshots.needsKeyspace || snapshot.isTooLarge))
       void snapshot.cancel();
     if (this.#deps.isInDoubt()) return;
@@ -345,6 +349,12 @@ export class Uploader {
     if (this.#isAuditDue(chain)) chain.audits.start(() => this.#audit(chain, state));
     else if (chain.lateObjects?.isDue && this.#hasAllEntries)
       chain.audits.start(() => this.#findLateObject(chain));
+    if (this.#ownTipCrc(state) === undefined) chain.links.start(() => this.#readTipCrc(chain, state));
+    else this.#extend(chain, state);
+  }
+
+  #extend(chain: OwnChain, state: Chain): void {
+    const { stored } = chain;
     const order = compareEntryIds(this.#applied, state.tip);
     const continues =
       state.isRestorable && !chain.damage && this.contains(state.tip) && this.#hasSameTip(state);
@@ -352,7 +362,11 @@ export class Uploader {
     if (stored !== undefined && (!continues || state.tip.index >= stored.facts.end.index))
       chain.links.start(() => this.#publish(chain, state, stored));
     else if (continues && order > 0 && this.#isLogDue(state))
-      chain.links.start(() => this.#putLog(chain, state));
+      chain.links.start(() =>
+        this.#putLog(chain, state).finally(() => {
+          chain.isLarge = false;
+        }),
+      );
     const isNeeded = continues ? this.#shard.driver.leads && this.#isSnapshotDue(state) : order >= 0;
     if (isNeeded && this.#maySnapshot(chain)) chain.parts.start(() => this.#putParts(chain));
   }
@@ -366,15 +380,22 @@ export class Uploader {
    * Compares the last archived entry's checksum with the local entry's. Index and term are not enough: a single store
    * started on an old copy of its volume reuses both, and would append its entries to the other copy's history.
    */
-  #hasSameTip({ tip, tipCrc }: Pick<Chain, 'tip' | 'tipCrc'>): boolean {
-    const own = tipCrc === 0 ? 0 : this.#crcAt(tip.index);
-    return own === 0 || own === tipCrc;
+  #hasSameTip(state: Chain): boolean {
+    const own = this.#ownTipCrc(state);
+    return !own || own === state.tipCrc;
   }
 
-  /** Returns the CRC-32 of the entry at `index`, or 0 if the log no longer has the entry. */
-  #crcAt(index: LogIndex): number {
-    const entry = this.#shard.replicated.native.entry(index);
-    return entry === null ? 0 : crc32(entry.data);
+  /** Returns 0 if there is nothing to compare, and undefined if the local entry has to be read from disk first. */
+  #ownTipCrc({ tip, tipCrc }: Chain): number | undefined {
+    if (tipCrc === 0 || tip.index > this.#applied.index) return 0;
+    const crc = this.#log.crcAt(tip.index);
+    if (crc) this.#ownTip = { index: tip.index, crc };
+    return crc ?? (this.#ownTip?.index === tip.index ? this.#ownTip.crc : undefined);
+  }
+
+  async #readTipCrc(chain: OwnChain, { tip: { index } }: Chain): Promise<void> {
+    const crc = await this.#log.readCrc(index, () => chain === this.#chain);
+    if (chain === this.#chain) this.#ownTip = { index, crc };
   }
 
   #isLogDue({ tip }: Chain): boolean {
@@ -463,7 +484,7 @@ export class Uploader {
    * check.
    */
   async #findLateObject(chain: OwnChain): Promise<void> {
-    const late = await chain.lateObjects?.search((log) => chain === this.#chain && this.#isForeign(log));
+    const late = await chain.lateObjects?.search((log) => this.#isForeign(chain, log));
     if (late === undefined) return;
     this.#auditAtMs = this.#shard.clock.now();
     const text = `another process has uploaded writes that shard ${late.shard} does not have, in ${this.#deps.options.archive}/${late.name}`;
@@ -475,13 +496,12 @@ export class Uploader {
    * Whether a log object ends with an entry that is not in this leader's history. False for a higher term, because a
    * newer leader of this cluster may have uploaded that object.
    */
-  #isForeign({ end, endCrc }: LogObject): boolean {
-    if (!this.#hasAllEntries || end.term > this.#applied.term) return false;
+  async #isForeign(chain: OwnChain, { end, endCrc }: LogObject): Promise<boolean> {
+    if (chain !== this.#chain || !this.#hasAllEntries || end.term > this.#applied.term) return false;
     const progress = { applied: end, archived: end, due: end };
-    return (
-      !descends(this.#shard.machine.terms, this.#applied, progress, true) ||
-      !this.#hasSameTip({ tip: end, tipCrc: endCrc })
-    );
+    if (!descends(this.#shard.machine.terms, this.#applied, progress, true)) return true;
+    const own = endCrc === 0 ? 0 : await this.#log.readCrc(end.index, () => chain === this.#chain);
+    return own !== 0 && own !== endCrc;
   }
 
   get #hasAllEntries(): boolean {
@@ -503,21 +523,19 @@ export class Uploader {
     const { tip: from } = state;
     const applied = this.#applied.index;
     const boundary = this.#boundary?.index ?? 0;
-    const excerpt = replicated.native.excerpt(
-      from.index,
-      from.index < boundary ? boundary : applied,
-      OBJECT_BYTES,
-    );
-    if (excerpt === null) return;
-    const { bytes, lastIndex, wallMs } = excerpt;
-    const end = { index: lastIndex, term: driver.raft.termAt(lastIndex) ?? 0 };
     const [cutAtMs, currentAtMs] = [clock.now(), this.#currentAtMs];
-    const facts = { from, end, wallMs, endCrc: this.#crcAt(lastIndex), sizeBytes: bytes.length };
+    const range = [from.index, from.index < boundary ? boundary : applied, OBJECT_BYTES] as const;
+    // A read from disk counts as large, so that the shards do not all hold one at the same time.
+    chain.isLarge = true;
+    const isWanted = () => chain === this.#chain && !this.#deps.isInDoubt() && this.contains(from);
+    const excerpt = replicated.native.excerpt(...range) ?? (await this.#log.readBack(...range, isWanted));
+    if (excerpt === null) return;
+    const { bytes, lastIndex, lastCrc, wallMs } = excerpt;
+    const end = { index: lastIndex, term: driver.raft.termAt(lastIndex) ?? 0 };
+    const facts = { from, end, wallMs, endCrc: lastCrc, sizeBytes: bytes.length };
     const name = names.log({ ...chain.target, shard }, facts);
     chain.isLarge = bytes.length > LARGE_BYTES;
-    await this.#put(chain, name, bytes).finally(() => {
-      chain.isLarge = false;
-    });
+    await this.#put(chain, name, bytes);
     const { logBytes, logCount, sinceMs = wallMs || undefined } = state;
     chain.state = {
       ...state,
@@ -539,7 +557,7 @@ export class Uploader {
     const upload = new SnapshotUpload({
       ...this.#shard,
       mayTake: () => !this.#shard.snapshots.needsKeyspace,
-      crcAt: (index) => this.#crcAt(index),
+      crcAt: (index) => this.#log.crcAt(index) ?? 0,
       nameOfPart: (id, number) => names.part(place, id, number),
       put: (name, bytes) => this.#put(chain, name, bytes),
       discard: (parts) => this.#deps.archive.discard(parts),

@@ -41,7 +41,8 @@ export function lastEntries(dir: string, count: number): ListedEntry[] {
   return Array.from({ length: bootstrap.shards }).flatMap((_, shard) => {
     const location = { dir: shardDirectory(dir, shard), shard, clusterId: bootstrap.logId };
     const listed: ListedEntry[] = [];
-    for (const entry of LogFile.read(location, undefined).entries.toReversed()) {
+    const { entries } = LogFile.read(location, undefined);
+    for (const entry of entries.backFrom(entries.lastIndex)) {
       if (listed.length === count) break;
       listed.push(...listEntries(shard, [entry]));
     }
@@ -50,10 +51,10 @@ export function lastEntries(dir: string, count: number): ListedEntry[] {
 }
 
 /** Describes the `entries` that contain client requests, and skips the rest. */
-export function listEntries(shard: number, entries: readonly Entry[]): ListedEntry[] {
-  return entries.flatMap(({ index, kind, data }) => {
+export function listEntries(shard: number, entries: Iterable<Entry>): ListedEntry[] {
+  return Array.from(entries, ({ index, kind, data }) => {
     return (kind === 'configuration' ? undefined : listEntry(shard, index, data)) ?? [];
-  });
+  }).flat();
 }
 
 /**

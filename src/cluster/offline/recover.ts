@@ -194,7 +194,7 @@ function readEnd(
   { entries, base, salvage }: ReadLog,
   before: number | undefined,
 ): RecoveredShard {
-  const endIndex = base.index + entries.length;
+  const endIndex = entries.lastIndex;
   const lastIndex = before === undefined ? endIndex : before - 1;
   if (lastIndex < base.index || (before ?? 0) > endIndex) {
     const text = `the log of shard ${shard} in ${dir} does not contain entry ${before}`;
@@ -204,14 +204,13 @@ function readEnd(
         : `it ends at ${endIndex}`;
     throw new HoldfastError('NOT_FOUND', `${text}, because ${reason}. See its entries with --list`);
   }
-  const kept = entries.slice(0, lastIndex - base.index);
-  const time = newestTime(kept);
-  const dropped = listEntries(shard, entries.slice(lastIndex - base.index));
+  const time = newestTime(entries.backFrom(lastIndex));
+  const dropped = listEntries(shard, entries.after(lastIndex));
   const newestAt = time === undefined ? undefined : new Date(time.wallMs);
   return {
     shard,
     lastIndex,
-    lastTerm: (kept.at(-1) ?? base).term,
+    lastTerm: entries.termAt(lastIndex) ?? base.term,
     newestAt,
     dropped,
     ...(salvage && { salvage }),

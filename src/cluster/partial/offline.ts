@@ -70,7 +70,7 @@ export async function storedConfiguration(
   log.close();
   const fields = base.index === 0 ? undefined : await fieldsOf(SnapshotFiles.open(path).path(base));
   if (fields?.has(DROPPED_FIELD)) return undefined;
-  const entry = entries.findLast(({ kind }) => kind === 'configuration');
+  const entry = entries.samples().findLast(({ kind }) => kind === 'configuration');
   if (entry !== undefined) return decodeConfiguration(entry.data);
   const text = fields?.get(MEMBERS_FIELD);
   if (text === undefined) return firstConfiguration(bootstrap, shard);

@@ -23,12 +23,20 @@ export interface Allowance {
   readonly archivedIndex?: LogIndex | undefined;
 }
 
-/** Maximum combined log size retained for followers. A follower that lags further needs another snapshot. */
+/** Combined log size that may always be retained for followers. A follower that lags further needs another snapshot. */
 const KEPT_BYTES_MAX = 256 * 1024 * 1024;
 /** Writes are throttled so that, at the current rate, a follower has this long to catch up before the limit is hit. */
 const CATCH_UP_MS = 10_000;
 /** The floor of the throttled write rate, in bytes per millisecond. */
 const RATE_MIN = 1024;
+
+/**
+ * Returns the combined log size that may be retained for followers. On disk it costs no memory (rule R11), and is twice
+ * the budget. A new follower can start a whole budget behind, which must not throttle writes (see {@link writeRate}).
+ */
+export function keptBytesMax({ logBytesMax }: Allowance, isOnDisk: boolean): number {
+  return Math.max(KEPT_BYTES_MAX, isOnDisk ? 2 * logBytesMax : 0);
+}
 
 /**
  * Returns, for each follower, the index after which it needs the log: its `match` in the `replicate` state, and
@@ -62,12 +70,13 @@ export function compactIndex(
   entryId: EntryId,
   { logBytesMax, share, shardCount, otherLagBytes, cheapIndex = 0, archivedIndex = entryId.index }: Allowance,
   sent: SentSnapshots,
+  keptBytes = KEPT_BYTES_MAX,
 ): LogIndex {
   const small = raft.lowestIndexWithin(entryId.index, (share * logBytesMax) / 4);
   const recent = Math.min(archivedIndex, Math.max(small, cheapIndex));
   const needed = Math.min(recent, ...positions(raft.followers(), sent));
   if (needed === recent) return recent;
-  const allBytesMax = Math.max(logBytesMax, KEPT_BYTES_MAX);
+  const allBytesMax = Math.max(logBytesMax, keptBytes);
   const bytesMax = Math.max(allBytesMax - otherLagBytes, allBytesMax / shardCount);
   return Math.min(archivedIndex, Math.max(needed, raft.lowestIndexWithin(entryId.index, bytesMax)));
 }

@@ -4,7 +4,7 @@ import type { LogContent, LogRecord } from '../../disk/log-content.js';
 import type { NativeLogQueue } from '../../native/addon-disk.js';
 import type { EntryId, LogIndex } from '../../raft/types.js';
 
-/** Returns the size of the entries in memory after `index`. */
+/** Returns the size of the entries after `index`, whether they are in memory or not. */
 export type BytesAfter = (index: LogIndex) => number;
 
 /** Where the log of one shard is stored. */
@@ -41,7 +41,9 @@ export abstract class LogStorage {
 }
 
 /** An open log with its content: the term and vote, the newest snapshot, and the entries after it. */
-export interface StoredLog extends Omit<LogContent, 'droppedBytes'> {
+export interface StoredLog extends Pick<LogContent, 'hardState' | 'base'> {
+  /** Undefined without a directory. If `base` has been replaced since they were read, only those that continue it count. */
+  readonly entries: LogContent['entries'] | undefined;
   readonly log: LogStorage;
 }
 

@@ -24,7 +24,14 @@ import type { CallerId, DriverStatus, PostFromShard } from '../protocol.js';
 import type { ShardTransport } from '../transport.js';
 import type { Alarm } from './alarm.js';
 import type { Barriers } from './barriers.js';
-import { type Allowance, compactIndex, lagBytes, type SentSnapshots, writeRate } from './compaction.js';
+import {
+  type Allowance,
+  compactIndex,
+  keptBytesMax,
+  lagBytes,
+  type SentSnapshots,
+  writeRate,
+} from './compaction.js';
 import { Digests } from './digests.js';
 import type { GroupClock } from './group-clock.js';
 import { ShardHooks } from './hooks.js';
@@ -321,16 +328,25 @@ export class ShardDriver {
   /** Compacts the log after a snapshot at `entryId`, retaining the entries that followers or the archive still need. */
   compact(entryId: EntryId, allowance: Allowance, sent: SentSnapshots): void {
     const followed = withoutReplicas(this.raft, this.#deps.transport, sent);
-    const index = compactIndex(followed, entryId, allowance, sent);
+    const index = compactIndex(followed, entryId, allowance, sent, this.#keptBytesMax(allowance));
     for (const part of [this.raft, this.#deps.machine]) part.compact(index);
   }
 
   /** Throttles writes while a follower lags (see {@link writeRate}). Returns the bytes that followers still need. */
   limitWrites(sent: SentSnapshots, allowance: Allowance): number {
     this.#deps.replicated.native.setWriteRate(
-      writeRate(withoutReplicas(this.raft, this.#deps.transport), sent, allowance),
+      writeRate(
+        withoutReplicas(this.raft, this.#deps.transport),
+        sent,
+        allowance,
+        this.#keptBytesMax(allowance),
+      ),
     );
     return lagBytes(this.raft, withoutReplicas(this.raft, this.#deps.transport, sent).followers(), sent);
+  }
+
+  #keptBytesMax(allowance: Allowance): number {
+    return keptBytesMax(allowance, this.#deps.log.queue !== undefined);
   }
 
   /** Sets whether this leader sends a snapshot, rather than the whole log, to an empty follower (rule S6). */

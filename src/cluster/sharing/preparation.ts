@@ -77,7 +77,11 @@ async function openLog(
 ) {
   let bytesAfter: BytesAfter = () => 0;
   const location = { dir: shardDirectory(dir, shard), shard, clusterId, versions: native.clusterVersions };
-  const { writer, content } = await standby.disk.open(location, standby.onLogError);
+  const { writer, content } = await standby.disk.open(
+    location,
+    standby.onLogError,
+    standby.logOf(shard)?.applied,
+  );
   const stored = { ...content, log: new DiskLog(writer, content.base, (index) => bytesAfter(index)) };
   return {
     missingBytes: () => missingBytes(standby.logOf(shard), stored, keyspace),
@@ -91,9 +95,9 @@ async function openLog(
 /** Estimates the bytes that `Promotion.storeApplied` will write, using the keyspace's memory usage for a snapshot. */
 function missingBytes(replicated: ReplicatedLog | undefined, stored: StoredLog, keyspace: number): number {
   if (replicated === undefined || stored.base.index > replicated.applied) return 0;
-  const missing = new Promotion().missingEntries(replicated, stored);
-  if (missing === undefined) return Math.max(1, native.statistics(keyspace).memoryBytes);
-  return missing.reduce((sum, { data }) => sum + Math.max(1, data.length), 0);
+  const last = new Promotion().lastStored(replicated, stored);
+  if (last === undefined) return Math.max(1, native.statistics(keyspace).memoryBytes);
+  return replicated.native.bytesAfter(last) - replicated.native.bytesAfter(replicated.applied);
 }
 
 /**

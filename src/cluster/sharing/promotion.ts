@@ -6,7 +6,8 @@
  * cluster relies on the entries acknowledged from that disk, and reads from memory must never go back in time.
  */
 import { HoldfastError } from '../../base/errors.js';
-import type { Entry, EntryId, HardState, LogIndex, Term } from '../../raft/types.js';
+import { invariant } from '../../raft/invariant.js';
+import type { EntryId, HardState, LogIndex, Term } from '../../raft/types.js';
 import type { Restored } from '../backup/restore.js';
 import type { BytesAfter, StoredLog } from '../shard/log-storage.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
@@ -58,17 +59,19 @@ export class Promotion {
       return { stored, state: undefined };
     }
     const state = { ...machine.save(), configuration: replicated.configurations.at(applied.index) };
-    const missing = this.missingEntries(replicated, stored);
-    if (missing === undefined) {
+    const last = this.lastStored(replicated, stored);
+    if (last === undefined) {
       await store.save(machine.id, () => ({ entryId: applied, state }), new AbortController().signal);
       await log.setBase(applied);
       log.compact(applied.index);
       await store.keepOnly(applied);
-      return { stored: { ...stored, base: applied, entries: [] }, state };
+      return { stored: { ...stored, base: applied }, state };
     }
-    log.append(missing.map((entry) => ({ type: 'entry', entry })));
+    // If nothing is missing, the entries beyond the applied index are kept, because the process that wrote them may have
+    // acknowledged them. Otherwise they conflict with a committed entry and are truncated (rule R1).
+    if (last < applied.index) this.replaceAfter(last, replicated, stored);
     await log.drained();
-    return { stored: { ...stored, entries: this.entriesAfter(stored.entries, missing) }, state };
+    return { stored, state };
   }
 
   /**
@@ -80,25 +83,21 @@ export class Promotion {
     return term > stored.term ? { term, vote: 0 } : stored;
   }
 
-  /** Returns the applied entries missing on disk, or undefined if the in-memory log no longer has all of them. */
-  missingEntries(replicated: ReplicatedLog, stored: StoredLog): Entry[] | undefined {
+  /** Returns the last applied entry that is on disk, or undefined if the in-memory log no longer has all later ones. */
+  lastStored(replicated: ReplicatedLog, stored: StoredLog): LogIndex | undefined {
     const { base, applied } = replicated;
     if (base.index > stored.base.index && termAt(stored, base.index) !== base.term) return undefined;
     // By Raft's log matching property, the logs are identical up to the first match found searching backwards.
     const start = Math.max(base.index, stored.base.index);
-    let equal = applied;
+    let equal = Math.min(applied, stored.entries?.lastIndex ?? start);
     while (equal > start && termAt(stored, equal) !== replicated.term(equal)) equal--;
-    return Array.from({ length: applied - equal }, (_, at) => replicated.entry(equal + 1 + at));
+    return equal;
   }
 
-  /**
-   * Returns the on-disk entries after `missing` has been written (R1). If nothing was missing, the entries beyond the
-   * applied index are kept, because the process that wrote them may have acknowledged them. Otherwise they conflict
-   * with a committed entry and are truncated.
-   */
-  entriesAfter(stored: readonly Entry[], missing: readonly Entry[]): readonly Entry[] {
-    const [first] = missing;
-    return first === undefined ? stored : [...stored.filter(({ index }) => index < first.index), ...missing];
+  /** Replaces the stored entries after `index` by those that the replica has applied. */
+  replaceAfter(index: LogIndex, replicated: ReplicatedLog, { entries, log }: StoredLog): void {
+    invariant(entries !== undefined && log.queue !== undefined, 'W5: a promoted process has a log on disk');
+    replicated.native.storeApplied(index, entries.native, log.queue);
   }
 
   /**
@@ -118,8 +117,8 @@ export class Promotion {
 }
 
 /** Returns undefined if `index` is before the snapshot or after the end. */
-function termAt({ base, entries }: StoredLog, index: LogIndex): Term | undefined {
-  return index === base.index ? base.term : entries[index - base.index - 1]?.term;
+function termAt({ entries }: StoredLog, index: LogIndex): Term | undefined {
+  return entries?.termAt(index);
 }
 
 /**
@@ -131,7 +130,7 @@ function refuseLostEntry(stored: StoredLog, applied: EntryId, term: Term): void 
   const { base, entries } = stored;
   const isCovered = base.index > applied.index;
   if (isCovered ? base.term >= applied.term : termAt(stored, applied.index) === applied.term) return;
-  if (base.index < applied.index && (entries.at(-1) ?? base).term <= term) return;
+  if (base.index < applied.index && (entries?.termAt(entries.lastIndex) ?? base.term) <= term) return;
   const text = `this process has a write that the cluster has since lost (log entry ${applied.index})`;
   throw new HoldfastError('FAULTED', `${text}; open the store again`);
 }

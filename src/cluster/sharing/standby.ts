@@ -16,7 +16,7 @@ const ALERT_MS = 2_000;
 const YIELD_MS = 200;
 /** After releasing the lock for a process with more complete options, how long this process leaves the lock to it. */
 const PASSED_ON_MS = 1_000;
-/** Backoff after a failed promotion. Each attempt reads all logs, and keeps other processes from the lock meanwhile. */
+/** Backoff after a failed promotion. Each attempt reads the logs, and keeps other processes from the lock meanwhile. */
 const RETRY_PAUSES = { minMs: 200, maxMs: 5_000 } as const;
 
 /** One period for which a process waits for its directory's lock. Decides when to try the lock (rules W3 and W7). */

@@ -32,6 +32,7 @@ export interface SnapshotsDriver
     Raft,
     | 'status'
     | 'base'
+    | 'compact'
     | 'followers'
     | 'members'
     | 'bytesAfter'

@@ -347,12 +347,11 @@ export class Snapshots {
     await log.setBase(entryId);
     budget.compacted(shard, bytes);
     this.#trim(entryId);
-    this.shortenFiles(entryId);
+    this.shortenFiles();
   }
 
-  protected shortenFiles(entryId: EntryId): void {
-    this.#deps.log.compact(entryId.index);
-    // This cannot replace the call above, because it deletes nothing if an entry follows the snapshot.
+  /** Removes the newest segment too, if necessary. That deletes nothing if an entry follows the snapshot. */
+  protected shortenFiles(): void {
     if (this.#freesVolume) this.#deps.log.compact(Number.POSITIVE_INFINITY);
   }
 
@@ -364,6 +363,8 @@ export class Snapshots {
   #trim(entryId: EntryId): void {
     this.#trimmedAt = this.#deps.budget.compactions;
     this.removeEntries(entryId);
+    // The files keep all retained entries, because they may be the only place that has them (rule R11).
+    this.#deps.log.compact(this.#deps.driver.raft.base.index);
   }
 
   protected removeEntries(entryId: EntryId): void {
@@ -373,6 +374,7 @@ export class Snapshots {
     const cheapIndex = hasFeeds()
       ? 0
       : indexBeforeWork(machine, entryId.index, budget.workMsMax / allowance.shardCount);
+    if (this.#freesVolume) driver.raft.compact(entryId.index);
     driver.compact(
       entryId,
       { ...allowance, cheapIndex, archivedIndex: this.#deps.archivedIndex?.() },

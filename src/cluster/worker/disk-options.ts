@@ -14,6 +14,7 @@ export function diskOptionsOf(
     keyspace: shards[0]?.keyspace,
     fsync: settings.fsync,
     segmentBytes: Math.min(limits.logSegmentBytes, Math.max(limits.logSegmentBytesMin, partBytes)),
+    pageBytes: Math.max(limits.logPageBytesMin, limits.logPageBytes / shards.length),
     syncDurations,
     onShortage: (shortage) =>
       post({

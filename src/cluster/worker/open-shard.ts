@@ -12,7 +12,7 @@ import { Raft } from '../../raft/raft.js';
 import type { RaftOptions } from '../../raft/types.js';
 import type { Work } from '../../status/progress.js';
 import type { Backups } from '../backup/backups.js';
-import { newestTime } from '../entry-payload.js';
+import { timeOf } from '../entry-payload.js';
 import type { LeaderReports } from '../leader-reports.js';
 import { MemberChanges, type MemberChangesDeps } from '../members/member-changes.js';
 import { VersionChanges } from '../members/version-changes.js';
@@ -22,6 +22,7 @@ import type { Alarm } from '../shard/alarm.js';
 import { GroupClock } from '../shard/group-clock.js';
 import type { ShardHooks } from '../shard/hooks.js';
 import { type BytesAfter, DiskLog, MemoryLog, type StoredLog } from '../shard/log-storage.js';
+import { LogUpkeep } from '../shard/log-upkeep.js';
 import { type Platform, timedIo } from '../shard/platform.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
 import { ShardDriver, type ShardDriverDeps } from '../shard/shard-driver.js';
@@ -67,6 +68,7 @@ export interface OpenedShard {
   readonly driver: ShardDriver;
   readonly replicated: ReplicatedLog;
   readonly snapshots: Snapshots;
+  readonly upkeep: LogUpkeep;
   readonly members: MemberChanges;
   readonly versions: VersionChanges;
   /** Aborts snapshot transfers and closes the log. The driver must already be stopped. */
@@ -162,11 +164,13 @@ function withDriver(
     bootstrap.copies === undefined
       ? { members: new MemberChanges(changing), snapshots: new Snapshots(parts) }
       : openPartialModeShard({ ...parts, kept: undefined, settings }, changing);
+  const keepsAllChanges = () => parts.hasFeeds() || settings.snapshotLogBytes !== undefined;
   deps.backups.uploads?.add({ ...parts, snapshots });
   return {
     driver,
     replicated,
     snapshots,
+    upkeep: new LogUpkeep({ ...parts, snapshots, keepsAllChanges }),
     members,
     versions,
     close: async () => {
@@ -197,7 +201,7 @@ async function load(
 ): Promise<Loaded> {
   const { kept, bootstrap } = deps;
   if (kept === undefined) machine.hashBy(bootstrap.hashSecret);
-  if (kept === undefined && found.base.index === 0 && found.entries.length === 0) {
+  if (kept === undefined && found.base.index === 0 && !found.entries?.length) {
     const hasLeader = () => deps.reports.get(deps.shard) !== undefined;
     const restored = await deps.backups.restore.prepare({
       ...deps,
@@ -241,6 +245,7 @@ function newLog(deps: ShardDeps, { stored, state, isRestored }: Loaded): Replica
   const options: NativeLogOptions = {
     ...LIMITS,
     ...raft.limits,
+    memoryBytesMax: (raft.limits.memoryBytesMax ?? LIMITS.memoryBytesMax) / bootstrap.shards,
     shard,
     machine: keyspace,
     id: deps.self,
@@ -251,6 +256,7 @@ function newLog(deps: ShardDeps, { stored, state, isRestored }: Loaded): Replica
     // After quorum loss, a cluster without data directories can restart from the logs of a minority. Then, as after a
     // power failure, the leader can be missing entries that we applied (rule L6).
     isUnsynced: isUnsynced(deps) || bootstrap.isDurable === false,
+    isStandby: deps.setup.joined !== undefined,
     isNonHost: isPartialMode(deps),
     oldestVersion: versions.oldest,
     newestVersion: versions.newest,
@@ -258,16 +264,13 @@ function newLog(deps: ShardDeps, { stored, state, isRestored }: Loaded): Replica
   };
   const configuration = state?.configuration ?? firstConfiguration(bootstrap, shard);
   if (kept !== undefined) logDriver.logs.suspend(shard);
-  const replicated = new Log(
-    (fields) => logDriver.logs.open(options, fields, log.queue),
-    configuration,
-    entries,
-  );
+  const replicated = new Log((fields) => logDriver.logs.open(options, fields, log.queue), configuration);
+  if (entries !== undefined) replicated.native.recoverStored(entries.native);
   if (kept !== undefined) logDriver.logs.continueSuspended(shard, clock.now());
   // The snapshot may cover pending requests of this process, whose entries will never be applied here (rule X2).
   if (kept !== undefined && isRestored && state !== undefined)
     replicated.native.snapshotLoaded(clock.now(), state.time);
-  const time = newestTime(entries) ?? state?.time;
+  const time = timeOf(replicated.native.newestHeader()) ?? state?.time;
   // A shard that was restored without any entries has no clock reading yet.
   if (time !== undefined && time.wallMs > 0)
     replicated.native.recoverClock(clock.now(), time, deps.isSameBoot);
@@ -352,7 +355,12 @@ async function recover(deps: ShardDeps, dir: string | undefined, bytesAfter: Byt
   if (kept?.opened !== undefined) return kept.opened(bytesAfter);
   if (dir === undefined) {
     const nothing = { index: 0, term: 0 };
-    return { log: new MemoryLog(bytesAfter), hardState: { term: 0, vote: 0 }, base: nothing, entries: [] };
+    return {
+      log: new MemoryLog(bytesAfter),
+      hardState: { term: 0, vote: 0 },
+      base: nothing,
+      entries: undefined,
+    };
   }
   const location = { dir, shard, clusterId: bootstrap.logId, versions: deps.platform.versions };
   const { writer, content } = await disk.open(location, ({ code, message }) => fault({ code, message }));

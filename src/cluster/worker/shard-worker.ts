@@ -605,10 +605,10 @@ export class ShardWorker {
   #tick(maintains: boolean): void {
     const wasSuspended = this.#wasSuspended();
     const now = this.#platform.clock.now();
-    for (const { driver, snapshots, members, versions } of this.#shards.values()) {
+    for (const { driver, upkeep, snapshots, members, versions } of this.#shards.values()) {
       if (wasSuspended) driver.stepDown();
       if (maintains) driver.hooks.maintain();
-      if (maintains) for (const part of [snapshots, members, versions]) part.tick();
+      if (maintains) for (const part of [upkeep, snapshots, members, versions]) part.tick();
       const { wakeAt } = driver;
       if (maintains || now >= wakeAt) driver.tick(driver.leads && this.#waitsForDisks(driver));
       else this.alarm.set(wakeAt);

@@ -220,6 +220,7 @@ export class MemoryArchive {
     const excerpt = (_: number, lastIndex: number) => ({
       bytes: Buffer.alloc(12),
       lastIndex,
+      lastCrc: 0,
       wallMs: clock.wall(),
     });
     return {
@@ -227,7 +228,7 @@ export class MemoryArchive {
       clock,
       machine,
       driver: { leads: true, raft, hooks, holdApply() {} },
-      replicated: { native: { excerpt, entry: () => null } },
+      replicated: { base, applied: 0, native: { excerpt, entry: () => null } },
       snapshots: {},
       store: {
         unlessLocked: <R>(step: () => R) => step(),

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { compactIndex, writeRate } from '../../../src/cluster/shard/compaction.js';
+import { compactIndex, keptBytesMax, writeRate } from '../../../src/cluster/shard/compaction.js';
 import { LogBudget } from '../../../src/cluster/snapshot/log-budget.js';
 import type { FollowerStatus } from '../../../src/raft/types.js';
 
@@ -46,6 +46,13 @@ describe('the shards of a process (S5)', () => {
     const kept = 1_000 - compactIndex(raft, { index: 1_000, term: 1 }, allowance, sent);
     return { kept, isSlowed: Number.isFinite(writeRate(raft, sent, allowance)) };
   }
+
+  it('do not throttle writes for a new follower that starts a large log on disk', () => {
+    const raft = { followers: () => [follower(2, 0, 'snapshot')], bytesAfter: () => 390 * MiB };
+    const allowance = new LogBudget(400 * MiB, 1).allowanceOf(0);
+    const rate = writeRate(raft, new Map([[2, 0]]), allowance, keptBytesMax(allowance, true));
+    expect(rate).toBe(Number.POSITIVE_INFINITY);
+  });
 
   it('share one budget for the entries retained for followers', () => {
     const budget = new LogBudget(64 * MiB, 16);

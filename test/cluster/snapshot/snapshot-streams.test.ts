@@ -113,6 +113,7 @@ class Peer {
         snapshotFields: () => ({}),
       },
       raft: {
+        compact() {},
         base: this.base,
         followers: () => [],
         members: { configuration: { ...configuration, departures: this.departures }, committed: true },

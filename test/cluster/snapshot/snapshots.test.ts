@@ -110,6 +110,9 @@ const setUp = (overrides: Overrides = {}) => {
       },
       raft: {
         base: { index: 0, term: 0 },
+        compact(index) {
+          Object.assign(this.base, { index });
+        },
         followers: () => [],
         members: { configuration: { members: [], outgoing: [] }, committed: true },
         status: () => status,

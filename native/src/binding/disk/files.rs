@@ -2,11 +2,12 @@
 
 use super::super::log::{closed, entry_id};
 use super::super::runtime::guard::{Refused, finalize, guarded};
+use super::entries::{LogContent, LogEntries};
 use super::values::{
-    LogContent, LogEntryId, LogHardState, LogLocation, LogPosition, LogWriteOptions, NewEntry, NewRecord,
-    TestDevice, on_device, or_throw, parse_id, parse_records, string_of,
+    LogEntryId, LogLocation, LogPosition, LogWriteOptions, NewRecord, TestDevice, on_device, or_throw,
+    parse_id, parse_records, string_of,
 };
-use crate::disk::{self, Content, Device, Error, SystemDevice};
+use crate::disk::{self, Device, Error, Recovered, SystemDevice};
 use napi::Env;
 use napi_derive::napi;
 use std::path::Path;
@@ -18,7 +19,7 @@ finalize!(LogFile);
 pub struct LogFile {
     /// `None` once it is closed.
     file: Option<disk::LogFile>,
-    content: Content,
+    content: Option<Recovered>,
 }
 
 #[napi(catch_unwind)]
@@ -42,7 +43,7 @@ pub fn log_file_open(env: &Env, location: LogLocation, options: LogWriteOptions)
         guarded(|| or_throw(env, disk::LogFile::open(location.parse()?, options.parse()?)))?;
     Ok(LogFile {
         file: Some(file),
-        content,
+        content: Some(content),
     })
 }
 
@@ -61,8 +62,11 @@ impl LogFile {
 #[napi]
 impl LogFile {
     #[napi(catch_unwind)]
-    pub fn take_content<'env>(&mut self, env: &'env Env) -> Result<LogContent<'env>, Refused> {
-        guarded(|| LogContent::new(env, std::mem::take(&mut self.content)))
+    pub fn take_content(&mut self) -> Result<LogContent, Refused> {
+        Ok(LogContent::recovered(
+            self.content.take().ok_or_else(closed)?,
+            None,
+        ))
     }
 
     #[napi(catch_unwind)]
@@ -136,13 +140,14 @@ impl LogFile {
 }
 
 #[napi(catch_unwind)]
-pub fn log_read<'env>(
-    env: &'env Env,
-    location: LogLocation,
-    boot_id: Option<String>,
-) -> Result<LogContent<'env>, Refused> {
+pub fn log_read(env: &Env, location: LogLocation, boot_id: Option<String>) -> Result<LogContent, Refused> {
     let (location, boot) = (location.parse()?, boot_id.as_deref().map(parse_id).transpose()?);
-    guarded(|| LogContent::new(env, or_throw(env, disk::read_log(&location, boot))?))
+    guarded(|| {
+        Ok(LogContent::recovered(
+            or_throw(env, disk::scan_log(&location, boot))?,
+            None,
+        ))
+    })
 }
 
 #[napi(object)]
@@ -188,18 +193,18 @@ pub fn log_paths(env: &Env, dir: String) -> Result<LogPaths, Refused> {
 }
 
 #[napi(object, object_from_js = false)]
-pub struct LogSalvage<'env> {
-    pub content: LogContent<'env>,
+pub struct LogSalvage {
+    pub content: LogContent,
     pub missing_bytes: f64,
 }
 
 #[napi(catch_unwind)]
-pub fn log_read_salvage<'env>(
-    env: &'env Env,
+pub fn log_read_salvage(
+    env: &Env,
     location: LogLocation,
     snapshot: LogEntryId,
     closed_at: Option<LogPosition>,
-) -> Result<Option<LogSalvage<'env>>, Refused> {
+) -> Result<Option<LogSalvage>, Refused> {
     let (location, snapshot) = (location.parse()?, entry_id(snapshot.index, snapshot.term));
     guarded(|| {
         let Some(salvaged) = or_throw(
@@ -210,7 +215,7 @@ pub fn log_read_salvage<'env>(
             return Ok(None);
         };
         let (content, missing_bytes) = (
-            LogContent::new(env, salvaged.content)?,
+            LogContent::salvaged(salvaged.content),
             salvaged.missing_bytes as f64,
         );
         Ok(Some(LogSalvage {
@@ -221,23 +226,9 @@ pub fn log_read_salvage<'env>(
 }
 
 #[napi(catch_unwind)]
-pub fn log_write_salvage(
-    env: &Env,
-    location: LogLocation,
-    hard_state: LogHardState,
-    snapshot: LogEntryId,
-    entries: Vec<NewEntry>,
-) -> Result<(), Refused> {
+pub fn log_write_salvage(env: &Env, location: LogLocation, salvaged: &mut LogEntries) -> Result<(), Refused> {
     guarded(|| {
-        let content = Content {
-            hard_state: hard_state.into(),
-            base: entry_id(snapshot.index, snapshot.term),
-            entries: entries
-                .into_iter()
-                .map(NewEntry::parse)
-                .collect::<Result<_, _>>()?,
-            dropped_bytes: 0,
-        };
+        let content = salvaged.take_salvaged()?;
         or_throw(
             env,
             disk::write_salvage(&mut SystemDevice, &location.parse()?, content),

@@ -4,9 +4,11 @@
     reason = "`src/native/addon-disk.ts` describes the methods and fields"
 )]
 
+mod entries;
 mod files;
 mod queue;
 mod thread;
 mod values;
 
+pub(super) use entries::LogEntries;
 pub(super) use queue::LogQueue;

@@ -4,9 +4,9 @@ use super::super::log::{closed, listen, mailbox_of};
 use super::super::runtime::guard::{Refused, finalize, guarded};
 use super::super::state_machine::IO;
 use super::LogQueue;
-use super::values::{DiskFailure, LogContent, LogLocation, LogWriteOptions, TestDevice};
+use super::entries::LogContent;
+use super::values::{DiskFailure, LogLocation, LogWriteOptions, TestDevice};
 use crate::disk::{DiskThread, Event, Shared, Shortage, Task, Writer};
-use napi::Env;
 use napi_derive::napi;
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
@@ -33,16 +33,16 @@ pub struct Disk {
 
 #[napi(object, object_from_js = false)]
 #[derive(Default)]
-pub struct DiskEvent<'env> {
+pub struct DiskEvent {
     pub event: String,
     pub log: Option<u32>,
-    pub content: Option<LogContent<'env>>,
+    pub content: Option<LogContent>,
     pub failure: Option<DiskFailure>,
     pub shortage: Option<String>,
 }
 
-impl<'env> DiskEvent<'env> {
-    fn new(env: &Env, event: Event) -> Result<DiskEvent<'env>, Refused> {
+impl From<Event> for DiskEvent {
+    fn from(event: Event) -> DiskEvent {
         let named = |event: &str, log| DiskEvent {
             event: event.into(),
             log,
@@ -53,9 +53,9 @@ impl<'env> DiskEvent<'env> {
             Shortage::Descriptors => "descriptors".into(),
             Shortage::Memory => "memory".into(),
         };
-        Ok(match event {
-            Event::Opened(log, content) => DiskEvent {
-                content: Some(LogContent::new(env, content)?),
+        match event {
+            Event::Opened(log, content, reads) => DiskEvent {
+                content: Some(LogContent::recovered(content, Some(reads))),
                 ..named("opened", Some(log))
             },
             Event::Finished(log) => named("finished", Some(log)),
@@ -69,7 +69,7 @@ impl<'env> DiskEvent<'env> {
                 ..named("shortage", None)
             },
             Event::Crashed => named("crashed", None),
-        })
+        }
     }
 }
 
@@ -120,15 +120,10 @@ impl Disk {
     }
 
     #[napi(catch_unwind)]
-    pub fn take_events<'env>(&self, env: &'env Env) -> Result<Vec<DiskEvent<'env>>, Refused> {
+    pub fn take_events(&self) -> Result<Vec<DiskEvent>, Refused> {
         let mut events = VecDeque::new();
         self.shared.events.take(&mut events);
-        guarded(|| {
-            events
-                .into_iter()
-                .map(|event| DiskEvent::new(env, event))
-                .collect()
-        })
+        guarded(|| Ok(events.into_iter().map(DiskEvent::from).collect()))
     }
 
     #[napi(catch_unwind)]
@@ -145,6 +140,11 @@ impl Disk {
     pub fn close(&mut self) {
         self.runner = Runner::Closed;
         self.shared.events.set_wake(None);
+    }
+
+    #[napi(catch_unwind)]
+    pub fn read(&mut self) -> Result<bool, Refused> {
+        self.step(Writer::read)
     }
 
     #[napi(catch_unwind)]

@@ -1,18 +1,15 @@
 //! Converts between the values of [`crate::disk`] and plain objects.
 
-use super::super::log::{copied, entry_id, kind_of};
+use super::super::log::{entry_id, kind_of};
 use super::super::runtime::guard::Refused;
-use crate::disk::{self, Content, Error, Id, Location, OpenFile, Position, SystemDevice, WriteOptions};
+use crate::disk::{self, Error, Id, Location, OpenFile, Position, SystemDevice, WriteOptions};
 use crate::log::{HardState, Record, StoredEntry};
 use crate::{heap, platform};
 use napi::Env;
-use napi::bindgen_prelude::{Buffer, BufferSlice, FnArgs, Function, Uint8Array};
+use napi::bindgen_prelude::{Buffer, FnArgs, Function, Uint8Array};
 use napi_derive::napi;
 use std::io;
 use std::path::Path;
-
-/// The size from which a pack takes no further entry. A whole log may not fit into one Buffer.
-const PACK_BYTES: usize = 16 * 1024 * 1024;
 
 #[napi(object)]
 pub struct LogLocation {
@@ -43,6 +40,8 @@ pub struct LogWriteOptions {
     pub is_unsynced: bool,
     pub segment_bytes: f64,
     pub boot_id: String,
+    pub page_bytes: f64,
+    pub applied: Option<f64>,
 }
 
 impl LogWriteOptions {
@@ -51,6 +50,8 @@ impl LogWriteOptions {
             is_unsynced: self.is_unsynced,
             segment_bytes: self.segment_bytes as u64,
             boot: parse_id(&self.boot_id)?,
+            page_bytes: self.page_bytes as u64,
+            applied: self.applied.map(|index| index as u64),
         })
     }
 }
@@ -135,39 +136,6 @@ pub fn parse_records(records: Vec<NewRecord>) -> Result<Vec<Record>, Refused> {
         parsed.extend(entry.map(NewEntry::parse).transpose()?.map(Record::Entry));
     }
     Ok(parsed)
-}
-
-#[napi(object, object_from_js = false)]
-pub struct LogContent<'env> {
-    pub hard_state: LogHardState,
-    pub base: LogEntryId,
-    pub packs: Vec<BufferSlice<'env>>,
-    pub dropped_bytes: f64,
-}
-
-impl<'env> LogContent<'env> {
-    /// Packs the entries, because a call of Node-API for each one would take seconds for a long log.
-    pub fn new(env: &Env, content: Content) -> Result<LogContent<'env>, Refused> {
-        let (mut packs, mut pack, mut entries) = (Vec::new(), Vec::new(), content.entries.into_iter());
-        while let Some(StoredEntry { entry_id, kind, data }) = entries.next() {
-            heap::reserve(&mut pack, size_of::<StoredEntry>() + data.len());
-            pack.extend(entry_id.term.to_le_bytes());
-            pack.push(kind as u8);
-            pack.extend((data.len() as u32).to_le_bytes());
-            pack.extend_from_slice(&data);
-            if pack.len() >= PACK_BYTES || entries.len() == 0 {
-                packs.push(copied(env, &pack)?);
-                pack.clear();
-            }
-        }
-        let (index, term) = (content.base.index as f64, content.base.term as f64);
-        Ok(LogContent {
-            hard_state: content.hard_state.into(),
-            base: LogEntryId { index, term },
-            packs,
-            dropped_bytes: content.dropped_bytes as f64,
-        })
-    }
 }
 
 #[napi(object)]

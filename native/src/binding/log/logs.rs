@@ -37,9 +37,11 @@ pub struct LogOptions {
     pub inflight_bytes_max: f64,
     pub inflight_messages_max: f64,
     pub uncommitted_bytes_max: f64,
+    pub memory_bytes_max: f64,
     pub heartbeat_ms: f64,
     pub timeout_ms: f64,
     pub is_unsynced: bool,
+    pub is_standby: Option<bool>,
     pub is_non_host: bool,
     pub oldest_version: u32,
     pub newest_version: u32,
@@ -60,11 +62,13 @@ impl From<LogOptions> for Options {
                 inflight_bytes: options.inflight_bytes_max as u64,
                 inflight_messages: options.inflight_messages_max as usize,
                 uncommitted_bytes: options.uncommitted_bytes_max as u64,
+                memory_bytes: options.memory_bytes_max as u64,
             },
             heartbeat_ms: options.heartbeat_ms,
             timeout_ms: options.timeout_ms,
             queue: None,
             is_unsynced: options.is_unsynced,
+            is_standby: options.is_standby == Some(true),
             outcome_source: OutcomeSource::new(options.is_non_host),
             versions: options.oldest_version as u16..=options.newest_version as u16,
             seed: options.seed as u64,
@@ -159,7 +163,7 @@ impl Logs {
     pub fn continue_suspended(&self, shard: u32, now: f64) -> Result<(), Refused> {
         self.shared.with(|state| {
             let previous = state.logs.continue_suspended(shard as u16, now)?;
-            let bytes = previous.bytes_after(0) as usize;
+            let bytes = previous.memory_bytes() as usize;
             drop_lazily(previous, bytes);
             Ok(())
         })

@@ -8,6 +8,7 @@ mod partial;
 mod raft;
 mod requests;
 mod state;
+mod stored;
 
 pub(super) use raft::{LogEntry, entry_id, kind_of};
 pub(super) use state::closed;

@@ -1,13 +1,13 @@
 //! The commands that the Raft core gives to the log of one shard. `requests.rs` has those of the shard's host.
 
 use super::super::runtime::guard::{Refused, finalize};
-use super::super::state_machine::{FAULTED, encoded};
+use super::super::state_machine::FAULTED;
 use super::copied;
 use super::state::{Shard, Shared, closed};
 use crate::lazy_free::drop_lazily;
 use crate::log::{
-    Conditions, Entries, Entry, EntryId, EntryKind, Excerpt, Fault, HardState, Leader, MemberId, Progress,
-    Supply, Voters,
+    Conditions, Entries, Entry, EntryId, EntryKind, Fault, HardState, Leader, MemberId, Progress, Supply,
+    Voters,
 };
 use crate::state_machine::MalformedPayload;
 use napi::Env;
@@ -35,17 +35,6 @@ pub struct LogEntry<'env> {
     pub kind: u32,
     /// A payload or a configuration.
     pub data: BufferSlice<'env>,
-}
-
-/// See [`Excerpt`].
-#[napi(object, object_from_js = false)]
-pub struct LogExcerpt<'env> {
-    /// The encoded entries.
-    pub bytes: BufferSlice<'env>,
-    /// The index of the last one.
-    pub last_index: f64,
-    /// The latest wall clock in them, or 0.
-    pub wall_ms: f64,
 }
 
 /// See [`crate::log::ConfigurationChange`].
@@ -143,9 +132,9 @@ impl ShardLog {
         remove: impl FnOnce(&mut Entries) -> Result<VecDeque<Entry>, Fault>,
     ) -> Result<(), Refused> {
         self.attempt(|log| {
-            let before = log.entries.bytes_after(0);
+            let before = log.entries.memory_bytes();
             let removed = remove(&mut log.entries)?;
-            drop_lazily(removed, (before - log.entries.bytes_after(0)) as usize);
+            drop_lazily(removed, (before - log.entries.memory_bytes()) as usize);
             Ok(())
         })
     }
@@ -193,25 +182,7 @@ impl ShardLog {
     pub fn entry<'env>(&self, env: &'env Env, index: f64) -> Result<Option<LogEntry<'env>>, Refused> {
         let copy =
             |entry: &Entry| LogEntry::new(env, entry_id(index, entry.term as f64), entry.kind, &entry.data);
-        self.read(|log| log.entries.get(index as u64).map(copy).transpose())?
-    }
-
-    #[napi(catch_unwind)]
-    pub fn excerpt<'env>(
-        &self,
-        env: &'env Env,
-        after: f64,
-        until: f64,
-        bytes_max: u32,
-    ) -> Result<Option<LogExcerpt<'env>>, Refused> {
-        let found =
-            self.read(|log| Excerpt::of(&log.entries, after as u64, until as u64, bytes_max as usize))?;
-        let Some(excerpt) = found else { return Ok(None) };
-        Ok(encoded(env, excerpt.bytes)?.map(|bytes| LogExcerpt {
-            bytes,
-            last_index: excerpt.last as f64,
-            wall_ms: excerpt.wall_ms as f64,
-        }))
+        self.read(|log| log.entry(index as u64).map(copy).transpose())?
     }
 
     #[napi(catch_unwind)]

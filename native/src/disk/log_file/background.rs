@@ -198,7 +198,7 @@ impl LogFile {
             self.background.compact_to = self.background.compact_to.max(cleanup.compact_to);
             return Err(self.fail_task(error));
         }
-        self.tail.segments.drain(..cleanup.segments);
+        self.tail.forget_segments(cleanup.segments);
         Ok(())
     }
 

@@ -1,15 +1,16 @@
-//! The log in memory, and how far it is durable, committed and applied.
+//! The entries of a log, and how far they are durable, committed and applied.
 
 use crate::heap;
 use crate::log::breaks::Break;
 use crate::log::frames::ReceivedEntry;
-use crate::log::{DiskQueue, Fault, Index, Record, StoredEntry, Term, invariant};
+use crate::log::outline::ENTRY_BYTES;
+use crate::log::{
+    Damage, DiskQueue, Fault, Index, Outline, Read, Reads, Record, StoredEntry, Term, invariant,
+};
+use crate::state_machine::PayloadHeader;
 use std::collections::VecDeque;
 use std::collections::vec_deque::Iter;
 use std::sync::Arc;
-
-/// Approximate memory of an entry besides its data.
-const ENTRY_BYTES: u64 = 64;
 
 /// The index and term of an entry. Two logs that contain the same entry id are identical up to it (Log Matching).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -45,7 +46,7 @@ impl EntryKind {
 }
 
 /// A log entry.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Entry {
     /// The term of the leader that has created the entry.
     pub term: Term,
@@ -53,8 +54,19 @@ pub struct Entry {
     pub kind: EntryKind,
     /// The entry's content. Reference-counted so that another thread can execute a slow entry without copying it.
     pub data: Arc<[u8]>,
-    /// The size of this entry and all before it, so that the size of any range is a subtraction.
+    /// The size of this entry and all before it, so that the size of any range is a subtraction. 0 if it was read back.
     end: u64,
+}
+
+impl From<StoredEntry> for Entry {
+    fn from(StoredEntry { entry_id, kind, data }: StoredEntry) -> Entry {
+        Entry {
+            term: entry_id.term,
+            kind,
+            data,
+            end: 0,
+        }
+    }
 }
 
 impl Entry {
@@ -81,10 +93,12 @@ pub struct ConfigurationChange {
 /// ```
 #[derive(Debug)]
 pub struct Entries {
-    base: EntryId,
-    /// The value of [`Entry::end`] for `base`, the entry just before the log's first.
-    base_end: u64,
+    /// The base, and the oldest entries, whose data is only on disk (rule R11).
+    evicted: Outline,
+    /// The entries after those.
     list: VecDeque<Entry>,
+    /// Reads evicted entries back. Without it, all entries stay in memory.
+    reads: Option<Arc<Reads>>,
     /// Receives each new entry. Without a queue, an entry counts as durable immediately.
     queue: Option<Arc<DiskQueue>>,
     /// For each entry after the durable index, the sequence number of the disk request that writes it.
@@ -99,8 +113,8 @@ impl Entries {
     /// Creates an empty log that follows the already applied snapshot `base`.
     pub fn new(base: EntryId, queue: Option<Arc<DiskQueue>>) -> Entries {
         Entries {
-            base,
-            base_end: 0,
+            evicted: Outline::new(base, 0),
+            reads: None,
             list: VecDeque::new(),
             queue,
             writes: VecDeque::new(),
@@ -110,14 +124,32 @@ impl Entries {
         }
     }
 
+    /// Takes over the entries that are on disk at startup. If a snapshot has been stored since they were read, only those
+    /// that continue it remain, as in the files (rule S3).
+    pub fn recover(&mut self, mut stored: Outline, reads: Option<Arc<Reads>>) {
+        let base = self.base();
+        assert_eq!(self.last_index(), base.index, "recovered entries come first");
+        stored.start_after(base, stored.term(base.index) == Some(base.term));
+        for span in stored
+            .spans()
+            .iter()
+            .filter(|span| span.kind == EntryKind::Configuration)
+        {
+            let (index, data) = (span.first.index, Some(span.sample[..].into()));
+            self.configuration_changes
+                .push(ConfigurationChange { index, data });
+        }
+        (self.evicted, self.reads) = (stored, reads);
+    }
+
     /// The log starts after this entry. A snapshot covers all entries up to it.
     pub fn base(&self) -> EntryId {
-        self.base
+        self.evicted.base()
     }
 
     /// The index of the last entry. In an empty log, that of the last compacted entry.
     pub fn last_index(&self) -> Index {
-        self.base.index + self.list.len() as u64
+        self.evicted.last().index + self.list.len() as u64
     }
 
     /// The highest index on the disk (rule R7).
@@ -136,23 +168,74 @@ impl Entries {
         self.applied
     }
 
-    /// Returns `None` if `index` is compacted or after the end.
+    /// Returns `None` unless the entry is in memory.
     pub fn get(&self, index: Index) -> Option<&Entry> {
-        self.list.get(index.checked_sub(self.base.index + 1)? as usize)
+        self.list
+            .get(index.checked_sub(self.evicted.last().index + 1)? as usize)
     }
 
     /// Returns `None` if `index` is outside the log. The last compacted entry (`base`) still has a known term.
     pub fn term(&self, index: Index) -> Option<Term> {
-        if index == self.base.index {
-            return Some(self.base.term);
-        }
-        self.get(index).map(|entry| entry.term)
+        self.get(index)
+            .map(|entry| entry.term)
+            .or_else(|| self.evicted.term(index))
     }
 
-    /// Returns the entries in `(index, last]`. Each bound must be in the log, or be the last compacted entry.
-    pub fn between(&self, index: Index, last: Index) -> Iter<'_, Entry> {
-        let position = |index| (index - self.base.index) as usize;
-        self.list.range(position(index)..position(last))
+    /// Returns the entries in `(index, last]`, or `None` unless all of them are in memory.
+    pub fn between(&self, index: Index, last: Index) -> Option<Iter<'_, Entry>> {
+        let start = index.checked_sub(self.evicted.last().index)? as usize;
+        let end = start + last.checked_sub(index)? as usize;
+        (end <= self.list.len()).then(|| self.list.range(start..end))
+    }
+
+    /// Asks the disk for the durable entries in `(index, last]`. Returns `None` unless the first of them is evicted.
+    pub fn read_back(&self, index: Index, last: Index, bytes_min: usize) -> Option<Arc<Read>> {
+        let is_evicted = (self.base().index..self.evicted.last().index.min(last)).contains(&index);
+        let reads = self.reads.as_ref().filter(|_| is_evicted)?;
+        Some(reads.request(index + 1..=last.min(self.durable()), bytes_min))
+    }
+
+    /// Returns whether a read has finished since the last call.
+    pub fn take_finished_reads(&self) -> bool {
+        self.reads.as_ref().is_some_and(|reads| reads.take_news())
+    }
+
+    /// Returns the damage that a read has found, until the log is compacted past it.
+    pub fn damage(&self) -> Option<Damage> {
+        self.reads
+            .as_ref()?
+            .damage()
+            .filter(|damage| damage.until > self.base().index)
+    }
+
+    /// The size of the entries in memory.
+    pub fn memory_bytes(&self) -> u64 {
+        self.list
+            .back()
+            .map_or(0, |entry| entry.end - self.evicted.last().end)
+    }
+
+    /// Frees the oldest durable, committed entries while more than `bytes_max` are in memory (rule R11).
+    pub fn evict(&mut self, bytes_max: u64) {
+        while self.reads.is_some()
+            && self.memory_bytes() > bytes_max
+            && self.evicted.last().index < self.commit.min(self.durable())
+            && let Some(entry) = self.list.pop_front()
+        {
+            self.evicted.push(entry.term, entry.kind, &entry.data);
+        }
+    }
+
+    /// Returns the header of the newest payload, with its clocks. It is empty if the log has no payload.
+    pub fn newest_header(&self) -> &[u8] {
+        let evicted = self
+            .evicted
+            .spans()
+            .iter()
+            .map(|span| (span.kind, &span.sample[..]));
+        let mut all = evicted.chain(self.list.iter().map(|entry| (entry.kind, &*entry.data)));
+        let newest = all.rfind(|(kind, data)| kind.is_payload(data));
+        newest.map_or(&[], |(_, data)| PayloadHeader::bytes_of(data))
     }
 
     /// Adds an entry, queues it for the disk, and returns its index.
@@ -167,7 +250,7 @@ impl Entries {
         index
     }
 
-    /// Adds an entry that was read from disk at startup. Must precede any [`Entries::append`].
+    /// For a test that acts as the disk: adds a durable entry. Must precede any [`Entries::append`].
     pub fn append_recovered(&mut self, term: Term, kind: EntryKind, data: &[u8]) {
         assert!(self.writes.is_empty(), "recovered entries come first");
         self.push(term, kind, data);
@@ -199,7 +282,7 @@ impl Entries {
     /// already has. This log must contain the last applied entry, unless it starts from a newer snapshot (rule W5).
     pub fn continue_after(&mut self, previous: &Entries) -> Result<(), Fault> {
         let index = previous.applied;
-        if index < self.base.index {
+        if index < self.base().index {
             return Ok(());
         }
         let is_stored = self.term(index) == previous.term(index);
@@ -216,7 +299,7 @@ impl Entries {
     ) -> Result<bool, Fault> {
         self.check_committed(entry_id)?;
         let is_broken = Break::TruncateWithoutCompare.is_on() && entry_id.index > self.commit;
-        if entry_id.index <= self.base.index || (self.contains(entry_id) && !is_broken) {
+        if entry_id.index <= self.base().index || (self.contains(entry_id) && !is_broken) {
             return Ok(false);
         }
         if entry_id.index <= self.last_index() {
@@ -243,7 +326,7 @@ impl Entries {
     /// has lost entries in a power failure, and this peer has already applied them. The terms of compacted entries are
     /// unknown, but none of them can be higher than that of `base`, the last compacted entry.
     pub fn check_committed(&self, entry_id: EntryId) -> Result<(), Fault> {
-        let may_be_compacted = entry_id.index < self.base.index && entry_id.term <= self.base.term;
+        let may_be_compacted = entry_id.index < self.base().index && entry_id.term <= self.base().term;
         if entry_id.index > self.commit || may_be_compacted || self.contains(entry_id) {
             return Ok(());
         }
@@ -256,7 +339,8 @@ impl Entries {
     fn truncate(&mut self, index: Index) {
         let last = index - 1;
         self.writes.truncate(last.saturating_sub(self.durable()) as usize);
-        self.list.truncate((last - self.base.index) as usize);
+        self.evicted.keep_until(last);
+        self.list.truncate((last - self.evicted.last().index) as usize);
         self.configuration_changes
             .push(ConfigurationChange { index, data: None });
     }
@@ -265,9 +349,24 @@ impl Entries {
     /// (rule R2). Terms never decrease within a log, so the skipped entries cannot match a log that contains `other`,
     /// and need no probes.
     pub fn last_that_may_match(&self, other: EntryId) -> EntryId {
-        let not_higher = self.list.partition_point(|entry| entry.term <= other.term) as u64;
-        let index = other.index.min(self.base.index + not_higher);
-        self.term(index).map_or(self.base, |term| EntryId { index, term })
+        let higher = self.first_index_where(|index| self.term(index) > Some(other.term));
+        let index = other.index.min(higher.saturating_sub(1));
+        self.term(index)
+            .map_or(self.base(), |term| EntryId { index, term })
+    }
+
+    /// Returns the index from which on `holds` is true, between the base and the index after the last entry.
+    fn first_index_where(&self, holds: impl Fn(Index) -> bool) -> Index {
+        let (mut low, mut high) = (self.base().index, self.last_index() + 1);
+        while low < high {
+            let middle = low.midpoint(high);
+            (low, high) = if holds(middle) {
+                (low, middle)
+            } else {
+                (middle + 1, high)
+            };
+        }
+        low
     }
 
     /// The disk queue, or `None` if this log is only in memory.
@@ -294,15 +393,15 @@ impl Entries {
 
     fn end_of(&self, index: Index) -> u64 {
         let entry = self.get(index.min(self.last_index()));
-        entry.map_or(self.base_end, |entry| entry.end)
+        entry.map_or_else(|| self.evicted.end_of(index), |entry| entry.end)
     }
 
-    /// Returns the size of all entries after `index`.
+    /// Returns the size of all entries after `index`, in memory or not.
     pub fn bytes_after(&self, index: Index) -> u64 {
         self.end_of(self.last_index()) - self.end_of(index)
     }
 
-    /// Returns the data size of the entries in `(index, last]`. The bounds are as in [`Entries::between`].
+    /// Returns the data size of the entries in `(index, last]`. Each bound must be in the log, or be its base.
     pub fn data_bytes(&self, index: Index, last: Index) -> u64 {
         self.end_of(last) - self.end_of(index) - (last - index) * ENTRY_BYTES
     }
@@ -315,10 +414,7 @@ impl Entries {
     /// Returns how far to compact the log so that the remaining entries up to `index` total at most `bytes`.
     pub fn lowest_index_within(&self, index: Index, bytes: u64) -> Index {
         let start = self.end_of(index).saturating_sub(bytes);
-        if start <= self.base_end {
-            return self.base.index;
-        }
-        self.base.index + 1 + self.list.partition_point(|entry| entry.end < start) as u64
+        self.first_index_where(|index| self.end_of(index) >= start)
     }
 
     /// Removes the entries up to `index`, which a snapshot covers. Returns them for the caller to drop, because freeing
@@ -326,10 +422,13 @@ impl Entries {
     pub fn compact(&mut self, index: Index) -> Result<VecDeque<Entry>, Fault> {
         invariant(index <= self.applied, "compaction stops at the applied index")?;
         let Some(&Entry { term, end, .. }) = self.get(index) else {
+            if let Some(term) = self.evicted.term(index) {
+                self.evicted.start_after(EntryId { index, term }, true);
+            }
             return Ok(VecDeque::new());
         };
-        let kept = self.list.split_off((index - self.base.index) as usize);
-        (self.base, self.base_end) = (EntryId { index, term }, end);
+        let kept = self.list.split_off((index - self.evicted.last().index) as usize);
+        self.evicted = Outline::new(EntryId { index, term }, end);
         // The snapshot makes the removed entries durable, even if the writes of some are still in flight.
         self.writes.drain(..self.writes.len().saturating_sub(kept.len()));
         Ok(std::mem::replace(&mut self.list, kept))
@@ -351,7 +450,7 @@ impl Entries {
             entry_id.index >= self.commit,
             "S3: a committed entry is never dropped",
         )?;
-        (self.base, self.commit) = (entry_id, entry_id.index);
+        (self.evicted, self.commit) = (Outline::new(entry_id, 0), entry_id.index);
         self.writes.clear();
         Ok(std::mem::take(&mut self.list))
     }

@@ -3,11 +3,12 @@
 mod partial;
 
 use super::progress::State;
-use super::{Entries, EntryId, Progress, Supply, Voters};
+use super::{Entries, Entry, EntryId, Progress, Supply, Voters};
 use crate::log::breaks::Break;
 use crate::log::frames::{Append, ENTRIES_MAX, Envelope};
 use crate::log::outbox::Outbox;
 use crate::log::{Condition, Conditions, Fault, Index, LONG_AGO, MemberId, Ms, NEVER, Options, Term};
+use std::collections::vec_deque::Iter;
 
 /// When commits are at most this far apart, the new commit index waits this long to piggyback on the next entry
 /// (rule R10).
@@ -222,12 +223,12 @@ impl Sender<'_> {
 
     /// Sends a probe, at most once every two heartbeats. The first probe carries entries, because the logs usually
     /// match and that saves a round trip. Retries are empty, so that a slow follower does not get the same entries over
-    /// and over.
+    /// and over. So is a probe for evicted entries, which does not wait for the disk.
     fn probe(&mut self, progress: &mut Progress) {
         if self.now < progress.probe_at || !self.outbox.has_room(progress.id) {
             return;
         }
-        let content = if progress.was_probed {
+        let content = if progress.was_probed || self.entries.get(progress.next).is_none() {
             Content::Probe
         } else {
             Content::Entries
@@ -245,9 +246,9 @@ impl Sender<'_> {
         while progress.next <= self.entries.last_index()
             && progress.has_room(&self.options.limits)
             && self.outbox.has_room(progress.id)
-            && let Some(last) = self.append(progress, Content::Entries)
+            && let Some((last, bytes)) = self.append(progress, Content::Entries)
         {
-            progress.sent(self.now, last, self.entries.data_bytes(progress.next - 1, last));
+            progress.sent(self.now, last, bytes);
         }
     }
 
@@ -264,19 +265,24 @@ impl Sender<'_> {
         !is_due
     }
 
-    /// Sends one `append` from `progress.next` on, and returns its last index. Returns `None` if the entry before it is
-    /// compacted, so that the follower needs a snapshot.
-    fn append(&mut self, progress: &mut Progress, content: Content) -> Option<Index> {
+    /// Sends one `append` from `progress.next` on, and returns its last index and the size of its data. Returns `None` if
+    /// the entry before it is compacted, so that the follower needs a snapshot, or if the entries are still being read.
+    fn append(&mut self, progress: &mut Progress, content: Content) -> Option<(Index, u64)> {
         let index = progress.next - 1;
         let Some(term) = self.entries.term(index) else {
             self.request_snapshot(progress);
             return None;
         };
-        let last = if content == Content::Entries {
-            self.last_that_fits(index)
+        let available = if content == Content::Entries {
+            // After a failed read, the driver compacts the log past the damage, and the follower gets a snapshot.
+            let fetched = progress
+                .reader
+                .fetch(self.entries, index, self.entries.last_index());
+            fetched.ok().filter(|entries| entries.len() > 0)?
         } else {
-            index
+            Iter::default()
         };
+        let (count, bytes) = self.fitting(available.clone());
         let append = Append {
             previous: EntryId { index, term },
             commit: self.entries.applied(),
@@ -289,26 +295,24 @@ impl Sender<'_> {
             term: self.term,
         };
         let out = self.outbox.to(progress.id);
-        append.write(
-            self.options.shard,
-            envelope,
-            self.entries.between(index, last),
-            out,
-        );
+        append.write(self.options.shard, envelope, available.take(count), out);
         if progress.awaited > progress.sent_commit {
             self.outbox.hurry(progress.id);
         }
         progress.sent_commit = append.commit;
-        Some(last)
+        Some((index + count as u64, bytes))
     }
 
-    /// Returns the last entry that fits in a message starting after `index`. The first entry always fits.
-    fn last_that_fits(&self, index: Index) -> Index {
-        let end = self.entries.last_index().min(index + ENTRIES_MAX);
-        let fits = |last: &Index| self.entries.data_bytes(index, *last) <= self.options.limits.append_bytes;
-        (index + 2..=end)
-            .take_while(fits)
-            .last()
-            .unwrap_or(end.min(index + 1))
+    /// Returns how many of `entries` fit in a message, and the size of their data. The first entry always fits.
+    fn fitting(&self, entries: Iter<'_, Entry>) -> (usize, u64) {
+        let (mut count, mut bytes) = (0, 0);
+        for entry in entries.take(ENTRIES_MAX as usize) {
+            let with_entry = bytes + entry.data.len() as u64;
+            if count > 0 && with_entry > self.options.limits.append_bytes {
+                break;
+            }
+            (count, bytes) = (count + 1, with_entry);
+        }
+        (count, bytes)
     }
 }

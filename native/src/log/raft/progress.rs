@@ -2,7 +2,7 @@
 
 use super::{Entries, EntryId};
 use crate::log::frames::AppendReply;
-use crate::log::{Index, LONG_AGO, Limits, MemberId, Ms};
+use crate::log::{Index, LONG_AGO, Limits, MemberId, Ms, Reader};
 use std::collections::VecDeque;
 
 /// How the leader sends its log to a follower. `STATES` in `src/raft/progress.ts` has the same order.
@@ -58,6 +58,8 @@ pub struct Progress {
     matched_at: Ms,
     /// The index of the next entry to send.
     pub(super) next: Index,
+    /// Supplies the entries from `next` on. A leader never replaces its entries, so it may read uncommitted ones too.
+    pub(super) reader: Reader,
     /// In the state `Probe`: when the next probe may be sent, and whether one was sent before.
     pub(super) probe_at: Ms,
     pub(super) was_probed: bool,
@@ -89,6 +91,7 @@ impl Progress {
             has_lost_state: false,
             matched_at: now,
             next,
+            reader: Reader::default(),
             probe_at: LONG_AGO,
             was_probed: false,
             is_empty: false,
@@ -105,6 +108,7 @@ impl Progress {
     /// Switches to `state` and resets the flow control window, which only tracks messages in `Replicate`.
     pub(super) fn enter(&mut self, state: State) {
         self.state = state;
+        self.reader = Reader::default();
         self.inflights.clear();
         self.inflight_bytes = 0;
         self.is_overdue = false;

@@ -91,9 +91,9 @@ export class PartialModeSnapshots extends Snapshots {
     else super.removeEntries(entryId);
   }
 
-  protected override shortenFiles(entryId: EntryId): void {
+  protected override shortenFiles(): void {
     if (this.#hosting.isDropped) this.#deps.log.compact(Number.POSITIVE_INFINITY);
-    else super.shortenFiles(entryId);
+    else super.shortenFiles();
     this.#isDropUnsaved = false;
   }
 

@@ -1,0 +1,141 @@
+//! The commands that connect the log of a shard with the entries in its files (rule R11).
+#![allow(
+    missing_docs,
+    reason = "`src/native/addon-log.ts` describes the methods and fields"
+)]
+
+use super::super::disk::{LogEntries, LogQueue};
+use super::super::runtime::guard::{Refused, finalize, guarded};
+use super::super::state_machine::{FAULTED, encoded};
+use super::copied;
+use super::raft::ShardLog;
+use crate::log::{Damage, EntryId, Excerpt, Read, Record, StoredEntry};
+use napi::Env;
+use napi::bindgen_prelude::BufferSlice;
+use napi_derive::napi;
+use std::sync::Arc;
+
+finalize!(LogRead);
+
+#[napi(object, object_from_js = false)]
+pub struct LogExcerpt<'env> {
+    pub bytes: BufferSlice<'env>,
+    pub last_index: f64,
+    pub last_crc: u32,
+    pub wall_ms: f64,
+}
+
+fn excerpt_of(env: &Env, found: Option<Excerpt>) -> Result<Option<LogExcerpt<'_>>, Refused> {
+    let Some(excerpt) = found else { return Ok(None) };
+    Ok(encoded(env, excerpt.bytes)?.map(|bytes| LogExcerpt {
+        bytes,
+        last_index: excerpt.last as f64,
+        last_crc: excerpt.last_crc,
+        wall_ms: excerpt.wall_ms as f64,
+    }))
+}
+
+#[napi(object)]
+pub struct LogDamage {
+    pub until: f64,
+    pub message: String,
+}
+
+/// See [`Read`].
+#[napi(custom_finalize)]
+pub struct LogRead {
+    /// `None` once the result is taken, so that the entries do not wait for the garbage collector.
+    read: Option<Arc<Read>>,
+}
+
+#[napi]
+impl LogRead {
+    #[napi(catch_unwind)]
+    pub fn take<'env>(&mut self, env: &'env Env) -> Result<Option<LogExcerpt<'env>>, Refused> {
+        let Some(read) = self.read.take_if(|read| read.result.get().is_some()) else {
+            return Ok(None);
+        };
+        let entries = read.result.wait().as_ref().map_err(Clone::clone)?;
+        guarded(|| {
+            excerpt_of(
+                env,
+                Excerpt::of(entries.iter(), read.range.start() - 1, read.bytes_min),
+            )
+        })
+    }
+}
+
+#[napi]
+impl ShardLog {
+    #[napi(catch_unwind)]
+    pub fn recover_stored(&self, stored: &LogEntries) -> Result<(), Refused> {
+        self.run(|log| log.entries.recover(stored.outline.clone(), stored.reads.clone()))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn store_applied(
+        &self,
+        after: f64,
+        stored: &mut LogEntries,
+        queue: &LogQueue,
+    ) -> Result<(), Refused> {
+        let after = after as u64;
+        let is_stored = self.read(|log| {
+            let applied = log.entries.between(after, log.entries.applied())?;
+            stored.outline.keep_until(after);
+            for (index, entry) in (after + 1..).zip(applied) {
+                let (term, kind, data) = (entry.term, entry.kind, entry.data.clone());
+                stored.outline.push(term, kind, &data);
+                let entry_id = EntryId { index, term };
+                queue
+                    .queue
+                    .add_record(Record::Entry(StoredEntry { entry_id, kind, data }));
+            }
+            queue.queue.wake();
+            Some(())
+        })?;
+        is_stored.ok_or_else(|| Refused::new(FAULTED, "only entries in memory are stored".to_string()))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn newest_header<'env>(&self, env: &'env Env) -> Result<BufferSlice<'env>, Refused> {
+        self.read(|log| copied(env, log.entries.newest_header()))?
+    }
+
+    #[napi(catch_unwind)]
+    pub fn memory_bytes(&self) -> Result<f64, Refused> {
+        self.read(|log| log.entries.memory_bytes() as f64)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn excerpt<'env>(
+        &self,
+        env: &'env Env,
+        after: f64,
+        until: f64,
+        bytes_max: u32,
+    ) -> Result<Option<LogExcerpt<'env>>, Refused> {
+        let (after, until) = (after as u64, until as u64);
+        let found =
+            self.read(|log| Excerpt::of(log.entries.between(after, until)?, after, bytes_max as usize))?;
+        excerpt_of(env, found)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn read_back(&self, after: f64, until: f64, bytes_max: u32) -> Result<Option<LogRead>, Refused> {
+        let read = self.read(|log| {
+            let until = log.entries.commit().min(until as u64);
+            log.entries.read_back(after as u64, until, bytes_max as usize)
+        })?;
+        Ok(read.map(|read| LogRead { read: Some(read) }))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn damage(&self) -> Result<Option<LogDamage>, Refused> {
+        let damage = self.read(|log| log.entries.damage())?;
+        Ok(damage.map(|Damage { until, fault }| LogDamage {
+            until: until as f64,
+            message: fault.message,
+        }))
+    }
+}

@@ -1,0 +1,155 @@
+//! What the blocks of a log amount to. Recovery and the writer keep it current in the same way.
+
+use super::block::{Change, SegmentKey};
+use super::error::Error;
+use super::pages::{Page, Pages};
+use super::segment::{Header, Segment};
+use super::state::LogState;
+use super::{Location, Position};
+use crate::log::{Damage, Entry, EntryId, Fault, Index, Outline, Read, Record, StoredEntry};
+use std::collections::VecDeque;
+
+/// The number of pages in one read. A round of the disk thread writes one block, and a page has at least one, so a
+/// follower gains on the leader however slow the syncs are.
+const READ_PAGES: usize = 4;
+
+/// What a writer needs to continue a log, and to read it back.
+pub struct Tail {
+    pub state: LogState,
+    /// The entries after the base. During recovery it can start later, because earlier segments have been removed.
+    pub outline: Outline,
+    pub pages: Pages,
+    pub segments: Vec<Segment>,
+    /// The key of the last segment.
+    pub key: SegmentKey,
+    pub end: Position,
+    /// The newest segment in which a read has failed, or 0.
+    pub damaged: u64,
+}
+
+impl Tail {
+    /// Returns the state before the oldest segment, which has this header.
+    pub fn before(
+        Header {
+            key, state, previous, ..
+        }: &Header,
+    ) -> Tail {
+        let (index, term) = (state.last_index, state.base.term);
+        Tail {
+            state: state.clone(),
+            outline: Outline::new(EntryId { index, term }, 0),
+            pages: Pages::default(),
+            segments: Vec::new(),
+            key: *key,
+            end: *previous,
+            damaged: 0,
+        }
+    }
+
+    /// Continues in a new segment, whose header ends at `end`.
+    pub fn add_segment(&mut self, key: SegmentKey, end: Position) {
+        self.segments.push(Segment {
+            sequence: end.sequence,
+            max_index: 0,
+        });
+        (self.key, self.end) = (key, end);
+    }
+
+    /// Called when this many of the oldest segments have been removed.
+    pub fn forget_segments(&mut self, count: usize) {
+        self.segments.drain(..count);
+        self.pages.start_at(self.segments[0].sequence);
+    }
+
+    /// Moves past a block with this CRC that ends at the offset `end`. The caller has applied `changes` to the state.
+    pub fn add_block(&mut self, changes: &[Change], end: u64, crc: u32, page_bytes: u64) {
+        for change in changes {
+            match change {
+                Change::Raft(Record::Entry(entry)) => self.add_entry(entry, end, page_bytes),
+                Change::Raft(Record::HardState(_)) => {}
+                Change::Snapshot { entry_id, keeps_log } => {
+                    self.outline.start_after(*entry_id, *keeps_log);
+                    self.pages.0.retain(|_| *keeps_log);
+                }
+            }
+        }
+        (self.end.bytes, self.end.crc) = (end, crc);
+    }
+
+    fn add_entry(&mut self, entry: &StoredEntry, end: u64, page_bytes: u64) {
+        let EntryId { index, term } = entry.entry_id;
+        self.outline.keep_until(index - 1);
+        self.outline.push(term, entry.kind, &entry.data);
+        let page = Page {
+            first: index,
+            last: index,
+            salt: self.key.salt,
+            start: self.end,
+            end,
+        };
+        self.pages.add(page, page_bytes);
+        if let Some(segment) = self.segments.last_mut() {
+            segment.max_index = segment.max_index.max(index);
+        }
+    }
+
+    /// Carries out a read. Returns `None` during a shortage, which says nothing about the files.
+    pub fn read(&mut self, location: &Location, read: &Read) -> Option<Result<VecDeque<Entry>, Damage>> {
+        let (mut entries, mut pages, mut bytes) = (VecDeque::new(), 0, 0);
+        let mut index = *read.range.start();
+        while index <= *read.range.end() && (pages < READ_PAGES || bytes < read.bytes_min) {
+            let Some(&page) = self.pages.find(index) else {
+                return Some(Err(self.removed(location, index)));
+            };
+            let found = match page.read(location) {
+                Ok(found) => found.into_iter(),
+                Err(error) if error.shortage().is_some() => return None,
+                Err(error) => return Some(Err(self.note_damage(page.start.sequence, error))),
+            };
+            for entry in found.filter(|entry| read.range.contains(&entry.entry_id.index)) {
+                bytes += entry.data.len();
+                entries.push_back(entry.into());
+            }
+            (index, pages) = (page.last + 1, pages + 1);
+        }
+        Some(Ok(entries))
+    }
+
+    /// A compaction has overtaken the read. Normally its reader has moved on too, and ignores the result.
+    fn removed(&self, location: &Location, index: Index) -> Damage {
+        let message = format!("{} no longer has entry {index}", location.dir.display());
+        let until = self
+            .pages
+            .0
+            .first()
+            .map_or(self.state.base.index, |page| page.first - 1);
+        Damage {
+            until,
+            fault: Fault {
+                code: "FAULTED",
+                message,
+            },
+        }
+    }
+
+    fn note_damage(&mut self, sequence: u64, error: Error) -> Damage {
+        self.damaged = self.damaged.max(sequence);
+        let obsolete = self
+            .segments
+            .iter()
+            .filter(|segment| segment.sequence <= sequence);
+        let until = obsolete.map(|segment| segment.max_index).max().unwrap_or(0);
+        let (code, message) = match error {
+            Error::Corrupt { path, offset, reason } => (
+                "CORRUPT",
+                format!("{}, offset {offset}: {reason}", path.display()),
+            ),
+            Error::Io(verb, path, error) => ("IO", format!("cannot {verb} {}: {error}", path.display())),
+            other => ("CORRUPT", format!("{other:?}")),
+        };
+        Damage {
+            until,
+            fault: Fault { code, message },
+        }
+    }
+}

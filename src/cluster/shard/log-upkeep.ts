@@ -1,0 +1,63 @@
+import { limits } from '../../base/limits.js';
+import type { LogIndex } from '../../raft/types.js';
+import type { Failure } from '../protocol.js';
+import type { LogStorage } from './log-storage.js';
+import type { ReplicatedLog } from './replicated-log.js';
+import type { StateMachine } from './state-machine.js';
+
+/** For how much of the log a shard remembers the changed keys while no feed needs more: the most that a small store has. */
+const CHANGES_LOG_BYTES = 1.25 * limits.snapshotLogBytes;
+
+/** Dependencies of a {@link LogUpkeep}. */
+export interface LogUpkeepDeps {
+  readonly replicated: ReplicatedLog;
+  readonly log: LogStorage;
+  readonly machine: Pick<StateMachine, 'compact'>;
+  readonly snapshots: { readonly isCompacting: boolean; readonly isReceiving: boolean; request(): void };
+  /** Whether change feeds must be able to resume anywhere in the log. */
+  readonly keepsAllChanges: () => boolean;
+  /** Reports a damaged log file. */
+  readonly failed: (failure: Failure) => void;
+}
+
+/** The periodic work for a log whose older entries are only on disk (rule R11). */
+export class LogUpkeep {
+  readonly #deps: LogUpkeepDeps;
+  /** The end of the damage that was reported last. */
+  #reportedUntil: LogIndex = 0;
+
+  constructor(deps: LogUpkeepDeps) {
+    this.#deps = deps;
+  }
+
+  tick(): void {
+    const { replicated, log, machine, snapshots, keepsAllChanges } = this.#deps;
+    if (log.queue === undefined) return;
+    if (!keepsAllChanges())
+      machine.compact(replicated.native.lowestIndexWithin(replicated.applied, CHANGES_LOG_BYTES));
+    // While a snapshot replaces the log, the files can be ahead of `replicated`, so a failed read proves nothing.
+    if (!snapshots.isCompacting && !snapshots.isReceiving) this.#replaceDamage();
+  }
+
+  /**
+   * Replaces a log file that cannot be read by a snapshot. The keyspace has the effects of its entries, so nothing is
+   * lost, but the next start would refuse the file. Followers and the archive then get a snapshot instead of the entries.
+   */
+  #replaceDamage(): void {
+    const { replicated, log, snapshots, failed } = this.#deps;
+    const damage = replicated.native.damage();
+    if (damage === null) return;
+    const isNew = damage.until !== this.#reportedUntil;
+    this.#reportedUntil = damage.until;
+    if (isNew)
+      failed({ code: 'CORRUPT', message: `${damage.message}. A snapshot replaces it; check the disk` });
+    replicated.compact(log.base.index);
+    if (log.base.index >= damage.until) {
+      log.compact(log.base.index);
+      log.compact(Number.POSITIVE_INFINITY);
+    } else if (isNew || replicated.applied >= damage.until) {
+      // The first snapshot does not wait for the file's last entry, whose commit may need the follower that is stuck.
+      snapshots.request();
+    }
+  }
+}

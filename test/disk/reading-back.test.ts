@@ -1,0 +1,177 @@
+/** Logs whose entries are only on disk (rule R11), and the checkpoint from which a promotion reads them (rule W3). */
+import { execFileSync } from 'node:child_process';
+import { closeSync, copyFileSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { devNull } from 'node:os';
+import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { expect, onTestFinished, test } from 'vitest';
+import type { LogContent } from '../../src/disk/log-content.js';
+import { LogFile, readWatermark } from '../../src/disk/log-file.js';
+import { Field } from '../../src/raft/native-log.js';
+import { steppedLog } from '../raft/stepped-log.js';
+import { Random } from '../sim/random.js';
+import { ENTRY_BYTES } from '../support/log-messages.js';
+import { emptyDirectory, openLog, segmentPath } from './directories.js';
+import { entry } from './records.js';
+import { clusterId, SteppedDisk } from './stepped-disk.js';
+
+const OPTIONS = { shard: 0, clusterId, segmentBytes: 20_000, pageBytes: 1_000 };
+const COUNT = 1_000;
+const dataOf = (index: number) => String(index).padStart(100);
+const ALL = Array.from({ length: COUNT }, (_, at) => dataOf(at + 1));
+
+/** Returns the directory of a log with `COUNT` entries, written in this many runs. */
+function longLog(runs = 1): string {
+  const dir = emptyDirectory();
+  for (let run = 1; run <= runs; run++) {
+    const { log } = openLog(dir, OPTIONS);
+    for (let index = log.lastIndex + 1; index <= (run * COUNT) / runs; index++) {
+      log.append([entry(index, 1, dataOf(index))]);
+      log.sync();
+    }
+    log.close();
+  }
+  return dir;
+}
+
+function damage(path: string): void {
+  const bytes = readFileSync(path);
+  writeFileSync(path, bytes.fill('!', bytes.length - 30, bytes.length - 20));
+}
+
+/** Opens a native log on the files in `dir`, with all entries committed. */
+async function start(dir: string) {
+  const disk = new SteppedDisk(OPTIONS);
+  const { writer, content } = await disk.openLog(0, dir);
+  const { log, logs } = steppedLog({ memoryBytesMax: 2_000 }, undefined, [], writer.queue);
+  onTestFinished(() => logs.close());
+  log.native.recoverStored(content.entries.native);
+  log.native.follow(1, 0);
+  log.native.commitAll();
+  /** Applies as many entries as possible, and returns their data. */
+  const replay = (): string[] => {
+    for (const applied: string[] = []; ; ) {
+      logs.advance(0, 0, true);
+      if (log.get(Field.executing) >= 0) {
+        applied.push(String(log.entry(log.applied + 1).data));
+        log.native.finishEntry(0, undefined);
+        if (log.get(Field.isPaused) === 1) log.native.resume(0);
+      } else if (!disk.read()) return applied;
+    }
+  };
+  return { disk, log, logs, replay };
+}
+
+test('a log keeps only its tail in memory, but evicts no entry before it is durable', async () => {
+  const { disk, log, logs, replay } = await start(emptyDirectory());
+  const bytes = COUNT * (ENTRY_BYTES + 100);
+  for (const data of ALL) log.append(0, 'normal', Buffer.from(data));
+  log.native.commitAll();
+  logs.advance(0, 0, true);
+  expect(log.native.memoryBytes()).toBe(bytes);
+  disk.run();
+  logs.advance(0, 0, true);
+  expect(log.native.memoryBytes()).toBeLessThanOrEqual(2_000);
+  expect([log.native.bytesAfter(0), log.native.bytesAfter(COUNT / 2)]).toEqual([bytes, bytes / 2]);
+  expect(log.native.lowestIndexWithin(COUNT, bytes / 4)).toBe(COUNT * 0.75);
+  expect(replay()).toEqual(ALL);
+  const read = log.native.readBack(10, 20, 1e6);
+  expect(read?.take()).toBeNull();
+  disk.read();
+  expect(read?.take()).toMatchObject({ lastIndex: 20, lastCrc: crc32(dataOf(20)) });
+});
+
+test('a start loads no entry, sleeps while the disk reads, and replays on a full disk', async () => {
+  const { disk, log, logs, replay } = await start(longLog());
+  expect([log.lastIndex, log.native.memoryBytes()]).toEqual([COUNT, 0]);
+  expect(logs.advance(0, 0, true)).toBeGreaterThan(0);
+  disk.fails = (call) => (call === 'write' ? 'ENOSPC' : undefined);
+  log.native.storeHardState(1, 1);
+  disk.run();
+  expect([disk.shortages, replay(), log.native.memoryBytes()]).toEqual([['space'], ALL, 0]);
+});
+
+test.runIf(process.platform === 'linux')('a replay waits for a free descriptor', async () => {
+  const { log, replay } = await start(longLog());
+  const prlimit = (...args: string[]) => String(execFileSync('prlimit', [`--pid=${process.pid}`, ...args]));
+  const before = prlimit('--nofile', '--output=SOFT', '--noheadings').trim();
+  const taken: number[] = [];
+  prlimit('--nofile=256:');
+  try {
+    expect(() => {
+      for (;;) taken.push(openSync(devNull, 'r'));
+    }).toThrow('EMFILE');
+    expect(replay()).toEqual([]);
+  } finally {
+    for (const fd of taken) closeSync(fd);
+    prlimit(`--nofile=${before}:`);
+  }
+  expect([replay(), log.native.damage()]).toEqual([ALL, null]);
+});
+
+test('an entry that was damaged after the start is never applied', async () => {
+  const dir = longLog();
+  const { replay } = await start(dir);
+  damage(segmentPath(dir, 2));
+  expect(replay).toThrow(expect.objectContaining({ code: 'CORRUPT' }));
+});
+
+async function promote(dir: string, applied: number | undefined): Promise<LogContent> {
+  const disk = new SteppedDisk(OPTIONS);
+  const { content, writer } = await disk.openLog(0, dir, applied);
+  void writer.close();
+  disk.run();
+  return content;
+}
+
+test.each([1, 20])(
+  'a promotion skips only old, applied entries of a log written in %i runs',
+  async (runs) => {
+    const dir = longLog(runs);
+    damage(segmentPath(dir, 1));
+    expect((await promote(dir, COUNT)).entries).toHaveLength(COUNT);
+    for (const applied of [undefined, 10]) await expect(promote(dir, applied)).rejects.toThrow('is damaged');
+    damage(segmentPath(dir, readWatermark(dir).position.sequence));
+    await expect(promote(dir, COUNT)).rejects.toThrow('is damaged');
+  },
+);
+
+test('a promotion notices a missing file, and ignores a damaged or foreign checkpoint', async () => {
+  const dir = longLog();
+  const checkpoint = join(dir, 'checkpoint');
+  const other = longLog();
+  for (const spoil of [damage, (path: string) => copyFileSync(join(other, 'checkpoint'), path)]) {
+    spoil(checkpoint);
+    expect(Array.from((await promote(dir, COUNT)).entries, ({ data }) => String(data))).toEqual(ALL);
+  }
+  rmSync(segmentPath(other, 1));
+  await expect(promote(other, COUNT)).rejects.toThrow('the log file is missing');
+});
+
+test('a start and a promotion find the same entries after any truncations and snapshots', async () => {
+  const [dir, random] = [emptyDirectory(), new Random(1)];
+  let [base, term, terms] = [0, 1, [] as number[]];
+  const next = () => {
+    if (random.chance(0.1)) [term, terms] = [term + 1, terms.slice(0, -random.int(1, 8))];
+    return entry(base + terms.push(term), term, dataOf(term));
+  };
+  for (let round = 0; round < 20; round++) {
+    const { log } = openLog(dir, OPTIONS);
+    for (let block = 0; block < 100; block++) {
+      log.append(Array.from({ length: random.int(1, 5) }, next));
+      log.sync();
+      if (!random.chance(0.01)) continue;
+      const count = random.int(1, terms.length + 10);
+      base += count;
+      log.setBase({ index: base, term: terms.splice(0, count)[count - 1] ?? term });
+      log.compact(base);
+    }
+    log.close();
+    const expected = terms.map((one, at) => `${base + at + 1} ${one} ${dataOf(one)}`);
+    for (const { entries } of [await promote(dir, 1e9), LogFile.read({ ...OPTIONS, dir }, undefined)]) {
+      const found = [[...entries], [...entries.backFrom(entries.lastIndex)].reverse()];
+      for (const all of found)
+        expect(all.map(({ index, data }) => `${index} ${entries.termAt(index)} ${data}`)).toEqual(expected);
+    }
+  }
+});
