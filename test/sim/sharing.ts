@@ -149,7 +149,8 @@ export class Sharing {
       if (member.isAlive && standbys.length < this.#swarm.waiting) this.startStandby(member);
       else if (!member.isAlive && standbys.length === 0) this.#launch(member);
       else if (random.chance(CHECK_EVERY_MS / CLOSE_EVERY_MS))
-        process?.enter('io', () => this.#close(process));
+        // A paused process may only get here after the faults have ended, when it is expected to stay.
+        process?.enter('io', () => world.isCalm || this.#close(process));
     });
   }
 
