@@ -73,8 +73,13 @@ export interface NativeShardLog extends NativeLog {
   newestHeader(): Buffer;
   /** Returns the size of the entries in memory. */
   memoryBytes(): number;
-  /** Returns why a log file cannot be read, until the log is compacted up to the entry `until`. */
-  damage(): { readonly until: number; readonly message: string } | null;
+  /** Returns why the entry at `index` cannot be read, until the log is compacted up to the entry `until`. */
+  damage(): {
+    readonly index: number;
+    readonly until: number;
+    readonly code: string;
+    readonly message: string;
+  } | null;
   /** D3: continues the group clock from the newest time in storage. */
   recoverClock(now: number, stored: NativeGroupTime, isSameBoot: boolean): void;
   /** Reads the group clock of a leader, and returns a payload without requests. */

@@ -1,6 +1,15 @@
 /** Logs whose entries are only on disk (rule R11), and the checkpoint from which a promotion reads them (rule W3). */
 import { execFileSync } from 'node:child_process';
-import { closeSync, copyFileSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  copyFileSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { devNull } from 'node:os';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
@@ -106,6 +115,17 @@ test.runIf(process.platform === 'linux')('a replay waits for a free descriptor',
     for (const fd of taken) closeSync(fd);
     prlimit(`--nofile=${before}:`);
   }
+  expect([replay(), log.native.damage()]).toEqual([ALL, null]);
+});
+
+test.runIf(process.platform === 'linux')('a replay outlasts a passing system error', async () => {
+  const dir = longLog();
+  const { log, replay } = await start(dir);
+  const path = segmentPath(dir, 1);
+  renameSync(path, `${path}.moved`);
+  symlinkSync(path, path);
+  expect(replay()).toEqual([]);
+  renameSync(`${path}.moved`, path);
   expect([replay(), log.native.damage()]).toEqual([ALL, null]);
 });
 

@@ -8,10 +8,14 @@ use super::state::LogState;
 use super::{Location, Position};
 use crate::log::{Damage, Entry, EntryId, Fault, Index, Outline, Read, Record, StoredEntry};
 use std::collections::VecDeque;
+use std::io::ErrorKind;
+use std::time::{Duration, Instant};
 
 /// The number of pages in one read. A round of the disk thread writes one block, and a page has at least one, so a
 /// follower gains on the leader however slow the syncs are.
 const READ_PAGES: usize = 4;
+/// For how long a read is retried after a system error, before the file counts as damaged.
+const READ_PATIENCE: Duration = Duration::from_secs(5);
 
 /// What a writer needs to continue a log, and to read it back.
 pub struct Tail {
@@ -93,7 +97,7 @@ impl Tail {
         }
     }
 
-    /// Carries out a read. Returns `None` during a shortage, which says nothing about the files.
+    /// Carries out a read. Returns `None` after an error that says nothing about the files yet.
     pub fn read(&mut self, location: &Location, read: &Read) -> Option<Result<VecDeque<Entry>, Damage>> {
         let (mut entries, mut pages, mut bytes) = (VecDeque::new(), 0, 0);
         let mut index = *read.range.start();
@@ -103,8 +107,8 @@ impl Tail {
             };
             let found = match page.read(location) {
                 Ok(found) => found.into_iter(),
-                Err(error) if error.shortage().is_some() => return None,
-                Err(error) => return Some(Err(self.note_damage(page.start.sequence, error))),
+                Err(error) if may_pass(&error, read) => return None,
+                Err(error) => return Some(Err(self.note_damage(index, page.start.sequence, error))),
             };
             for entry in found.filter(|entry| read.range.contains(&entry.entry_id.index)) {
                 bytes += entry.data.len();
@@ -124,6 +128,7 @@ impl Tail {
             .first()
             .map_or(self.state.base.index, |page| page.first - 1);
         Damage {
+            index: 0,
             until,
             fault: Fault {
                 code: "FAULTED",
@@ -132,7 +137,7 @@ impl Tail {
         }
     }
 
-    fn note_damage(&mut self, sequence: u64, error: Error) -> Damage {
+    fn note_damage(&mut self, index: Index, sequence: u64, error: Error) -> Damage {
         self.damaged = self.damaged.max(sequence);
         let obsolete = self
             .segments
@@ -148,8 +153,19 @@ impl Tail {
             other => ("CORRUPT", format!("{other:?}")),
         };
         Damage {
+            index,
             until,
             fault: Fault { code, message },
         }
     }
+}
+
+/// Whether to retry `read`. A network volume or a virus scanner can make an intact file unreadable for a moment.
+fn may_pass(error: &Error, read: &Read) -> bool {
+    let Error::Io(_, _, cause) = error else {
+        return false;
+    };
+    let is_lost = matches!(cause.kind(), ErrorKind::NotFound | ErrorKind::UnexpectedEof);
+    error.shortage().is_some()
+        || (!is_lost && read.failed_at.get_or_init(Instant::now).elapsed() < READ_PATIENCE)
 }

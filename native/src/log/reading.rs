@@ -12,6 +12,7 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
+use std::time::Instant;
 
 /// A request for consecutive durable entries. Dropping it cancels it.
 #[derive(Debug)]
@@ -20,6 +21,8 @@ pub struct Read {
     pub range: RangeInclusive<Index>,
     /// The result does not end early with less data than this.
     pub bytes_min: usize,
+    /// When an attempt first met an error that may pass.
+    pub failed_at: OnceLock<Instant>,
     /// Set by the disk thread.
     pub result: OnceLock<Result<VecDeque<Entry>, Fault>>,
 }
@@ -36,6 +39,8 @@ impl Read {
 /// A part of the log files that cannot be read.
 #[derive(Clone, Debug)]
 pub struct Damage {
+    /// The entry that could not be read, or 0 if a compaction has removed it.
+    pub index: Index,
     /// Compacting the log up to this entry removes the damaged file.
     pub until: Index,
     /// What is wrong, and where.
@@ -72,6 +77,7 @@ impl Reads {
         let read = Arc::new(Read {
             range,
             bytes_min,
+            failed_at: OnceLock::new(),
             result: OnceLock::new(),
         });
         let mut waiting = self.waiting.lock();

@@ -242,7 +242,9 @@ impl<M: Machine> ShardLog<M> {
     fn acknowledgeable(&self) -> Index {
         let entries = &self.entries;
         let backlog = || entries.bytes_after(entries.applied()) - entries.bytes_after(entries.commit());
-        if self.options.is_standby && backlog() > self.options.limits.memory_bytes {
+        // Commits wait for a standby with a read lease (rule F2), which has finished joining anyway.
+        let may_hold = self.options.is_standby && !self.conditions.has(Condition::Marking);
+        if may_hold && backlog() > self.options.limits.memory_bytes {
             entries.applied()
         } else {
             entries.durable()
@@ -264,6 +266,11 @@ impl<M: Machine> ShardLog<M> {
     fn next_step_at(&self, now: Ms, outbox: &mut Outbox) -> Ms {
         let was_congested = std::mem::take(&mut outbox.was_congested);
         if std::mem::take(&mut outbox.was_full) || (self.can_apply() && !self.applying.is_reading) {
+            return AT_ONCE;
+        }
+        // This step may have applied the backlog for which an acknowledgement was held.
+        let may_reply = self.options.is_standby && !self.conditions.has(Condition::TermUnsynced);
+        if may_reply && self.follower.can_acknowledge(self.acknowledgeable()) {
             return AT_ONCE;
         }
         let has_unsent = self.leader_id != 0 && self.own.session.has_unsent();

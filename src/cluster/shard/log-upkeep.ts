@@ -1,4 +1,5 @@
 import { limits } from '../../base/limits.js';
+import { Field } from '../../raft/native-log.js';
 import type { LogIndex } from '../../raft/types.js';
 import type { Failure } from '../protocol.js';
 import type { LogStorage } from './log-storage.js';
@@ -18,6 +19,7 @@ export interface LogUpkeepDeps {
   readonly keepsAllChanges: () => boolean;
   /** Reports a damaged log file. */
   readonly failed: (failure: Failure) => void;
+  readonly fault: (failure: Failure) => void;
 }
 
 /** The periodic work for a log whose older entries are only on disk (rule R11). */
@@ -28,6 +30,8 @@ export class LogUpkeep {
 
   constructor(deps: LogUpkeepDeps) {
     this.#deps = deps;
+    // The last run may have retained entries behind its snapshot, but a recovered log begins at the snapshot.
+    if (deps.log.base.index > 0) deps.log.compact(deps.log.base.index);
   }
 
   tick(): void {
@@ -44,17 +48,20 @@ export class LogUpkeep {
    * lost, but the next start would refuse the file. Followers and the archive then get a snapshot instead of the entries.
    */
   #replaceDamage(): void {
-    const { replicated, log, snapshots, failed } = this.#deps;
+    const { replicated, log, snapshots, failed, fault } = this.#deps;
     const damage = replicated.native.damage();
     if (damage === null) return;
+    const { message } = damage;
+    const code = damage.code === 'IO' ? 'IO' : 'CORRUPT';
+    // No snapshot can cover an entry whose commit needs the follower that it cannot be sent to.
+    if (damage.index > replicated.get(Field.commit)) return void fault({ code, message });
     const isNew = damage.until !== this.#reportedUntil;
     this.#reportedUntil = damage.until;
-    if (isNew)
-      failed({ code: 'CORRUPT', message: `${damage.message}. A snapshot replaces it; check the disk` });
-    replicated.compact(log.base.index);
+    if (isNew) failed({ code, message: `${message}. A snapshot replaces it; check the disk` });
+    replicated.compact(Math.min(log.base.index, damage.until));
     if (log.base.index >= damage.until) {
-      log.compact(log.base.index);
-      log.compact(Number.POSITIVE_INFINITY);
+      log.compact(damage.until);
+      if (damage.until === log.base.index) log.compact(Number.POSITIVE_INFINITY);
     } else if (isNew || replicated.applied >= damage.until) {
       // The first snapshot does not wait for the file's last entry, whose commit may need the follower that is stuck.
       snapshots.request();

@@ -37,7 +37,9 @@ fn excerpt_of(env: &Env, found: Option<Excerpt>) -> Result<Option<LogExcerpt<'_>
 
 #[napi(object)]
 pub struct LogDamage {
+    pub index: f64,
     pub until: f64,
+    pub code: String,
     pub message: String,
 }
 
@@ -133,7 +135,9 @@ impl ShardLog {
     #[napi(catch_unwind)]
     pub fn damage(&self) -> Result<Option<LogDamage>, Refused> {
         let damage = self.read(|log| log.entries.damage())?;
-        Ok(damage.map(|Damage { until, fault }| LogDamage {
+        Ok(damage.map(|Damage { index, until, fault }| LogDamage {
+            index: index as f64,
+            code: fault.code.into(),
             until: until as f64,
             message: fault.message,
         }))

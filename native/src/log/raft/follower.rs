@@ -62,6 +62,11 @@ impl Follower {
         entries.commit_to(reported.min(self.matched))
     }
 
+    /// Whether [`Follower::next_reply`] would return an acknowledgement.
+    pub fn can_acknowledge(&self, durable: Index) -> bool {
+        self.acknowledgements.iter().any(|reply| reply.index <= durable)
+    }
+
     /// Returns the next reply that may be sent. An acknowledgement waits until its entries are durable (rule R7), and
     /// all acknowledgements that are ready are merged into one.
     pub fn next_reply(&mut self, durable: Index) -> Option<AppendReply> {
