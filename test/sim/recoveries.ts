@@ -207,7 +207,7 @@ export class Recoveries {
     for (const record of recoveries) {
       const { shard, generation } = record;
       const before = this.#records.get(shard);
-      if (before?.generation === generation) continue;
+      if (before !== undefined && before.generation >= generation) continue;
       // A process that has only borrowed the shard can drop it before it learns that it is the survivor.
       const mayHaveDropped =
         before && !before.isEmpty && this.#row(shard).every(({ id }) => id !== before.id);

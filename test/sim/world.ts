@@ -417,6 +417,9 @@ export class World {
     this.trace(() => `${peer.id}/${shard} is ${role} in term ${term}`);
     const truth = this.truths[shard];
     if (role !== 'leader' || truth === undefined) return;
+    // H11: a survivor acts on a committed decision, which no peer may have applied yet.
+    const members = peer.driver(0)?.raft.members;
+    if (members?.committed) this.recoveries?.decided(members.configuration);
     this.deployment?.lineage.elected(shard);
     truth.elections.leads(peer.id, term);
     truth.logs.leads(peer.id, term, (index, entryTerm) => peer.holds(shard, index, entryTerm));
