@@ -12,7 +12,7 @@ import { ROOT } from '../support/markdown.js';
 /** A runner that does not exit by itself is killed after this time. */
 const TIMEOUT_MS = 100_000;
 /** The tests of `isolation` in two files, and those of `clients` in one. */
-const [ISOLATION_TESTS, CLIENT_TESTS] = [4, 19];
+const [ISOLATION_TESTS, CLIENT_TESTS] = [4, 20];
 const ALL_TESTS = ISOLATION_TESTS + CLIENT_TESTS;
 const JEST = 'node_modules/jest/bin/jest.js';
 const MOCHA = 'node_modules/mocha/bin/mocha.js';
