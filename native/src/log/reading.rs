@@ -108,7 +108,10 @@ impl Reads {
 
     fn note(&self, damage: Damage) -> Fault {
         let mut known = self.damage.lock();
-        if known.as_ref().is_none_or(|known| known.until < damage.until) {
+        if known
+            .as_ref()
+            .is_none_or(|known| (known.until, known.index) < (damage.until, damage.index))
+        {
             *known = Some(damage.clone());
         }
         damage.fault

@@ -57,7 +57,7 @@ export class LogUpkeep {
     if (damage.index > replicated.get(Field.commit)) return void fault({ code, message });
     const isNew = damage.until !== this.#reportedUntil;
     this.#reportedUntil = damage.until;
-    if (isNew) failed({ code, message: `${message}. A snapshot replaces it; check the disk` });
+    if (isNew) failed({ code: 'CORRUPT', message: `${message}. A snapshot replaces it; check the disk` });
     replicated.compact(Math.min(log.base.index, damage.until));
     if (log.base.index >= damage.until) {
       log.compact(damage.until);

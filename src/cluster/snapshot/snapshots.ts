@@ -121,9 +121,11 @@ export class Snapshots {
     this.#measure(now);
     this.#usage.coverableBytes = this.#usage.coverableMs = 0;
     if (this.#taking !== undefined || this.receiver.isReceiving || now < this.#retryAtMs) return;
-    if (this.#trimmedAt !== budget.compactions && driver.raft.base.index < log.base.index)
-      this.#trim(log.base);
-    if (!this.isDue()) return;
+    const isDue = this.isDue();
+    // A snapshot that has failed may need the space of files that were retained for a follower that has since caught up.
+    const mayTrim = this.#trimmedAt !== budget.compactions || (isDue && this.#retryAtMs > 0);
+    if (mayTrim && driver.raft.base.index < log.base.index) this.#trim(log.base);
+    if (!isDue) return;
     this.#isRequested = false;
     this.#usage.coverableBytes = this.#usage.coverableMs = 0;
     this.#dueFraction = this.#randomDueFraction();

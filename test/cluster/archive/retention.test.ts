@@ -157,6 +157,13 @@ describe('retention', () => {
   });
 });
 
+it('the archive gets a snapshot after a few slow commands', async () => {
+  const memory = await started(1);
+  memory.entryMs = 200;
+  await memory.work(12 * HOUR_MS, HOUR_MS);
+  expect(memory.snapshotsAtMs).toHaveLength(1);
+});
+
 describe('a snapshot that fails', () => {
   it('deletes its parts', async () => {
     const memory = new MemoryArchive(1);

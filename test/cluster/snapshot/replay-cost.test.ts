@@ -1,10 +1,9 @@
 /** Rule S5: the work of a replay counts, and not only its bytes. */
 import { open, type Store } from 'holdfast';
 import { expect, test } from 'vitest';
-import { indexBeforeWork } from '../../../src/cluster/snapshot/replay-cost.js';
+import { indexBeforeWork } from '../../../dist/cluster/snapshot/replay-cost.js';
 import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
 import { until } from '../../support/until.js';
-import { HOUR_MS, MemoryArchive } from '../archive/in-memory.js';
 
 const snapshotIndexOf = async (store: Store) => (await store.status()).shards[0]?.snapshotIndex ?? 0;
 
@@ -34,14 +33,6 @@ test('a returning peer gets a snapshot instead of the slow commands that it has 
   expect((await returned.status()).shards[0]?.snapshots).toMatchObject({ count: 0 });
   expect(await snapshotIndexOf(returned)).toBeGreaterThan(0);
   expect(await returned.get('runs')).toBe(await leader.get('runs'));
-});
-
-test('the archive gets a snapshot after a few slow commands', async () => {
-  const memory = new MemoryArchive(1);
-  await memory.start();
-  memory.entryMs = 200;
-  await memory.work(12 * HOUR_MS, HOUR_MS);
-  expect(memory.snapshotsAtMs).toHaveLength(1);
 });
 
 test('the retained entries include the one that exceeds the limit', () => {

@@ -516,9 +516,10 @@ describe('snapshots', () => {
     expect(events.join()).toMatch(/^failed: a snapshot of shard 0: ENOSPC.*; the next attempt is in 10 s$/);
     state.nowMs = 9_999;
     snapshots.tick();
-    state.nowMs = 10_000;
+    Object.assign(state, { nowMs: 10_000, base: { index: 1, term: 1 } });
     snapshots.tick();
     await expect.poll(tried).toBe(2);
+    expect(events[1], 'the retry first frees the entries behind the last snapshot').toBe('compact');
     expect(events.join()).not.toContain('fault');
   });
 
