@@ -58,6 +58,10 @@ test('reads of large values after a write wait until the client reads its replie
 });
 
 test('INFO counts snapshots, and DEBUG RELOAD is refused', async () => {
+  // In the shared store, the slow script above may have triggered a snapshot.
+  using directory = temporaryDirectory();
+  await using fresh = await open({ dir: directory.path });
+  const redis = createRedis(fresh);
   expect(await infoOf(redis)).toMatchObject({ aof_rewrites: '0', aof_last_rewrite_time_sec: '-1' });
   await redis.bgrewriteaof();
   await expect
