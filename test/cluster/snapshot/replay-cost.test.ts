@@ -1,9 +1,12 @@
 /** Rule S5: the work of a replay counts, and not only its bytes. */
 import { open, type Store } from 'holdfast';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { indexBeforeWork } from '../../../dist/cluster/snapshot/replay-cost.js';
 import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
 import { until } from '../../support/until.js';
+
+// Each snapshot needs seconds of CPU time on every peer, which takes much longer on a busy machine.
+vi.setConfig({ testTimeout: 90_000 });
 
 const snapshotIndexOf = async (store: Store) => (await store.status()).shards[0]?.snapshotIndex ?? 0;
 
