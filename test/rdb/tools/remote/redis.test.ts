@@ -359,7 +359,7 @@ describe.skipIf(version === undefined)('a Redis Cluster', () => {
   let cluster: RedisCluster;
   let url: string;
   beforeAll(async () => {
-    cluster = await startRedisCluster();
+    cluster = await startRedisCluster(['repl-diskless-sync-delay 0']);
     url = `redis://127.0.0.1:${cluster.ports[1]}`;
   }, WITHIN_MS);
   afterAll(() => cluster[Symbol.asyncDispose]());
