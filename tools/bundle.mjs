@@ -103,6 +103,8 @@ function pathFromTarget(source, map) {
 
 function writeTypes() {
   const args = ['node_modules/typescript/bin/tsc', '-p', 'tsconfig.build.json', '--outDir', dir];
+  // Parallel checkers repeat much of each other's work, and tests build packages while all cores are busy.
+  if (values.package !== undefined) args.push('--checkers', '1');
   const { status } = spawnSync(process.execPath, args, { cwd: ROOT, stdio: 'inherit' });
   if (status !== 0) process.exit(status ?? 1);
 }
