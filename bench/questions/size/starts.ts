@@ -1,6 +1,7 @@
 /** Starts on one machine after different histories of writes, and the disk traffic that keeps them short. */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { System } from '../../harness/result.js';
 import { watchDiskBytes } from '../../systems/usage.js';
 import { cost, table } from '../cluster/figures.js';
@@ -17,8 +18,10 @@ import {
 } from './bench.js';
 
 const WORKERS = 4;
-/** A day of an hourly job. */
+/** They run back to back, so many of them arrive while the snapshot that they have triggered is still running. */
 const UNIONS = 24;
+/** A due snapshot begins within this time. */
+const SNAPSHOT_BEGINS_MS = 50;
 /** Few enough to notice a snapshot before it has finished. */
 const WRITES_PER_CHECK = 1_000;
 /** The threshold for a snapshot varies by a quarter, so this part of one cycle's writes does not trigger the next. */
@@ -26,7 +29,8 @@ const LONG_LOG = 0.7;
 const ROWS = {
   empty: 'empty log',
   long: '70% of its own snapshot cycle',
-  unions: `after ${UNIONS} ZUNIONSTOREs`,
+  job: 'an hourly ZUNIONSTORE, just before its snapshot',
+  unions: `right after a burst of ${UNIONS} ZUNIONSTOREs`,
 };
 
 function directoryMb(dir: string): number {
@@ -35,9 +39,10 @@ function directoryMb(dir: string): number {
   return names.reduce((sum, name) => sum + sizeOf(name), 0) / 1e6;
 }
 
-async function runUnions(client: Worker): Promise<void> {
+async function runUnions(client: Worker, isDone = async () => false): Promise<void> {
   await snapshot(client);
-  for (let run = 0; run < UNIONS; run++) await client.call('command', 'ZUNIONSTORE', 'ranking', 1, 'scores');
+  for (let run = 0; run < UNIONS && !(await isDone()); run++)
+    await client.call('command', 'ZUNIONSTORE', 'ranking', 1, 'scores');
   await client.call('command', 'UNLINK', 'ranking');
 }
 
@@ -86,8 +91,12 @@ async function measureHoldfast(bench: Bench, cycle: ReturnType<typeof cycles>): 
   const active = await bench.timeOpen(ROWS.long, options);
   const standby = await bench.timeOpen(`${ROWS.long}, a second worker`, options);
   await bench.probe(holdfast(), `${ROWS.long}, the active worker closes`, standby, () => close(active));
-  await runUnions(standby);
+  // The worst moment to stop a job with long pauses: its last run has made a snapshot due, which `close()` cancels.
+  await runUnions(standby, () => sleep(SNAPSHOT_BEGINS_MS).then(() => isSaving(standby)));
   await close(standby);
+  const next = await bench.timeOpen(ROWS.job, options);
+  await runUnions(next);
+  await close(next);
   await bench.timeOpen(ROWS.unions, options);
 }
 
