@@ -10,7 +10,7 @@ import { entryKindCode } from '../../src/raft/native-log.js';
 import type { Entry, HardState } from '../../src/raft/types.js';
 import { type FullMessage, unpackMessage } from '../support/log-messages.js';
 
-const DEFAULTS: NativeLogOptions = {
+export const DEFAULTS: NativeLogOptions = {
   ...LIMITS,
   shard: 0,
   id: 1,

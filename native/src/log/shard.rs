@@ -241,10 +241,10 @@ impl<M: Machine> ShardLog<M> {
     /// faster than it applies them. Without backpressure, it would hold the leader's whole log while it joins (rule R12).
     fn acknowledgeable(&self) -> Index {
         let entries = &self.entries;
-        let backlog = || entries.bytes_after(entries.applied()) - entries.bytes_after(entries.commit());
         // Commits wait for a standby with a read lease (rule F2), which has finished joining anyway.
         let may_hold = self.options.is_standby && !self.conditions.has(Condition::Marking);
-        if may_hold && backlog() > self.options.limits.memory_bytes {
+        // Entries after the commit index count too: a leader that is replaying its log announces only what it has applied.
+        if may_hold && entries.bytes_after(entries.applied()) > self.options.limits.memory_bytes {
             entries.applied()
         } else {
             entries.durable()
