@@ -38,7 +38,7 @@ export function isCurrent(raft: View, id: MemberId, now?: Milliseconds): boolean
  * and for processes that may become members. Any number of replicas can connect, and a slow replica must not slow down
  * the cluster (rule C9).
  *
- * @param except - Replicas to keep in the view. A replica that was sent a snapshot needs the entries after it, or it
+ * @param except - Replicas to keep in the view. A joining replica needs the entries after its snapshot, or it
  * would need another snapshot as soon as it has loaded the first.
  */
 export function withoutReplicas(

@@ -1,5 +1,5 @@
 /** Starts that take much longer than `openTimeoutMs`, and what they load (rules S4, S7 and S8). */
-import { truncateSync } from 'node:fs';
+import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Attempt } from '../../src/cluster/members/repair.js';
 import type { Peer } from './peer.js';
@@ -153,6 +153,34 @@ describe('a standby', UNTIMED, () => {
     const standby = standbyOf(a);
     expect(await finish(standby)).toEqual(openedAfter(/^peer \S+ is loading.*\nthis process is loading/));
     expect([loaded, lengthIn(standby)]).toEqual([[loaded[0], loaded[0]], 30]);
+  });
+
+  it('loads only once if another process is promoted and compacts meanwhile', async () => {
+    const { stage, a, kill, finish, standbyOf } = await cluster({ peers: 1, ...SHARED });
+    const loaded: string[] = [];
+    a.disk.onLoad = (path) => loaded.push(path);
+    await finish(standbyOf(a));
+    const file = loaded.pop() as string;
+    const bytes = readFileSync(file);
+    a.disk.snapshotSeconds = 8;
+    const joining = standbyOf(a);
+    await stage.wait(500);
+    a.disk.snapshotSeconds = 0;
+    kill(a);
+    await stage.wait(2_000);
+    await stage.write(a, 30, 500);
+    await stage.wait(500);
+    // A real loader would have the deleted file open, but the simulated one opens it only after its delay.
+    writeFileSync(file, bytes, { flag: 'wx' });
+    const { outcome } = await finish(joining);
+    await stage.wait(500);
+    expect([outcome, loaded, lengthIn(joining)]).toEqual(['open', [file], 60]);
+
+    const applied = a.driver(0)?.applied ?? 0;
+    stage.allow(({ type, to }) => type !== 'append' || to !== joining.peer.id);
+    await stage.write(a, 30, 500);
+    await stage.wait(500);
+    expect(a.driver(0)?.raft.base.index, 'a later lag retains nothing').toBeGreaterThan(applied);
   });
 
   it('falls back to chunks if it cannot read the file', async () => {

@@ -16,7 +16,7 @@ import {
   encodeSnapshotOffer,
   type SnapshotAck,
 } from '../../net/codec/snapshot-codec.js';
-import type { EntryId, LogIndex, MemberId } from '../../raft/types.js';
+import type { EntryId, LogIndex, MemberId, Term } from '../../raft/types.js';
 import type { Work } from '../../status/progress.js';
 import { isCloseBehind } from '../followers.js';
 import { ApplyPause, RECEIVE_MS_MAX } from './apply-pause.js';
@@ -54,9 +54,11 @@ export class Snapshots {
   /**
    * For each follower, the index of the snapshot that it is receiving or has received on its current connection. The
    * log is retained from that index, which may throttle writes, so followers still waiting for a snapshot are left
-   * out.
+   * out. A replica that is new to this leader starts with the base of the log.
    */
   protected readonly sent = new Map<MemberId, LogIndex>();
+  /** For each connected replica, the last term in which this leader has begun to retain the log for it. */
+  readonly #replicaTerms = new Map<MemberId, Term>();
   #retryAtMs = 0;
   #limitedAtMs = 0;
   readonly #usage: LogUsage;
@@ -113,6 +115,7 @@ export class Snapshots {
     const now = clock.now();
     if (now - this.#limitedAtMs >= LIMIT_EVERY_MS) {
       this.#limitedAtMs = now;
+      this.#retainForNewReplicas();
       this.forgetFollowers();
       this.#usage.lagBytes = driver.limitWrites(this.sent, budget.allowanceOf(shard));
       // After a compaction, an empty follower needs a snapshot anyway.
@@ -161,7 +164,22 @@ export class Snapshots {
     this.runReporting(this.#taking.then(() => {}));
   }
 
-  /** Stops retaining the log for replicas that have caught up after their snapshot (C9). */
+  /**
+   * A replica can be in the middle of joining without a snapshot from this leader: it is loading that of the previous
+   * leader, as during a reload, or it is replaying the log. A compaction would make it load all the data again.
+   */
+  #retainForNewReplicas(): void {
+    const { transport, driver } = this.#deps;
+    for (const { id } of driver.raft.followers()) {
+      if (!transport.isReplica(id)) continue;
+      const { term } = driver.raft.status();
+      if (this.#replicaTerms.get(id) === term) continue;
+      this.#replicaTerms.set(id, term);
+      if (!this.outgoing.has(id)) this.sent.set(id, driver.raft.base.index);
+    }
+  }
+
+  /** Stops retaining the log for replicas that have caught up (C9). */
   protected forgetFollowers(): void {
     const { transport, driver } = this.#deps;
     for (const id of this.sent.keys())
@@ -288,6 +306,7 @@ export class Snapshots {
   /** Aborts the transfers to and from a disconnected peer. */
   peerDown(peer: MemberId): void {
     this.sent.delete(peer);
+    this.#replicaTerms.delete(peer);
     this.outgoing.get(peer)?.end();
     this.receiver.peerDown(peer);
   }
