@@ -74,6 +74,9 @@ async function ofSurvivor(peer: RecoverOptions): Promise<string> {
   const shards = await recoverCluster(peer);
   const dropped = shards.flatMap((shard) => shard.dropped);
   if (peer.before !== undefined) printLine(`These entries were dropped:\n${entryTable(dropped)}`);
+  for (const { shard, unlistedCount } of shards)
+    if (unlistedCount > 0)
+      printLine(`Later entries of shard ${shard} that were also dropped: ${unlistedCount}`);
   const rows = shards.map(({ shard, lastIndex, newestAt }) => {
     return [shard, lastIndex, newestAt?.toISOString() ?? 'in the snapshot'];
   });

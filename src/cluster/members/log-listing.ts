@@ -40,21 +40,20 @@ export function lastEntries(dir: string, count: number): ListedEntry[] {
     throw new HoldfastError('NOT_FOUND', `${dir} contains no store: check the path`);
   return Array.from({ length: bootstrap.shards }).flatMap((_, shard) => {
     const location = { dir: shardDirectory(dir, shard), shard, clusterId: bootstrap.logId };
-    const listed: ListedEntry[] = [];
     const { entries } = LogFile.read(location, undefined);
-    for (const entry of entries.backFrom(entries.lastIndex)) {
-      if (listed.length === count) break;
-      listed.push(...listEntries(shard, [entry]));
-    }
-    return listed.reverse();
+    return listEntries(shard, entries.backFrom(entries.lastIndex), count).reverse();
   });
 }
 
-/** Describes the `entries` that contain client requests, and skips the rest. */
-export function listEntries(shard: number, entries: Iterable<Entry>): ListedEntry[] {
-  return Array.from(entries, ({ index, kind, data }) => {
-    return (kind === 'configuration' ? undefined : listEntry(shard, index, data)) ?? [];
-  }).flat();
+/** Describes the first `count` of the `entries` that contain client requests. */
+export function listEntries(shard: number, entries: Iterable<Entry>, count: number): ListedEntry[] {
+  const listed: ListedEntry[] = [];
+  for (const { index, kind, data } of entries) {
+    if (listed.length === count) break;
+    const entry = kind === 'configuration' ? undefined : listEntry(shard, index, data);
+    if (entry !== undefined) listed.push(entry);
+  }
+  return listed;
 }
 
 /**

@@ -32,6 +32,9 @@ import { recoveredBootstrap } from '../members/bootstrap.js';
 import { type ListedEntry, listEntries } from '../members/log-listing.js';
 import { awaitedMembers, tablesOf } from '../partial/offline.js';
 
+/** How many dropped entries of a shard are listed. A log can have millions, which would not fit into the heap. */
+const LISTED_MAX = 1_000;
+
 /** Options of {@link recoverCluster}. */
 export interface RecoverOptions extends PeerCredentials {
   /** The directory of the surviving peer. */
@@ -61,6 +64,8 @@ export interface RecoveredShard {
   readonly newestAt: Date | undefined;
   /** The log entries with client requests that were discarded because of the `before` option (`recover --before`). */
   readonly dropped: readonly ListedEntry[];
+  /** How many further entries were discarded, if `dropped` has reached its limit. */
+  readonly unlistedCount: number;
   /** Set if the files were damaged or incomplete: the part that is kept, and the directory with the previous files. */
   readonly salvage?: Salvaged & { readonly keptIn: string };
 }
@@ -205,7 +210,7 @@ function readEnd(
     throw new HoldfastError('NOT_FOUND', `${text}, because ${reason}. See its entries with --list`);
   }
   const time = newestTime(entries.backFrom(lastIndex));
-  const dropped = listEntries(shard, entries.after(lastIndex));
+  const dropped = listEntries(shard, entries.after(lastIndex), LISTED_MAX);
   const newestAt = time === undefined ? undefined : new Date(time.wallMs);
   return {
     shard,
@@ -213,6 +218,7 @@ function readEnd(
     lastTerm: entries.termAt(lastIndex) ?? base.term,
     newestAt,
     dropped,
+    unlistedCount: endIndex - (dropped[LISTED_MAX - 1]?.index ?? endIndex),
     ...(salvage && { salvage }),
   };
 }

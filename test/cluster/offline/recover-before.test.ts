@@ -71,3 +71,13 @@ test("drops one shard's log tail, reports it, and keeps the other shards", TIMEO
   const keys = ['{a}earlier', '{a}harmful', '{a}later', '{b}other'];
   expect(await Promise.all(keys.map((key) => b.get(key)))).toEqual(['1', null, null, '1']);
 });
+
+test('lists only the start of a long dropped tail', TIMEOUT, async () => {
+  using dir = temporaryDirectory();
+  await using store = await open({ dir: dir.path, fsync: 'everysec' });
+  for (let i = 0; i < 1_100; i++) await store.incr('counter');
+  await store.close();
+  const { stdout } = await run(['recover', dir.path, '--before', '10']);
+  expect(stdout.match(/INCR/gi)).toHaveLength(1_000);
+  expect(stdout).toMatch(/Later entries of shard 0 that were also dropped: \d{2,3}\n/);
+});
