@@ -423,7 +423,9 @@ test('a transfer aborts once the log is compacted past it, and the retry leaves 
   leader.keyspace.flushall();
   leader.snapshots.send(2);
   await expect.poll(() => leader.events, LONG).toEqual(['failed 2', 'failed 2']);
-  expect([leader.isSaving, leader.snapshots.statistics.counts.count]).toEqual([false, 1]);
+  // A background thread releases a cancelled snapshot, possibly after its transfer has ended.
+  await expect.poll(() => leader.isSaving, LONG).toBe(false);
+  expect(leader.snapshots.statistics.counts.count).toBe(1);
   sentAfter(leader, 10_000);
   leader.snapshots.send(2);
   follower.resume();
