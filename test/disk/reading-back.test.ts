@@ -14,12 +14,15 @@ import { devNull } from 'node:os';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { expect, onTestFinished, test } from 'vitest';
+import { DiskLog } from '../../src/cluster/shard/log-storage.js';
+import { LogUpkeep } from '../../src/cluster/shard/log-upkeep.js';
 import type { LogContent } from '../../src/disk/log-content.js';
 import { LogFile, readWatermark } from '../../src/disk/log-file.js';
-import { Field } from '../../src/raft/native-log.js';
+import { frameHeaderBytes } from '../../src/net/codec/frame.js';
+import { Field, FollowerField, Supply } from '../../src/raft/native-log.js';
 import { steppedLog } from '../raft/stepped-log.js';
 import { Random } from '../sim/random.js';
-import { ENTRY_BYTES } from '../support/log-messages.js';
+import { ENTRY_BYTES, encodeFullMessage } from '../support/log-messages.js';
 import { emptyDirectory, openLog, segmentPath } from './directories.js';
 import { entry } from './records.js';
 import { clusterId, SteppedDisk } from './stepped-disk.js';
@@ -48,15 +51,15 @@ function damage(path: string): void {
   writeFileSync(path, bytes.fill('!', bytes.length - 30, bytes.length - 20));
 }
 
-/** Opens a native log on the files in `dir`, with all entries committed. */
-async function start(dir: string) {
+/** Opens a native log on the files in `dir`. */
+async function start(dir: string, isCommitted = true) {
   const disk = new SteppedDisk(OPTIONS);
   const { writer, content } = await disk.openLog(0, dir);
   const { log, logs } = steppedLog({ memoryBytesMax: 2_000 }, undefined, [], writer.queue);
   onTestFinished(() => logs.close());
   log.native.recoverStored(content.entries.native);
   log.native.follow(1, 0);
-  log.native.commitAll();
+  if (isCommitted) log.native.commitAll();
   /** Applies as many entries as possible, and returns their data. */
   const replay = (): string[] => {
     for (const applied: string[] = []; ; ) {
@@ -68,7 +71,21 @@ async function start(dir: string) {
       } else if (!disk.read()) return applied;
     }
   };
-  return { disk, log, logs, replay };
+  /** Runs the periodic work once, and returns what it has done. */
+  const upkeep = (keepsAllChanges = true): string[] => {
+    const done: string[] = [];
+    new LogUpkeep({
+      replicated: log,
+      log: new DiskLog(writer, content.base, (index) => log.native.bytesAfter(index)),
+      machine: { compact: (index) => done.push(`forget changes up to ${index}`) },
+      snapshots: { isCompacting: false, isReceiving: false, request: () => done.push('snapshot') },
+      keepsAllChanges: () => keepsAllChanges,
+      failed: ({ code }) => done.push(`failed ${code}`),
+      fault: ({ code }) => done.push(`fault ${code}`),
+    }).tick();
+    return done;
+  };
+  return { disk, log, logs, replay, upkeep };
 }
 
 test('a log keeps only its tail in memory, but evicts no entry before it is durable', async () => {
@@ -134,6 +151,39 @@ test('an entry that was damaged after the start is never applied', async () => {
   const { replay } = await start(dir);
   damage(segmentPath(dir, 2));
   expect(replay).toThrow(expect.objectContaining({ code: 'CORRUPT' }));
+});
+
+test.each([
+  [true, ['failed CORRUPT', 'snapshot']],
+  [false, ['fault CORRUPT']],
+])(
+  'a snapshot replaces damage that a follower needs only if it is committed (%s)',
+  async (isCommitted, done) => {
+    const dir = longLog();
+    const { disk, log, logs, replay, upkeep } = await start(dir, isCommitted);
+    replay();
+    damage(segmentPath(dir, 1));
+    log.native.lead(0);
+    log.native.setMembers(0, [1, 2], [], [2], new Float64Array(Object.keys(FollowerField).length));
+    log.native.setSupply(2, Supply.entries);
+    const fields = { ok: true, index: 0, hintIndex: 0, hintTerm: 0, sentAt: 0 };
+    const reply = encodeFullMessage(0, { type: 'appendReply', from: 2, to: 1, term: 1, ...fields });
+    log.native.receive(0, reply.subarray(frameHeaderBytes));
+    do logs.advance(0, 0, true);
+    while (disk.read());
+    expect(upkeep()).toEqual(done);
+  },
+);
+
+test('the history of changes covers 80 MiB of applied entries, or all of them for feeds', async () => {
+  const { log, replay, upkeep } = await start(emptyDirectory());
+  const data = Buffer.alloc(2 ** 20 - ENTRY_BYTES);
+  for (let index = 1; index <= 85; index++) {
+    log.append(0, 'normal', data);
+    if (index === 83) log.native.commitAll();
+  }
+  replay();
+  expect([upkeep(false), upkeep(true)]).toEqual([['forget changes up to 3'], []]);
 });
 
 async function promote(dir: string, applied: number | undefined): Promise<LogContent> {
