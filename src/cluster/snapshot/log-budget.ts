@@ -13,6 +13,8 @@ export interface LogUsage {
   coverableMs: number;
   /** On the leader: how many bytes of entries the slowest follower is behind. */
   lagBytes: number;
+  /** Like `lagBytes`, without replicas. */
+  memberLagBytes: number;
   /** 1 while the shard takes a snapshot, and otherwise 0. */
   saves: number;
   /** The keyspace's memory usage. */
@@ -40,6 +42,7 @@ export class LogBudget {
       coverableBytes: 0,
       coverableMs: 0,
       lagBytes: 0,
+      memberLagBytes: 0,
       saves: 0,
       dataBytes: 0,
     }));

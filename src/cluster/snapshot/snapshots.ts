@@ -19,6 +19,7 @@ import {
 import type { EntryId, LogIndex, MemberId, Term } from '../../raft/types.js';
 import type { Work } from '../../status/progress.js';
 import { isCloseBehind } from '../followers.js';
+import { lagBytes } from '../shard/compaction.js';
 import { ApplyPause, RECEIVE_MS_MAX } from './apply-pause.js';
 import type { LogUsage } from './log-budget.js';
 import { ACK_TIMEOUT_MS, LOAD_BYTES_PER_MS, OutgoingTransfer } from './outgoing-transfer.js';
@@ -108,7 +109,7 @@ export class Snapshots {
    * none while receiving a snapshot, which is about to replace the state anyway.
    */
   tick(): void {
-    const { shard, log, machine, store, driver, clock, budget } = this.#deps;
+    const { log, machine, store, driver, clock, budget } = this.#deps;
     if (this.#closed) return;
     this.receiver.tick();
     this.#streams.tick();
@@ -117,7 +118,7 @@ export class Snapshots {
       this.#limitedAtMs = now;
       this.#retainForNewReplicas();
       this.forgetFollowers();
-      this.#usage.lagBytes = driver.limitWrites(this.sent, budget.allowanceOf(shard));
+      this.#limitWrites();
       // After a compaction, an empty follower needs a snapshot anyway.
       driver.preferSnapshots(driver.leads && driver.raft.base.index === 0 && logExceedsData(this.#deps, 0));
     }
@@ -135,6 +136,15 @@ export class Snapshots {
     // A peer without a directory reads nothing after a restart, so its log is compacted without a snapshot.
     if (store.isDurable) this.runReporting(this.#take().then(() => {}));
     else this.runReporting(this.#compact({ index: machine.applied, term: machine.appliedTerm }));
+  }
+
+  /** A replica's lag counts towards the retained log, but must not throttle writes, even in another shard (rule C9). */
+  #limitWrites(): void {
+    const { shard, driver, transport, budget } = this.#deps;
+    const members = driver.raft.followers().filter(({ id }) => !transport.isReplica(id));
+    this.#usage.memberLagBytes = lagBytes(driver.raft, members, this.sent);
+    const otherLagBytes = budget.total('memberLagBytes') - this.#usage.memberLagBytes;
+    this.#usage.lagBytes = driver.limitWrites(this.sent, { ...budget.allowanceOf(shard), otherLagBytes });
   }
 
   /** Updates the sizes of the log and the data. */

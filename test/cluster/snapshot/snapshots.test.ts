@@ -538,3 +538,17 @@ it('a replaying peer takes a snapshot only once it has applied enough', async ()
   snapshots.tick();
   await until(() => events.includes('save'));
 });
+
+it.each([false, true])("only a member's lag throttles the other shards (replica: %s)", (isReplica) => {
+  const { parts, state } = setUp({ logBytes: 50 });
+  const [budget, others] = [new LogBudget(1_000, 2), [] as number[]];
+  Object.assign(parts.transport, { isReplica: () => isReplica });
+  Object.assign(parts.driver.raft, { followers: () => [{ id: 2, state: 'replicate', match: 0 }] });
+  parts.driver.limitWrites = (_, { otherLagBytes }) => {
+    others.push(otherLagBytes);
+    return 50;
+  };
+  state.nowMs = 1_000;
+  for (const shard of [0, 1]) new Snapshots({ ...parts, shard, budget }).tick();
+  expect(others).toEqual([0, isReplica ? 0 : 50]);
+});
