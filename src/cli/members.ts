@@ -31,7 +31,7 @@ export interface MembersOptions extends CredentialFlags {
 
 type Waiting = Extract<MemberReply, { done: false }>;
 
-/** How long the survivor may take to lead all shards. `--timeout-ms` of `recover` only limits connections. */
+/** How long a recovery may go without progress (rule S7). `--timeout-ms` of `recover` only limits connections. */
 const RECOVER_MS = 60_000;
 /** The shortest time between two lines about the same move. */
 const PROGRESS_EVERY_MS = 2_000;

@@ -89,7 +89,7 @@ export type MemberReply =
       readonly done: false;
       readonly reason: string;
       readonly hasBegun?: boolean;
-      /** What the leader and the process that is to get a vote are busy with. */
+      /** What the processes that the request depends on are busy with. */
       readonly work?: readonly Work[];
     } & PartialModeWaiting);
 

@@ -19,7 +19,7 @@ const BEGUN = { hasBegun: true };
 /**
  * Repeats a request until it is complete. Rejects with `TIMEOUT` and the last reason after `timeoutMs`, and
  * with the leader's error if the change can never be made or was cancelled. Moving gigabytes takes longer than any sensible `timeoutMs`, so the time
- * starts again whenever the moves of shards, or the new member's copy of the data, advance.
+ * starts again whenever the moves of shards advance, or the `work` in a reply does.
  */
 export async function untilDone(
   request: MemberRequest,

@@ -188,7 +188,8 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   readLeases?: boolean | undefined;
   /**
    * Milliseconds without progress after which `open` rejects, with `NO_QUORUM` if the other peers cannot be reached.
-   * Loading, copying and replaying data count as progress, so a large store needs no higher value.
+   * Loading, copying and replaying data count as progress, so a large store needs no higher value. With `connect` or
+   * `redis`, it limits the whole wait for a server, including one that is still loading.
    * Default: 60,000.
    */
   openTimeoutMs?: Duration;

@@ -2,6 +2,9 @@
 import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Attempt } from '../../src/cluster/members/repair.js';
+import type { Done, MemberRequest } from '../../src/engine/member-requests.js';
+import { recoverOn } from '../../src/engine/members.js';
+import { ProgressWatch } from '../../src/status/progress.js';
 import type { Peer } from './peer.js';
 import type { Process } from './process.js';
 import { UNTIMED } from './search.js';
@@ -11,6 +14,7 @@ import type { Swarm } from './swarm.js';
 import { World } from './world.js';
 
 const SHARED = { sharing: { waiting: 0, isGentle: true } };
+const COPIES = { shards: 2, partialMode: { copies: 3, zones: 0, membersMax: 3, losesMajority: true } };
 
 /** Opens a cluster that peer 1 leads, and in which each peer has a snapshot. Later starts time out after 3 s. */
 async function cluster(swarm: Partial<Swarm> = {}) {
@@ -139,6 +143,27 @@ describe('a returning peer', UNTIMED, () => {
     expect((await finish(first)).outcome).toBe('abandoned');
     expect((await finish(restart(b, first.nextAttempt))).outcome).toBe('open');
     expect([hadKeys, lengthIn(b.process)]).toEqual([[false, true], 60]);
+  });
+});
+
+describe('a recovery with copies', UNTIMED, () => {
+  it('reports progress while the survivor saves each shard', async () => {
+    const { world, stage, a, kill } = await cluster({ peers: 2, ...COPIES });
+    kill(world.peer(2));
+    await stage.wait(4_000);
+    a.disk.snapshotSeconds = 8;
+    const watch = new ProgressWatch();
+    const complete = async (request: MemberRequest): Promise<Done> => {
+      for (let idleSeconds = 0; idleSeconds < 5; idleSeconds++) {
+        const asked = (a.process as Process).engine.changeMembers(request);
+        await stage.wait(1_000);
+        const reply = await asked;
+        if (reply.done) return reply;
+        if (watch.advancing(reply.work ?? []).length > 0) idleSeconds = 0;
+      }
+      return expect.fail(`${request.action} shows no progress`);
+    };
+    expect((await recoverOn(a.name, complete)).shards).toHaveLength(2);
   });
 });
 

@@ -49,6 +49,8 @@ export interface EmptyShard {
   readonly stored: StoredLog;
   readonly store: SnapshotStore;
   readonly machine: StateMachine;
+  /** Receives the progress of the shard's first snapshot. */
+  readonly onSaving: (done: number, total: number) => void;
   /** Whether a leader of the shard has been heard, which can send a snapshot instead. */
   readonly hasLeader: () => boolean;
 }
@@ -116,13 +118,13 @@ export class Restore {
   }
 
   async #restore(empty: EmptyShard, restored: RestoredStart): Promise<Restored> {
-    const { shard, bootstrap, stored, store, machine } = empty;
+    const { shard, bootstrap, stored, store, machine, onSaving } = empty;
     const loaded = await this.#loadUnlessLed(empty, restored);
     if (loaded === undefined) return { stored, state: undefined };
     const entryId = restoredEntryId(restored, shard);
     machine.restore(entryId, loaded);
     const state = { ...machine.save(), configuration: firstConfiguration(bootstrap, shard) };
-    if (store.isDurable) await store.save(machine.id, () => ({ entryId, state }), this.#deps.signal);
+    if (store.isDurable) await store.save(machine.id, () => ({ entryId, state }), this.#deps.signal, onSaving);
     await stored.log.setBase(entryId);
     return { stored: { ...stored, base: entryId }, state };
   }

@@ -17,6 +17,7 @@ import {
   type SnapshotAck,
 } from '../../net/codec/snapshot-codec.js';
 import type { EntryId, LogIndex, MemberId, Term } from '../../raft/types.js';
+import type { Watched } from '../../rdb/index.js';
 import type { Work } from '../../status/progress.js';
 import { isCloseBehind } from '../followers.js';
 import { lagBytes } from '../shard/compaction.js';
@@ -79,6 +80,10 @@ export class Snapshots {
   #taking: Promise<string | undefined> | undefined;
   /** How much of the snapshot file in progress is written. Undefined while it waits for its turn. */
   #saved: Pick<Work, 'done' | 'total'> | undefined;
+  readonly #noteSaved = (done: number, total: number): void => {
+    this.#saved = { done, total };
+  };
+  #isRunningAlone = false;
   /** Since when a snapshot has been waiting for its turn. */
   #wantedAtMs = 0;
   /** Transfers and other work that may still use files. */
@@ -165,10 +170,13 @@ export class Snapshots {
   }
 
   /** Starts `work`, which writes a snapshot. Does nothing while busy or backing off, so the caller must retry. */
-  runAlone(work: (signal: AbortSignal) => Promise<void>): void {
+  runAlone(work: (watched: Required<Watched>) => Promise<void>): void {
     if (!this.isIdle || this.#deps.clock.now() < this.#retryAtMs) return;
-    const done = work(this.#closing.signal).finally(() => {
-      this.#taking = undefined;
+    this.#isRunningAlone = true;
+    this.#wantedAtMs = this.#deps.clock.now();
+    const done = work({ signal: this.#closing.signal, onProgress: this.#noteSaved }).finally(() => {
+      this.#taking = this.#saved = undefined;
+      this.#isRunningAlone = false;
     });
     this.#taking = done.then(() => undefined);
     this.runReporting(this.#taking.then(() => {}));
@@ -261,9 +269,9 @@ export class Snapshots {
     return [...this.outgoing.keys()].some((to) => !this.sent.has(to));
   }
 
-  /** The snapshot that this peer is receiving, or that a follower is waiting for. */
+  /** The snapshot that this peer is receiving, or that a follower or a recovery is waiting for. */
   get work(): Work | undefined {
-    return this.receiver.work ?? (this.#isAwaited ? this.#saving : undefined);
+    return this.receiver.work ?? (this.#isAwaited || this.#isRunningAlone ? this.#saving : undefined);
   }
 
   /**
@@ -356,9 +364,7 @@ export class Snapshots {
       this.#saved = described && { done: 0, total: 0 };
       return described;
     };
-    const saving = store.save(machine.id, describe, this.#closing.signal, (done, total) => {
-      this.#saved = { done, total };
-    });
+    const saving = store.save(machine.id, describe, this.#closing.signal, this.#noteSaved);
     this.#usage.saves = 1;
     const { entryId, path, memoryBytes } = await saving.finally(() => {
       this.#usage.saves = 0;

@@ -200,28 +200,22 @@ async function load(
   machine: StateMachine,
 ): Promise<Loaded> {
   const { kept, bootstrap } = deps;
+  const progressOf = (step: Work['step']) => (done: number, total: number) =>
+    deps.onStep(() => ({ step, shard: deps.shard, done, total, position: done }));
+  const storage = { stored: found, store, machine, onSaving: progressOf('save') };
   if (kept === undefined) machine.hashBy(bootstrap.hashSecret);
   if (kept === undefined && found.base.index === 0 && !found.entries?.length) {
     const hasLeader = () => deps.reports.get(deps.shard) !== undefined;
-    const restored = await deps.backups.restore.prepare({
-      ...deps,
-      stored: found,
-      store,
-      machine,
-      hasLeader,
-    });
+    const restored = await deps.backups.restore.prepare({ ...deps, ...storage, hasLeader });
     return { ...restored, isRestored: restored.state !== undefined };
   }
   if (kept !== undefined && !store.isDurable)
     return { ...(await new Promotion().continueInMemory(kept, found, machine)), isRestored: false };
-  const continued = kept && (await new Promotion().storeApplied(kept, { stored: found, store, machine }));
+  const continued = kept && (await new Promotion().storeApplied(kept, storage));
   const stored = continued?.stored ?? found;
   if (continued?.state !== undefined || stored.base.index === 0)
     return { stored, state: continued?.state, isRestored: false };
-  const state = await store.loadAt(stored.base, machine.id, {
-    onProgress: (done, total) =>
-      deps.onStep(() => ({ step: 'load', shard: deps.shard, done, total, position: done })),
-  });
+  const state = await store.loadAt(stored.base, machine.id, { onProgress: progressOf('load') });
   machine.restore(stored.base, state);
   return { stored, state, isRestored: true };
 }

@@ -62,7 +62,7 @@ export class PeerNetwork implements Network {
       needsSuccessor: isDiscovered && dir === undefined,
       leader: () => this.#leader(),
       status: () => run.worker.status(),
-      change: (request) => this.#change(request),
+      change: (request) => this.#withWork(request, run.worker.change(request)),
       recover: run.recover,
       peers: () => this.roster.list(),
       clock: platform.clock,
@@ -230,17 +230,25 @@ export class PeerNetwork implements Network {
     this.changed('complete');
   }
 
-  /** A new member gets its vote once it has the data, so the caller keeps waiting while that copy is progressing. */
-  #change(request: MemberRequest): MemberReply {
-    const reply = this.run.worker.change(request);
-    if (reply.done || !('name' in request)) return reply;
-    const name = request.action === 'replace' ? request.by : request.name;
-    const work = [
-      ...this.work,
-      ...[...this.connected.values()]
-        .flatMap(workOf)
-        .filter(({ peer, step }) => peer === name || step === 'save'),
-    ];
+  /** Handles a request of the application or the command line. */
+  async request(request: MemberRequest): Promise<MemberReply> {
+    return this.#withWork(request, await this.service.request(request));
+  }
+
+  /**
+   * Adds the work that a request is waiting for, so that its caller keeps waiting while that is progressing (rule S7). A new
+   * member needs a copy of the data, and a recovery needs all survivors to load and save theirs.
+   *
+   * The leader of shard 0 adds its view first, because the caller's process may not be connected to a new member. That
+   * process adds its own if there is no such leader, or if only other shards are late.
+   */
+  #withWork(request: MemberRequest, reply: MemberReply): MemberReply {
+    if (reply.done || reply.work !== undefined || request.action === 'stop') return reply;
+    const isRecovery = request.action === 'recover' || request.action === 'recoverShards';
+    if (!isRecovery && !('name' in request)) return reply;
+    const name = request.action === 'replace' ? request.by : 'name' in request && request.name;
+    const isAwaited = ({ peer, step }: Work) => isRecovery || peer === name || step === 'save';
+    const work = [...this.work, ...[...this.connected.values()].flatMap(workOf).filter(isAwaited)];
     return work.length === 0 ? reply : { ...reply, work };
   }
 

@@ -114,7 +114,7 @@ export class PeerWorker {
   }
 
   #changeMembers(request: MemberRequest): Promise<MemberReply> {
-    return this.run.network.service.request(request).catch((error) => {
+    return this.run.network.request(request).catch((error) => {
       const { code, message } = failureOf(error);
       throw new HoldfastError(code, message);
     });

@@ -144,9 +144,9 @@ export class Sockets {
 
   /** Replies to the command-line tool. */
   #reply(request: unknown, { settings }: WorkerSetup): unknown {
-    const { service, roster, listed } = this.#network;
+    const { roster, listed } = this.#network;
     const { members } = checkJson(request ?? {}, STATUS_REQUEST, 'status request');
-    if (members !== undefined) return service.request(members);
+    if (members !== undefined) return this.#network.request(members);
     const peers = roster.list();
     const opened = this.#run.openedStatus(peers);
     const status = storeStatusOf({ ...settings, name: settings.self.name }, peers, opened);

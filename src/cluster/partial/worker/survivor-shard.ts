@@ -11,6 +11,7 @@ import {
 import { generationOf, startOf } from '../../../raft/partial/generation.js';
 import { hostingOf } from '../../../raft/partial/partial-hosting.js';
 import type { EntryId } from '../../../raft/types.js';
+import type { Watched } from '../../../rdb/index.js';
 import type { ShardDriver } from '../../shard/shard-driver.js';
 import type { SnapshotsDeps } from '../../snapshot/snapshot-deps.js';
 import type { Snapshots } from '../../snapshot/snapshots.js';
@@ -61,7 +62,7 @@ export class SurvivorShard {
     hostingOf(raft).commitOwnLog();
     driver.flush();
     const hasAppliedAll = hostingOf(raft).isDropped || machine.applied === raft.status().lastIndex;
-    if (hasAppliedAll) snapshots.runAlone((signal) => this.#begin(recovery, start, signal));
+    if (hasAppliedAll) snapshots.runAlone((watched) => this.#begin(recovery, start, watched));
     return true;
   }
 
@@ -80,7 +81,7 @@ export class SurvivorShard {
   }
 
   /** Installs the present state as the snapshot at `start`. This process is then the only voter, and elects itself. */
-  async #begin({ isEmpty }: Decision, start: EntryId, signal: AbortSignal): Promise<void> {
+  async #begin({ isEmpty }: Decision, start: EntryId, { signal, onProgress }: Required<Watched>): Promise<void> {
     const { driver, machine, log, store, clock, guard } = this.#deps;
     const { raft } = driver;
     if (raft.installSnapshot(clock.now(), start) === 'refused') return;
@@ -93,7 +94,7 @@ export class SurvivorShard {
     try {
       // Persist the new term first: a log must never end in a higher term than the stored one.
       await log.drained();
-      if (store.isDurable) await store.save(machine.id, () => ({ entryId: start, state }), signal);
+      if (store.isDurable) await store.save(machine.id, () => ({ entryId: start, state }), signal, onProgress);
       await log.setBase(start);
     } catch (error) {
       guard(() => raft.snapshotAbandoned(clock.now()));
