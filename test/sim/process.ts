@@ -317,7 +317,7 @@ export class Process {
         this.world.onRare(this.peer);
       },
       onDropped: (machine) => {
-        this.world.partialMode?.dropped(this.peer, shard);
+        if (!machine.isEmptied) this.world.partialMode?.dropped(this.peer, shard);
         this.world.archive?.dropped(this.peer, shard, machine);
       },
       memory: () => memoryOf(this.world, shard),

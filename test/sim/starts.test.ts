@@ -132,8 +132,8 @@ describe('a start', UNTIMED, () => {
 });
 
 describe('a returning peer', UNTIMED, () => {
-  it('drops its stale keys before it loads, but not again after that load has failed', async () => {
-    const { restart, finish, outdated } = await cluster();
+  it.each([{}, COPIES])('drops its stale keys before it loads, but not again after that load has failed (%#)', async (swarm) => {
+    const { restart, finish, outdated } = await cluster(swarm);
     const b = await outdated();
     const hadKeys: boolean[] = [];
     b.disk.onLoad = (path) => {

@@ -55,6 +55,11 @@ export class ShardHooks {
     return true;
   }
 
+  /** Whether nothing can use the keys yet, and `open()` cannot resolve while a snapshot replaces them (rule S8). */
+  get mayDropStaleKeys(): boolean {
+    return !this.#isReady;
+  }
+
   /** Whether the keyspace does not reflect the entry at `index` yet. */
   lacksEntry(index: LogIndex): boolean {
     return index > this.#deps.machine.applied;

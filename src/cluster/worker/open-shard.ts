@@ -146,13 +146,8 @@ function withDriver(
         : new FullVolume(shardDirectory(settings.dir, shard), bootstrap.shards, () => own.machine.keyBytes),
     isOutdated: (base) => versions.hasRisenSince(base.index),
     sharedDir: joined && shardDirectory(joined.dir, shard),
-    // With `copies`, `open()` does not wait for every shard, so it could resolve while the keys are gone.
     dropStaleKeys: () =>
-      dropsStaleKeys &&
-      store.isDurable &&
-      bootstrap.copies === undefined &&
-      !driver.ready &&
-      driver.applied > 0
+      dropsStaleKeys && store.isDurable && driver.hooks.mayDropStaleKeys && driver.applied > 0
         ? own.machine.dropAndFree()
         : undefined,
     hasFeeds: () => deps.network.hasFeeds === true,

@@ -103,6 +103,7 @@ export class PartialModeShard extends ShardHooks {
   #appliedIndex: LogIndex = 0;
   #borrowers = 0;
   #isReadyReported = false;
+  #hasBeenReady = false;
   #retryAtMs = Number.POSITIVE_INFINITY;
 
   constructor(deps: PartialModeShardDeps) {
@@ -155,8 +156,9 @@ export class PartialModeShard extends ShardHooks {
     driver.flush();
     this.#chooseOutcomes();
     this.events?.maintain();
-    // `open()` waits only for the shards that this process must host.
-    if (!isRequired && !this.#isReadyReported && !this.events?.awaitsNews()) {
+    // `open()` waits only for the shards that this process must host, and for one whose stale keys may be gone (S8).
+    const isReplacingKeys = this.hasKeys && !this.#hosting.hasState;
+    if (!isRequired && !isReplacingKeys && !this.#isReadyReported && !this.events?.awaitsNews()) {
       post({ type: 'ready', shard });
       this.#isReadyReported = true;
     }
@@ -173,7 +175,14 @@ export class PartialModeShard extends ShardHooks {
   protected override postReadiness(): void {
     const { shard, post } = this.#deps;
     if (shard !== 0) post({ type: 'hosting', shard, isHosted: this.isReady });
+    this.#hasBeenReady ||= this.isReady;
     super.postReadiness();
+  }
+
+  /** A shard can also be unready long after `open()`, when it moves back to this process. */
+  override get mayDropStaleKeys(): boolean {
+    const isAwaited = !this.#hasBeenReady && !this.#isReadyReported;
+    return isAwaited && this.hasKeys && !this.#leaderReads.isBusy && !this.saves.isBusy;
   }
 
   override get hasKeys(): boolean {
