@@ -1,5 +1,6 @@
 /** Temporary storage for an incoming snapshot until the Raft core accepts it. */
 import { attempt } from '../../base/attempt.js';
+import { within } from '../../base/wait.js';
 import { listSnapshots, type SnapshotFile } from '../../disk/snapshot-files.js';
 import type { SnapshotOffer } from '../../net/codec/snapshot-codec.js';
 import { writeAll } from '../../platform/new-file.js';
@@ -9,8 +10,14 @@ import type { SnapshotState } from './snapshot-store.js';
 
 /** What error messages call a snapshot that has no file. */
 const RECEIVED = "the leader's snapshot";
-/** A sync shows no progress, so a file is synced in steps of this size instead of all at its end. */
-const SYNC_BYTES = 32 * 1024 * 1024;
+/** A sync of the log queues behind the snapshot's bytes on the same disk, so the file is synced in small steps. */
+const SYNC_BYTES = 2 * 1024 * 1024;
+/** Where even small syncs are slow, the steps grow rather than holding the transfer below this rate, about 50 MB/s. */
+const BYTES_PER_MS_MIN = 50_000;
+/** The largest step, because a sync shows no progress (rule S7). */
+const SYNC_BYTES_MAX = 32 * 1024 * 1024;
+
+type DraftDeps = Pick<SnapshotsDeps, 'store' | 'machine' | 'clock'>;
 
 /** A snapshot that is being received. Only {@link Draft.load} changes the keyspace. */
 export interface Draft {
@@ -27,8 +34,8 @@ export interface Draft {
 }
 
 /** Creates the draft for an offered snapshot. Throws if the thread that it needs cannot be started. */
-export function createDraft(deps: Pick<SnapshotsDeps, 'store' | 'machine'>, offer: SnapshotOffer): Draft {
-  return (deps.store.isDurable ? fileDraft : stagedDraft)(deps.store, deps.machine.id, offer);
+export function createDraft(deps: DraftDeps, offer: SnapshotOffer): Draft {
+  return (deps.store.isDurable ? fileDraft : stagedDraft)(deps, offer);
 }
 
 /**
@@ -51,7 +58,7 @@ export function findSharedFile(
 
 /** Loads a file that belongs to the active process. Once the loader has opened it, that process can safely delete it. */
 export function sharedDraft(
-  { store, machine }: Pick<SnapshotsDeps, 'store' | 'machine'>,
+  { store, machine }: DraftDeps,
   { path, entryId }: SnapshotFile,
 ): Draft {
   const nothing = async () => {};
@@ -60,28 +67,35 @@ export function sharedDraft(
 }
 
 /** Receives a snapshot into a temporary file and loads it once complete. A durable peer needs that file anyway. */
-function fileDraft(store: SnapshotsDeps['store'], keyspace: number, { entryId }: SnapshotOffer): Draft {
+function fileDraft({ store, machine, clock }: DraftDeps, { entryId }: SnapshotOffer): Draft {
   const path = store.draftPath(entryId);
   const opening = store.io.open(path, 'w');
   opening.catch(() => {});
   let unsyncedBytes = 0;
+  // The latest background sync. It is replaced only after it has succeeded, because a later sync would not repeat its error.
+  let synced = Promise.resolve(true);
   return {
     write: async (bytes) => {
       const file = await opening;
       await writeAll(file, bytes);
       unsyncedBytes += bytes.length;
       if (unsyncedBytes < SYNC_BYTES) return;
+      const mayRunAhead = unsyncedBytes < SYNC_BYTES_MAX;
+      if (!(await (mayRunAhead ? within(synced, bytes.length / BYTES_PER_MS_MIN, { clock }) : synced))) return;
       unsyncedBytes = 0;
-      await file.sync();
+      synced = file.sync().then(() => true);
+      synced.catch(() => {});
     },
     sync: async () => {
       const file = await opening;
+      await synced;
       await file.sync();
       await file.close();
     },
-    load: (...how) => store.load(path, keyspace, entryId, ...how),
+    load: (...how) => store.load(path, machine.id, entryId, ...how),
     publish: (wait) => store.publish(path, entryId, wait),
     remove: async () => {
+      await synced.catch(() => {});
       await (await opening).close().catch(() => {});
       await store.remove(path);
     },
@@ -92,8 +106,8 @@ function fileDraft(store: SnapshotsDeps['store'], keyspace: number, { entryId }:
  * Without a directory, each chunk is loaded into staging tables when it arrives. Readers cannot see these
  * tables, so rule S3 holds whether the keyspace has keys or not.
  */
-function stagedDraft(store: SnapshotsDeps['store'], keyspace: number, offer: SnapshotOffer): Draft {
-  const stream = store.io.loadStream(keyspace, offer.sizeBytes, RECEIVED);
+function stagedDraft({ store, machine }: DraftDeps, offer: SnapshotOffer): Draft {
+  const stream = store.io.loadStream(machine.id, offer.sizeBytes, RECEIVED);
   return {
     write: stream.write,
     sync: async () => {},
