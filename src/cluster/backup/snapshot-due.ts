@@ -4,23 +4,29 @@ import { OBJECT_BYTES } from '../archive/layout.js';
 import { replayMsMax } from '../snapshot/replay-cost.js';
 
 /**
- * A snapshot is due when the log after the previous one is larger than both that snapshot and this size, or has this number
- * of objects. So a restore downloads about twice the data at most, and snapshots that are due by size at most
+ * A snapshot is due when the log after the previous one is larger than both that snapshot and this size, or has at least this
+ * number of objects. So a restore downloads about twice the data at most, and snapshots that are due by size at most
  * double the uploads.
  */
 const SNAPSHOT_AFTER = { bytes: 64 * 1024 * 1024, objects: 2_000 } as const;
+
+/**
+ * The request for a log object delays a restore about as much as this many bytes of a snapshot do. So a large snapshot
+ * justifies more objects, and a trickle of writes does not upload all data several times a day.
+ */
+const SNAPSHOT_BYTES_PER_OBJECT = 128 * 1024;
 
 /** A log that is only slow to replay (rule S5) is replaced at most this often, because uploads cost more than files. */
 const SLOW_LOG_EVERY_MS = 3_600_000;
 
 /** Whether the log after the chain's snapshot, which took `workMs` to execute, should be replaced by a snapshot. */
 export function isLogLong(
-  { snapshotBytes, logBytes, logCount }: Chain,
+  { snapshotBytes, logBytes, logCount }: Pick<Chain, 'snapshotBytes' | 'logBytes' | 'logCount'>,
   workMs: number,
   ageMs: number,
 ): boolean {
   return (
-    logCount >= SNAPSHOT_AFTER.objects ||
+    logCount >= Math.max(SNAPSHOT_AFTER.objects, snapshotBytes / SNAPSHOT_BYTES_PER_OBJECT) ||
     logBytes >= Math.max(snapshotBytes, SNAPSHOT_AFTER.bytes) ||
     (ageMs >= SLOW_LOG_EVERY_MS && workMs >= replayMsMax(snapshotBytes))
   );

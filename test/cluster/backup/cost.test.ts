@@ -3,6 +3,7 @@ import { randomBytes, randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { isLogLong } from '../../../dist/cluster/backup/snapshot-due.js';
 import { ROOT } from '../../support/markdown.js';
 import { TestArchive } from '../archive/support.js';
 
@@ -21,6 +22,16 @@ function sessionOf(n: number): string {
     seenAt: new Date(Date.now() - randomInt(1e9)).toISOString(),
   });
 }
+
+test.each([
+  [1e6, 30],
+  [780e6, 10],
+  [3.9e9, 2],
+])('a week of trickling writes to %i bytes uploads %i snapshots', (snapshotBytes, expected) => {
+  let logCount = 1;
+  while (!isLogLong({ snapshotBytes, logBytes: 1_000 * logCount, logCount }, 0, 0)) logCount++;
+  expect(Math.floor(WEEK_SECONDS / 10 / logCount)).toBe(expected);
+});
 
 test('the log has the documented size, and contains PUBLISH payloads', {
   timeout: 30_000,
