@@ -58,7 +58,7 @@ export function checkEntry(log: LogObject, { index, term, payload }: ArchivedEnt
 /** Dependencies of a {@link Replay}. */
 export interface ReplayDeps {
   /** A state machine that has applied nothing yet, and uses the `hashSecret` of the cluster that made the backup. */
-  readonly machine: Pick<StateMachine, 'id' | 'replay' | 'save' | 'restore'>;
+  readonly machine: Pick<StateMachine, 'id' | 'replay' | 'save' | 'restore' | 'compact'>;
   readonly io: SnapshotIo;
   readonly clock: Pick<Clock, 'now' | 'defer'>;
   /** Returns the content of an object, with its checksum verified. */
@@ -179,6 +179,8 @@ export class Replay {
       native.checkNotFaulted(this.#deps.machine.id);
       throw damagedEntry(log, this.#last.index, messageOf(error));
     });
+    // No change feed can resume at a replayed entry, so the names of the changed keys would only take memory.
+    this.#deps.machine.compact(this.#last.index);
   }
 
   async #execute(log: Step & { kind: 'log' }, content: Uint8Array): Promise<void> {
