@@ -14,7 +14,7 @@ import type { Swarm } from './swarm.js';
 import { World } from './world.js';
 
 const SHARED = { sharing: { waiting: 0, isGentle: true } };
-const COPIES = { shards: 2, partialMode: { copies: 3, zones: 0, membersMax: 3, losesMajority: true } };
+const COPIES = { shards: 2, partialMode: { copies: 3, zones: 0, membersMax: 3 } };
 
 /** Opens a cluster that peer 1 leads, and in which each peer has a snapshot. Later starts time out after 3 s. */
 async function cluster(swarm: Partial<Swarm> = {}) {
@@ -132,18 +132,21 @@ describe('a start', UNTIMED, () => {
 });
 
 describe('a returning peer', UNTIMED, () => {
-  it.each([{}, COPIES])('drops its stale keys before it loads, but not again after that load has failed (%#)', async (swarm) => {
-    const { restart, finish, outdated } = await cluster(swarm);
-    const b = await outdated();
-    const hadKeys: boolean[] = [];
-    b.disk.onLoad = (path) => {
-      if (isReceived(path) && hadKeys.push(lengthIn(b.process) !== 0) === 1) truncateSync(path, 20);
-    };
-    const first = restart(b);
-    expect((await finish(first)).outcome).toBe('abandoned');
-    expect((await finish(restart(b, first.nextAttempt))).outcome).toBe('open');
-    expect([hadKeys, lengthIn(b.process)]).toEqual([[false, true], 60]);
-  });
+  it.each([{}, COPIES])(
+    'drops its stale keys before it loads, but not again after that load has failed (%#)',
+    async (swarm) => {
+      const { restart, finish, outdated } = await cluster(swarm);
+      const b = await outdated();
+      const hadKeys: boolean[] = [];
+      b.disk.onLoad = (path) => {
+        if (isReceived(path) && hadKeys.push(lengthIn(b.process) !== 0) === 1) truncateSync(path, 20);
+      };
+      const first = restart(b);
+      expect((await finish(first)).outcome).toBe('abandoned');
+      expect((await finish(restart(b, first.nextAttempt))).outcome).toBe('open');
+      expect([hadKeys, lengthIn(b.process)]).toEqual([[false, true], 60]);
+    },
+  );
 });
 
 describe('a recovery with copies', UNTIMED, () => {

@@ -124,7 +124,8 @@ export class Restore {
     const entryId = restoredEntryId(restored, shard);
     machine.restore(entryId, loaded);
     const state = { ...machine.save(), configuration: firstConfiguration(bootstrap, shard) };
-    if (store.isDurable) await store.save(machine.id, () => ({ entryId, state }), this.#deps.signal, onSaving);
+    if (store.isDurable)
+      await store.save(machine.id, () => ({ entryId, state }), this.#deps.signal, onSaving);
     await stored.log.setBase(entryId);
     return { stored: { ...stored, base: entryId }, state };
   }

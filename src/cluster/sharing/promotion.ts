@@ -49,7 +49,10 @@ export class Promotion {
    * @throws HoldfastError `FAULTED` if a later leader has replaced that entry, which only a lossy recovery does (rule
    * P4).
    */
-  async storeApplied(kept: KeptShard, { stored: found, store, machine, onSaving }: Storage): Promise<Restored> {
+  async storeApplied(
+    kept: KeptShard,
+    { stored: found, store, machine, onSaving }: Storage,
+  ): Promise<Restored> {
     const { replicated } = kept;
     const applied = { index: replicated.applied, term: replicated.term(replicated.applied) ?? 0 };
     refuseLostEntry(found, applied, kept.term);
@@ -63,7 +66,12 @@ export class Promotion {
     const state = { ...machine.save(), configuration: replicated.configurations.at(applied.index) };
     const last = this.lastStored(replicated, stored);
     if (last === undefined) {
-      await store.save(machine.id, () => ({ entryId: applied, state }), new AbortController().signal, onSaving);
+      await store.save(
+        machine.id,
+        () => ({ entryId: applied, state }),
+        new AbortController().signal,
+        onSaving,
+      );
       await log.setBase(applied);
       log.compact(applied.index);
       await store.keepOnly(applied);

@@ -57,10 +57,7 @@ export function findSharedFile(
 }
 
 /** Loads a file that belongs to the active process. Once the loader has opened it, that process can safely delete it. */
-export function sharedDraft(
-  { store, machine }: DraftDeps,
-  { path, entryId }: SnapshotFile,
-): Draft {
+export function sharedDraft({ store, machine }: DraftDeps, { path, entryId }: SnapshotFile): Draft {
   const nothing = async () => {};
   const load: Draft['load'] = (...how) => store.load(path, machine.id, entryId, ...how);
   return { load, write: nothing, sync: nothing, publish: nothing, remove: nothing };
@@ -81,7 +78,8 @@ function fileDraft({ store, machine, clock }: DraftDeps, { entryId }: SnapshotOf
       unsyncedBytes += bytes.length;
       if (unsyncedBytes < SYNC_BYTES) return;
       const mayRunAhead = unsyncedBytes < SYNC_BYTES_MAX;
-      if (!(await (mayRunAhead ? within(synced, bytes.length / BYTES_PER_MS_MIN, { clock }) : synced))) return;
+      if (!(await (mayRunAhead ? within(synced, bytes.length / BYTES_PER_MS_MIN, { clock }) : synced)))
+        return;
       unsyncedBytes = 0;
       synced = file.sync().then(() => true);
       synced.catch(() => {});

@@ -81,7 +81,11 @@ export class SurvivorShard {
   }
 
   /** Installs the present state as the snapshot at `start`. This process is then the only voter, and elects itself. */
-  async #begin({ isEmpty }: Decision, start: EntryId, { signal, onProgress }: Required<Watched>): Promise<void> {
+  async #begin(
+    { isEmpty }: Decision,
+    start: EntryId,
+    { signal, onProgress }: Required<Watched>,
+  ): Promise<void> {
     const { driver, machine, log, store, clock, guard } = this.#deps;
     const { raft } = driver;
     if (raft.installSnapshot(clock.now(), start) === 'refused') return;
@@ -94,7 +98,8 @@ export class SurvivorShard {
     try {
       // Persist the new term first: a log must never end in a higher term than the stored one.
       await log.drained();
-      if (store.isDurable) await store.save(machine.id, () => ({ entryId: start, state }), signal, onProgress);
+      if (store.isDurable)
+        await store.save(machine.id, () => ({ entryId: start, state }), signal, onProgress);
       await log.setBase(start);
     } catch (error) {
       guard(() => raft.snapshotAbandoned(clock.now()));
