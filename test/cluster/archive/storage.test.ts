@@ -13,6 +13,7 @@ import { pathToFileURL } from 'node:url';
 import { inspect, promisify } from 'node:util';
 import { open } from 'holdfast';
 import { afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { Calls } from '../../../dist/cluster/archive/storage/calls.js';
 import { openStorage } from '../../../dist/cluster/archive/storage/index.js';
 import type { ObjectStorage } from '../../../dist/cluster/archive/storage/storage.js';
 import { parseLocation } from '../../../dist/options/archive-location.js';
@@ -202,6 +203,18 @@ describe('a directory', () => {
     expect(await namesIn(storage, '')).toEqual(['old']);
     await storage.put('put', ONE);
     expect(fs.readdirSync(to).sort()).toEqual(['.holdfast-temporary-new', 'old', 'put']);
+  });
+
+  test('restarts the time limit while it reads a large folder', async () => {
+    const archive = newDirectory();
+    fs.mkdirSync(join(archive, 'a'));
+    for (let n = 0; n < 1_100; n++) fs.writeFileSync(join(archive, `a/${n}`), '');
+    const [{ run }, allowTimeFor] = [Calls.prototype, vi.fn()];
+    using _ = vi.spyOn(Calls.prototype, 'run').mockImplementation(function (this: Calls, action, work) {
+      return run.call(this, action, (call) => work({ ...call, allowTimeFor }));
+    });
+    expect(await namesIn(await opened({ archive }), 'a/', 'a/998')).toEqual(['a/999']);
+    expect(allowTimeFor).toHaveBeenCalledOnce();
   });
 
   test('that hangs fails its calls without starving the application of threads', async () => {

@@ -320,11 +320,14 @@ async function readFolder(
   root: string,
   folder: string,
   listing: Listing,
-  { signal }: Call,
+  { signal, allowTimeFor }: Call,
 ): Promise<Dirent[]> {
   const entries: Dirent[] = [];
+  let readCount = 0;
   for await (const entry of await opendir(join(root, folder), { bufferSize: ENTRIES_PER_READ })) {
     signal.throwIfAborted();
+    // A folder of log objects grows with the retention, so each read has its own timeout.
+    if (++readCount % ENTRIES_PER_READ === 0) allowTimeFor(0);
     if (entry.isFile() && !listing.includes(folder + entry.name)) continue;
     listing.count(1);
     entries.push(entry);
