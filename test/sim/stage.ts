@@ -82,10 +82,14 @@ export class Stage {
   }
 
   /** Begins writes, with enough time between them for one entry each. */
-  async write({ process }: Peer, count: number, bytes = 1): Promise<void> {
+  async write({ process }: Peer, count: number, bytes = 1, shard = 0): Promise<void> {
     const request = ['RPUSH', 'filler', 'x'.repeat(bytes)];
     for (let i = 0; i < count; i++) {
-      process?.after(0, 'io', () => void process.clients[0]?.request(request, decodeText).catch(() => {}));
+      process?.after(
+        0,
+        'io',
+        () => void process.clients[shard]?.request(request, decodeText).catch(() => {}),
+      );
       await this.wait(10);
     }
   }

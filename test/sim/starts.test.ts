@@ -147,6 +147,27 @@ describe('a returning peer', UNTIMED, () => {
       expect([hadKeys, lengthIn(b.process)]).toEqual([[false, true], 60]);
     },
   );
+
+  it('does not open without the keys of a shard that moves away during the load', async () => {
+    const { world, stage, a, kill, restart, finish } = await cluster(COPIES);
+    const b = world.peer(3);
+    await stage.write(a, 30, 500, 1).then(() => stage.wait(500));
+    kill(b);
+    await stage.write(a, 30, 500, 1).then(() => stage.wait(500));
+    b.disk.snapshotSeconds = 4;
+    const process = restart(b);
+    await stage.wait(20_000, () => process.machines[1]?.isEmptied === true);
+    stage.remove(world.leader(0) as Peer, b);
+    await stage.wait(3_000);
+    expect([process.machines[1]?.isEmptied, process.engine.peer.shards.isReady]).toEqual([true, false]);
+    expect((await finish(process)).outcome).toBe('open');
+  });
+
+  it('may drop no keys once it is open, even in a shard that is not ready', async () => {
+    const { world } = await cluster({ ...COPIES, partialMode: { ...COPIES.partialMode, copies: 2 } });
+    const unready = world.peers.map((peer) => peer.driver(1)?.hooks).filter((hooks) => !hooks?.isReady);
+    expect(unready.map((hooks) => hooks?.mayDropStaleKeys)).toEqual([false]);
+  });
 });
 
 describe('a recovery with copies', UNTIMED, () => {

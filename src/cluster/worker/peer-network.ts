@@ -248,7 +248,8 @@ export class PeerNetwork implements Network {
     if (!isRecovery && !('name' in request)) return reply;
     const name = request.action === 'replace' ? request.by : 'name' in request && request.name;
     const isAwaited = ({ peer, step }: Work) => isRecovery || peer === name || step === 'save';
-    const work = [...this.work, ...[...this.connected.values()].flatMap(workOf).filter(isAwaited)];
+    const own = this.work.map((work) => ({ ...work, peer: this.run.self.name }));
+    const work = [...own, ...[...this.connected.values()].flatMap(workOf).filter(isAwaited)];
     return work.length === 0 ? reply : { ...reply, work };
   }
 

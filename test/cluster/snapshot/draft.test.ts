@@ -41,6 +41,15 @@ test('a received snapshot is synced in small steps, which grow while a sync is s
   expect(syncs).toEqual([2, 7, 9, 11]);
 });
 
+test('a transfer runs at most 32 MiB ahead of a sync', async () => {
+  const slow = deferred();
+  const { syncs, write } = setUp(slow.promise);
+  await write(33);
+  setTimeout(slow.resolve, 200);
+  await write(1);
+  expect(syncs).toEqual([2, 34]);
+});
+
 test('a failed background sync fails the snapshot, although the next sync would succeed', async () => {
   const failing = deferred();
   const { draft, write } = setUp(failing.promise);
