@@ -13,6 +13,8 @@ const SESSIONS = 4 * ITEMS;
 const SESSION_SECONDS = 86_400;
 const PIPELINE_LENGTH = 200;
 const PROBE_EVERY_MS = 2;
+/** Without a listener, these events would print warnings. */
+const EXPECTED_EVENTS = { waiting() {}, restore() {}, emptyArchive() {}, optionsDiffer() {} };
 
 /** Random text, so that snapshots can't be compressed. */
 const NOISE = randomBytes(1 << 20).toString('base64');
@@ -41,7 +43,7 @@ const functions = {
   /** Returns how long `open()` took, and the CPU time of all threads meanwhile. */
   async open(options: OpenOptions): Promise<{ seconds: number; cpuSeconds: number }> {
     const [startMs, cpu] = [performance.now(), process.cpuUsage()];
-    store = await open({ ...options, on: { waiting() {}, restore() {}, emptyArchive() {} } });
+    store = await open({ ...options, on: EXPECTED_EVENTS });
     const { user, system } = process.cpuUsage(cpu);
     const seconds = (performance.now() - startMs) / 1e3;
     redis = createRedis(store);
