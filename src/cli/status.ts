@@ -2,6 +2,7 @@ import { resolve } from 'node:path';
 import { HoldfastError } from '../base/errors.js';
 import { printable } from '../base/printable.js';
 import { askPeer } from '../cluster/reports/member-shapes.js';
+import { openingPids } from '../cluster/sharing/presence.js';
 import { connectToDirectory } from '../cluster/sharing/visit.js';
 import type { MemberReply } from '../engine/member-requests.js';
 import { untilDone } from '../engine/members.js';
@@ -246,6 +247,8 @@ export async function statusCommand(options: StatusOptions): Promise<number> {
   const report = reportOf(replies);
   if (report.shards.length === 0) throw whyNoShards(options.peer, replies);
   printLine(options.json ? JSON.stringify(report, null, 2) : render(report));
+  const opening = options.dir === undefined || options.json ? [] : openingPids(options.dir);
+  if (opening.length > 0) printLine(`still opening, and not ready to take over: ${opening.join(', ')}`);
   if (options.waitSafe !== undefined && !options.json) printLine('The peer is safe to stop.');
   return report.shards.every(({ leader }) => leader !== undefined) ? 0 : 1;
 }

@@ -2,6 +2,7 @@
 import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Attempt } from '../../src/cluster/members/repair.js';
+import { openingPids } from '../../src/cluster/sharing/presence.js';
 import type { Done, MemberRequest } from '../../src/engine/member-requests.js';
 import { recoverOn } from '../../src/engine/members.js';
 import { ProgressWatch } from '../../src/status/progress.js';
@@ -230,6 +231,22 @@ describe('a standby', UNTIMED, () => {
     await stage.write(a, 30, 500);
     await stage.wait(500);
     expect(a.driver(0)?.raft.base.index, 'a later lag retains nothing').toBeGreaterThan(applied);
+  });
+
+  it.each([
+    [1_500, 'open'],
+    [20_000, 'abandoned'],
+  ])('leaves the lock to an open standby that is paused for %i ms, and is then %s', async (ms, outcome) => {
+    const { stage, a, kill, finish, standbyOf } = await cluster({ peers: 1, ...SHARED });
+    const open = standbyOf(a);
+    await finish(open);
+    a.disk.snapshotSeconds = 8;
+    const joining = standbyOf(a);
+    await stage.wait(500);
+    expect(openingPids(a.disk.dir)).toEqual([joining.pid]);
+    open.peer.pause(ms);
+    kill(a);
+    expect(await finish(joining)).toMatchObject({ outcome });
   });
 
   it('falls back to chunks if it cannot read the file', async () => {

@@ -114,7 +114,7 @@ export class DirectoryAccess {
     const member = this.readIdentity() ?? joined;
     if (peers.some(({ id, isConnected }) => isConnected && id === member.id)) return undefined;
     const error = peers.find(({ name, isConnected }) => !isConnected && name === member.name)?.error;
-    return `${this.#inUse()}, which does not reply on its socket (${error ?? 'no answer'}). ${SOCKET_ADVICE}`;
+    return `${this.#inUse()}, which does not reply on its socket (${error ?? 'no answer yet'}). ${SOCKET_ADVICE}`;
   }
 
   #inUse(): string {
@@ -173,6 +173,7 @@ export class DirectoryAccess {
 
   /** Called just before `open()` resolves. From now on, calls `upkeep` whenever the files may have changed. */
   opened(upkeep: () => boolean): void {
+    this.presence.opened();
     this.options.opened();
     this.#publishOptions();
     this.#scheduleUpkeep(upkeep, [this.#dir], '', 0);
@@ -280,4 +281,4 @@ export class DirectoryAccess {
 const NO_SHARING_WITH_COPIES =
   'and with the copies option, only one process at a time can have a directory open. Stop that process, or use the connect option';
 const SOCKET_ADVICE =
-  'That process must run on this host and not be paused, and the file system must support Unix domain sockets. Otherwise give each process its own directory, or use the connect option';
+  'If this persists, check that it runs on this host and is not paused, and that the file system supports Unix domain sockets. From another host, use the connect option';

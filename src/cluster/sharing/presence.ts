@@ -30,7 +30,7 @@ import { openPrivateSync } from '../../platform/private-files.js';
 
 const PREFIX = 'process-';
 /** A process's state is its file's size. Extending a sparse file works even on a full disk, unlike a write. */
-const State = { created: 0, open: 1, closing: 2 } as const;
+const State = { created: 0, opening: 1, closing: 2, open: 3 } as const;
 /**
  * Marker file: the process with the lock has closed, so the directory's last process must transfer the member's vote to
  * its replacement (rule W7).
@@ -121,8 +121,17 @@ export function setVoteDue(dir: string, isDue: boolean): void {
 
 /** Whether `pid` has a presence file in `dir`. */
 export function isWaiting(dir: string, pid: number): boolean {
-  return presenceFiles(dir).some((path) => basename(path).startsWith(`${PREFIX}${pid}-`));
+  return presenceFiles(dir).some((path) => pidOf(path) === pid);
 }
+
+/** Returns the pids of the processes that have found `dir` locked, and whose `open()` has not resolved yet. */
+export function openingPids(dir: string): number[] {
+  return presenceFiles(dir)
+    .filter((path) => stateOf(path) === State.opening)
+    .map(pidOf);
+}
+
+const pidOf = (path: string): number => Number.parseInt(basename(path).slice(PREFIX.length), 10);
 
 /** Returns the paths of all presence files, including those of killed processes. */
 export function presenceFiles(dir: string): string[] {
@@ -160,6 +169,8 @@ export class Presence {
   readonly label: string;
   /** Undefined while this process is not announced. */
   #fd: number | undefined;
+  /** The state that the file has until this process closes. */
+  #state: number = State.opening;
 
   constructor(dir: string, pid = process.pid) {
     const note = ownNote(pid);
@@ -168,9 +179,18 @@ export class Presence {
     this.label = note.split('\n')[0] ?? '';
   }
 
-  /** Returns the files of the other processes that have the directory open and are not closing. */
+  /** Returns the files of the other processes that are opening the directory or have it open, and are not closing. */
   others(): string[] {
-    return presenceFiles(this.dir).filter((path) => path !== this.path && stateOf(path) === State.open);
+    return this.#othersIn(State.opening, State.open);
+  }
+
+  /** Whether another process has finished opening, and so could be promoted without loading the data. */
+  hasOpenOthers(): boolean {
+    return this.#othersIn(State.open).length > 0;
+  }
+
+  #othersIn(...states: (number | undefined)[]): string[] {
+    return presenceFiles(this.dir).filter((path) => path !== this.path && states.includes(stateOf(path)));
   }
 
   hasOthers(): boolean {
@@ -189,7 +209,7 @@ export class Presence {
    * @throws HoldfastError `IO` if another store of this process has the directory open, or if the folder or file is unusable.
    */
   announce({ isVisitor = false } = {}): void {
-    this.#fd ??= this.#create(isVisitor ? State.closing : State.open);
+    this.#fd ??= this.#create(isVisitor ? State.closing : this.#state);
   }
 
   #create(state: number): number {
@@ -214,8 +234,14 @@ export class Presence {
   restore(): void {
     const fd = this.#fd;
     if (fd === undefined || isStillThere({ path: this.path, fd })) return;
-    this.#fd = this.#create(State.open);
+    this.#fd = this.#create(this.#state);
     closeSync(fd);
+  }
+
+  /** Marks this process as having the data. */
+  opened(): void {
+    this.#state = State.open;
+    if (this.#fd !== undefined) setState(this.#fd, this.#state);
   }
 
   /** Marks this process as closing, so that no other process expects it to acquire the directory lock. */

@@ -14,8 +14,10 @@ const ALERT_MS = 2_000;
  * processes try the lock first.
  */
 const YIELD_MS = 200;
-/** After releasing the lock for a process with more complete options, how long this process leaves the lock to it. */
+/** After releasing the lock for a process with the data or with more complete options, how long it is left to that process. */
 const PASSED_ON_MS = 1_000;
+/** How often in a row a loading process leaves the lock to an open one, which may be frozen or unable to promote. */
+const PASSES_MAX = 3;
 /** Backoff after a failed promotion. Each attempt reads the logs, and keeps other processes from the lock meanwhile. */
 const RETRY_PAUSES = { minMs: 200, maxMs: 5_000 } as const;
 
@@ -30,7 +32,11 @@ export class Standby {
   #alertedAtMs = Number.NEGATIVE_INFINITY;
   #passedOnAtMs = Number.NEGATIVE_INFINITY;
   /** What this process has done with the lock since it last saw another process hold it. */
-  #vacancy: { isHandedOver?: true; declined?: { count: number; code: string; retryAtMs: number } } = {};
+  #vacancy: {
+    isHandedOver?: true;
+    passes?: number;
+    declined?: { count: number; code: string; retryAtMs: number };
+  } = {};
 
   constructor(directory: DirectoryAccess, member: StoredIdentity, name: string, clock: Clock) {
     this.directory = directory;
@@ -67,16 +73,25 @@ export class Standby {
   tryLock(isReady: boolean): boolean {
     if (this.#yields(isReady)) return false;
     if (!this.directory.tryLock()) this.#vacancy = {};
-    else if (isReady && this.directory.options.beginHandOver({ isServing: false })) this.#passOn();
+    else if (this.#offersLock(isReady)) this.#passOn();
     else return true;
     return false;
+  }
+
+  /** Decides whether to pass on a lock that was just acquired. A loading process that kept it would have to start over. */
+  #offersLock(isReady: boolean): boolean {
+    const { options, presence } = this.directory;
+    if (isReady) return options.beginHandOver({ isServing: false });
+    this.#vacancy.passes = (this.#vacancy.passes ?? 0) + 1;
+    return this.#vacancy.passes <= PASSES_MAX && presence.hasOpenOthers();
   }
 
   /** Whether another process should get the first chance to take a free lock. */
   #yields(isReady: boolean): boolean {
     const { options, presence } = this.directory;
     const nowMs = this.#clock.now();
-    if (nowMs - this.#passedOnAtMs < PASSED_ON_MS) return options.betterCandidate() !== undefined;
+    if (nowMs - this.#passedOnAtMs < PASSED_ON_MS)
+      return isReady ? options.betterCandidate() !== undefined : presence.hasOpenOthers();
     if (nowMs - this.#alertedAtMs >= YIELD_MS) return false;
     return !isReady || (options.isRisky && presence.hasOthers());
   }
