@@ -12,8 +12,12 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
   role: ({ shard, role }) => `This peer is now ${role} in shard ${shard}`,
   failover: ({ shard, leader, unavailableMs, isPlanned }) =>
     `${leader} became the leader of shard ${shard} after ${Math.round(unavailableMs)} ms${isPlanned ? ', in a planned handover' : ''}`,
-  quorum: ({ isLost, missing }) =>
-    isLost ? `The quorum is lost. Missing: ${namesOf(missing)}` : 'The quorum is back',
+  quorum: ({ isLost, missing }) => {
+    if (!isLost) return 'The quorum is back';
+    return missing.length > 0
+      ? `The quorum is lost. Missing: ${namesOf(missing)}`
+      : 'No process has taken over as the leader yet';
+  },
   shardQuorum: ({ shard, isLost, members, missing }) =>
     isLost
       ? `Shard ${shard} (on ${members.join(', ')}) has lost its majority. Missing: ${namesOf(missing)}`

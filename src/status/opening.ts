@@ -68,12 +68,13 @@ export function reasonOfWaiting(opening: Opening): string {
   // A refusal by a stranger does not concern this process, so only that of a missing member comes first.
   const isRefused = missingMembers(peers).some(({ name }) => name === refusal?.name);
   const states = peers.filter(({ isMember }) => isMember).map((member) => stateOf(member, opening));
+  const hasPeers = states.length > 1 || peers.some(({ isMember, address }) => isMember && address !== '');
   const sentences = [
     lost && `the data of this peer cannot be used (${lost.code}: ${lost.message})`,
     isRefused ? `a connection was refused (${refusal?.message})` : undefined,
     work === reason ? undefined : work,
     reason,
-    states.length === 0 ? undefined : `members: ${states.join('; ')}`,
+    hasPeers ? `members: ${states.join('; ')}` : undefined,
     isRefused || refusal === undefined ? undefined : `last refused connection: ${refusal.message}`,
     step,
   ].filter((sentence) => sentence !== undefined);
@@ -85,6 +86,8 @@ function diagnose(opening: Opening): Diagnosis {
   if (listWait !== undefined) {
     const { reason, step, leftMs } = listWait;
     if (leftMs === undefined) return [reason, step];
+    // The work can outlast the countdown.
+    if (work !== undefined) return diagnoseWork(work);
     return [`${reason} (at most ${Math.max(1, Math.ceil(leftMs / 1_000))} s left)`, step];
   }
   if (!peers.some(({ hasVote }) => hasVote)) return diagnoseBootstrap(opening);
@@ -94,8 +97,7 @@ function diagnose(opening: Opening): Diagnosis {
     return diagnoseLostMajority(peers, { ...opening, opening: self });
   }
   const step = 'if this persists, check `holdfast status` and the logs of the other processes';
-  if (work !== undefined && awaited.length === 0 && !(hasLeaders && hasData))
-    return [workText(work), 'the start continues as long as this makes progress'];
+  if (work !== undefined && awaited.length === 0 && !(hasLeaders && hasData)) return diagnoseWork(work);
   if (!hasLeaders)
     return ['a majority of the voters is connected, but not all shards have a leader yet', step];
   const unreached = namesOf(peers.filter(({ hasVote, isReachedByOthers }) => hasVote && isReachedByOthers));
@@ -113,6 +115,10 @@ function diagnose(opening: Opening): Diagnosis {
     ? 'this peer has the data, and is waiting for the cluster to accept it as a voter'
     : 'this peer is waiting for data from the leader';
   return diagnoseAwaitedShards(awaited, peers, step) ?? [reason, step];
+}
+
+function diagnoseWork(work: Work): Diagnosis {
+  return [workText(work), 'the start continues as long as this makes progress'];
 }
 
 /** No connected process knows the voters of a cluster. */

@@ -36,8 +36,8 @@ export interface StoreStatus {
    */
   readonly optionDifferences?: readonly string[] | undefined;
   /**
-   * Early in `open()`: a human-readable reason why the process is waiting for its peer list or for the listed
-   * processes.
+   * Early in `open()`: a human-readable description of the data that the process is loading, or of why it is waiting
+   * for its peer list or for the listed processes.
    */
   readonly waitsFor?: string | undefined;
 }

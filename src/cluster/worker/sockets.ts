@@ -9,6 +9,7 @@ import { decodeHeartbeatReplies, decodeHeartbeats, decodeMessage } from '../../n
 import type { LinkTarget } from '../../net/link-targets.js';
 import type { TlsMaterial } from '../../net/tls.js';
 import type { MemberId, Message } from '../../raft/types.js';
+import { workText } from '../../status/progress.js';
 import { decodeBootstrap } from '../members/bootstrap.js';
 import { CLONED } from '../members/cloned-directory.js';
 import type { WorkerSetup } from '../protocol.js';
@@ -150,7 +151,9 @@ export class Sockets {
     const peers = roster.list();
     const opened = this.#run.openedStatus(peers);
     const status = storeStatusOf({ ...settings, name: settings.self.name }, peers, opened);
-    return opened ? status : { ...status, waitsFor: listed.wait?.reason };
+    if (opened) return status;
+    const [work] = this.#network.work;
+    return { ...status, waitsFor: work ? workText(work) : listed.wait?.reason };
   }
 
   #receive(from: MemberId, frame: Frame): void {
