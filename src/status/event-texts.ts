@@ -16,7 +16,7 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
     if (!isLost) return 'The quorum is back';
     return missing.length > 0
       ? `The quorum is lost. Missing: ${namesOf(missing)}`
-      : 'No process has taken over as the leader yet';
+      : 'There is no leader. If this persists, check `holdfast status`';
   },
   shardQuorum: ({ shard, isLost, members, missing }) =>
     isLost

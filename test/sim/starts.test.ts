@@ -236,7 +236,7 @@ describe('a standby', UNTIMED, () => {
   it.each([
     [1_500, 'open'],
     [20_000, 'abandoned'],
-  ])('leaves the lock to an open standby that is paused for %i ms, and is then %s', async (ms, outcome) => {
+  ])('leaves the lock to an open standby that is paused for %i ms (its own start: %s)', async (ms, outcome) => {
     const { stage, a, kill, finish, standbyOf } = await cluster({ peers: 1, ...SHARED });
     const open = standbyOf(a);
     await finish(open);

@@ -16,7 +16,7 @@ const ALERT_MS = 2_000;
 const YIELD_MS = 200;
 /** After releasing the lock for a process with the data or with more complete options, how long it is left to that process. */
 const PASSED_ON_MS = 1_000;
-/** How often in a row a loading process leaves the lock to an open one, which may be frozen or unable to promote. */
+/** How often a loading process leaves the lock to an open one, which may be frozen or need it to repair the files. */
 const PASSES_MAX = 3;
 /** Backoff after a failed promotion. Each attempt reads the logs, and keeps other processes from the lock meanwhile. */
 const RETRY_PAUSES = { minMs: 200, maxMs: 5_000 } as const;
@@ -31,12 +31,9 @@ export class Standby {
   readonly #clock: Clock;
   #alertedAtMs = Number.NEGATIVE_INFINITY;
   #passedOnAtMs = Number.NEGATIVE_INFINITY;
+  #passes = 0;
   /** What this process has done with the lock since it last saw another process hold it. */
-  #vacancy: {
-    isHandedOver?: true;
-    passes?: number;
-    declined?: { count: number; code: string; retryAtMs: number };
-  } = {};
+  #vacancy: { isHandedOver?: true; declined?: { count: number; code: string; retryAtMs: number } } = {};
 
   constructor(directory: DirectoryAccess, member: StoredIdentity, name: string, clock: Clock) {
     this.directory = directory;
@@ -82,8 +79,7 @@ export class Standby {
   #offersLock(isReady: boolean): boolean {
     const { options, presence } = this.directory;
     if (isReady) return options.beginHandOver({ isServing: false });
-    this.#vacancy.passes = (this.#vacancy.passes ?? 0) + 1;
-    return this.#vacancy.passes <= PASSES_MAX && presence.hasOpenOthers();
+    return presence.hasOpenOthers() && ++this.#passes <= PASSES_MAX;
   }
 
   /** Whether another process should get the first chance to take a free lock. */
