@@ -80,7 +80,7 @@ spec:
   strategy:
     # Stop an old pod only once its replacement has the data.
     rollingUpdate: { maxSurge: 1, maxUnavailable: 0 }
-  # Must cover HOLDFAST_LIST_LAG_MS and copying the data. A pod that makes no progress exits by itself.
+  # Must cover HOLDFAST_LIST_LAG_MS, HOLDFAST_OPEN_TIMEOUT_MS and copying the data.
   progressDeadlineSeconds: 3600
   selector:
     matchLabels: { app: holdfast }
@@ -121,6 +121,8 @@ spec:
             - { name: HOLDFAST_VOTERS, value: '3' }
             # Must cover every layer of DNS caching. CoreDNS usually caches answers for 30 seconds.
             - { name: HOLDFAST_LIST_LAG_MS, value: 60s }
+            # Wait out dead nodes and stale DNS records, instead of restarting with a growing backoff.
+            - { name: HOLDFAST_OPEN_TIMEOUT_MS, value: 15m }
             # If all pods are deleted together, the last one holds the only copy of the data and waits for a
             # replacement. Allow 90 seconds to schedule and start the new pod, plus HOLDFAST_LIST_LAG_MS for it
             # to appear in DNS.

@@ -102,6 +102,8 @@ spec:
             - { name: HOLDFAST_SECRET_FILE, value: /etc/holdfast/secret }
             - { name: HOLDFAST_RESP_PASSWORD_FILE, value: /etc/holdfast/password }
             - { name: HOLDFAST_MAX_MEMORY, value: 1gb }
+            # Wait out dead nodes and stale DNS records, instead of restarting with a growing backoff.
+            - { name: HOLDFAST_OPEN_TIMEOUT_MS, value: 15m }
             # Enable backups before going to production: see docs/operations/recovery.md. The AWS SDK gets
             # credentials from the service account's role, or from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
             # - { name: HOLDFAST_BACKUP_ARCHIVE, value: 's3://holdfast-backups/$(NAMESPACE)' }

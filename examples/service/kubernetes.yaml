@@ -103,6 +103,8 @@ spec:
             - { name: HOLDFAST_SECRET_FILE, value: /etc/orders/secret }
             - { name: HOLDFAST_DIR, value: /data/store }
             - { name: HOLDFAST_MAX_MEMORY, value: 512mb }
+            # Wait out dead nodes and stale DNS records, instead of restarting with a growing backoff.
+            - { name: HOLDFAST_OPEN_TIMEOUT_MS, value: 15m }
             # Enable backups before going to production: see docs/operations/recovery.md. The AWS SDK gets
             # credentials from the service account's role, or from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
             # - { name: HOLDFAST_BACKUP_ARCHIVE, value: 's3://orders-backups/$(NAMESPACE)' }
