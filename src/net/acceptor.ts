@@ -8,7 +8,6 @@ import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node
 import { type ErrorTag, tagged } from '../base/error-tags.js';
 import { HoldfastError } from '../base/errors.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
-import { withSharedReadBuffer } from './socket-io.js';
 import {
   hasProvedSecret,
   NEEDS_CERTIFICATES,
@@ -100,40 +99,24 @@ export class Acceptor {
 
   /** Takes a socket of a server with `pauseOnConnect`. */
   accept(socket: Socket, admission: Admission): void {
-    if (this.#protection === undefined) this.#acceptPlain(withSharedReadBuffer(socket), admission);
-    else this.#acceptEither(this.#add(socket, admission), this.#protection);
+    this.#inspect(this.#add(socket, admission), this.#protection);
   }
 
   /** Like {@link accept}, for a named pipe with a secret of its own. Pipes have no addresses, so each gets its own server. */
   acceptPipe(socket: Socket, secret: string, admission: Admission): void {
     const key = `pipe ${++this.#localCount}`;
     const protection = this.#protect({ secret }, () => key);
-    this.#acceptEither(this.#add(socket, admission, key), protection);
+    this.#inspect(this.#add(socket, admission, key), protection);
   }
 
-  /** Without credentials, no TLS socket will take over the handle, so it can use the faster way to read. */
-  #acceptPlain(socket: Socket, admission: Admission): void {
-    const { settle } = this.#add(socket, admission);
-    let prefix = Buffer.alloc(0);
-    const inspect = (piece: Buffer): void => {
-      prefix = Buffer.concat([prefix, piece]);
-      if (prefix.length < PREFIX_BYTES) return;
-      socket.off('data', inspect).off('end', drop);
-      settle(socket, startsTls(prefix) ? UNPROTECTED : undefined);
-      socket.emit('data', prefix);
-    };
-    const drop = () => socket.destroy();
-    socket.allowHalfOpen = false;
-    socket.on('error', drop).on('end', drop).on('data', inspect);
-  }
-
-  #acceptEither({ socket, settle }: PendingConnection, { server, plainRefusal }: Protection): void {
+  #inspect({ socket, settle }: PendingConnection, protection: Protection | undefined): void {
     const inspect = (): void => {
       const prefix: Buffer | null = socket.read(PREFIX_BYTES);
       if (prefix === null) return;
       socket.off('readable', inspect).off('end', drop).unshift(prefix);
-      if (startsTls(prefix)) server.emit('connection', socket);
-      else settle(socket, plainRefusal);
+      if (!startsTls(prefix)) settle(socket, protection?.plainRefusal);
+      else if (protection === undefined) settle(socket, UNPROTECTED);
+      else protection.server.emit('connection', socket);
     };
     const drop = () => socket.destroy();
     socket.on('error', drop).on('end', drop).on('readable', inspect);

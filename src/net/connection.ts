@@ -3,7 +3,7 @@ import { type HoldfastError, isProtocolError, protocolError } from '../base/erro
 import { clearTimeout, nextTick, performance, setTimeout } from '../base/timers.js';
 import { firstEvent } from '../base/wait.js';
 import { encodeFrame, type Frame, FrameDecoder, FrameKind, type FrameTaker, noShard } from './codec/frame.js';
-import { firstReaders, writeAtOnce, writeStart } from './socket-io.js';
+import { copyOf, withSharedReadBuffer, writeAtOnce, writeStart } from './socket-io.js';
 import { socketError } from './tls.js';
 
 /** Receives the frames and events of a connection. */
@@ -40,7 +40,7 @@ export class Connection {
     this.#socket = socket;
     this.#owner = owner;
     this.#decoder = new FrameDecoder(frameBytesMax);
-    firstReaders.set(socket, (bytes, length) => this.#receiveInPlace(bytes, length));
+    withSharedReadBuffer(socket, (bytes, length) => this.#receiveInPlace(bytes, length));
     socket.on('data', (chunk: Buffer) => this.#receive(chunk));
     // 'end' arrives as soon as the other process has died. 'close' would also wait for queued data.
     socket.on('end', () => this.#end(undefined));
@@ -86,13 +86,22 @@ export class Connection {
   }
 
   /**
-   * Writes the frames in the first `length` of `bytes` now, if nothing is queued before them. Returns whether the system has
-   * taken all. Otherwise a copy of the rest is queued, as by {@link send}.
+   * Writes the frames in the first `length` of `bytes` now, if nothing is queued before them. Returns whether the system is
+   * known to have taken all. Otherwise a copy of the rest counts as queued until `done` is called.
    */
   sendNow(bytes: Buffer, length: number, done: () => void): boolean {
-    const written = this.#queuedBytes === 0 && !this.#closed ? writeStart(this.#socket, bytes, length) : 0;
-    if (written < length) this.send(Buffer.from(bytes.subarray(written, length)), done);
-    return written === length;
+    if (this.#queuedBytes > 0 || this.#closed) {
+      this.send(copyOf(bytes, 0, length), done);
+      return false;
+    }
+    const written = writeStart(this.#socket, bytes, length);
+    if (written === length) return true;
+    // With TLS, the stream gets all bytes. It encrypts and sends them during this call, so that the other side can work
+    // in parallel with the caller (rule R4).
+    const rest = copyOf(bytes, written, length);
+    this.#queuedBytes += rest.length;
+    this.#socket.write(rest, () => this.#written(rest.length, [done]));
+    return false;
   }
 
   /** Writes the queued frames with one system call. Only what the system does not accept at once goes to the stream. */

@@ -1,4 +1,3 @@
-import type { Socket } from 'node:net';
 import { backoffMs } from '../base/backoff.js';
 import { HoldfastError } from '../base/errors.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
@@ -11,7 +10,7 @@ import { hostLookup } from './host-lookup.js';
 import { PathProbe } from './path-probe.js';
 import type { PeerConnection, PeerLinkDeps } from './peer-link.js';
 import { performHandshake } from './socket-handshake.js';
-import { sharedReading, withKeepAlive } from './socket-io.js';
+import { withKeepAlive } from './socket-io.js';
 import { connectToPeer, fallbackAfter, type PeerCredentials } from './tls.js';
 
 /**
@@ -99,8 +98,7 @@ export class Dialer {
     const { limits } = this.#host;
     // See `Link.admitLocal`.
     const path = isSocketPath(address.host) ? address.host : undefined;
-    const options = { lookup: this.#lookup, onread: sharedReading(() => socket) };
-    const socket: Socket = connectToPeer(path === undefined ? address : { path }, credentials, options);
+    const socket = connectToPeer(path === undefined ? address : { path }, credentials, this.#lookup);
     if (path === undefined) withKeepAlive(socket, limits.linkPingMs);
     const label = `peer ${this.#name} at ${path ?? formatAddress(address)}`;
     const reached = () => ({ ...address, host: socket.remoteAddress ?? address.host });

@@ -37,7 +37,6 @@ import { type LinkLimits, linkPeersMax } from './limits.js';
 import { assignTargets, type LinkPeer, type LinkTarget, leadsTo } from './link-targets.js';
 import { type PeerConnection, PeerLink, type PeerLinkDeps } from './peer-link.js';
 import { MutualRefusal, performHandshake } from './socket-handshake.js';
-import { withSharedReadBuffer } from './socket-io.js';
 import { StatusServer } from './status-server.js';
 import type { PeerCredentials, TlsMaterial } from './tls.js';
 
@@ -366,7 +365,7 @@ export class Link {
     const secret = this.#options.localSecret?.();
     const admission = this.#admission('a local process', { secret });
     if (this.#closing !== undefined) socket.destroy();
-    else if (secret === undefined) admission.admit(withSharedReadBuffer(socket));
+    else if (secret === undefined) admission.admit(socket);
     else this.#acceptor.acceptPipe(socket, secret, admission);
   }
 

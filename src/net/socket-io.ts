@@ -1,15 +1,18 @@
 /**
  * Reads and writes that bypass the streams of Node.js. For a short message, these streams take more time than its
  * handling: they allocate memory for each read, and an object for each write.
+ *
+ * TLS sockets bypass the stream only for reads. Node.js aborts the process if a second write reaches a TLS handle before
+ * the first has completed, and the stream is what prevents that.
  */
 import { writeSync, writevSync } from 'node:fs';
-import { type OnReadOpts, Socket, type SocketConstructorOpts } from 'node:net';
+import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
 
 /** Node.js has no public access to the handle of a socket. */
 type WithHandle = Duplex & {
-  _handle?: { fd: number; writeQueueSize: number; useUserBuffer?: unknown } | null;
+  _handle?: { fd: number; writeQueueSize: number; useUserBuffer(buffer: Buffer): void } | null;
 };
 
 /**
@@ -22,12 +25,6 @@ function handleOf(socket: WithHandle): WithHandle['_handle'] {
 
 /** All sockets of a thread read into this buffer. */
 const READ_BUFFER = Buffer.allocUnsafeSlow(64 * 1024);
-
-/**
- * For a socket with {@link sharedReading}: a function that sees the bytes before they are copied, and must not keep them.
- * It returns how many it has handled. Only the rest is emitted.
- */
-export const firstReaders = new WeakMap<Socket, (bytes: Buffer, length: number) => number>();
 
 /**
  * Turns on the keep-alive probes of TCP once `socket` has connected. If they were requested earlier, a Windows that lacks
@@ -47,34 +44,44 @@ export function unwrittenBytesOf(socket: WithHandle): number {
   return handleOf(socket)?.writeQueueSize ?? 0;
 }
 
-/**
- * Returns the option `onread` for the socket that `socketOf` will return. The socket still emits `data`, with copies.
- */
-export function sharedReading(socketOf: () => Socket): OnReadOpts {
-  const callback = (length: number): boolean => {
-    const socket = socketOf();
-    const start = firstReaders.get(socket)?.(READ_BUFFER, length) ?? 0;
-    if (start === length) return true;
-    const piece = Buffer.allocUnsafe(length - start);
-    READ_BUFFER.copy(piece, 0, start, length);
-    socket.emit('data', piece);
-    return true;
-  };
-  return { buffer: READ_BUFFER, callback };
-}
+/** Sees received bytes before they are copied, and must not keep them. Returns how many it has handled. */
+type FirstReader = (bytes: Buffer, length: number) => number;
 
 /**
- * Replaces a socket by one with {@link sharedReading}, which servers do not offer. The socket must not have begun to
- * read: on Node.js 26, the new one would then receive nothing. Without a handle, the same socket begins to read.
+ * Starts to read into the shared buffer. The socket still emits `data`, with a copy of what `firstReader` leaves.
+ *
+ * This has the effect of the option `onread`, which Node.js offers for neither the plain nor the TLS sockets of a server.
+ * If a runtime does not have the private fields behind that option, the socket emits all bytes from its stream.
  */
-export function withSharedReadBuffer(accepted: Socket & WithHandle): Socket {
-  const handle = handleOf(accepted);
-  if (!handle) return accepted.resume();
-  accepted._handle = null;
-  accepted.destroy();
-  const options = { handle, allowHalfOpen: true, onread: sharedReading(() => socket) };
-  const socket: Socket = new Socket(options as SocketConstructorOpts);
-  return socket;
+export function withSharedReadBuffer(socket: Socket, firstReader?: FirstReader): Socket {
+  const handle = handleOf(socket);
+  const bufferField = unsetFieldOf(socket, 'kBuffer');
+  const callbackField = unsetFieldOf(socket, 'kBufferCb');
+  if (!handle || !bufferField || !callbackField) return socket.resume();
+  const onRead = (length: number): boolean => {
+    // New bytes must not overtake those that wait in the stream, such as the ones that `Acceptor` has inspected.
+    if (socket.readableLength > 0) return socket.push(copyOf(READ_BUFFER, 0, length));
+    const start = firstReader?.(READ_BUFFER, length) ?? 0;
+    if (start < length) socket.emit('data', copyOf(READ_BUFFER, start, length));
+    return true;
+  };
+  Object.assign(socket, { [bufferField]: READ_BUFFER, [callbackField]: onRead });
+  handle.useUserBuffer(READ_BUFFER);
+  return socket.resume();
+}
+
+/** Returns the key of a private field of Node.js, if the socket has that field and its value is null. */
+function unsetFieldOf(socket: Socket, name: string): symbol | undefined {
+  return Object.getOwnPropertySymbols(socket).find(
+    (key) => key.description === name && Reflect.get(socket, key) === null,
+  );
+}
+
+/** Copies a part of a buffer that will be reused. Short copies come from the pool of Node.js. */
+export function copyOf(bytes: Buffer, start: number, end: number): Buffer {
+  const piece = Buffer.allocUnsafe(end - start);
+  bytes.copy(piece, 0, start, end);
+  return piece;
 }
 
 /** Returns the descriptor if a write to it has the same effect as one to the stream, and otherwise a negative number. */

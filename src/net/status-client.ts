@@ -94,7 +94,7 @@ function introduce<T>(
 ): Promise<T> {
   const { name = 'status client', signal, lookup, checkForwarding, explain = (error) => error } = options;
   return new Promise<T>((resolve, reject) => {
-    performHandshake(connectToPeer(target, dial.credentials, { lookup }), {
+    performHandshake(connectToPeer(target, dial.credentials, lookup), {
       ...dial,
       hello: clientHello(name),
       signal,

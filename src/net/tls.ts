@@ -10,7 +10,7 @@
  * | neither        | plain TCP                                                              |
  */
 import { hkdfSync, X509Certificate } from 'node:crypto';
-import { connect, isIP, type Socket, type TcpNetConnectOpts } from 'node:net';
+import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
 import {
   connect as connectTls,
   createSecureContext,
@@ -126,13 +126,13 @@ export function contextOf(tls: TlsMaterial): SecureContext {
   return context;
 }
 
-/** Opens a connection. With `tls`, written data leaves the process only after the server is verified, and `onread` is ignored. */
+/** Opens a connection. With `tls`, written data leaves the process only after the server is verified. */
 export function connectTo(
   { host, port }: Address,
   tls: TlsMaterial | undefined,
-  { lookup, onread }: Pick<TcpNetConnectOpts, 'lookup' | 'onread'> = {},
+  lookup?: LookupFunction,
 ): Socket {
-  if (tls === undefined) return connect({ host, port, lookup, onread, noDelay: true });
+  if (tls === undefined) return connect({ host, port, lookup, noDelay: true });
   const { peerName, serverName = host } = tls;
   return connectTls({
     host,
@@ -160,15 +160,15 @@ export function connectTo(
 export function connectToPeer(
   target: Address | { readonly path: string },
   { secret, tls }: PeerCredentials,
-  options: Pick<TcpNetConnectOpts, 'lookup' | 'onread'> = {},
+  lookup?: LookupFunction,
 ): Socket {
-  if (tls !== undefined && 'host' in target) return connectTo(target, tls, options);
-  if (secret === undefined) return connect({ ...target, ...options, noDelay: true });
+  if (tls !== undefined && 'host' in target) return connectTo(target, tls, lookup);
+  if (secret === undefined) return connect({ ...target, lookup, noDelay: true });
   if (pskContext === undefined) checkPskSupport();
   pskContext ??= createSecureContext(PSK_ONLY);
   const socket = connectTls({
     ...target,
-    lookup: options.lookup,
+    lookup,
     secureContext: pskContext,
     pskCallback: () => ({ psk: preSharedKeyOf(secret), identity: 'holdfast' }),
     rejectUnauthorized: true,

@@ -15,6 +15,7 @@ const FILES = [
   'test/rdb/saving.test.ts',
   'test/resp-server/ioredis.test.ts',
   'test/resp-server/endpoint/worker.test.ts',
+  'test/net/socket-io.test.ts',
   'test/net/tls/acceptor.test.ts',
 ];
 
