@@ -4,6 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { encodeFrame, FrameKind } from '../../src/net/codec/frame.js';
 import { Connection } from '../../src/net/connection.js';
+import { HAS_FAST_PATH } from './runtime.js';
 
 const MiB = 1024 * 1024;
 
@@ -46,7 +47,7 @@ test('`sendNow` copies the rest of a partial write, and later frames do not over
   const frames = [frameOf(1, 1), frameOf(2, 30 * MiB), frameOf(3, 1)];
   const reused = Buffer.alloc(31 * MiB);
   expect(frames.map((frame) => sender.sendNow(reused, frame.copy(reused), () => {}))).toEqual([
-    true,
+    HAS_FAST_PATH,
     false,
     false,
   ]);

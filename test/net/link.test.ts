@@ -11,6 +11,7 @@ import type { Heartbeat } from '../../src/raft/types.js';
 import { helloOf } from './hello.js';
 import { makeCluster, makePeer, members, type Peer, until } from './links.js';
 import { openProxy } from './proxies.js';
+import { HAS_FAST_PATH } from './runtime.js';
 
 const propose = (body: string): Buffer => encodeFrame(FrameKind.propose, 0, Buffer.from(body));
 const heartbeat = (from: number, to: number, term: number): Heartbeat => ({
@@ -58,7 +59,7 @@ describe('link', () => {
     const reused = Buffer.alloc(100);
     const send = (bodies: string) =>
       a.link.sendFrames(2, reused, Buffer.concat([...bodies].map(propose)).copy(reused));
-    expect(send('ab')).toBe(true);
+    expect(send('ab')).toBe(HAS_FAST_PATH);
     a.link.send(2, 'bulk', propose('c'));
     // These follow a queued frame, exceed a turn, and follow frames that wait for their turn.
     expect(['d', 'efghi', 'jk'].map(send)).toEqual([false, false, false]);

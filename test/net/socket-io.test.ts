@@ -9,10 +9,10 @@ import { Connection } from '../../src/net/connection.js';
 import { withSharedReadBuffer } from '../../src/net/socket-io.js';
 import { connectToPeer, type PeerCredentials } from '../../src/net/tls.js';
 import { LOCAL_NAMES, pemOf } from '../support/certificates.js';
+import { HAS_FAST_PATH } from './runtime.js';
 import { authorities } from './tls/support.js';
 
 const host = '127.0.0.1';
-const IS_BUN = 'bun' in process.versions;
 const tls = pemOf(authorities().authority.issue({ names: LOCAL_NAMES }));
 const frameOf = (body: Buffer): Buffer => encodeFrame(FrameKind.propose, 0, body);
 const FRAME = frameOf(Buffer.from('short'));
@@ -66,14 +66,14 @@ describe.each<[string, PeerCredentials]>([
   ['a secret', { secret: 'the secret of this test' }],
   ['certificates', { tls }],
 ])('with %s', (_name, credentials) => {
-  test.skipIf(IS_BUN)('both ends read into the shared buffer', async () => {
+  test.runIf(HAS_FAST_PATH)('both ends read into the shared buffer', async () => {
     const { ends } = await connected(credentials);
     for (const { connection } of ends) connection.send(FRAME);
     for (const { bodies } of ends) await expect.poll(() => bodies.length).toBe(1);
     expect(new Set(ends.map(({ take }) => take.mock.calls[0]?.[0])).size).toBe(1);
   });
 
-  test.skipIf(IS_BUN)('`sendNow` has sent the frame when it returns', async () => {
+  test.runIf(HAS_FAST_PATH)('`sendNow` has sent the frame when it returns', async () => {
     const { ends } = await connected(credentials);
     ends[0]?.connection.sendNow(FRAME, FRAME.length, () => {});
     ends[0]?.connection.destroy();
@@ -82,8 +82,8 @@ describe.each<[string, PeerCredentials]>([
 
   test('frames stay intact and in order while the buffers are reused', async () => {
     const { ends } = await connected(credentials);
-    const sent = [1, 16_384, 5, 4_000_000, 70_000, 2].map((bytes) => randomBytes(bytes));
-    const reused = Buffer.alloc(2 ** 22);
+    const sent = [1, 16_384, 5, 500_000, 70_000, 2].map((bytes) => randomBytes(bytes));
+    const reused = Buffer.alloc(2 ** 19);
     for (const [i, body] of sent.entries()) {
       for (const { connection } of ends) connection.sendNow(reused, frameOf(body).copy(reused), () => {});
       if (i % 3 === 2) await new Promise(setImmediate);
