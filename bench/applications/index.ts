@@ -6,7 +6,7 @@ import { push } from './push.js';
 import { jobQueue } from './queue.js';
 import { gets, mostlyReads } from './reads.js';
 import { sessions } from './sessions.js';
-import { mixedWrites, scripts, sets } from './writes.js';
+import { mixedWrites, sets } from './writes.js';
 import { ycsb } from './ycsb.js';
 
 /** The applications by name. */
@@ -19,7 +19,6 @@ export const APPLICATIONS = {
   jobQueue,
   gets,
   sets,
-  scripts,
   mixedWrites,
   ...ycsb,
 } satisfies Record<string, Application>;

@@ -22,23 +22,6 @@ export const sets: Application = {
   check: async (client) => checkValue('value:0', await client.get('value:0')),
 };
 
-/** Each request runs a short script, which writes the one key that it declares. */
-export const scripts: Application = {
-  async start(client) {
-    const addPoint = await dataTypesOf(client).script(ADD_POINT, 1);
-    const tally = { points: 0 };
-    const request = async () => {
-      await addPoint(['script:points'], ['all']);
-      tally.points++;
-    };
-    return { request, tally };
-  },
-  async check(client, total) {
-    const points = await dataTypesOf(client).commands.hget('script:points', 'all');
-    expectEqual('the number of points', Number(points), total.points);
-  },
-};
-
 /** Each request is one of eight kinds of writes, among them a transaction and a script. The counters must add up. */
 export const mixedWrites: Application = {
   async start(client, place) {

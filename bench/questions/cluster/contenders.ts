@@ -48,3 +48,14 @@ export async function takeTurns(context: Context, turns: readonly Turn[], rounds
     });
   }
 }
+
+/** Gives each available system the same turn. */
+export function measureEach(
+  context: Context,
+  names: readonly ContenderName[],
+  turn: Omit<Turn, 'contender'>,
+  rounds = 1,
+): Promise<void> {
+  const turns = available(context, names).map((contender) => ({ ...turn, contender }));
+  return takeTurns(context, turns, rounds);
+}

@@ -5,7 +5,7 @@ import { availability } from './availability.js';
 import { backup } from './backup.js';
 import { directoryQuestions } from './directory.js';
 import { peers } from './peers.js';
-import { readsBesideScripts, writesBesideReaders } from './reads-and-writes.js';
+import { writesBesideReaders } from './reads-and-writes.js';
 import { port, queueThroughput } from './redis-clients.js';
 import { sharedDirectory } from './shared-directory.js';
 import { stalls } from './stalls.js';
@@ -25,7 +25,6 @@ export const clusterQuestions: readonly Question[] = [
   encryptedWrites,
   shardedWrites,
   writesBesideReaders,
-  readsBesideScripts,
   stalls,
   port,
   peers,

@@ -1,10 +1,9 @@
-/** Benchmarks how writes and follower reads slow each other down, even on different keys. */
+/** Benchmarks how follower reads slow down writes, even on different keys. */
 import type { Question } from '../../harness/question.js';
-import { median } from '../../harness/statistics.js';
 import type { Deployment } from '../../systems/deployment.js';
-import { type ContenderName, MAIN_PAIR } from '../../systems/index.js';
+import type { ContenderName } from '../../systems/index.js';
 import { available, type Turn, takeTurns } from './contenders.js';
-import { bars, latency, rate, table } from './figures.js';
+import { bars, latency, rate } from './figures.js';
 import { MANY_CALLERS, warmSamples, writeCosts } from './measure-writes.js';
 import { type Phase, slowestMs, totalRate, Workload } from './workload.js';
 
@@ -64,56 +63,5 @@ export const writesBesideReaders: Question = {
       ...turnsOf('redis', MANY_CALLERS),
       ...turnsOf('redisWithWait', 1),
     ]);
-  },
-};
-
-const WRITERS = { 'during SETs': 'sets', 'during scripts': 'scripts' } as const;
-
-/** Follower reads while scripts are running. Scripts can write keys that they don't declare. */
-export const readsBesideScripts: Question = {
-  id: 'write-scripts',
-  title: 'Do scripts slow down reads of other keys?',
-  method:
-    'One caller on a follower reads at full speed, from keys that are not being written. Meanwhile, one caller on the ' +
-    'leader runs either SET or a one-command script in a loop. Redis serves both callers from its primary.',
-  seconds: { full: 36 },
-  async run(context) {
-    const addRate = bars(context, {
-      id: 'reads',
-      title: 'Read throughput on a follower',
-      quantity: rate('reads'),
-    });
-    const addDetails = table(context, {
-      id: 'details',
-      title: 'Reader and writer details',
-      columns: [
-        { name: 'read throughput relative to the SET case', unit: '', better: 'higher' },
-        latency('99th percentile read latency'),
-        rate('writes'),
-      ],
-    });
-    const measure = async (deployment: Deployment): Promise<void> => {
-      const { leader, follower } = await deployment.places();
-      const reading = await Workload.start(deployment, 'gets');
-      let besideSet: number | undefined;
-      for (const [group, application] of Object.entries(WRITERS)) {
-        const writing = await Workload.start(deployment, application);
-        const samples = await warmSamples(context, (seconds) => {
-          const load = { inFlight: 1, seconds };
-          return Promise.all([reading.run(load, follower), writing.runInBackground(load, [leader])]);
-        });
-        await writing.check();
-        const phases = samples.map(([phase]) => phase);
-        const rates = phases.map(totalRate);
-        besideSet ??= median(rates);
-        const writeRate = median(samples.map(([, perSecond]) => perSecond));
-        addRate(deployment.system, group, ...rates);
-        addDetails(deployment.system, group, [median(rates) / besideSet, slowestMs(phases, 0.99), writeRate]);
-      }
-    };
-    await takeTurns(
-      context,
-      available(context, MAIN_PAIR).map((contender) => ({ contender, measure })),
-    );
   },
 };

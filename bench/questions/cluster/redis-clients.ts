@@ -6,7 +6,7 @@ import type { Question } from '../../harness/question.js';
 import type { Size } from '../../harness/result.js';
 import type { Deployment } from '../../systems/deployment.js';
 import { type ContenderName, MAIN_PAIR } from '../../systems/index.js';
-import { available, takeTurns } from './contenders.js';
+import { measureEach } from './contenders.js';
 import { bars, rate } from './figures.js';
 
 const KEYS = 10_000;
@@ -106,12 +106,7 @@ export const port: Question = {
         add(deployment.system, `${heading}, follower`, ...onFollower);
       }
     };
-    const turns = available(context, contenders).map((contender) => ({
-      contender,
-      needs: { port: true },
-      measure,
-    }));
-    await takeTurns(context, turns);
+    await measureEach(context, contenders, { needs: { port: true }, measure });
   },
 };
 
@@ -147,7 +142,6 @@ export const queueThroughput: Question = {
         }
       }
     };
-    const turns = available(context, contenders).map((contender) => ({ contender, measure }));
-    await takeTurns(context, turns);
+    await measureEach(context, contenders, { measure });
   },
 };

@@ -129,14 +129,11 @@ export class Workload {
 
   /**
    * Runs `load` on `machines` in the background. The foreground workload determines the client settings, and
-   * its costs include this load. Returns the total background requests per second.
+   * its costs include this load.
    */
-  async runInBackground(load: Load, machines: readonly string[]): Promise<number> {
-    const runs = await Promise.all(
+  async runInBackground(load: Load, machines: readonly string[]): Promise<void> {
+    await Promise.all(
       machines.map((machine) => this.#deployment.application(machine).call('run', this.#name, load)),
-    );
-    return sum(
-      runs.map(({ startMs, endMs, latenciesMs }) => (1_000 * latenciesMs.length) / (endMs - startMs)),
     );
   }
 

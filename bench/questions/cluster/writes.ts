@@ -3,7 +3,7 @@
 import type { Context, Question } from '../../harness/question.js';
 import type { Deployment } from '../../systems/deployment.js';
 import { type ContenderName, MAIN_PAIR } from '../../systems/index.js';
-import { available, type Turn, takeTurns } from './contenders.js';
+import { available, measureEach, type Turn, takeTurns } from './contenders.js';
 import { bars, cost, latency, rate, table } from './figures.js';
 import {
   DURATIONS,
@@ -70,9 +70,7 @@ export const singleWrite: Question = {
   seconds: { quick: 24, default: 70, full: 110 },
   async run(context) {
     const contenders = context.size === 'quick' ? REPLICATING_PAIR : REPLICATING;
-    const measure = singleWriteMeasurement(context);
-    const turns = available(context, contenders).map((contender) => ({ contender, measure }));
-    await takeTurns(context, turns);
+    await measureEach(context, contenders, { measure: singleWriteMeasurement(context) });
   },
 };
 
@@ -100,10 +98,7 @@ async function measureMixes(context: Context, contenders: readonly ContenderName
       addCosts(deployment.system, group, phases);
     }
   };
-  await takeTurns(
-    context,
-    available(context, contenders).map((contender) => ({ contender, measure })),
-  );
+  await measureEach(context, contenders, { measure });
 }
 
 /** The throughput of writes. */

@@ -168,15 +168,7 @@ test.runIf(IS_LONG)('`stalls` measures each operation through both APIs, and no 
 });
 
 test.runIf(IS_LONG)('the questions about dir end with a figure for holdfast in each row', async () => {
-  const names = [
-    'dir-cpu',
-    'dir-single',
-    'dir-sets-always',
-    'dir-cart-everysec',
-    'dir-idle',
-    'dir-light',
-    'start',
-  ];
+  const names = ['dir', 'start'];
   const run = start(SUITE, '--tiny', ...names);
   expect(await run.code, run.output.stdout).toBe(0);
   const [, ratios] = run.output.stdout.split('== Ratios');
