@@ -47,6 +47,12 @@ export function dataTypesOf({ dataTypes }: Client): DataTypes {
   return dataTypes;
 }
 
+/** Opens an ioredis connection without auto-pipelining, as most applications do. Throws if the system has none. */
+export function ioredisOf({ ioredis }: Client) {
+  if (ioredis === undefined) throw new TypeError('this application requires ioredis');
+  return ioredis();
+}
+
 /** Throws unless the store returned the expected result. */
 export function expectEqual(what: string, actual: unknown, expected: unknown): void {
   if (actual !== expected) throw new Error(`wrong result: ${what} is ${actual} instead of ${expected}`);

@@ -3,20 +3,23 @@ import type { Application } from './application.js';
 import { cart } from './cart.js';
 import { leaderboard } from './leaderboard.js';
 import { push } from './push.js';
-import { jobQueue } from './queue.js';
+import { awaitedJobs, jobQueue } from './queue.js';
 import { gets, mostlyReads } from './reads.js';
-import { sessions } from './sessions.js';
+import { expressServer, sessionUpdates, webRequests } from './web.js';
 import { mixedWrites, sets } from './writes.js';
 import { ycsb } from './ycsb.js';
 
 /** The applications by name. */
 export const APPLICATIONS = {
   mostlyReads,
-  sessions,
+  expressServer,
+  webRequests,
+  sessionUpdates,
   cart,
   leaderboard,
   push,
   jobQueue,
+  awaitedJobs,
   gets,
   sets,
   mixedWrites,

@@ -1,4 +1,5 @@
 /** A BullMQ job queue. The jobs are no-ops, so only queue overhead is measured. */
+import { EventEmitter } from 'node:events';
 import type { Client } from '../systems/clients/client.js';
 import { type Application, dataTypesOf, expectEqual } from './application.js';
 import { atFullSpeed, clockMs } from './load.js';
@@ -17,11 +18,11 @@ interface JobData {
 }
 
 /** Returns the queue and a worker that has not been started. */
-async function openQueue(client: Client, work: (data: JobData) => void) {
+async function openQueue(client: Client, work: (data: JobData) => void, concurrency = JOBS_AT_A_TIME) {
   const { Queue, Worker } = await import('bullmq');
   const { queueConnection } = dataTypesOf(client);
   const queue = new Queue<JobData>(NAME, { connection: await queueConnection() });
-  const options = { connection: await queueConnection(), concurrency: JOBS_AT_A_TIME, autorun: false };
+  const options = { connection: await queueConnection(), concurrency, autorun: false };
   const worker = new Worker<JobData>(NAME, async ({ data }) => work(data), options);
   await Promise.all([queue.waitUntilReady(), worker.waitUntilReady()]);
   return { queue, worker };
@@ -49,6 +50,27 @@ export const jobQueue: Application = {
     expectEqual('the number of completed jobs', delivered, due);
     expectEqual('the sum of their numbers', deliveredNumbers, dueNumbers);
   },
+};
+
+/** The worker's concurrency in {@link awaitedJobs}. */
+export const AWAITED_AT_A_TIME = 32;
+
+/** Each request adds a job and waits for its `completed` event, so only one process may run this application. */
+export const awaitedJobs: Application = {
+  async start(client) {
+    const tally = { added: 0, runs: 0 };
+    const completions = new EventEmitter();
+    const { queue, worker } = await openQueue(client, () => void tally.runs++, AWAITED_AT_A_TIME);
+    void worker.on('completed', ({ data }) => completions.emit(`${data.number}`)).run();
+    const request = async (arrivalMs: number): Promise<void> => {
+      const number = tally.added++;
+      const completed = new Promise((resolve) => completions.once(`${number}`, resolve));
+      await queue.add('job', { number, arrivalMs }, JOB_OPTIONS);
+      await completed;
+    };
+    return { request, tally };
+  },
+  check: async (_, { added, runs }) => expectEqual('the number of jobs that ran', runs, added),
 };
 
 /** Jobs per second. */

@@ -24,6 +24,12 @@ export interface System {
   readonly isReference?: boolean;
 }
 
+/** What a configuration of holdfast is compared with besides its rivals, and how each baseline's name derives from it. */
+export const BASELINES = {
+  'without secret': (name: string) => `${name}, without secret`,
+  'other build': (name: string) => name.replace('holdfast', 'holdfast (other build)'),
+};
+
 /** What is measured. */
 export interface Quantity {
   /** Such as "median latency". */

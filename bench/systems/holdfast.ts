@@ -1,17 +1,13 @@
-/** holdfast with its default options: each application process is a peer. */
+/** holdfast as it is deployed: in each application process, and with a secret if it has peers. */
 import type { OpenOptions } from 'holdfast';
 import { TIMERS } from '../../src/raft/limits.js';
 import { holdfastVersion } from '../harness/machine.js';
-import type { Persistence } from '../harness/result.js';
+import { BASELINES, type Persistence } from '../harness/result.js';
 import { type Contender, majorityOf, type Servers, STORED } from './contender.js';
 import type { Site } from './site.js';
 
-/** The wording for each persistence mode in the setup description, appended to "default options". */
-const DISK_SETUP: Readonly<Record<Persistence, string>> = {
-  memory: '',
-  everysec: ", dir and fsync: 'everysec'",
-  always: ' and dir',
-};
+/** Peers on different machines need a secret, which also encrypts their connections. */
+export const SECRET = 'the secret of the benchmark';
 
 /** Lets a slow machine finish slow commands. ioredis has no timeout at all. */
 const LONG_TIMEOUT_MS = 120_000;
@@ -19,7 +15,24 @@ const LONG_TIMEOUT_MS = 120_000;
 const diskOptions = (site: Site, persistence: Persistence): OpenOptions =>
   persistence === 'memory' ? {} : { dir: site.newDirectory(), fsync: persistence };
 
-async function configure(site: Site, persistence: Persistence, shared: OpenOptions): Promise<Servers> {
+/** How a cluster differs from the usual one. */
+interface Variant {
+  readonly shards?: number;
+  readonly isUnencrypted?: boolean;
+  /** Whether the peers upload to an archive, which is a directory. */
+  readonly hasBackup?: boolean;
+  /** Whether applications call `holdfast/ioredis` instead of the store's methods. */
+  readonly usesIoredis?: boolean;
+}
+
+const listOf = (...parts: (string | false | undefined)[]): string => parts.filter(Boolean).join(', ');
+
+async function configure(site: Site, persistence: Persistence, variant: Variant): Promise<Servers> {
+  const shared: OpenOptions = {
+    shards: variant.shards ?? 1,
+    ...(!variant.isUnencrypted && { secret: SECRET }),
+    ...(variant.hasBackup && { backup: { archive: site.newDirectory() } }),
+  };
   const [peerAddress, address] = [await site.newAddresses(), await site.newAddresses()];
   const peers = Object.fromEntries(
     site.names.map((name) => [name, `${peerAddress(name).host}:${peerAddress(name).port}`]),
@@ -31,12 +44,11 @@ async function configure(site: Site, persistence: Persistence, shared: OpenOptio
         name,
         peers,
         ...shared,
-        insecure: true,
         ...disks.get(name),
         ...(site.needs.port && { resp: address(name) }),
         ...(site.needs.slowCommands && { timeoutMs: LONG_TIMEOUT_MS }),
       };
-      return { kind: 'holdfast', options };
+      return { kind: 'holdfast', options, usesIoredis: variant.usesIoredis === true };
     },
     address,
     processes: () => [],
@@ -45,74 +57,45 @@ async function configure(site: Site, persistence: Persistence, shared: OpenOptio
 }
 
 /** Returns holdfast with a peer in each application process. */
-export function holdfast(persistence: Persistence, shards = 1): Contender {
-  const sharded = shards === 1 ? '' : `, ${shards} shards`;
+export function holdfast(persistence: Persistence, variant: Variant = {}): Contender {
+  const { shards, isUnencrypted, hasBackup, usesIoredis } = variant;
+  const features = listOf(
+    shards !== undefined && `${shards} shards`,
+    hasBackup && 'with backup',
+    usesIoredis && 'through ioredis',
+  );
+  const name = listOf('holdfast', STORED[persistence], features);
+  const disk = persistence !== 'memory' && `dir, fsync: '${persistence}'`;
   return {
     isEmbedded: true,
     hasDataTypes: true,
     heartbeatMs: TIMERS.heartbeatMs,
     describe: (machines) => ({
-      name: `holdfast, ${STORED[persistence]}${sharded}`,
+      name: isUnencrypted ? BASELINES['without secret'](name) : name,
       version: holdfastVersion(),
-      setup: `a peer in each application process, with default options${DISK_SETUP[persistence]}${sharded}`,
+      setup: listOf('a peer in each application process', !isUnencrypted && 'with secret', disk, features),
       acknowledged: `${STORED[persistence]} on ${majorityOf(machines)} of ${machines} peers`,
       persistence,
     }),
     unavailable: () => undefined,
-    start: (site) => configure(site, persistence, { shards }),
+    start: (site) => configure(site, persistence, variant),
   };
 }
 
-/**
- * Returns holdfast in a single process. With `dir`, the store has no peers. In memory, it is a cluster of one peer,
- * because a store with neither `dir` nor peers bypasses the log, and would not show how fast a log can be.
- */
-export function singleHoldfast(persistence: Persistence): Contender {
-  const isInMemory = persistence === 'memory';
+/** Returns holdfast without peers. All application processes open the same directory, as workers on one machine do. */
+export function singleHoldfast(persistence: Exclude<Persistence, 'memory'>): Contender {
   return {
     ...holdfast(persistence),
     describe: () => ({
-      name: `holdfast, one process, ${STORED[persistence]}`,
+      name: `holdfast, one machine, ${STORED[persistence]}`,
       version: holdfastVersion(),
-      setup: `${isInMemory ? 'a single-peer cluster' : 'a store with no peers'}, with default options${DISK_SETUP[persistence]}`,
+      setup: `a store with no peers, with dir, fsync: '${persistence}'`,
       acknowledged: `${STORED[persistence]} on one machine`,
       persistence,
     }),
     async start(site) {
-      const servers = await configure(site, 'memory', {});
-      if (isInMemory) return servers;
       const options = diskOptions(site, persistence);
-      return { ...servers, connection: () => ({ kind: 'holdfast', options }) };
+      return { ...(await configure(site, 'memory', {})), connection: () => ({ kind: 'holdfast', options }) };
     },
-  };
-}
-
-/** Returns holdfast with a secret, which encrypts the connections between the peers. */
-export function holdfastWithSecret(persistence: Persistence): Contender {
-  const plain = holdfast(persistence);
-  return {
-    ...plain,
-    describe(machines) {
-      const { name, setup, ...rest } = plain.describe(machines);
-      return { ...rest, name: `${name}, encrypted`, setup: `${setup} and secret` };
-    },
-    start: (site) => configure(site, persistence, { secret: 'the secret of the benchmark' }),
-  };
-}
-
-/** Returns holdfast in memory, with a directory as its archive. */
-export function holdfastWithBackup(): Contender {
-  const plain = holdfast('memory');
-  return {
-    ...plain,
-    describe(machines) {
-      const { name, setup, ...rest } = plain.describe(machines);
-      return {
-        ...rest,
-        name: `${name}, with backup`,
-        setup: `${setup} and backup.archive set to a directory`,
-      };
-    },
-    start: (site) => configure(site, 'memory', { backup: { archive: site.newDirectory() } }),
   };
 }

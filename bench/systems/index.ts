@@ -1,6 +1,6 @@
 /** The systems that the cluster questions compare. */
 import { etcd } from './etcd.js';
-import { holdfast, holdfastWithBackup, holdfastWithSecret, singleHoldfast } from './holdfast.js';
+import { holdfast, singleHoldfast } from './holdfast.js';
 import { redisCluster } from './redis-cluster.js';
 import { withSentinel } from './sentinel.js';
 import { singleRedis } from './single-redis.js';
@@ -11,11 +11,11 @@ export const CONTENDERS = {
   holdfast: holdfast('memory'),
   holdfastOnDisk: holdfast('always'),
   holdfastEverysec: holdfast('everysec'),
-  holdfastWith4Shards: holdfast('memory', 4),
-  holdfastWith16Shards: holdfast('memory', 16),
-  holdfastWithBackup: holdfastWithBackup(),
-  holdfastWithSecret: holdfastWithSecret('memory'),
-  holdfastOnDiskWithSecret: holdfastWithSecret('always'),
+  holdfastWith4Shards: holdfast('memory', { shards: 4 }),
+  holdfastWith16Shards: holdfast('memory', { shards: 16 }),
+  holdfastWithBackup: holdfast('memory', { hasBackup: true }),
+  holdfastWithoutSecret: holdfast('memory', { isUnencrypted: true }),
+  holdfastOnDiskThroughIoredis: holdfast('always', { usesIoredis: true }),
   redis: withSentinel({ brand: 'Redis', persistence: 'memory' }),
   redisWithWait: withSentinel({ brand: 'Redis', persistence: 'memory', usesWait: true }),
   redisOnDisk: withSentinel({ brand: 'Redis', persistence: 'always', usesWait: true }),
@@ -48,6 +48,12 @@ export const USUAL: readonly ContenderName[] = [
 
 /** The systems of a full run. */
 export const USUAL_AND_VALKEY: readonly ContenderName[] = [...USUAL, 'valkey'];
+
+/** Three machines that sync each write. */
+export const SYNCED_PAIR: readonly ContenderName[] = ['holdfastOnDisk', 'redisOnDiskWithoutWait'];
+
+/** One machine that syncs each write. */
+export const SINGLE_PAIR: readonly ContenderName[] = ['singleHoldfastOnDisk', 'singleRedisOnDisk'];
 
 /** The two systems of a short run. */
 export const MAIN_PAIR: readonly ContenderName[] = ['holdfast', 'redis'];

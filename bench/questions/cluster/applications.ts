@@ -1,7 +1,7 @@
 /** The questions about whole applications in three processes. */
 import type { Question } from '../../harness/question.js';
 import type { Size } from '../../harness/result.js';
-import { type ContenderName, MAIN_PAIR, USUAL, USUAL_AND_VALKEY } from '../../systems/index.js';
+import { type ContenderName, MAIN_PAIR, SYNCED_PAIR, USUAL, USUAL_AND_VALKEY } from '../../systems/index.js';
 import { available, type Turn, takeTurns } from './contenders.js';
 import { ApplicationFigures, COMMON_METHOD, type Plan, type Subject } from './measure-application.js';
 
@@ -50,6 +50,8 @@ function define({
   };
 }
 
+const WITH_IOREDIS: readonly ContenderName[] = [...USUAL_AND_VALKEY, 'holdfastOnDiskThroughIoredis'];
+
 /** The main benchmark for local reads on every peer. It runs longer than the other applications. */
 export const typicalRequest = define({
   id: 'app-reads',
@@ -60,13 +62,13 @@ export const typicalRequest = define({
   application: 'mostlyReads',
   perSecond: 170,
   needsDataTypes: false,
-  seconds: { quick: 17, default: 67, full: 230 },
+  seconds: { quick: 17, default: 67, full: 265 },
   extents: {
-    tiny: { ...TINY, stepSeconds: 0.1 },
+    tiny: { ...TINY, contenders: WITH_IOREDIS, stepSeconds: 0.1 },
     quick: { contenders: MAIN_PAIR, warmUpSeconds: 2, seconds: 0.6, samples: 2, stepSeconds: 0.25 },
     default: { contenders: USUAL, warmUpSeconds: 2, seconds: 0.6, samples: 3, stepSeconds: 0.35 },
     full: {
-      contenders: USUAL_AND_VALKEY,
+      contenders: WITH_IOREDIS,
       warmUpSeconds: 4,
       seconds: 1,
       samples: 3,
@@ -76,16 +78,23 @@ export const typicalRequest = define({
   },
 });
 
-const sessions = define({
-  id: 'app-sessions',
-  title: 'How fast is an HTTP server with sessions and a cache?',
+const express = define({
+  id: 'app-express',
+  title: 'How fast is an Express server with sessions and a rate limit?',
   method:
-    'Each HTTP request reads one of 10,000 sessions and one of 1,000 cached 2 kB pages. 5% of requests update the session, ' +
-    'and 1% invalidate and re-render a page. Three separate processes generate the load and verify every response.',
-  application: 'sessions',
-  perSecond: 150,
-  needsDataTypes: false,
-  seconds: { quick: 8, default: 29, full: 115 },
+    'Each HTTP request passes rate-limiter-flexible on ioredis, and express-session with connect-redis on node-redis. That ' +
+    "makes a script, a GET and an EXPIRE; a user's first request stores the session instead. Three separate processes " +
+    "generate the load and verify every response, and the run verifies the limiter's counts.",
+  application: 'expressServer',
+  perSecond: 35,
+  needsDataTypes: true,
+  seconds: { quick: 8, default: 29, full: 50 },
+  extents: {
+    tiny: { ...TINY, contenders: SYNCED_PAIR },
+    quick: { ...EXTENTS.quick, contenders: SYNCED_PAIR },
+    default: { contenders: SYNCED_PAIR, warmUpSeconds: 4, seconds: 1, samples: 3 },
+    full: { contenders: SYNCED_PAIR, warmUpSeconds: 8, seconds: 1, samples: 5, stepSeconds: 0.5 },
+  },
 });
 
 const cart = define({
@@ -137,7 +146,7 @@ const jobQueue = define({
 });
 
 /** The other five applications. */
-export const applications: readonly Question[] = [sessions, cart, leaderboard, push, jobQueue];
+export const applications: readonly Question[] = [express, cart, leaderboard, push, jobQueue];
 
 const MIXES: readonly Subject[] = [
   { group: 'A: 50% updates', application: 'ycsbA', perSecond: 150 },

@@ -3,10 +3,11 @@ import type { Question } from '../../harness/question.js';
 import { applications, typicalRequest, ycsb } from './applications.js';
 import { availability } from './availability.js';
 import { backup } from './backup.js';
+import { cpuQuestions } from './cpu.js';
 import { directoryQuestions } from './directory.js';
 import { peers } from './peers.js';
 import { writesBesideReaders } from './reads-and-writes.js';
-import { port, queueThroughput } from './redis-clients.js';
+import { ioredisQuestions, port, queueThroughput } from './redis-clients.js';
 import { sharedDirectory } from './shared-directory.js';
 import { stalls } from './stalls.js';
 import { start } from './start.js';
@@ -18,6 +19,8 @@ export const clusterQuestions: readonly Question[] = [
   ...availability,
   ...applications,
   queueThroughput,
+  ...ioredisQuestions,
+  ...cpuQuestions,
   ycsb,
   singleWrite,
   manyWrites,

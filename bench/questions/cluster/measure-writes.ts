@@ -35,6 +35,9 @@ export const DURATIONS: Readonly<Record<Size, Durations>> = {
   full: { warmUpSeconds: 5, entriesSecondsMax: 12, seconds: 0.6, samples: 5 },
 };
 
+/** How often the systems alternate in a question whose result is the ratio between them. */
+export const ROUNDS: Readonly<Record<Size, number>> = { tiny: 1, quick: 1, default: 2, full: 2 };
+
 /** Calls `run` once as a warm-up, and returns the results of the calls that follow. */
 export async function warmSamples<T>(context: Context, run: (seconds: number) => Promise<T>): Promise<T[]> {
   const { warmUpSeconds, seconds, samples } = DURATIONS[context.size];
@@ -53,14 +56,15 @@ export async function warmUpEntries(context: Context, workload: Workload): Promi
   return requestsIn([await workload.run({ inFlight: 1, requests: WARM_UP_WRITES, seconds })]);
 }
 
-/** Samples the total number of cores in use, after waiting one sample period. */
+/** Samples the total number of cores in use, after waiting for `settleSeconds`. */
 export async function sampleCores(
   { pids }: Deployment,
   { seconds, samples }: Pick<Durations, 'seconds' | 'samples'>,
+  settleSeconds = seconds,
 ): Promise<number[]> {
   const cores: number[] = [];
   // V8's JIT and garbage collector stay busy for a moment after startup or load.
-  await sleep(1_000 * seconds);
+  await sleep(1_000 * settleSeconds);
   while (cores.length < samples) {
     const [cpuMs, startMs] = [watchCpu(pids), clockMs()];
     await sleep(1_000 * seconds);

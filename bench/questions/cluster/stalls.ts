@@ -6,7 +6,7 @@ import type { System } from '../../harness/result.js';
 import type { ApplicationProcess, Deployment } from '../../systems/deployment.js';
 import { HttpLoad } from '../process/http-load.js';
 import { counted } from '../process/measuring.js';
-import { available, takeTurns } from './contenders.js';
+import { measureEach } from './contenders.js';
 import { bars, cost, latency, table } from './figures.js';
 
 /** `calmMs` is the duration of the warm-up, and of each measurement without an operation. */
@@ -146,10 +146,9 @@ export const stalls: Question = {
       await through('methods', system.name);
       await through('ioredis', `${system.name}, through ioredis`);
     };
-    const contenders = available(context, ['holdfastOnDiskWithSecret', 'singleRedisOnDisk']);
-    await takeTurns(
-      context,
-      contenders.map((contender) => ({ contender, needs: { slowCommands: true }, measure })),
-    );
+    await measureEach(context, ['holdfastOnDisk', 'singleRedisOnDisk'], {
+      needs: { slowCommands: true },
+      measure,
+    });
   },
 };

@@ -2,12 +2,13 @@
 
 import type { Context, Question } from '../../harness/question.js';
 import type { Deployment } from '../../systems/deployment.js';
-import { type ContenderName, MAIN_PAIR } from '../../systems/index.js';
+import { type ContenderName, MAIN_PAIR, SYNCED_PAIR } from '../../systems/index.js';
 import { available, measureEach, type Turn, takeTurns } from './contenders.js';
 import { bars, cost, latency, rate, table } from './figures.js';
 import {
   DURATIONS,
   MANY_CALLERS,
+  ROUNDS,
   sampleCores,
   warmSamples,
   warmUpEntries,
@@ -122,18 +123,46 @@ export const syncedWrites: Question = {
     `Three processes each keep ${MANY_CALLERS} writes in flight, using the write-mixed workloads. holdfast runs with dir ` +
     'and waits for a majority to fsync. Redis runs with appendfsync always and waits only for the primary to fsync.',
   seconds: { default: 22, full: 35 },
-  run: (context) => measureMixes(context, ['holdfastOnDisk', 'redisOnDiskWithoutWait']),
+  run: (context) => measureMixes(context, SYNCED_PAIR),
 };
 
 /** The cost of the `secret` option, which encrypts peer connections. */
 export const encryptedWrites: Question = {
   id: 'write-encrypted',
-  title: 'What is the write throughput with encrypted peer connections?',
+  title: 'What does encrypting the peer connections cost?',
   method:
-    `Three processes each keep ${MANY_CALLERS} writes in flight, using the write-mixed workloads, with and without the ` +
-    'secret option. In every other benchmark, all connections are unencrypted.',
-  seconds: { default: 22, full: 35 },
-  run: (context) => measureMixes(context, ['holdfast', 'holdfastWithSecret']),
+    'Three peers run with and without the secret option, and in memory, so that no fsync hides the difference. First, one ' +
+    `caller on a follower awaits each SET. Then each process keeps ${MANY_CALLERS} SETs in flight.`,
+  seconds: { full: 75 },
+  run(context) {
+    const { seconds, samples } = DURATIONS[context.size];
+    const addLatency = bars(context, {
+      id: 'latency',
+      title: 'Median sequential write latency on a follower',
+      quantity: latency('median latency'),
+      summarize: true,
+    });
+    const addTotal = bars(context, {
+      id: 'total',
+      title: 'Total write throughput',
+      quantity: rate('writes'),
+      summarize: true,
+    });
+    const addCosts = writeCosts(context);
+    const measure = async (deployment: Deployment): Promise<void> => {
+      const workload = await Workload.start(deployment, 'sets');
+      await warmUpEntries(context, workload);
+      const { follower } = await deployment.places();
+      const single = await workload.repeat(samples, { inFlight: 1, seconds }, follower);
+      const many = await warmSamples(context, (seconds) => workload.run({ inFlight: MANY_CALLERS, seconds }));
+      await workload.check();
+      addLatency(deployment.system, undefined, ...single.map((phase) => slowestMs([phase], 0.5)));
+      addTotal(deployment.system, undefined, ...many.map(totalRate));
+      addCosts(deployment.system, 'one caller on a follower', single);
+      addCosts(deployment.system, `${MANY_CALLERS} callers per process`, many);
+    };
+    return measureEach(context, ['holdfast', 'holdfastWithoutSecret'], { measure }, ROUNDS[context.size]);
+  },
 };
 
 const SHARDED = {

@@ -1,6 +1,7 @@
 /** holdfast with partial replication. `store.members` moves the shards. */
 import { holdfastVersion } from '../../harness/machine.js';
 import { majorityOf } from '../../systems/contender.js';
+import { SECRET } from '../../systems/holdfast.js';
 import type { Site } from '../../systems/site.js';
 import {
   type Cluster,
@@ -20,7 +21,7 @@ async function start(site: Site, processes: Processes): Promise<Cluster> {
     const known = [...STAYING, name].map((one) => [one, `${address(one).host}:${address(one).port}`]);
     const options = { name, peers: Object.fromEntries(known), shards: SHARDS, copies: COPIES };
     const storage = { dir: site.newDirectory(), fsync: 'everysec' } as const;
-    return processes.start(name, { kind: 'holdfast', options: { ...options, ...storage } });
+    return processes.start(name, { kind: 'holdfast', options: { ...options, ...storage, secret: SECRET } });
   };
   const heldOn = async (machine: string) =>
     (await processes.on(machine).call('status')).shards
@@ -66,7 +67,7 @@ export const holdfast: Resizable = {
   describe: () => ({
     name: `holdfast, ${COPIES} copies`,
     version: holdfastVersion(),
-    setup: `a peer in each application process and on each added machine, with shards: ${SHARDS}, copies: ${COPIES}, dir and fsync: 'everysec'`,
+    setup: `a peer in each application process and on each added machine, with secret, shards: ${SHARDS}, copies: ${COPIES}, dir and fsync: 'everysec'`,
     acknowledged: `on ${majorityOf(COPIES)} of ${COPIES} copies, synced within a second`,
   }),
   unavailable: () => undefined,

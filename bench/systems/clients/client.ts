@@ -2,6 +2,7 @@
 import type { ConnectionOptions } from 'bullmq';
 import type { OpenOptions, Store } from 'holdfast';
 import type { Redis } from 'ioredis';
+import type { RedisClientOptions } from 'redis';
 import type { Address } from '../contender.js';
 import type { Needs } from '../site.js';
 
@@ -44,7 +45,7 @@ export interface EtcdConnection {
 
 /** How a process reaches the data. It is sent to the process, so it consists of plain values. */
 export type Connection =
-  | { readonly kind: 'holdfast'; readonly options: OpenOptions }
+  | { readonly kind: 'holdfast'; readonly options: OpenOptions; readonly usesIoredis?: boolean }
   | SentinelConnection
   | ServerConnection
   | SqliteConnection
@@ -97,8 +98,10 @@ export interface Client {
   readonly dataTypes?: DataTypes;
   /** Only for holdfast, which is administered from the application process. */
   readonly peer?: Store;
-  /** Opens another connection with ioredis. Only for holdfast and a single Redis server. */
+  /** Opens another connection with ioredis. Only for holdfast, and for Redis with a single primary. */
   ioredis?(): Promise<Redis>;
+  /** Returns node-redis's `socket` option, for the same systems. It does not follow a Sentinel failover. */
+  nodeRedisSocket?(): Promise<NonNullable<RedisClientOptions['socket']>>;
   /** Tunes the client library for dozens of concurrent calls if `isBusy`, or for just a few otherwise. */
   tuneFor?(isBusy: boolean): void;
   get(key: string): Promise<string | null>;

@@ -7,7 +7,7 @@ import type { Client, Connection } from './client.js';
 export async function connect(connection: Connection): Promise<Client> {
   switch (connection.kind) {
     case 'holdfast':
-      return (await import('./holdfast.js')).openPeer(connection.options);
+      return (await import('./holdfast.js')).openPeer(connection.options, connection.usesIoredis);
     case 'sentinel':
       return (await import('./redis.js')).connectToPrimary(connection);
     case 'server':

@@ -22,16 +22,27 @@ function dataTypesOf(store: Store): DataTypes {
   };
 }
 
+/** Replaces the calls of `peer` by those that the applications make on Redis. */
+async function throughIoredis(store: Store, peer: Client): Promise<Client> {
+  const [{ createRedis }, { clientOf }] = await Promise.all([
+    import('holdfast/ioredis'),
+    import('./redis.js'),
+  ]);
+  const create = () => createRedis(store, { maxRetriesPerRequest: null });
+  return { ...peer, ...clientOf(create(), create), isSettled: peer.isSettled, close: peer.close };
+}
+
 /** Opens a peer. */
-export async function openPeer(options: OpenOptions): Promise<Client> {
+export async function openPeer(options: OpenOptions, usesIoredis = false): Promise<Client> {
   // An empty archive is expected: every measurement with `backup` starts a new one.
   const store = await open({ ...options, on: { emptyArchive() {}, ...options.on } });
   const dataTypes = dataTypesOf(store);
   const setMany = (entries: readonly Entry[]) => store.mset(Object.fromEntries(entries));
-  return {
+  const peer: Client = {
     dataTypes,
     peer: store,
     ioredis: async () => (await import('holdfast/ioredis')).createRedis(store),
+    nodeRedisSocket: async () => (await import('holdfast/node-redis')).socketOptions(store),
     get: (key) => store.get(key),
     set: (key, value, ex) => (ex === undefined ? store.set(key, value) : store.set(key, value, { ex })),
     delete: (key) => store.del(key),
@@ -51,4 +62,5 @@ export async function openPeer(options: OpenOptions): Promise<Client> {
     isSettled: async () => Object.keys(options.peers ?? {}).length <= 1 || store.safeToStop(),
     close: () => store.close(),
   };
+  return usesIoredis ? throughIoredis(store, peer) : peer;
 }

@@ -71,7 +71,8 @@ function dataTypesOf(redis: Redis | Cluster, another: () => Redis | Cluster): Da
   };
 }
 
-function clientOf(redis: Redis | Cluster, another: () => Redis | Cluster): Client {
+/** Returns the calls of the applications on `redis`. `another` opens a further connection. */
+export function clientOf(redis: Redis | Cluster, another: () => Redis | Cluster): Client {
   const dataTypes = dataTypesOf(redis, another);
   // The keys of one command must have the same slot in a cluster.
   const setMany = (entries: readonly Entry[]): Promise<unknown> =>
@@ -106,10 +107,21 @@ function clientOf(redis: Redis | Cluster, another: () => Redis | Cluster): Clien
   };
 }
 
+function clientOfPrimary(redis: Redis, another: () => Redis): Client {
+  return {
+    ...clientOf(redis, another),
+    ioredis: async () => another(),
+    nodeRedisSocket: async () => ({
+      host: redis.stream.remoteAddress,
+      port: Number(redis.stream.remotePort),
+    }),
+  };
+}
+
 /** Connects to a single server. */
 export function connectToServer({ address }: ServerConnection): Client {
   const create = () => quiet(new Redis({ ...address, maxRetriesPerRequest: null }));
-  return { ...clientOf(create(), create), ioredis: async () => create() };
+  return clientOfPrimary(create(), create);
 }
 
 /** Connects to the primary that the Sentinels name, and follows their failovers. */
@@ -132,7 +144,7 @@ export function connectToPrimary(connection: SentinelConnection): Client {
     );
   const redis = create();
   stopDetectorOnClose(redis);
-  const client = clientOf(redis, create);
+  const client = clientOfPrimary(redis, create);
   if (replicasToWaitFor === 0) return client;
   return {
     ...client,

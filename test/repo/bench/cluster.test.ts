@@ -1,4 +1,5 @@
 /** The parts of the cluster questions that could make a system look better than it is. */
+import { tmpdir } from 'node:os';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { Application, Instance } from '../../../bench/applications/application.js';
 import { APPLICATIONS } from '../../../bench/applications/index.js';
@@ -9,6 +10,7 @@ import { OwnKeys } from '../../../bench/questions/resharding/data.js';
 import type { Client, DataTypes } from '../../../bench/systems/clients/client.js';
 import { openPeer } from '../../../bench/systems/clients/holdfast.js';
 import { CONTENDERS, USUAL } from '../../../bench/systems/index.js';
+import { Site } from '../../../bench/systems/site.js';
 import { SeededRandom } from '../../support/random.js';
 
 const write = (key: string, sentMs: number, acknowledgedMs?: number): Journal => [
@@ -64,6 +66,17 @@ test('the applications run on Redis with each persistence that they use for hold
       USUAL.filter((name) => name.startsWith(brand)).map((name) => CONTENDERS[name].describe(3).persistence),
     );
   expect(persistences('redis')).toEqual(persistences('holdfast'));
+});
+
+test('only the baseline of write-encrypted has peers without a secret', async () => {
+  await using site = await Site.open(tmpdir(), { machines: 1 });
+  const unencrypted: string[] = [];
+  for (const [name, contender] of Object.entries(CONTENDERS).filter(([, one]) => one.isEmbedded)) {
+    const connection = (await contender.start(site)).connection('a');
+    if (connection.kind === 'holdfast' && connection.options.peers && !connection.options.secret)
+      unencrypted.push(name);
+  }
+  expect(unencrypted).toEqual(['holdfastWithoutSecret']);
 });
 
 describe('the load', () => {
@@ -124,6 +137,7 @@ describe('the check of an application', () => {
     cart: (client: Client) => commandsOf(client)?.hincrby('{shop:0}:stock', '1', -1),
     leaderboard: (client: Client) => commandsOf(client)?.zincrby('leaderboard', 1, 'player:0'),
     mixedWrites: (client: Client) => commandsOf(client)?.hincrby('points:0', '0', 1),
+    webRequests: (client: Client) => client.count('limit:0'),
     push: (client: Client) => commandsOf(client)?.publish('messages', '{"number":1,"arrivalMs":0}'),
   };
 

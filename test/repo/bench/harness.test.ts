@@ -167,14 +167,23 @@ test.runIf(IS_LONG)('`stalls` measures each operation through both APIs, and no 
   expect(run.files()).toEqual([]);
 });
 
-test.runIf(IS_LONG)('the questions about dir end with a figure for holdfast in each row', async () => {
-  const names = ['dir', 'start'];
-  const run = start(SUITE, '--tiny', ...names);
+test.runIf(IS_LONG)(
+  'the questions about deployments end with a figure for holdfast in each row',
+  async () => {
+    const names = ['cpu', 'ioredis', 'write-encrypted', 'dir', 'start'];
+    const run = start(SUITE, '--tiny', ...names);
+    expect(await run.code, run.output.stdout).toBe(0);
+    const [, ratios] = run.output.stdout.split('== Ratios');
+    for (const { id } of select(suite, names, 'tiny'))
+      expect(ratios).toMatch(new RegExp(`^ +${id} .* holdfast, .* \\d`, 'm'));
+    expect(run.files()).toEqual([]);
+  },
+);
+
+test.runIf(IS_LONG)('the Express server passes its checks on each system', async () => {
+  const run = start(SUITE, '--tiny', 'app-express');
   expect(await run.code, run.output.stdout).toBe(0);
-  const [, ratios] = run.output.stdout.split('== Ratios');
-  for (const { id } of select(suite, names, 'tiny'))
-    expect(ratios).toMatch(new RegExp(`^ +${id} .* (memory|everysec|always) +\\d`, 'm'));
-  expect(run.files()).toEqual([]);
+  expect(run.result().answers[0]?.figures).toHaveLength(3);
 });
 
 test.runIf(IS_LONG)('the questions about one process have figures for holdfast and for a Map', async () => {

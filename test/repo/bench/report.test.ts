@@ -145,18 +145,22 @@ test('holdfast is compared for each persistence, and only with rivals that have 
   ]);
 });
 
-test('a run ends with the ratios to the rivals of the same persistence, and to holdfast in memory', () => {
+test('a run ends with the ratios to the rivals of the same persistence, and to its own baselines', () => {
   const rows = [
     stored('holdfast, in memory', 'memory', 2),
     stored('holdfast, always', 'always', 8),
     stored('Redis, in memory', 'memory', 1),
+    stored('holdfast, always, without secret', 'always', 4),
+    stored('holdfast (other build), always', 'always', 20),
+    stored('holdfast (other build), always, without secret', 'always', 5),
     stored('Redis with fsync', 'always', 16),
     stored('SQLite, FULL', 'always', 10),
   ];
   const figure = { ...bars({}), rows };
   const text = closingText(resultOf({ ...figure, summarize: true }));
   expect(text).toMatch(/memory +2 ms +2× Redis$/m);
-  expect(text).toMatch(/always +8 ms +0.5× Redis, 0.8× SQLite, 4× in memory$/m);
+  expect(text).toMatch(/always +8 ms +0.5× Redis, 0.8× SQLite, 2× without secret, 0.4× other build$/m);
+  expect(text).toMatch(/always +20 ms .* 2× SQLite, 4× without secret$/m);
   expect(closingText(resultOf(figure))).not.toContain('Ratios');
 });
 
