@@ -17,14 +17,19 @@ const UNTIMED_TURNS = 60;
 const TURN_MS = 2;
 const NS_PER_MS = 1e6;
 
+/** Returns the main module of a checkout. Throws a `RangeError` if it has not been built. */
+export function entryOf(checkout: string): URL {
+  const entry = join(resolve(checkout), 'dist/index.js');
+  if (!existsSync(entry)) throw new RangeError(`${entry} does not exist: run "npm ci" in ${checkout}`);
+  return pathToFileURL(entry);
+}
+
 /**
  * Each build has its own copy of the calls. With a shared copy, V8 would optimize for both builds, and both
  * would be slower.
  */
 async function callsOf(checkout: string, copy: string): Promise<Calls> {
-  const entry = join(resolve(checkout), 'dist/index.js');
-  if (!existsSync(entry)) throw new RangeError(`${entry} does not exist: run "npm ci" in ${checkout}`);
-  const build: { Keyspace: new () => Keyspace } = await import(pathToFileURL(entry).href);
+  const build: { Keyspace: new () => Keyspace } = await import(entryOf(checkout).href);
   const calls: typeof import('./calls.js') = await import(`./calls.ts?copy=${copy}`);
   return calls.callsOn(new build.Keyspace());
 }

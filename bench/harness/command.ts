@@ -3,7 +3,7 @@ import { mkdirSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join, resolve } from 'node:path';
 import { Command, Option } from 'commander';
-import { compareBuilds } from '../builds/compare.js';
+import { compareBuilds, entryOf } from '../builds/compare.js';
 import { readResult, writeReport, writeResult } from '../report/files.js';
 import { answerText, closingText, comparisonText, listText, runText } from '../report/text.js';
 import { describeCheckout, observeMachine } from './machine.js';
@@ -15,6 +15,8 @@ import { expectedSeconds, limitSeconds, select } from './selection.js';
 
 const EXIT_FAILED = 1;
 const EXIT_USAGE = 2;
+/** With `--builds`, a typical question runs three systems twice, instead of two systems once. */
+const BUILDS_SLOWDOWN = 3;
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 const SIZES = ['quick', 'full', 'tiny'] as const;
 
@@ -45,7 +47,7 @@ function parse(): { names: string[]; flags: Flags } {
     .option('--compare <result>', 'show the changes since an earlier result.json or its directory')
     .option(
       '--builds <checkout>',
-      'compare per-call times with another built checkout; the arguments select calls',
+      'take turns with another built checkout, in cluster questions or in "calls [names...]" (default)',
     )
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_USAGE))
     .parse();
@@ -68,6 +70,7 @@ interface Run {
   readonly catalogue: URL;
   readonly questions: readonly Question[];
   readonly size: Size;
+  readonly otherBuild: string | undefined;
   readonly signal: AbortSignal;
   /**
    * Saves the partial result after each question, so that killing this process loses at most one question.
@@ -75,7 +78,7 @@ interface Run {
   save(result: Result): void;
 }
 
-async function measure({ catalogue, questions, size, signal, save }: Run): Promise<Result> {
+async function measure({ catalogue, questions, size, otherBuild, signal, save }: Run): Promise<Result> {
   const machine = observeMachine();
   const start = { date: new Date().toISOString(), size, node: process.version, holdfast: describeCheckout() };
   const answers: Answer[] = [];
@@ -83,7 +86,11 @@ async function measure({ catalogue, questions, size, signal, save }: Run): Promi
     const interrupted = signal.aborted || answers.length < questions.length;
     return { format: 1, ...start, machine: machine(), interrupted, answers };
   };
-  const plan = questions.map((question) => ({ id: question.id, seconds: expectedSeconds(question, size) }));
+  const slowdown = otherBuild === undefined ? 1 : BUILDS_SLOWDOWN;
+  const plan = questions.map((question) => ({
+    id: question.id,
+    seconds: slowdown * expectedSeconds(question, size),
+  }));
   const progress = new Progress(plan, process.stderr);
   print(runText(result()));
   for (const [index, question] of questions.entries()) {
@@ -93,7 +100,8 @@ async function measure({ catalogue, questions, size, signal, save }: Run): Promi
       catalogue,
       size,
       signal,
-      limitSeconds: limitSeconds(question, size),
+      otherBuild,
+      limitSeconds: slowdown * limitSeconds(question, size),
       onProgress: (step, done) => progress.step(step, done),
       onOutput: (text) => progress.print(text),
     }).finally(() => progress.end());
@@ -106,8 +114,8 @@ async function measure({ catalogue, questions, size, signal, save }: Run): Promi
 }
 
 async function execute(catalogue: URL, names: readonly string[], flags: Flags): Promise<number> {
-  if (flags.builds !== undefined) {
-    await compareBuilds(flags.builds, names, print);
+  if (flags.builds !== undefined && (names[0] ?? 'calls') === 'calls') {
+    await compareBuilds(flags.builds, names.slice(1), print);
     return 0;
   }
   // Read the baseline first, because this run's report may overwrite it.
@@ -135,10 +143,11 @@ async function execute(catalogue: URL, names: readonly string[], flags: Flags): 
   }
   const size = SIZES.find((name) => flags[name]) ?? 'default';
   const selected = select(questions, names, size);
+  const otherBuild = flags.builds && entryOf(flags.builds).href;
   // Fail now, rather than after the first question, if the directory can't be created.
   mkdirSync(flags.report, { recursive: true });
   const signal = interruption();
-  const result = await measure({ catalogue, questions: selected, size, signal, save });
+  const result = await measure({ catalogue, questions: selected, size, otherBuild, signal, save });
   await finish(result);
   if (signal.aborted) return signal.reason;
   return result.answers.some(({ failures }) => failures.length > 0) ? EXIT_FAILED : 0;

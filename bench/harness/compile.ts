@@ -7,18 +7,20 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build, type Plugin } from 'esbuild';
 
+const OWN_BUILD = new URL('../../dist/', import.meta.url).href;
+
 /** Leaves packages unbundled. The output lives outside the checkout, so it imports them by absolute path. */
-const installedPackages: Plugin = {
+const installedPackages = (entry: string): Plugin => ({
   name: 'installed-packages',
   setup(bundler) {
     bundler.onResolve({ filter: /^[\w@]/ }, ({ path }) => ({
-      path: import.meta.resolve(path),
+      path: import.meta.resolve(path).replace(OWN_BUILD, new URL('.', entry).href),
       external: true,
     }));
   },
-};
+});
 
-async function compile(script: URL, scratch: string): Promise<URL> {
+async function compile(script: URL, scratch: string, entry: string): Promise<URL> {
   const outdir = await mkdtemp(join(scratch, 'program-'));
   await build({
     entryPoints: { main: fileURLToPath(script) },
@@ -30,7 +32,7 @@ async function compile(script: URL, scratch: string): Promise<URL> {
     format: 'esm',
     platform: 'node',
     target: 'node20',
-    plugins: [installedPackages],
+    plugins: [installedPackages(entry)],
   });
   return pathToFileURL(join(outdir, 'main.mjs'));
 }
@@ -39,11 +41,11 @@ const programs = new Map<string, Promise<URL>>();
 
 /**
  * Returns the compiled form of `script`, which the first call writes to `scratch`. The program must not locate files
- * with `import.meta.url`, because it runs in another directory.
+ * with `import.meta.url`, because it runs in another directory. It imports holdfast from the build that contains `entry`.
  */
-export function compiled(script: URL, scratch: string): Promise<URL> {
-  const key = `${script.href}\n${scratch}`;
-  const program = programs.get(key) ?? compile(script, scratch);
+export function compiled(script: URL, scratch: string, entry = OWN_BUILD): Promise<URL> {
+  const key = `${script.href}\n${scratch}\n${entry}`;
+  const program = programs.get(key) ?? compile(script, scratch, entry);
   programs.set(key, program);
   return program;
 }

@@ -1,4 +1,4 @@
-/** The process of one question. Its arguments are the URL of the catalogue, the id, the size and the scratch directory. */
+/** The process of one question. Its arguments are the catalogue's URL, the id, the size, the scratch directory and any other build. */
 import { spawn } from 'node:child_process';
 import type { Context, Question } from './question.js';
 import type { Figure, Gap, Size } from './result.js';
@@ -10,7 +10,7 @@ export type QuestionEvent =
   | { readonly kind: 'missing' | 'failure'; readonly gap: Gap }
   | { readonly kind: 'end' };
 
-const [catalogue = '', id = '', size, scratch = ''] = process.argv.slice(2);
+const [catalogue = '', id = '', size, scratch = '', otherBuild] = process.argv.slice(2);
 // Set here rather than by the harness, or the TypeScript loader would start with an empty cache.
 process.env.TMPDIR = scratch;
 const controller = new AbortController();
@@ -29,6 +29,7 @@ function fail(name: string, error: unknown): void {
 const context: Context = {
   size: size as Size,
   scratch,
+  otherBuild: otherBuild || undefined,
   signal,
   progress: (step, done) => send({ kind: 'progress', step, done }),
   show: (figure) => send({ kind: 'figure', figure }),

@@ -13,6 +13,8 @@ export interface Context {
   readonly size: Size;
   /** An empty directory that the harness removes. It is also `TMPDIR` of this process and its children. */
   readonly scratch: string;
+  /** With `--builds`, the URL of the main module of the build that takes turns with this one. */
+  readonly otherBuild: string | undefined;
   /** Aborts on Ctrl-C or a timeout, shortly before the harness kills the processes. */
   readonly signal: AbortSignal;
   /**

@@ -19,6 +19,7 @@ export interface RunOptions {
   /** The module whose exported `questions` array contains the question. */
   readonly catalogue: URL;
   readonly size: Size;
+  readonly otherBuild?: string | undefined;
   /** The timeout after which the question is considered hung. */
   readonly limitSeconds: number;
   readonly signal: AbortSignal;
@@ -130,7 +131,7 @@ export async function runQuestion(question: Question, options: RunOptions): Prom
   const findings = new Findings();
   const scratch = await mkdtemp(join(tmpdir(), 'holdfast-bench-'));
   const child = forkScript(new URL('./question-process.ts', import.meta.url), {
-    args: [options.catalogue.href, question.id, options.size, scratch],
+    args: [options.catalogue.href, question.id, options.size, scratch, options.otherBuild ?? ''],
     detached: true,
   });
   try {

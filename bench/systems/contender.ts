@@ -33,6 +33,8 @@ export const STORED: Readonly<Record<Persistence, string>> = {
 
 /** A system in one configuration. */
 export interface Contender {
+  /** The URL of holdfast's main module, if the application processes use another checkout's build. */
+  readonly build?: string;
   /** Whether the data is in the application processes, so that a fault of the store is a fault of the application. */
   readonly isEmbedded: boolean;
   /** Whether the system has the data types, scripts and channels of Redis. */

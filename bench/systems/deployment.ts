@@ -30,7 +30,11 @@ export class Deployment implements AsyncDisposable {
 
   /** Starts the servers and the application processes, and resolves when all of them are connected. */
   static async start(contender: Contender, scratch: string, needs: Needs = {}): Promise<Deployment> {
-    const program = await compiled(new URL('../applications/process.ts', import.meta.url), scratch);
+    const program = await compiled(
+      new URL('../applications/process.ts', import.meta.url),
+      scratch,
+      contender.build,
+    );
     const site = await Site.open(scratch, needs);
     let deployment: Deployment | undefined;
     try {

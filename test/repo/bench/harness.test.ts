@@ -1,7 +1,7 @@
 /** The harness of the benchmarks with real processes, and the real questions at their smallest size. */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -179,6 +179,23 @@ test.runIf(IS_LONG)(
     expect(run.files()).toEqual([]);
   },
 );
+
+test.runIf(IS_LONG)('--builds runs the code of the other checkout, and only in its own turns', async () => {
+  const checkout = mkdtempSync(join(tmpdir(), 'bench-checkout-'));
+  onTestFinished(() => rmSync(checkout, { recursive: true }));
+  mkdirSync(join(checkout, 'dist'));
+  writeFileSync(
+    join(checkout, 'dist/index.js'),
+    "exports.open = () => { throw new Error('a broken build'); };",
+  );
+  const run = start(SUITE, '--tiny', 'ioredis-web', '--builds', checkout);
+  expect(await run.code).toBe(1);
+  const [answer] = run.result().answers;
+  expect(answer?.failures).toEqual([
+    { name: expect.stringContaining('other build'), reason: 'connect: a broken build' },
+  ]);
+  expect(answer?.figures[0]?.rows[0]).toHaveProperty('samples.length', 2);
+});
 
 test.runIf(IS_LONG)('the Express server passes its checks on each system', async () => {
   const run = start(SUITE, '--tiny', 'app-express');
