@@ -46,6 +46,7 @@ function recordingEnd(socket: Socket) {
 async function connected(credentials: PeerCredentials) {
   const [outgoing, accepted] = await socketPair();
   const [dialed, incoming] = await socketPair((port) => connectToPeer({ host, port }, credentials));
+  for (const socket of [incoming, outgoing]) socket.on('error', () => {});
   incoming.pipe(outgoing).pipe(incoming);
   const dialer = recordingEnd(dialed);
   const sent = new Promise<void>((resolve) => dialer.connection.send(FRAME, resolve));
@@ -56,8 +57,12 @@ async function connected(credentials: PeerCredentials) {
     }),
   );
   await sent;
-  await expect.poll(() => acceptor.bodies.pop()).toBeDefined();
-  acceptor.take.mockClear();
+  // This frame follows the TLS 1.3 session tickets. If they were unread, closing the dialer would send a reset.
+  acceptor.connection.send(FRAME);
+  for (const { bodies, take } of [acceptor, dialer]) {
+    await expect.poll(() => bodies.pop()).toBeDefined();
+    take.mockClear();
+  }
   return { ends: [dialer, acceptor], relay: [incoming, outgoing] };
 }
 
