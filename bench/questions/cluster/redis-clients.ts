@@ -36,9 +36,9 @@ const PORT_EXTENTS: Readonly<
   Record<Size, { contenders: readonly ContenderName[]; seconds: number; samples: number }>
 > = {
   tiny: { contenders: WITH_VALKEY, seconds: 0.05, samples: 1 },
-  quick: { contenders: MAIN_PAIR, seconds: 0.3, samples: 1 },
+  quick: { contenders: MAIN_PAIR, seconds: 0.15, samples: 1 },
   default: { contenders: WITH_VALKEY, seconds: 0.3, samples: 3 },
-  full: { contenders: WITH_VALKEY, seconds: 1, samples: 3 },
+  full: { contenders: WITH_VALKEY, seconds: 1, samples: 5 },
 };
 
 /** Runs redis-benchmark with its 50 connections against the server on `machine`. Returns the requests per second. */
@@ -80,7 +80,7 @@ export const port: Question = {
     'redis-benchmark runs with 50 connections, 10,000 keys and 100-byte values. Every holdfast peer serves up-to-date reads ' +
     'and accepts writes. A Redis replica does neither, so both the leader and the follower are compared with the Redis ' +
     'primary.',
-  seconds: { quick: 7, default: 16, full: 45 },
+  seconds: { quick: 7, default: 20, full: 80 },
   async run(context) {
     if (toolOf('benchmark') === undefined) {
       return context.missing('redis-benchmark', 'install it on the PATH (Debian: redis-tools)');
@@ -94,11 +94,13 @@ export const port: Question = {
     const measure = async (deployment: Deployment): Promise<void> => {
       const { leader, follower } = await deployment.places();
       const sample = async (machine: string, test: PortTest): Promise<number[]> => {
-        const estimate = await benchmark(deployment, machine, test, ESTIMATE_REQUESTS * test.pipeline);
-        const requests = Math.max(estimate * seconds, ESTIMATE_REQUESTS);
-        const rates: number[] = [];
-        while (rates.length < samples) rates.push(await benchmark(deployment, machine, test, requests));
-        return rates;
+        // The first two runs calibrate and warm up. Each run is sized by the previous rate, because a cold rate is too low.
+        const rates = [await benchmark(deployment, machine, test, ESTIMATE_REQUESTS * test.pipeline)];
+        while (rates.length < 2 + samples) {
+          const requests = Math.max((rates.at(-1) ?? 0) * seconds, ESTIMATE_REQUESTS);
+          rates.push(await benchmark(deployment, machine, test, requests));
+        }
+        return rates.slice(-samples);
       };
       // Keys are picked at random, so it takes several writes per key to populate nearly all of them.
       await benchmark(deployment, leader, { test: 'set', pipeline: PIPELINE }, 5 * KEYS);
