@@ -236,18 +236,21 @@ describe('a standby', UNTIMED, () => {
   it.each([
     [1_500, 'open'],
     [20_000, 'abandoned'],
-  ])('leaves the lock to an open standby that is paused for %i ms (its own start: %s)', async (ms, outcome) => {
-    const { stage, a, kill, finish, standbyOf } = await cluster({ peers: 1, ...SHARED });
-    const open = standbyOf(a);
-    await finish(open);
-    a.disk.snapshotSeconds = 8;
-    const joining = standbyOf(a);
-    await stage.wait(500);
-    expect(openingPids(a.disk.dir)).toEqual([joining.pid]);
-    open.peer.pause(ms);
-    kill(a);
-    expect(await finish(joining)).toMatchObject({ outcome });
-  });
+  ])(
+    'leaves the lock to an open standby that is paused for %i ms (its own start: %s)',
+    async (ms, outcome) => {
+      const { stage, a, kill, finish, standbyOf } = await cluster({ peers: 1, ...SHARED });
+      const open = standbyOf(a);
+      await finish(open);
+      a.disk.snapshotSeconds = 8;
+      const joining = standbyOf(a);
+      await stage.wait(500);
+      expect(openingPids(a.disk.dir)).toEqual([joining.pid]);
+      open.peer.pause(ms);
+      kill(a);
+      expect(await finish(joining)).toMatchObject({ outcome });
+    },
+  );
 
   it('falls back to chunks if it cannot read the file', async () => {
     const { a, finish, standbyOf } = await cluster({ peers: 1, ...SHARED });
