@@ -20,7 +20,7 @@ const NEXT_RELEASE: readonly Patch[] = [
     'LIMIT_RANGES: Readonly<Record<Name, Range>> = {',
     '$& nextLimit: entries(2),',
   ],
-  ['cluster/members/membership.ts', 'versions: this.#deps.versions,', '$& nextField: 1,'],
+  ['cluster/worker/run.ts', 'versions: platform.versions,', '$& nextField: 1,'],
   ['cluster/members/bootstrap.ts', 'logId: clusterId,', '$& nextField: 1,'],
   ['cluster/snapshot/snapshot-store.ts', "'holdfast-exact',", "$& 'holdfast-next',"],
   [
@@ -45,9 +45,12 @@ const NEXT_RELEASE: readonly Patch[] = [
 /** The lowest id bootstraps a cluster (rule L7). With this patch, the present release gets a record with unknown fields. */
 const LOW_IDS: Patch = [
   'disk/identity.ts',
-  "incarnation: randomBytes(16).toString('hex'),",
-  "incarnation: randomBytes(13).toString('hex').padStart(32, '0'),",
+  "incarnation = randomBytes(16).toString('hex')",
+  "incarnation = randomBytes(13).toString('hex').padStart(32, '0')",
 ];
+
+/** Everything that turns `src/` into the next release. */
+export const PATCHES: readonly Patch[] = [FREQUENT_COMPARISONS, LOW_IDS, ...NEXT_RELEASE];
 
 /** The directories of the two packages. */
 export interface Builds {
@@ -58,7 +61,7 @@ export interface Builds {
 /** Creates both packages in `dir`. Compiles the addon of the next release if it is not up to date. */
 export function createBuilds(dir: string): Builds {
   const present = copyPackage(join(dir, 'present'), [FREQUENT_COMPARISONS]);
-  const next = copyPackage(join(dir, 'next'), [FREQUENT_COMPARISONS, LOW_IDS, ...NEXT_RELEASE]);
+  const next = copyPackage(join(dir, 'next'), PATCHES);
   const addon = buildWithCargo('next');
   for (const name of readdirSync(join(next, 'build')))
     if (name.endsWith('.node')) copyFileSync(addon, join(next, 'build', name));
