@@ -70,6 +70,14 @@ export class Access {
     throw new HoldfastError('WRONGPASS', 'the console user is disabled or has a different password');
   }
 
+  /** Whether the user may see the path of the data directory. False if its permissions cannot be checked right now. */
+  async maySeeDir(): Promise<boolean> {
+    if (this.#user === undefined) return true;
+    const permissions = await this.permissions().catch(() => undefined);
+    const request = ['CONFIG', 'GET', 'dir'].map((word) => Buffer.from(word));
+    return permissions !== undefined && permissions.grantsOf(request).length > 0;
+  }
+
   /** Opens a connection, which the caller must close. */
   open(signal: AbortSignal): Promise<Connection> {
     return this.#openAs(this.#user, signal);

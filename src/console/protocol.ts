@@ -332,6 +332,20 @@ export interface ClusterView extends ClusterStatus<PeerView> {
   readonly problems: readonly Problem[];
   /** The number of votes. It includes that of an ended process, for which `peers` lists the next process without a vote. */
   readonly voters: number;
+  /** Set only for a store on one machine, and not on its light clients. */
+  readonly storage?: StorageView | undefined;
+}
+
+/** The size of the files in a directory, and the free space on its volume. Unknown values are missing. */
+export interface DiskUsage {
+  readonly usedBytes?: number | undefined;
+  readonly freeBytes?: number;
+}
+
+export interface StorageView extends DiskUsage {
+  readonly hasDir: boolean;
+  /** Missing unless the console's user may run `CONFIG GET dir`. */
+  readonly dir?: string | undefined;
 }
 
 /** A member can have two processes during a deployment, so only `name` and `address` together are unique. */

@@ -6,6 +6,7 @@ import {
   fstatSync,
   fsyncSync,
   rmSync,
+  type StatsFs,
   statfsSync,
   statSync,
   writeSync,
@@ -50,9 +51,13 @@ export function corrupt(path: string, offset: number, reason: string): HoldfastE
   return damaged(`${path}, offset ${offset}: ${reason}`);
 }
 
-/** Returns the free space of the disk of `dir`. Some file systems in user space report no size at all, and count as unlimited. */
+/** Returns the free space of the disk of `dir`. */
 export function freeBytesOf(dir: string): number {
-  const { blocks, bavail, bsize } = statfsSync(dir);
+  return freeBytesIn(statfsSync(dir));
+}
+
+/** Some file systems in user space report no size at all, and count as unlimited. */
+export function freeBytesIn({ blocks, bavail, bsize }: StatsFs): number {
   return blocks === 0 ? Number.POSITIVE_INFINITY : bavail * bsize;
 }
 

@@ -1,12 +1,16 @@
 /** The cluster screen, against real peers. */
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { Health, open } from 'holdfast';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { Access } from '../../dist/console/access.js';
+import { usedBytesOf } from '../../dist/console/cluster/disk-usage.js';
 import { Watcher } from '../../dist/console/cluster/watcher.js';
 import { type ClusterView, STATE_EVERY_MS } from '../../dist/console/protocol.js';
 import { isConnectedTo } from '../../dist/status/cluster.js';
 import { PROBLEM_NAMES, pageOf } from '../../dist/status/problems.js';
 import { run } from '../cli/run-cli.js';
-import { freePeers, TestCluster } from '../support/cluster.js';
+import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { freePort } from '../support/ports.js';
 import { ProcessCluster } from '../support/processes.js';
 import { consoleOf, eventually } from './support.js';
@@ -30,6 +34,7 @@ test('the screen follows a cluster from health to the loss of its quorum', { tim
   const client = await consoleOf(store);
   const healthy = await client.cluster(isHealthy);
   expect(healthy).toMatchObject({ name: 'a', kind: 'member', state: 'ready', shards: { length: 2 } });
+  expect(healthy.storage).toBeUndefined();
   const version = healthy.version?.current;
   expect(healthy.peers).toMatchObject(
     ['a', 'b', 'c'].map((name) => ({
@@ -145,6 +150,7 @@ test('a light client shows its peer, and the loss of it', { timeout: 60_000 }, a
     peers: [{ name: 'a', isSelf: false }],
     shards: [{ leader: 'a' }],
   });
+  expect(view.storage).toBeUndefined();
   await peer.close();
   await eventually(async () => (await store.metrics()).serverConnections).toBe(0);
   const status = vi.spyOn(store, 'status');
@@ -153,6 +159,35 @@ test('a light client shows its peer, and the loss of it', { timeout: 60_000 }, a
   expect(status).not.toHaveBeenCalled();
   await using _restarted = await open({ name: 'a', resp: { port } });
   await client.cluster(({ peers, problems }) => peers.length > 0 && problems.length === 0);
+});
+
+test('one machine shows its disk use, and its path only to a user with CONFIG GET', async () => {
+  using dir = temporaryDirectory();
+  await using store = await open({ dir: dir.path });
+  await store.set('key', 'x'.repeat(100_000));
+  const admin = await consoleOf(store, { writable: true });
+  const { storage } = await admin.cluster((view) => view.storage?.usedBytes);
+  expect(storage).toMatchObject({ dir: dir.path, freeBytes: expect.any(Number) });
+  expect(storage?.usedBytes).toBeGreaterThan(100_000);
+
+  expect(await admin.run('ACL SETUSER ann on >secret ~* +@read')).toBe('OK');
+  const ann = await consoleOf(store, { user: { username: 'ann', password: 'secret' } });
+  const restricted = await ann.cluster((view) => view.storage?.usedBytes);
+  expect(restricted.storage).not.toHaveProperty('dir');
+  await admin.run('ACL SETUSER ann +config|get');
+  await ann.cluster((view) => view.storage?.dir === dir.path);
+  await admin.run('ACL SETUSER ann off');
+  await ann.cluster((view) => view.storage?.hasDir && view.storage.dir === undefined);
+});
+
+test('disk use includes subdirectories, follows no symlink, and gives up on too many files', async () => {
+  using dir = temporaryDirectory();
+  mkdirSync(join(dir.path, 'sub'));
+  for (const name of ['a', 'sub/b']) writeFileSync(join(dir.path, name), '12345');
+  symlinkSync(dir.path, join(dir.path, 'loop'), 'junction');
+  expect(await usedBytesOf(dir.path)).toBe(10);
+  expect(await usedBytesOf(dir.path, 2)).toBeUndefined();
+  await expect(usedBytesOf(join(dir.path, 'missing'))).rejects.toMatchObject({ code: 'ENOENT' });
 });
 
 test('a store near its memory limit has a warning', async () => {
@@ -176,7 +211,7 @@ test('each link of a problem shows only its section of the documentation', async
 test('the plots have samples from before the first page, also after a failed attempt', async () => {
   await using store = await open();
   const metrics = vi.spyOn(store, 'metrics');
-  const watcher = new Watcher(store.health, 20);
+  const watcher = new Watcher(store.health, new Access(store.health, undefined), 20);
   onTestFinished(() => watcher.close());
   await metrics.mock.results[0]?.value;
   await store.set('key', 'v');

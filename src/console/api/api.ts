@@ -62,7 +62,7 @@ export class Api {
     this.#options = options;
     this.#username = options.user?.username ?? 'default';
     this.#access = new Access(health, options.user);
-    this.#watcher = new Watcher(health);
+    this.#watcher = new Watcher(health, this.#access);
     this.#terminals = new Terminals(this.#access, options.writable === true);
   }
 

@@ -15,7 +15,7 @@ import { Latest } from './latest.js';
 /** A peer that has not replied within this time is shown as down. */
 const REPLY_MS_MAX = 2_000;
 /** How long each step of a survey waits. Later replies count for the next survey. */
-const PATIENCE_MS = 100;
+export const PATIENCE_MS = 100;
 
 /** A connection for status requests to another peer, as `holdfast status` has. */
 class Remote extends Latest<StoreStatus> {

@@ -3,12 +3,13 @@
 import { detached } from '../../base/async-context.js';
 import { stopwatchMs } from '../../base/histogram.js';
 import { clearInterval, setInterval, sleep } from '../../base/timers.js';
+import { within } from '../../base/wait.js';
 import { native } from '../../native/addon.js';
 import { describeEvent } from '../../status/event-texts.js';
 import type { Health } from '../../status/health.js';
 import type { PastEvent } from '../../store/monitoring/emitter.js';
 import type { StoreMetrics } from '../../store/monitoring/metrics.js';
-import { type Inside, insideOf } from '../access.js';
+import { type Access, type Inside, insideOf } from '../access.js';
 import {
   type ClusterEvent,
   type ClusterView,
@@ -16,9 +17,11 @@ import {
   type Sample,
   STATE_EVERY_MS,
   type StateLine,
+  type StorageView,
 } from '../protocol.js';
+import { DiskMeter } from './disk-usage.js';
 import { sampleOf } from './samples.js';
-import { Survey } from './survey.js';
+import { PATIENCE_MS, Survey } from './survey.js';
 import { clusterViewOf } from './view.js';
 
 /** The time between two samples while no page is open. An operator opens the console only after something has happened. */
@@ -32,6 +35,9 @@ const after = <T>(items: readonly T[], last: T | undefined): T[] => items.slice(
 /** Looks at the store of a console at intervals, and keeps the samples for the plots. */
 export class Watcher {
   readonly #health: Health;
+  readonly #access: Access;
+  /** Outlives the surveys, so that reloading the page cannot pile up calls to a hung disk. */
+  readonly #disk = new DiskMeter();
   #pages = 0;
   #survey: Survey | undefined;
   #newest: { readonly atMs: number; readonly view: Promise<ClusterView> } | undefined;
@@ -40,8 +46,9 @@ export class Watcher {
   #sampled: { readonly inside: Inside; readonly metrics: StoreMetrics } | undefined;
   readonly #idleTimer: NodeJS.Timeout;
 
-  constructor(health: Health, idleSampleMs = IDLE_SAMPLE_MS) {
+  constructor(health: Health, access: Access, idleSampleMs = IDLE_SAMPLE_MS) {
     this.#health = health;
+    this.#access = access;
     // A missing sample must not end the application as an unhandled rejection.
     const sample = () => void this.#sampleWhileIdle().catch(() => {});
     this.#idleTimer = setInterval(sample, idleSampleMs).unref();
@@ -88,7 +95,15 @@ export class Watcher {
     const survey = this.#survey;
     await survey?.refresh();
     if (survey?.metrics !== undefined) this.#sample(survey.inside, survey.metrics);
-    return clusterViewOf(this.#health, survey);
+    const view = clusterViewOf(this.#health, survey);
+    const isOneMachine = view.peers.length === 1 && view.peers[0]?.isSelf;
+    return isOneMachine ? { ...view, storage: await this.#storageOf(inside?.engine.cluster?.dir) } : view;
+  }
+
+  async #storageOf(dir: string | undefined): Promise<StorageView> {
+    if (dir === undefined) return { hasDir: false };
+    await within(this.#disk.measure(dir), PATIENCE_MS);
+    return { hasDir: true, dir: (await this.#access.maySeeDir()) ? dir : undefined, ...this.#disk.value };
   }
 
   async #sampleWhileIdle(): Promise<void> {

@@ -1,6 +1,9 @@
 /** The screens "Cluster" and "Demo" in Chromium, while real processes fail. */
+import { open } from 'holdfast';
+import { serveConsole } from 'holdfast/console';
 import type { Page } from 'playwright-core';
 import { describe, expect, test, vi } from 'vitest';
+import { Workers } from '../../cluster/sharing/workers.js';
 import { temporaryDirectory } from '../../support/cluster.js';
 import { IS_LONG } from '../../support/effort.js';
 import { saveEmptyRdb } from '../support.js';
@@ -81,6 +84,27 @@ describe('a cluster in a browser', IN_BROWSER, () => {
     await page.goto(peers.url(own, token));
     await isInState(page, 'Healthy');
     expect(page.url()).toMatch(/#\/cluster$/);
+  });
+
+  test("one machine shows its directory, disk use and the active process's backup", async () => {
+    using archive = temporaryDirectory();
+    await using workers = new Workers();
+    const backup = { archive: archive.path };
+    const active = await workers.start({ backup });
+    await using standby = await open({ dir: workers.dir, backup });
+    await using server = await serveConsole(standby);
+    const page = await openTab(server.url);
+    const stats = page.locator('.stats');
+    const expected = [workers.dir, /Disk use[\d.]+ [kM]?B[\d.]+ \w+ free/, /BackupOnlag \d/];
+    await goTo(page, 'Keys');
+    await shows(stats, ...expected);
+    await goTo(page, 'Cluster');
+    await shows(stats, ...expected, 'Uptime');
+    expect(await stats.innerText()).not.toMatch(/Peers up|Shards|Cluster version/);
+    active.signal('SIGSTOP');
+    await shows(stats, workers.dir, 'BackupUnknown');
+    active.signal('SIGCONT');
+    await shows(stats, ...expected);
   });
 
   test.runIf(IS_LONG)('the demo loses no write when its peers are killed and paused', async () => {

@@ -40,7 +40,7 @@ describe('the console in a browser', IN_BROWSER, () => {
     await shows(list, '1,473 keys');
     await shows(treeRow(page, 'session:'), '1,200');
     await shows(treeRow(page, 'motd'), 'string', /expires in [12] h/);
-    await shows(region(page, 'Open key'), 'Memory by prefix', '1,200 keys');
+    await shows(region(page, 'Open key'), 'Memory by prefix', '1,200 keys', 'DirectoryNone', 'BackupNone');
     await expectAccessible(page);
 
     // The folder has three pages. Each one is requested when the end of the previous one comes into view.

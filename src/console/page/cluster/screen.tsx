@@ -8,6 +8,7 @@ import { Text } from '../parts/text.js';
 import { connection, live } from '../state/connection.js';
 import { useWatched } from '../state/watched.js';
 import { healthOf } from './health.js';
+import { StorageStats } from './storage.js';
 import { Connections, Events, Moves, Peers, Processes, Shards } from './tables.js';
 
 /** Describes a store without problems. */
@@ -86,11 +87,11 @@ function versionNote({
   return `version ${available} ${rollbackUntilMs === undefined ? 'is available' : `follows at ${date(rollbackUntilMs)}`}`;
 }
 
-function Figures({ peers, voters, shards, version, uptimeMs, placement, backup }: ClusterView) {
+function ReplicationStats({ peers, voters, shards, placement, backup }: ClusterView) {
   const up = peers.filter((peer) => peer.isConnected).length;
   const led = shards.filter(({ leader }) => leader !== undefined).length;
   return (
-    <dl class="stats">
+    <>
       {peers.length > 0 && (
         <Stat
           label="Peers up"
@@ -129,7 +130,16 @@ function Figures({ peers, voters, shards, version, uptimeMs, placement, backup }
           {backup.lagMs === undefined ? 'unknown' : period(backup.lagMs)}
         </Stat>
       )}
-      {version && (
+    </>
+  );
+}
+
+function Figures(cluster: ClusterView) {
+  const { storage, version, uptimeMs } = cluster;
+  return (
+    <dl class="stats">
+      {storage ? <StorageStats {...cluster} /> : <ReplicationStats {...cluster} />}
+      {version && (!storage || version.available > version.current) && (
         <Stat label="Cluster version" note={versionNote(version)}>
           {version.current}
         </Stat>

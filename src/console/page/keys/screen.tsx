@@ -1,6 +1,7 @@
 /** The screen "Keys": the tree, and beside it the open key. A phone shows one of them at a time. */
 import { useEffect, useState } from 'preact/hooks';
 import type { Bytes, Session } from '../../protocol.js';
+import { StorageSummary } from '../cluster/storage.js';
 import { parseHex } from '../parts/bytes.js';
 import { Button, Meter, State } from '../parts/controls.js';
 import { counted, size } from '../parts/format.js';
@@ -162,7 +163,10 @@ export function KeysScreen({ session: { isWritable } }: { session: Session }) {
       </section>
       <section class="pane stack" aria-label="Open key">
         {key === undefined ? (
-          <Overview model={model} />
+          <>
+            <StorageSummary />
+            <Overview model={model} />
+          </>
         ) : (
           <KeyPane
             key={keyId}
