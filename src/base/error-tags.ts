@@ -32,3 +32,7 @@ export function tagged<E extends Error>(tag: ErrorTag | undefined, error: E): E 
 export function tagOf(thrown: unknown): ErrorTag | undefined {
   return isError(thrown) ? Reflect.get(thrown, TAG) : undefined;
 }
+
+/** The advice for an error with the tag `otherSecret`, if the user is changing the secret. */
+export const ROTATION_STEPS =
+  'restart all processes with ["old","new"], then with ["new","old"], then with only the new secret';

@@ -6,6 +6,7 @@ import type { BootstrapRecord, SettledTerms, StoredIdentity } from '../disk/iden
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
 import type { ShardId } from '../engine/router.js';
 import type { NativeAbandoned } from '../native/addon-log.js';
+import type { SecretKeys } from '../net/secret-keys.js';
 import type { TlsMaterial } from '../net/tls.js';
 import type { WorkerSettings } from '../options/open.js';
 import type { Electorate } from '../raft/quorum.js';
@@ -392,7 +393,7 @@ export interface WorkerSetup {
   readonly respPort?: MessagePort | undefined;
   /** The message port through which the worker calls the `peers` option, if that is a function. */
   readonly listPort?: MessagePort | undefined;
-  readonly secret?: string | undefined;
+  readonly secret?: SecretKeys | undefined;
   readonly tls?: TlsMaterial | undefined;
   /** Whether the files in the directory have lost data. They are replaced once the cluster is working without them. */
   readonly lostData: boolean;

@@ -8,13 +8,13 @@ import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node
 import { type ErrorTag, tagged } from '../base/error-tags.js';
 import { HoldfastError } from '../base/errors.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
+import { type SecretKeys, selectPsk } from './secret-keys.js';
 import {
   hasProvedSecret,
   NEEDS_CERTIFICATES,
   type PeerCredentials,
   PSK_ONLY,
   peerNameProblem,
-  preSharedKeyOf,
   SECRET_DIFFERS,
   type TlsMaterial,
   verificationProblem,
@@ -63,7 +63,7 @@ interface Protection {
 /** The incoming connections of one port, until they are admitted or closed. */
 export class Acceptor {
   readonly #limits: AcceptorLimits;
-  readonly #secret: string | undefined;
+  readonly #secret: SecretKeys | undefined;
   /** By their addresses, which are the only public relation between a `TLSSocket` and its TCP socket. */
   readonly #pending = new Map<string, PendingConnection>();
   #protection: Protection | undefined;
@@ -103,7 +103,7 @@ export class Acceptor {
   }
 
   /** Like {@link accept}, for a named pipe with a secret of its own. Pipes have no addresses, so each gets its own server. */
-  acceptPipe(socket: Socket, secret: string, admission: Admission): void {
+  acceptPipe(socket: Socket, secret: SecretKeys, admission: Admission): void {
     const key = `pipe ${++this.#localCount}`;
     const protection = this.#protect({ secret }, () => key);
     this.#inspect(this.#add(socket, admission, key), protection);
@@ -165,10 +165,9 @@ function serverOptionsOf({ secret, tls }: PeerCredentials): TlsOptions {
   const common = { rejectUnauthorized: false, secureOptions: SECURE_OPTIONS };
   const certificates = tls && { ...tls, requestCert: tls.ca !== undefined };
   if (secret === undefined || (tls !== undefined && !tls.optional)) return { ...certificates, ...common };
-  const key = preSharedKeyOf(secret);
   // A port that accepts both leaves TLS 1.3 to the certificates.
   const psk: TlsOptions = certificates ? { ...PSK_ONLY, ...certificates, maxVersion: 'TLSv1.3' } : PSK_ONLY;
-  return { ...psk, ...common, pskCallback: () => key };
+  return { ...psk, ...common, pskCallback: (_socket, identity) => selectPsk(secret, identity) };
 }
 
 function plainRefusalOf({ secret, tls }: PeerCredentials): Refusal | undefined {

@@ -9,6 +9,7 @@ import type { Hello } from './handshake.js';
 import { hostLookup } from './host-lookup.js';
 import { PathProbe } from './path-probe.js';
 import type { PeerConnection, PeerLinkDeps } from './peer-link.js';
+import { pipeKeysOf } from './secret-keys.js';
 import { performHandshake } from './socket-handshake.js';
 import { withKeepAlive } from './socket-io.js';
 import { connectToPeer, fallbackAfter, type PeerCredentials } from './tls.js';
@@ -66,7 +67,7 @@ export class Dialer {
   dial(): void {
     if (this.address === undefined || this.#attempt !== undefined) return;
     const credentials = isSocketPath(this.address.host)
-      ? { secret: this.#host.localSecret?.() }
+      ? { secret: pipeKeysOf(this.#host.localSecret?.()) }
       : { secret: this.#host.secret, tls: this.#host.tls() };
     this.#connect('control', this.address, credentials);
   }

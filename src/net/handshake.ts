@@ -8,12 +8,12 @@
  *
  * With `auth`, each side accepts the other's hello. Normally that frame is empty, because TLS has authenticated the
  * connection before (see `tls.ts`). But a process with both `tls` and `secret` requires both, and a TLS handshake with
- * certificates does not involve the secret. `auth` then contains HMAC-SHA256(secret, side, channel binding), where the
+ * certificates does not involve the secret. `auth` then contains HMAC-SHA256(key, side, channel binding), where the
  * channel binding is that of RFC 9266. It differs for each TLS connection, so a proof is useless on any other one, and a
- * party that has only a certificate cannot relay it.
+ * party that has only a certificate cannot relay it. The dialer proves its first key, and the acceptor replies with the same one.
  */
 
-import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { tagged, tagOf } from '../base/error-tags.js';
 import { HoldfastError, protocolError } from '../base/errors.js';
 import {
@@ -33,6 +33,7 @@ import type { FirstShardRecovery } from '../raft/configuration.js';
 import { encodeFrame, type Frame, FrameKind, noShard } from './codec/frame.js';
 import { decodeBye, decodeJson, encodeJson } from './codec/json-body.js';
 import { ADDRESS, FIRST_SHARD_RECOVERY } from './configuration-shapes.js';
+import { isSameMac, macOf, type SecretKeys } from './secret-keys.js';
 import { SECRET_DIFFERS } from './tls.js';
 
 /** The identity and configuration of a process (rules I1 to I3). */
@@ -136,8 +137,8 @@ export function clientHello(name: string): Hello {
 
 /** Options of one side of a handshake. */
 export interface HandshakeOptions {
-  /** The secret, unless TLS has proved it already. */
-  readonly secret: string | undefined;
+  /** The keys of the secret, unless TLS has proved it already. */
+  readonly secret: SecretKeys | undefined;
   /** Whether the other side may have no secret, because its certificate is sufficient. */
   readonly isSecretOptional?: boolean | undefined;
   /** Returns the bytes that identify the TLS connection. Called only with `secret`. */
@@ -173,13 +174,14 @@ const PEER_KINDS = ['member', 'replica'] as const;
 export class Handshake {
   readonly #options: HandshakeOptions;
   readonly #isDialer: boolean;
-  #secret: string | undefined;
+  /** The keys that the other side may prove. This side proves the first. */
+  #secret: SecretKeys | undefined;
   #other: HelloBody | undefined;
 
   constructor(options: HandshakeOptions) {
     this.#options = options;
     this.#isDialer = options.dial !== undefined;
-    this.#secret = options.secret;
+    this.#secret = options.secret && this.#isDialer ? [options.secret[0]] : options.secret;
   }
 
   /** The identity sent by the other side. It is not proved before {@link HandshakeStep.verified} is set. */
@@ -208,8 +210,7 @@ export class Handshake {
     if (this.#other === undefined) return this.#receiveHello(frame);
     if (frame.kind !== FrameKind.auth)
       throw protocolError(`expected an auth frame, received a frame of kind ${frame.kind}`);
-    const expected = this.#proofOf(this.#isDialer ? 'acceptor' : 'dialer');
-    if (frame.body.length !== expected.length || !timingSafeEqual(frame.body, expected))
+    if (!this.#acceptProof(frame.body))
       throw tagged('otherSecret', new HoldfastError('FOREIGN', SECRET_DIFFERS));
     const reply = this.#isDialer ? undefined : this.#encodeAuth();
     return { reply, verified: { connectionKind: this.#other.connectionKind, hello: this.#other.hello } };
@@ -248,12 +249,19 @@ export class Handshake {
   }
 
   #encodeAuth(): Buffer {
-    return encodeFrame(FrameKind.auth, noShard, this.#proofOf(this.#isDialer ? 'dialer' : 'acceptor'));
+    const side = this.#isDialer ? 'dialer' : 'acceptor';
+    const proof = this.#secret && macOf(this.#secret[0], side, this.#options.channelBinding());
+    return encodeFrame(FrameKind.auth, noShard, proof ?? Buffer.alloc(0));
   }
 
-  #proofOf(side: 'dialer' | 'acceptor'): Buffer {
-    if (this.#secret === undefined) return Buffer.alloc(0);
-    return createHmac('sha256', this.#secret).update(side).update(this.#options.channelBinding()).digest();
+  /** Returns whether the other side has proved one of the keys, and keeps only that key for the reply. */
+  #acceptProof(proof: Uint8Array): boolean {
+    if (this.#secret === undefined) return proof.length === 0;
+    const side = this.#isDialer ? 'acceptor' : 'dialer';
+    const binding = this.#options.channelBinding();
+    const proved = this.#secret.find((key) => isSameMac(proof, macOf(key, side, binding)));
+    if (proved !== undefined) this.#secret = [proved];
+    return proved !== undefined;
   }
 }
 

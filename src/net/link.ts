@@ -36,6 +36,7 @@ import { type ConnectionKind, encodeRefusal, type Hello, zeroId } from './handsh
 import { type LinkLimits, linkPeersMax } from './limits.js';
 import { assignTargets, type LinkPeer, type LinkTarget, leadsTo } from './link-targets.js';
 import { type PeerConnection, PeerLink, type PeerLinkDeps } from './peer-link.js';
+import { pipeKeysOf, type SecretKeys } from './secret-keys.js';
 import { MutualRefusal, performHandshake } from './socket-handshake.js';
 import { StatusServer } from './status-server.js';
 import type { PeerCredentials, TlsMaterial } from './tls.js';
@@ -67,8 +68,8 @@ export interface LinkOptions {
   readonly refusesForwarding?: boolean;
   /** Replaces the targets each time that they are dialed. Only its result may contain the path of a socket as an address. */
   readonly route?: ((targets: readonly LinkTarget[]) => readonly LinkTarget[]) | undefined;
-  /** Equal on all peers. It encrypts the connections. Without it and `tls`, any process that reaches the port can connect as a peer. */
-  readonly secret?: string | undefined;
+  /** The keys that encrypt the connections. Without them and `tls`, any process that reaches the port can connect as a peer. */
+  readonly secret?: SecretKeys | undefined;
   /** Returns the secret for a connection through the socket of a directory. See {@link Link.admitLocal}. Default: none. */
   readonly localSecret?: () => string | undefined;
   /** Certificates for mutual TLS. See {@link Link.setTls}. */
@@ -362,7 +363,7 @@ export class Link {
    * with `localSecret`.
    */
   admitLocal(socket: Socket): void {
-    const secret = this.#options.localSecret?.();
+    const secret = pipeKeysOf(this.#options.localSecret?.());
     const admission = this.#admission('a local process', { secret });
     if (this.#closing !== undefined) socket.destroy();
     else if (secret === undefined) admission.admit(socket);

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { tagged, tagOf } from '../base/error-tags.js';
+import { ROTATION_STEPS, tagged, tagOf } from '../base/error-tags.js';
 import { HoldfastError } from '../base/errors.js';
 import { limits } from '../base/limits.js';
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from '../base/timers.js';
@@ -107,7 +107,8 @@ export function performHandshake(socket: Socket, options: SocketHandshakeOptions
     },
     closed(error) {
       cleanUp();
-      onFailed(error ?? new HoldfastError('IO', `${label}: closed during the handshake`), handshake.claimed);
+      const reason = error ?? new HoldfastError('IO', `${label}: closed during the handshake`);
+      onFailed(withRotationHint(reason, options), handshake.claimed);
     },
   });
   if (options.dial !== undefined) connection.send(handshake.start());
@@ -171,6 +172,17 @@ export function withPortHint(error: HoldfastError, claimed: Hello | undefined): 
     error.code,
     `${error.message}; if this is a port for Redis or HTTP, use the port in \`peers\``,
   );
+}
+
+/** If a rotation skips one step, the refused dialer has a list whose first secret is not accepted yet, or no longer. */
+function withRotationHint(
+  error: HoldfastError,
+  { dial, credentials }: SocketHandshakeOptions,
+): HoldfastError {
+  const hasList = (credentials.secret?.length ?? 0) > 1;
+  if (dial === undefined || !hasList || tagOf(error) !== 'otherSecret') return error;
+  const hint = `a process dials only with the first secret in its list, so ${ROTATION_STEPS}`;
+  return tagged('otherSecret', new HoldfastError(error.code, `${error.message} (${hint})`));
 }
 
 function allowsReply(refusal: HoldfastError | undefined): boolean {

@@ -11,6 +11,7 @@ import { decodeJson, encodeJson } from './codec/json-body.js';
 import type { Connection } from './connection.js';
 import { refuseOtherThan } from './forwarding.js';
 import { clientHello, type Hello } from './handshake.js';
+import { pipeKeysOf } from './secret-keys.js';
 import { performHandshake, type SocketHandshakeOptions, withPortHint } from './socket-handshake.js';
 import type { StatusReply } from './status-server.js';
 import { connectToPeer, fallbackAfter, type PeerCredentials } from './tls.js';
@@ -60,7 +61,7 @@ export function connectLocal(
   label: string,
   timeoutMs: number,
 ): Promise<StatusClient> {
-  const dial = { dial: 'client', credentials: { secret }, label, timeoutMs } as const;
+  const dial = { dial: 'client', credentials: { secret: pipeKeysOf(secret) }, label, timeoutMs } as const;
   return introduce(
     { path },
     dial,

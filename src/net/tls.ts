@@ -6,10 +6,10 @@
  * | The dialer has | The connection uses                                                    |
  * |----------------|------------------------------------------------------------------------|
  * | `tls`          | TLS 1.3 with certificates; `handshake.ts` then also proves any secret  |
- * | only `secret`  | TLS 1.2 with a pre-shared key (PSK), which is derived from the secret  |
+ * | only `secret`  | TLS 1.2 with a pre-shared key (PSK); see `secret-keys.ts`              |
  * | neither        | plain TCP                                                              |
  */
-import { hkdfSync, X509Certificate } from 'node:crypto';
+import { X509Certificate } from 'node:crypto';
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
 import {
   connect as connectTls,
@@ -24,6 +24,7 @@ import { tagged, tagOf } from '../base/error-tags.js';
 import { HoldfastError } from '../base/errors.js';
 import { messageOf } from '../base/kinds.js';
 import type { Address } from './address.js';
+import { offerPsk, type SecretKeys } from './secret-keys.js';
 
 /** What a process requires of the other side of a connection. */
 export interface TlsRules {
@@ -44,7 +45,7 @@ export interface TlsMaterial extends TlsRules {
 
 /** What a process needs for the peer port. */
 export interface PeerCredentials {
-  readonly secret?: string | undefined;
+  readonly secret?: SecretKeys | undefined;
   readonly tls?: TlsMaterial | undefined;
 }
 
@@ -78,17 +79,12 @@ export const PSK_ONLY: SecureContextOptions = {
   maxVersion: 'TLSv1.2',
   ca: [],
 };
-const KEY_BYTES = 32;
+const BINDING_BYTES = 32;
 
 const contexts = new WeakMap<TlsMaterial, SecureContext>();
 let pskContext: SecureContext | undefined;
 /** The outgoing sockets with a PSK. A socket whose handshake has failed has no cipher to show that. */
 const pskSockets = new WeakSet<Socket>();
-
-/** Derives the PSK from the secret, with HKDF (RFC 5869). */
-export function preSharedKeyOf(secret: string): Buffer {
-  return Buffer.from(hkdfSync('sha256', secret, '', 'holdfast peer link', KEY_BYTES));
-}
 
 /** Whether the TLS handshake of this socket has proved that both sides have the secret. Call it after that handshake. */
 export function hasProvedSecret(socket: Socket): boolean {
@@ -106,7 +102,7 @@ export function checkPskSupport(): void {
   throw new HoldfastError(
     'NOT_SUPPORTED',
     `secret cannot encrypt the connections between peers, because this runtime does not have the TLS cipher ${PSK_CIPHER}; ` +
-      'set tls (--tls-cert) on all peers, without tls.optional',
+      'set tls (--tls-cert) instead of secret on all peers',
   );
 }
 
@@ -114,7 +110,7 @@ export function checkPskSupport(): void {
 export function channelBindingOf(socket: Socket): Buffer {
   if (!(socket instanceof TLSSocket))
     throw new HoldfastError('TLS', 'a secret needs an encrypted connection');
-  return socket.exportKeyingMaterial(KEY_BYTES, 'EXPORTER-Channel-Binding', Buffer.alloc(0));
+  return socket.exportKeyingMaterial(BINDING_BYTES, 'EXPORTER-Channel-Binding', Buffer.alloc(0));
 }
 
 /** Returns the context for outgoing connections. It is cached, because parsing a key delays the event loop. */
@@ -170,7 +166,7 @@ export function connectToPeer(
     ...target,
     lookup,
     secureContext: pskContext,
-    pskCallback: () => ({ psk: preSharedKeyOf(secret), identity: 'holdfast' }),
+    pskCallback: () => offerPsk(secret),
     rejectUnauthorized: true,
     // The key authenticates the server. There is no certificate that could contain its name.
     checkServerIdentity: () => undefined,

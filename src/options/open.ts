@@ -10,6 +10,7 @@ import type { CollectionLimits } from '../native/collection-limits.js';
 import { isLoopback, parseAddress } from '../net/address.js';
 import type { PeerKind } from '../net/handshake.js';
 import type { LinkPeer } from '../net/link.js';
+import { deriveKeys, macOf, type SecretKeys } from '../net/secret-keys.js';
 import { checkPskSupport } from '../net/tls.js';
 import type { TlsSource } from '../net/tls-files.js';
 import { TIMERS } from '../raft/limits.js';
@@ -123,10 +124,13 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   /**
    * Shared secret that authenticates peers and encrypts their connections, using TLS with a pre-shared key. Use a
    * different random secret for each application, such as the output of `openssl rand -hex 32`. It needs at least 16
-   * characters, unless `listen` and `peers` are fixed loopback addresses, or `tls` is set without `optional`. Default:
-   * none.
+   * characters, unless `listen` and `peers` are fixed loopback addresses, or `tls` is set without `optional`.
+   *
+   * With a list, this process dials with the first secret and accepts all of them. To rotate a secret, do three rolling
+   * restarts: with `[old, new]`, with `[new, old]`, and with `new`. A string can hold the list as a JSON array, such as
+   * `'["old","new"]'`; it is never split at commas or line breaks. Default: none.
    */
-  secret?: string | undefined;
+  secret?: string | readonly string[] | undefined;
   /**
    * Mutual TLS between the peers. If `secret` is also set, a process needs both the certificate and the secret. With
    * `connect` or `redis`: TLS for this client's connections. `open` rejects with `TLS` if the files cannot be used.
@@ -278,6 +282,8 @@ export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'statefu
   readonly replicated: boolean;
   readonly readLeases: boolean;
   readonly tls: TlsSource | undefined;
+  /** What connections use in place of `secret`. {@link withSecretKeys} adds it. */
+  readonly secretKeys?: SecretKeys;
   /** Where to listen for other peers, or undefined if this process accepts no connections. */
   readonly listen: string | undefined;
   /** The timers that the application has set. They must equal those of the cluster, while the defaults need not. */
@@ -296,7 +302,7 @@ export type WorkerSettings = ReturnType<typeof workerSettingsOf>;
 
 /**
  * Returns the options for the shard worker, which gets a structured clone. It omits objects and functions that belong
- * to the application's thread, and secrets. `secret` and the certificates are fields of `WorkerSetup`.
+ * to the application's thread, and secrets. `secretKeys` and the certificates are fields of `WorkerSetup`.
  */
 export function workerSettingsOf(options: CheckedOptions) {
   const {
@@ -306,6 +312,7 @@ export function workerSettingsOf(options: CheckedOptions) {
     health,
     tls,
     secret,
+    secretKeys,
     resp,
     clock,
     listPeers,
@@ -387,6 +394,15 @@ export async function withKeptName(options: CheckedOptions): Promise<CheckedOpti
   return { ...options, self, peers: [self] };
 }
 
+/** Derives the keys of `secret`, if the store has any use for them. Rejects like {@link deriveKeys}. */
+export async function withSecretKeys(options: CheckedOptions): Promise<CheckedOptions> {
+  if (options.secret === undefined || !options.replicated) return options;
+  const secretKeys = await deriveKeys(options.secret);
+  // The processes of a directory also compare the keys, not the secrets. The order counts, because the first key dials.
+  const secret = secretKeys.map((key) => macOf(key, 'options').toString('hex')).join();
+  return { ...options, secretKeys, storeSecrets: { ...options.storeSecrets, secret } };
+}
+
 /** Refuses unknown names, and the options of other kinds of store. */
 function checkNames(options: OpenOptions): void {
   unknownNames(object(options, 'options', OPTIONS_EXAMPLE), Object.keys(OPTIONS));
@@ -413,8 +429,8 @@ function checkSecurity(values: Values, listen: string | undefined): TlsSource | 
   return tls;
 }
 
-function checkSecretLength(secret = ''): void {
-  if (secret.length >= SECRET_LENGTH_MIN) return;
+function checkSecretLength(secrets: readonly string[] = []): void {
+  if (secrets.every((secret) => secret.length >= SECRET_LENGTH_MIN)) return;
   throw new RangeError(
     `secret must have at least ${SECRET_LENGTH_MIN} characters, because anyone whom a peer dials ` +
       'can test guesses offline; generate one with `openssl rand -hex 32`, and set it on all peers',

@@ -12,6 +12,7 @@ import { DISCOVERY_OPTIONS, STATEFUL_SET_OPTIONS, STATEFUL_SET_WORDING } from '.
 import type { OpenOptions } from './open.js';
 import type { RespOptions } from './resp.js';
 import type { RowsOf, Scoped, StoreKind } from './rows.js';
+import { verbatim } from './syntax.js';
 import { TIMER_OPTIONS } from './timer-rows.js';
 import type { ClientTlsOptions, PeerTlsOptions, RespTlsOptions } from './tls.js';
 import * as kind from './value-kinds.js';
@@ -310,17 +311,19 @@ export const OPTIONS = {
     help: 'whether a write is synced to disk before it is acknowledged, or within one second; needs `dir`',
   },
   secret: {
-    kind: kind.text('file'),
+    kind: kind.secrets,
     defaultText: 'none',
     stores: DATA,
     scope: 'store',
     flag: {
       name: '--secret-file',
+      syntax: verbatim('file'),
       secretVariable: SECRET_VARIABLES.peers,
-      help: 'file with the shared secret that authenticates and encrypts the connections between peers',
+      help: 'file with the shared secret that authenticates and encrypts the connections between peers, or with a JSON array of secrets during a rotation',
     },
     help: `shared secret of the peers; it authenticates them and encrypts their connections; at least ${SECRET_LENGTH_MIN} characters beyond loopback`,
-    details: 'See [Security](../operations/security.md)',
+    details:
+      'A list [rotates the secret](../operations/security.md#rotate-the-secret): a process dials with the first and accepts all',
   },
   tls: {
     kind: kind.group(TLS_OPTIONS, TLS_WORDING),

@@ -1,6 +1,7 @@
 /** The kinds of values that options have. Each kind has a check, a description, and if possible a text form. */
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
+import { attempt } from '../base/attempt.js';
 import { withoutCredentials } from '../base/errors.js';
 import { isUrl, messageOf } from '../base/kinds.js';
 import { limits } from '../base/limits.js';
@@ -295,6 +296,28 @@ export const respAddresses = oneOrMore('`host:port`, `redis://` address, path', 
 export const redisAddresses = oneOrMore('`redis://` address', (value, name) =>
   checks.text(value, name, "'redis://localhost:6379'"),
 );
+
+/** Also matches a JSON array that is cut off, or whose quotes a shell has removed. Neither may pass as one secret. */
+const LOOKS_LIKE_LIST = /^\[(\s*"|.*\]$)/s;
+const secretList = oneOrMore('string', checks.text);
+
+/**
+ * One secret or several. A variable or a file spells a list as a JSON array, because a secret can contain any separator:
+ * `openssl rand -base64 64` prints two lines. The array is parsed here, so that `secret: process.env.SECRET` can rotate too.
+ */
+export const secrets: Kind<readonly string[]> = {
+  description: secretList.description,
+  check(value, name, store) {
+    if (typeof value !== 'string' || !LOOKS_LIKE_LIST.test(value.trim()))
+      return secretList.check(value, name, store);
+    // The error of `JSON.parse` would quote the secret.
+    const list: unknown = attempt(() => JSON.parse(value.trim()));
+    if (list !== undefined) return secretList.check(list, name, store);
+    throw new TypeError(
+      `${name} looks like a list, but is not valid JSON; write ["first","second"] with the double quotes, or ["[value]"] for one value with brackets`,
+    );
+  },
+};
 
 /** Hash tags with their braces. A key or a bare word is refused, because its slot is not that of the keys meant. */
 export const hashTags: Kind<readonly string[]> = {

@@ -3,6 +3,7 @@
  * of the event `waiting`, of the error of `open()`, and of the problem `NotOpen` in `problems.ts`.
  */
 
+import { ROTATION_STEPS } from '../base/error-tags.js';
 import type { HoldfastError } from '../base/errors.js';
 import { majority } from '../raft/quorum.js';
 import type { MemberId } from '../raft/types.js';
@@ -161,7 +162,7 @@ function diagnoseBootstrap({ peers, lost, hasArchive }: Opening): Diagnosis {
 }
 
 function secretAdvice(refusing: readonly PeerStatus[]): string {
-  return `set the same secret on this peer and on ${namesOf(refusing)}, or correct the addresses in the peers option. A process reads its secret only when it starts`;
+  return `set the same secret on this peer and on ${namesOf(refusing)}, or correct the addresses in the peers option. A process reads its secret only when it starts. To change the secret, ${ROTATION_STEPS}`;
 }
 
 /** What the advice for a lost majority depends on. */

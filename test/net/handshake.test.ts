@@ -1,20 +1,22 @@
 import { describe, expect, it } from 'vitest';
-import { encodeFrame, type Frame, FrameDecoder, FrameKind, noShard } from '../../src/net/codec/frame.js';
+import { encodeFrame, FrameKind, noShard } from '../../src/net/codec/frame.js';
 import { encodeJson } from '../../src/net/codec/json-body.js';
 import { type ConnectionKind, Handshake } from '../../src/net/handshake.js';
+import { frameOf } from './frames.js';
 import { helloOf } from './hello.js';
-
-function frameOf(bytes: Buffer | undefined): Frame {
-  const frames: Frame[] = [];
-  new FrameDecoder(1 << 16).push(bytes ?? Buffer.alloc(0), (frame) => frames.push(frame));
-  return frames[0] as Frame;
-}
+import { keysOf } from './keys.js';
 
 const channel = (name: string) => () => Buffer.from(name);
+const keys = (secret: string | undefined) => (secret === undefined ? undefined : keysOf(secret));
 const dialer = (secret: string | undefined, dial: ConnectionKind = 'control') =>
-  new Handshake({ secret, channelBinding: channel('one'), hello: helloOf(1), dial });
+  new Handshake({ secret: keys(secret), channelBinding: channel('one'), hello: helloOf(1), dial });
 const acceptor = (secret: string | undefined, channelName = 'one') =>
-  new Handshake({ secret, channelBinding: channel(channelName), hello: helloOf(2), dial: undefined });
+  new Handshake({
+    secret: keys(secret),
+    channelBinding: channel(channelName),
+    hello: helloOf(2),
+    dial: undefined,
+  });
 
 /** Encodes the first frame of a dialer with other fields in its identity. */
 const encodeHello = (fields: object): Buffer =>

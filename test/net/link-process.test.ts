@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, it } from 'vitest';
 import { encodeFrame, FrameKind } from '../../src/net/codec/frame.js';
 import type { LinkOptions, LinkPeer } from '../../src/net/link.js';
+import { keysOf } from './keys.js';
 import { makePeer, members, type Peer, until } from './links.js';
 
 const script = fileURLToPath(new URL('peer-process.ts', import.meta.url));
@@ -21,7 +22,7 @@ function run(id: number, peers: readonly LinkPeer[]): ChildProcess {
 
 async function withChild(options: Partial<LinkOptions> = {}): Promise<{ a: Peer; child: ChildProcess }> {
   const peers = await members(2);
-  const a = makePeer(peers, 1, { secret: 's', ...options });
+  const a = makePeer(peers, 1, { secret: keysOf('s'), ...options });
   await a.link.start();
   const child = run(2, peers);
   await until(() => a.link.isUp(2), 'up', 20_000);

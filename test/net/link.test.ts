@@ -9,6 +9,7 @@ import type { Link, LinkPeer } from '../../src/net/link.js';
 import { connectClient } from '../../src/net/status-client.js';
 import type { Heartbeat } from '../../src/raft/types.js';
 import { helloOf } from './hello.js';
+import { keysOf } from './keys.js';
 import { makeCluster, makePeer, members, type Peer, until } from './links.js';
 import { openProxy } from './proxies.js';
 import { HAS_FAST_PATH } from './runtime.js';
@@ -176,8 +177,8 @@ describe('link', () => {
 describe('link refuses', () => {
   it('a peer with another secret, on both sides, and tries again slowly', async () => {
     const peers = await members(2);
-    const a = makePeer(peers, 1, { secret: 'one' });
-    const b = makePeer(peers, 2, { secret: 'two', peers: [] });
+    const a = makePeer(peers, 1, { secret: keysOf('one') });
+    const b = makePeer(peers, 2, { secret: keysOf('two'), peers: [] });
     await pairOf(a, b);
     await until(() => a.refused.length >= 2 && b.refused.length >= 2);
     expect(a.refused[0]).toMatchObject({
@@ -194,7 +195,7 @@ describe('link refuses', () => {
   it('a peer without a secret', async () => {
     const peers = await members(2);
     const a = makePeer(peers, 1);
-    const b = makePeer(peers, 2, { secret: 'two', peers: [] });
+    const b = makePeer(peers, 2, { secret: keysOf('two'), peers: [] });
     await pairOf(a, b);
     await until(() => a.refused.length > 0 && b.refused.length > 0);
     expect(a.refused[0]?.error.message).toMatch(
@@ -377,14 +378,14 @@ describe('status client', () => {
   it('asks, and may do nothing else', async () => {
     const peers = await members(1);
     const a = makePeer(peers, 1, {
-      secret: 's',
+      secret: keysOf('s'),
       status: (request) => {
         if (request === 'fail') throw new Error('no status');
         return { request, term: 4 };
       },
     });
     await a.link.start();
-    const client = await connectClient(peers[0]?.address ?? '', { secret: 's' });
+    const client = await connectClient(peers[0]?.address ?? '', { secret: keysOf('s') });
     expect(client.hello.name).toBe('a');
     expect(await client.status({ shard: 1 })).toEqual({ request: { shard: 1 }, term: 4 });
     await expect(client.status('fail')).rejects.toMatchObject({
@@ -400,14 +401,14 @@ describe('status client', () => {
     const peers = await members(1);
     const address = peers[0]?.address ?? '';
     await expect(connectClient(address)).rejects.toMatchObject({ code: 'IO' });
-    const a = makePeer(peers, 1, { secret: 's', status: () => new Promise(() => {}) });
+    const a = makePeer(peers, 1, { secret: keysOf('s'), status: () => new Promise(() => {}) });
     await a.link.start();
-    await expect(connectClient(address, { secret: 'other' })).rejects.toMatchObject({
+    await expect(connectClient(address, { secret: keysOf('other') })).rejects.toMatchObject({
       code: 'FOREIGN',
       message: `${address}: the secret differs`,
     });
     await expect(connectClient('nonsense')).rejects.toThrow(TypeError);
-    const client = await connectClient(address, { secret: 's' });
+    const client = await connectClient(address, { secret: keysOf('s') });
     const answer = client.status();
     await expect(client.status()).rejects.toMatchObject({ code: 'BUSY' });
     const lost = expect(answer).rejects.toMatchObject({ code: 'IO' });

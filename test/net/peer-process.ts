@@ -6,6 +6,7 @@
 import { encodeFrame, FrameKind } from '../../src/net/codec/frame.js';
 import { Link, type LinkPeer } from '../../src/net/link.js';
 import { helloOf } from './hello.js';
+import { keysOf } from './keys.js';
 
 const self = Number(process.argv[2]);
 const hello = helloOf(self);
@@ -13,7 +14,7 @@ const peers: LinkPeer[] = JSON.parse(process.argv[3] ?? '[]');
 const link = new Link({
   listen: peers[self - 1]?.address,
   peers: peers.filter(({ name }) => name !== hello.name),
-  secret: 's',
+  secret: keysOf('s'),
   random: () => 0.5,
   hello: () => hello,
   checkPeer: () => undefined,

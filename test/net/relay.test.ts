@@ -17,11 +17,12 @@ import { checkOpenOptions } from '../../src/options/open.js';
 import type { FolderSocket } from '../../src/platform/local-sockets.js';
 import { pemOf } from '../support/certificates.js';
 import { helloOf } from './hello.js';
+import { keysOf } from './keys.js';
 import { makePeer, members, until } from './links.js';
 import { openProxy } from './proxies.js';
 import { authorities } from './tls/support.js';
 
-const secret = 'the secret of the peers';
+const secret = keysOf('the secret of the peers');
 const { dir, authority } = authorities();
 const certificate = { ...pemOf(authority.issue()), peerName: 'holdfast-peer' };
 const propose = (body: string): Buffer => encodeFrame(FrameKind.propose, 0, Buffer.from(body));
@@ -169,7 +170,7 @@ describe('a process with a secret', () => {
   it('tells a stranger nothing about itself', async () => {
     const { b, relay } = await startTarget();
     const wire = relay.record();
-    for (const credentials of [{}, { secret: 'a guess' }])
+    for (const credentials of [{}, { secret: keysOf('a guess') }])
       await expect(connectClient(relay.address, credentials)).rejects.toMatchObject({ code: 'FOREIGN' });
     expect(wire()).not.toContain(b.hello.runId);
   });
@@ -219,7 +220,7 @@ describe('a process with a secret', () => {
       ciphers.mockRestore();
       syncBuiltinESMExports();
     });
-    const options = { peers: 'orders.internal:7600', secret };
+    const options = { peers: 'orders.internal:7600', secret: 'the secret of the peers' };
     expect(() => checkOpenOptions(options)).toThrow(/does not have the TLS cipher .*; set tls/);
     expect(() => checkOpenOptions({ ...options, tls: authority.issue() })).not.toThrow();
   });

@@ -9,6 +9,7 @@ import { Connection } from '../../src/net/connection.js';
 import { withSharedReadBuffer } from '../../src/net/socket-io.js';
 import { connectToPeer, type PeerCredentials } from '../../src/net/tls.js';
 import { LOCAL_NAMES, pemOf } from '../support/certificates.js';
+import { keysOf } from './keys.js';
 import { HAS_FAST_PATH } from './runtime.js';
 import { authorities } from './tls/support.js';
 
@@ -68,7 +69,7 @@ async function connected(credentials: PeerCredentials) {
 
 describe.each<[string, PeerCredentials]>([
   ['no encryption', {}],
-  ['a secret', { secret: 'the secret of this test' }],
+  ['a secret', { secret: keysOf('the secret of this test') }],
   ['certificates', { tls }],
 ])('with %s', (_name, credentials) => {
   test.runIf(HAS_FAST_PATH)('both ends read into the shared buffer', async () => {

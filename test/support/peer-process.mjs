@@ -1,7 +1,7 @@
 // One peer in a process of its own, for tests that kill, stop and restart it. Told what to do over the IPC channel.
 import { randomBytes } from 'node:crypto';
 import { closeSync, openSync } from 'node:fs';
-import { open } from 'holdfast';
+import { open, optionsFromEnv } from 'holdfast';
 import { native } from '../../dist/native/addon.js';
 import { Clients, nowMs } from '../chaos/clients.mjs';
 import { waysOfMethods } from '../chaos/store-ways.mjs';
@@ -49,7 +49,9 @@ async function standInLine(line, keys) {
 const answers = {
   // With `sendsLog`, each line of the store's log is sent as a record.
   // With `listed`, the option `peers` is a function that returns these addresses.
-  async open(options, { sendsLog = false, listed } = {}) {
+  // With `env`, these variables set further options.
+  async open(given, { sendsLog = false, listed, env } = {}) {
+    const options = env === undefined ? given : optionsFromEnv(given, env);
     if (listed !== undefined) options.peers = () => listed;
     const on = { failover: (event) => failovers.push(event), disk: (event) => diskEvents.push(event) };
     on.peer = ({ name, isConnected }) => isConnected || disconnects.push(name);

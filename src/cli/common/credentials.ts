@@ -1,10 +1,11 @@
 /** The flags for the secret and for TLS. */
 
 import type { Command } from 'commander';
+import { deriveKeys } from '../../net/secret-keys.js';
 import type { PeerCredentials } from '../../net/tls.js';
 import type { TlsSource } from '../../net/tls-files.js';
 import { readSecret } from '../../options/environment.js';
-import { SECRET_VARIABLES } from '../../options/table.js';
+import { OPTIONS, SECRET_VARIABLES } from '../../options/table.js';
 import { checkPeerTls, type PeerTlsOptions } from '../../options/tls.js';
 import { asFileUse, asUsage, UsageError } from './failure.js';
 import { flagsOf, withFlags } from './flags.js';
@@ -44,8 +45,11 @@ export async function readTls(check: () => TlsSource | undefined): Promise<PeerC
 
 /** Reads the secret and the certificates for a connection to a peer. */
 export async function readCredentials(flags: CredentialFlags): Promise<PeerCredentials> {
-  const secret = await asFileUse(() =>
+  const text = await asFileUse(() =>
     readSecret(flags.secretFile, process.env[SECRET_VARIABLES.peers], 'secret'),
   );
+  const secrets =
+    text === undefined ? undefined : await asUsage(() => OPTIONS.secret.kind.check(text, 'secret', 'data'));
+  const secret = secrets && (await deriveKeys(secrets));
   return { secret, tls: await readTls(() => checkPeerTls(peerTlsOf(flags), false)) };
 }

@@ -201,7 +201,7 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   credentials(): PeerCredentials {
-    return { secret: this.options.secret, tls: this.options.tls?.current };
+    return { secret: this.options.secretKeys, tls: this.options.tls?.current };
   }
 
   get hasLock(): boolean {

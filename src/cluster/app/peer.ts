@@ -180,7 +180,7 @@ export class Peer {
       syncDurations: this.threads.syncDurations,
       freshness: this.shards.freshness,
       timings: this.shards.timings,
-      secret: this.#options.secret,
+      secret: this.#options.secretKeys,
       tls: this.#options.tls?.current,
       listPort: this.#options.listPeers && serveListPeers(this.#options.listPeers),
       lostData: false,

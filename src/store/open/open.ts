@@ -5,7 +5,13 @@ import { type Attempt, nextAttempt } from '../../cluster/members/repair.js';
 import { throwWithCaller } from '../../commands/call-error.js';
 import type { Engine } from '../../engine/engine.js';
 import { memoryEngine } from '../../engine/memory-engine.js';
-import { type CheckedOptions, checkOpenOptions, type OpenOptions, withKeptName } from '../../options/open.js';
+import {
+  type CheckedOptions,
+  checkOpenOptions,
+  type OpenOptions,
+  withKeptName,
+  withSecretKeys,
+} from '../../options/open.js';
 import type { StoreEvents } from '../../status/events.js';
 import { Health } from '../../status/health.js';
 import { StoreEmitter } from '../monitoring/emitter.js';
@@ -87,7 +93,8 @@ export async function open(options: OpenOptions = {}): Promise<Store> {
     const checked = checkOpenOptions(options);
     warnOfPrivateStore(options, checked);
     warnOfRelativePaths(options, checked);
-    return openChecked(await withKeptName(checked), { timeoutMs: checked.openTimeoutMs });
+    const complete = await withSecretKeys(await withKeptName(checked));
+    return openChecked(complete, { timeoutMs: checked.openTimeoutMs });
   }).catch((error) => throwWithCaller(error, options?.signal));
 }
 

@@ -17,6 +17,7 @@ import type { LinkOptions } from '../../../src/net/link.js';
 import type { ListPeers } from '../../../src/options/discovery.js';
 import { checkOpenOptions, workerSettingsOf } from '../../../src/options/open.js';
 import { helloOf } from '../../net/hello.js';
+import { keysOf } from '../../net/keys.js';
 import { makePeer, until } from '../../net/links.js';
 import { Authority, pemOf } from '../../support/certificates.js';
 import { temporaryDirectory } from '../../support/cluster.js';
@@ -134,14 +135,14 @@ describe('the probes', () => {
 
   test('identify this process and its peers, let the link connect, and then stop', async () => {
     const addresses = [await freeAddress(), await freeAddress(), await freeAddress()] as const;
-    const a = await processAt(addresses[0], 1, { secret: 's' });
-    await processAt(addresses[1], 2, { secret: 's' });
+    const a = await processAt(addresses[0], 1, { secret: keysOf('s') });
+    await processAt(addresses[1], 2, { secret: keysOf('s') });
     let probes = 0;
     const list = listOf(() => addresses, {
       runId: a.hello.runId,
       credentials() {
         probes += 1;
-        return { secret: 's' };
+        return { secret: keysOf('s') };
       },
       isUp: (id) => a.link.isUp(id),
       onChange: () => a.link.setPeers(list.targets()),
@@ -152,7 +153,7 @@ describe('the probes', () => {
     expect(addresses.map((address) => list.processAt(address)?.id)).toEqual([1, 2, undefined]);
     expect(list.errorAt(addresses[2])).toContain('ECONNREFUSED');
 
-    await processAt(addresses[2], 3, { secret: 's' });
+    await processAt(addresses[2], 3, { secret: keysOf('s') });
     await until(() => a.link.isUp(3));
     expect(list.errorAt(addresses[2])).toBeUndefined();
     const before = probes;
@@ -200,10 +201,10 @@ describe('the probes', () => {
 
   test('report a wrong secret, and do not retry immediately', async () => {
     const address = await freeAddress();
-    await processAt(address, 2, { secret: 'another' });
+    await processAt(address, 2, { secret: keysOf('another') });
     const refusals: HoldfastError[] = [];
     const list = listOf(() => [address, '127.0.0.1:1'], {
-      credentials: () => ({ secret: 's' }),
+      credentials: () => ({ secret: keysOf('s') }),
       isUrgent: () => true,
       onRefused: (error) => refusals.push(error),
     });

@@ -4,6 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { FrameKind } from '../../../dist/net/codec/frame.js';
 import { encodeJson } from '../../../dist/net/codec/json-body.js';
 import { refuseOtherThan } from '../../../dist/net/forwarding.js';
+import { deriveKeys } from '../../../dist/net/secret-keys.js';
 import { connectExactly } from '../../../dist/net/status-client.js';
 import { memberIdOf } from '../../../dist/raft/configuration.js';
 import { run } from '../../cli/run-cli.js';
@@ -123,7 +124,7 @@ test.each(['its own NAT', 'a tunnel'])('a command reaches a named peer through %
   const { address } = await openProxy(listen);
   const peers = { a: way === 'a tunnel' ? 'a.invalid:7600' : address };
   await start({ name: 'a', peers, listen, listLagMs: undefined }).opening;
-  await using client = await connectExactly(address, COMMON, 20_000);
+  await using client = await connectExactly(address, { secret: await deriveKeys([COMMON.secret]) }, 20_000);
   expect(client.hello.name).toBe('a');
 });
 

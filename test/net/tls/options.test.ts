@@ -43,6 +43,7 @@ describe('the port of the peers', () => {
     ['for a replica with a function', { replica: true, peers: () => [] }],
   ])('refuses a short secret %s', (_, options) => {
     expect(checking({ ...options, secret: 'x'.repeat(15) })).toThrow(/16 characters.*openssl rand -hex 32/);
+    expect(checking({ ...options, secret: ['x'.repeat(16), 'short'] })).toThrow('16 characters');
     expect(checking({ ...options, secret: 'x'.repeat(16) })).not.toThrow();
   });
 

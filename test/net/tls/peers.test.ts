@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { open } from 'holdfast';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { deriveKeys } from '../../../dist/net/secret-keys.js';
 import { connectClient } from '../../../dist/net/status-client.js';
 import { run, start } from '../../cli/run-cli.js';
 import { Authority, DAY_MS, type Files, mount, pemOf } from '../../support/certificates.js';
@@ -14,6 +15,7 @@ import { authorities, next, WITHIN } from './support.js';
 const { dir, authority, other } = authorities();
 const tls = authority.issue();
 const secret = 'the-secret-of-the-peers';
+const keys = await deriveKeys([secret]);
 const showing = (files: Files) => ({ ...pemOf({ ...files, caFile: tls.caFile }), peerName: 'holdfast-peer' });
 const failure = (text: string, code = 'TLS') => ({ code, message: expect.stringContaining(text) });
 
@@ -57,11 +59,13 @@ describe('peers with TLS', WITHIN, () => {
       [failure('not from a trusted authority'), { tls: showing(other.issue()) }],
       [failure('has expired'), { tls: showing(authority.issue({ untilMs: Date.now() - DAY_MS })) }],
       [failure('DNS:holdfast-peer'), { tls: showing(authority.issue({ names: 'IP:127.0.0.1' })) }],
-      [failure('the secret differs', 'FOREIGN'), { tls: showing(tls), secret: 'wrong' }],
+      [failure('the secret differs', 'FOREIGN'), { tls: showing(tls), secret: await deriveKeys(['wrong']) }],
       [failure('has none', 'FOREIGN'), { tls: showing(tls), secret: undefined }],
     ] as const) {
       const refused = next(store, 'refused');
-      const error = await connectClient(cluster.address('a'), { secret, ...credentials }).catch((e) => e);
+      const error = await connectClient(cluster.address('a'), { secret: keys, ...credentials }).catch(
+        (e) => e,
+      );
       expect([error, await refused]).toMatchObject([expected, expected]);
       seen.push(error, await refused);
     }
@@ -114,7 +118,7 @@ describe('peers with TLS', WITHIN, () => {
   it('replace peers with a secret in two rolling restarts', async () => {
     await using cluster = await TestCluster.open({ secret, durable: true });
     const ask = (credentials: object) => connectClient(cluster.address('a'), credentials);
-    await expect(ask({ secret, tls: showing(tls) })).rejects.toMatchObject(failure('does not use TLS'));
+    await expect(ask({ secret: keys, tls: showing(tls) })).rejects.toMatchObject(failure('does not use TLS'));
     // A replica accepts no connections, so it has to fall back to the secret.
     const replica = await cluster.start('r', { replica: true, tls: { ...tls, optional: true } });
     let writes = 0;
@@ -127,7 +131,7 @@ describe('peers with TLS', WITHIN, () => {
       }
       await expect(ask({})).rejects.toThrow(/has none|requires TLS/);
     }
-    await expect(ask({ secret })).rejects.toMatchObject(failure('requires TLS'));
+    await expect(ask({ secret: keys })).rejects.toMatchObject(failure('requires TLS'));
   });
 
   it('with tls.optional join discovered peers that have only the secret', async () => {
@@ -143,7 +147,7 @@ describe('peers with TLS', WITHIN, () => {
   it('with tls.optional and a secret never fall back to a plain connection', async () => {
     const address = await freeAddress();
     await using _plain = await open({ name: 'a', peers: { a: address }, on: { refused() {} } });
-    const connecting = connectClient(address, { secret, tls: { ...showing(tls), optional: true } });
+    const connecting = connectClient(address, { secret: keys, tls: { ...showing(tls), optional: true } });
     await expect(connecting).rejects.toMatchObject(failure('it has no secret', 'FOREIGN'));
   });
 

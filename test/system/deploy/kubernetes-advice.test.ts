@@ -71,6 +71,7 @@ describe.concurrent('while open() waits', () => {
     ]);
     for (const reason of reasons) {
       expect(reason).toContain('Set the same secret on this peer and on a,');
+      expect(reason).toContain('To change the secret, restart all processes with ["old","new"]');
       expect(reason).not.toMatch(/recover|delete node|is normal/);
     }
   });
