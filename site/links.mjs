@@ -9,16 +9,21 @@ import { join } from 'node:path';
 const ORIGIN = 'http://site.invalid';
 const REFERENCE = /<(\w+)\s[^>]*?\b(?:href|src)="([^"]*)"/g;
 
-/** Throws if a page in `folder` links to a missing file or anchor, or loads anything from another server. */
-export function checkLinks(folder) {
+/**
+ * Throws if a page in `folder` links to a missing file or anchor, or loads anything from another server. `base` is the
+ * path at which the folder is served, and ends with a slash.
+ */
+export function checkLinks(folder, base) {
   const names = readdirSync(folder, { recursive: true }).filter((name) => name.endsWith('.html'));
-  const pages = new Map(names.map((name) => [`/${name}`, readFileSync(join(folder, name), 'utf8')]));
+  const pages = new Map(names.map((name) => [base + name, readFileSync(join(folder, name), 'utf8')]));
 
   const problemOf = (tag, url) => {
     if (url.protocol === 'data:') return undefined;
     if (url.origin !== ORIGIN) return tag === 'a' ? undefined : 'needs the network';
     const path = decodeURIComponent(url.pathname).replace(/\/$/, '/index.html');
-    if (!pages.has(path)) return existsSync(join(folder, path)) ? undefined : 'does not exist';
+    if (!path.startsWith(base)) return `is outside of ${base}`;
+    if (!pages.has(path))
+      return existsSync(join(folder, path.slice(base.length))) ? undefined : 'does not exist';
     const anchor = decodeURIComponent(url.hash.slice(1));
     return anchor === '' || pages.get(path).includes(` id="${anchor}"`) ? undefined : 'has no such anchor';
   };

@@ -1,9 +1,11 @@
 /**
  * `npm run docs` builds the documentation site, checks its links, and serves it on this machine.
  * `npm run docs -- --build` passes `--build`, which ends after the check. Neither needs Rust or the built package.
+ * `--base /holdfast/` builds the site for that sub-path of its server.
  */
 import { existsSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, posix } from 'node:path';
+import { parseArgs } from 'node:util';
 import { install } from '../tools/install.mjs';
 import { checkLinks } from './links.mjs';
 import { copyPages } from './pages.mjs';
@@ -11,6 +13,11 @@ import { HTML, ROOT, SITE, TARGET } from './paths.mjs';
 
 /** The server takes the next free port if this one is in use. */
 const PORT = 4173;
+
+const { values: flags } = parseArgs({
+  options: { build: { type: 'boolean' }, base: { type: 'string', default: '/' } },
+});
+const base = posix.join('/', flags.base, '/');
 
 // The sources refer to the types of Node.js and ioredis, which a new clone does not have yet.
 if (!existsSync(join(ROOT, 'node_modules'))) await install(ROOT);
@@ -27,13 +34,14 @@ rmSync(TARGET, { recursive: true, force: true });
 const commandPages = writeCommands();
 await writeEntries();
 copyPages(commandPages);
-await build(SITE);
-checkLinks(HTML);
+await build(SITE, { base });
+checkLinks(HTML, base);
 
-if (!process.argv.includes('--build')) {
+if (!flags.build) {
   // `vitepress preview` would listen on all interfaces.
   const server = await preview({
     root: SITE,
+    base,
     appType: 'mpa',
     build: { outDir: HTML },
     preview: { host: '127.0.0.1', port: PORT },

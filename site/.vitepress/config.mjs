@@ -17,7 +17,7 @@ const slugify = (heading) =>
  * "failover" would show them before the guides. VitePress sends this function to the browser as text, so it cannot use
  * other names of this module.
  */
-const boostDocument = (address) => (/^\/(consensus|correctness)[./]/.test(address) ? 0.2 : 1);
+const boostDocument = (address) => (/\/(consensus|correctness)[./]/.test(address) ? 0.2 : 1);
 
 export default defineConfig({
   title: 'holdfast',
