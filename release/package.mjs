@@ -15,16 +15,17 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { cp } from 'node:fs/promises';
-import { basename, dirname, join, relative, resolve, sep } from 'node:path';
+import { basename, join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { npm } from '../tools/npm.mjs';
 import { notices } from './notices.mjs';
+import { asPublished, relink } from './pages.mjs';
+import { ORIGIN, PROJECT, REPOSITORY, ROOT, read } from './project.mjs';
 import { pagesNamedIn, reachableFrom } from './reachable.mjs';
 
 const { values: flags } = parseArgs({
   options: { split: { type: 'boolean' }, addons: { type: 'string' }, out: { type: 'string' } },
 });
-const ROOT = resolve(import.meta.dirname, '..');
 const ADDONS = resolve(flags.addons ?? join(ROOT, 'build'));
 /** The staging directory for packages. `--out` can be any directory, so nothing is ever deleted there. */
 const STAGE = flags.out === undefined ? join(ROOT, 'build', 'npm') : temporaryStage();
@@ -36,11 +37,15 @@ const BUILT = join(STAGE, 'built');
 const DEVELOPMENT = ['private', 'scripts', 'devDependencies', 'overrides', 'napi'];
 /** Files to ship even though they are not reachable from an entry point. */
 const ASSETS = ['dist/console/page', 'dist/LICENSES.txt'];
+/** Pages to ship besides those that error messages and the console refer to. */
+const PAGES = ['README.md', ...readdirSync(join(ROOT, 'docs/deploy')).map((name) => `docs/deploy/${name}`)];
 
 const node = (...args) =>
   execFileSync(process.execPath, args, { cwd: ROOT, stdio: ['ignore', 'ignore', 'inherit'] });
 const pack = async (folder) =>
   console.log(await npm(['pack', folder, '--ignore-scripts', '--pack-destination', OUT], ROOT));
+const writeManifest = (path, fields) =>
+  writeFileSync(path, `${JSON.stringify({ ...fields, ...ORIGIN }, null, 2)}\n`);
 const addonOf = (platform) => `holdfast.${platform}.node`;
 
 /**
@@ -69,18 +74,15 @@ function required({ types, require, default: code }) {
   return { types: path, default: require ?? code };
 }
 
-/** Replaces each link to an unpackaged file with the link text and the file's repository path. */
-function replaceDeadLinks(page) {
-  const link = /!?\[([^\]]+)\]\((?!\w+:)([^)#\s]+)[^)]*\)/g;
-  const replaced = readFileSync(page, 'utf8').replace(link, (whole, text, target) => {
-    const path = join(dirname(page), target);
-    if (existsSync(path)) return whole;
-    const place = relative(MAIN, path).replaceAll(sep, '/');
-    return text.replaceAll('`', '') === place
-      ? `\`${place}\` in the repository`
-      : `${text} (\`${place}\` in the repository)`;
-  });
-  writeFileSync(page, replaced);
+async function copyPages(pages) {
+  const packaged = ['LICENSE', ...pages];
+  // Only a published version is sure to have a tag.
+  const ref = flags.split ? `v${manifest.version}` : 'HEAD';
+  for (const path of packaged) await cp(join(ROOT, path), join(MAIN, path));
+  for (const page of pages) {
+    const text = flags.split ? asPublished(read(page)) : read(page);
+    writeFileSync(join(MAIN, page), relink(text, { page, packaged, repository: REPOSITORY, ref }));
+  }
 }
 
 /** Copies the code, the types and the pages that a user can reach. */
@@ -93,9 +95,7 @@ async function copyReachable() {
   for (const path of [...[...files].map((file) => relative(BUILT, file)), ...ASSETS])
     await cp(join(BUILT, path), join(MAIN, path), { recursive: true });
 
-  const pages = ['README.md', ...pagesNamedIn(files)];
-  for (const path of ['LICENSE', ...pages]) await cp(join(ROOT, path), join(MAIN, path));
-  for (const path of pages) replaceDeadLinks(join(MAIN, path));
+  await copyPages([...PAGES, ...pagesNamedIn(files)]);
   rmSync(BUILT, { recursive: true });
 }
 
@@ -109,14 +109,16 @@ async function packAddons() {
   for (const platform of readdirSync(folders).filter((name) => addons.includes(addonOf(name)))) {
     await cp(join(ADDONS, addonOf(platform)), join(folders, platform, addonOf(platform)));
     writeFileSync(join(folders, platform, 'LICENSE'), licenses);
+    const path = join(folders, platform, 'package.json');
+    writeManifest(path, JSON.parse(readFileSync(path, 'utf8')));
     await pack(join(folders, platform));
     packages[`${manifest.napi.packageName}-${platform}`] = manifest.version;
   }
   return packages;
 }
 
-const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
-const licenses = `${readFileSync(join(ROOT, 'LICENSE'))}\nThe addon contains these libraries:\n\n${notices(manifest.napi.targets)}`;
+const manifest = structuredClone(PROJECT);
+const licenses = `${read('LICENSE')}\nThe addon contains these libraries:\n\n${notices(manifest.napi.targets)}`;
 const addons = existsSync(ADDONS)
   ? readdirSync(ADDONS).filter((name) => /^holdfast\..+\.node$/.test(name))
   : [];
@@ -144,5 +146,5 @@ for (const [name, entry] of Object.entries(manifest.exports)) {
   if (entry.types !== undefined)
     manifest.exports[name] = { require: required(entry), types: entry.types, default: entry.default };
 }
-writeFileSync(join(MAIN, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
+writeManifest(join(MAIN, 'package.json'), manifest);
 await pack(MAIN);

@@ -1,5 +1,5 @@
 # The service image. The build context is this directory. See docs/deploy/named-peers.md.
-# holdfast is not published yet, so its package comes from the `build` stage of deploy/docker/Dockerfile.
+# The holdfast package comes from the `build` stage of deploy/docker/Dockerfile.
 FROM holdfast-build AS holdfast
 
 FROM node:22-bookworm-slim AS dependencies

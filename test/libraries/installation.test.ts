@@ -39,6 +39,7 @@ beforeAll(async () => {
 test('the tarball names no other package of ours, and has the licenses of the addon', async () => {
   const read = (name: string) => run(ROOT, 'tar', 'xzOf', tarball, `package/${name}`);
   expect(await read('package.json')).not.toContain('@holdfast/');
+  expect(await read('README.md')).not.toContain('](docs/console.png)');
   expect(await read('LICENSE')).toContain('Lua.org, PUC-Rio');
 });
 

@@ -20,8 +20,9 @@ const STARTED = ['testing/ioredis-mock/client.js', 'testing/realm/index.js', 'te
 
 vi.setConfig({ testTimeout: 120_000 });
 
+const env = { ...process.env, GITHUB_SERVER_URL: 'https://git.example', GITHUB_REPOSITORY: 'owner/name' };
 const run = (program: string, ...args: string[]) =>
-  execFileSync(program, args, { cwd: ROOT, encoding: 'utf8' }).trim();
+  execFileSync(program, args, { cwd: ROOT, env, encoding: 'utf8' }).trim();
 const read = (path: string) => readFileSync(join(MAIN, path), 'utf8');
 const manifestOf = () => JSON.parse(read('package.json'));
 const leavesOf = (value: object | string): string[] =>
@@ -53,6 +54,9 @@ test('the tarball is small, and has only code, types, licenses and a few pages',
     'dist/console/page/icon.svg',
     'dist/console/page/index.html',
     'dist/console/page/main.css',
+    'docs/deploy/identical-processes.md',
+    'docs/deploy/named-peers.md',
+    'docs/deploy/one-machine.md',
     'docs/guides/light-clients.md',
     'docs/guides/partial-replication.md',
     'docs/operations/failures.md',
@@ -142,6 +146,31 @@ test('the page of the console is small', () => {
   const page = paths.filter((path) => path.startsWith('dist/console/page/')).map(read);
   expect(page).toHaveLength(4);
   expect(gzipSync(page.join('')).length).toBeLessThan(PAGE_BYTES_MAX);
+});
+
+test('the links and the picture of the README work on npm', () => {
+  const { repository, version } = manifestOf();
+  const address = repository.url.replace(/^git\+|\.git$/g, '');
+  const targetsOf = (text: string) => text.match(/(?<=\]\()[^)#][^)]*/g) ?? [];
+  const targets = targetsOf(read('README.md'));
+  const absolute = targetsOf(readFileSync(join(ROOT, 'README.md'), 'utf8')).map(
+    (target) =>
+      new URL(target, `${address}/${/\.(png|svg)$/.test(target) ? 'raw' : 'blob'}/v${version}/`).href,
+  );
+  expect(absolute).toEqual(expect.arrayContaining(targets));
+  expect(targets).toContain(`${address}/raw/v${version}/docs/console.png`);
+  expect(read('README.md')).not.toContain('` in the repository');
+});
+
+test('the pages install holdfast from npm', () => {
+  for (const path of paths.filter((path) => path.endsWith('.md')))
+    expect(read(path), path).not.toMatch(/not\s+on\s+npm|\.\.\/holdfast\/build/);
+  expect(read('README.md')).toContain('npm install holdfast');
+});
+
+test('an addon names the repository, as provenance requires', () => {
+  const { repository } = JSON.parse(run('tar', 'xOf', addon, 'package/package.json'));
+  expect(repository.url).toBe(manifestOf().repository.url);
 });
 
 test('no link of a page leads to a file that the package lacks', () => {

@@ -1,0 +1,41 @@
+// Adapts the documentation to a release, and its links to the package.
+import { execFileSync } from 'node:child_process';
+import { posix } from 'node:path';
+import { PROJECT, ROOT, read } from './project.mjs';
+
+const LINK = /(!?)\[([^\]]+)\]\((?!\w+:)([^)#\s]+)([^)]*)\)/g;
+
+/** Returns `text` as it must read once the current version is on npm. Each note about npm has to be a line of its own. */
+export function asPublished(text) {
+  return text
+    .replace(
+      /^holdfast is not on npm yet.*/gm,
+      '`npm install holdfast` downloads a prebuilt addon, so it needs no compiler.',
+    )
+    .replace(/\.\.\/holdfast\/build\/npm\/\S+\.tgz/g, 'holdfast')
+    .replace(/(?<=\bholdfast[-:])\d+\.\d+\.\d+(-rc\.\d+)?/g, PROJECT.version);
+}
+
+/** Returns the pages and deployment files that `asPublished` would change. */
+export function outdatedFiles() {
+  const args = ['grep', '-lI', 'holdfast', '--', 'README.md', 'docs', 'deploy'];
+  const paths = execFileSync('git', args, { cwd: ROOT, encoding: 'utf8' }).trim().split('\n');
+  return paths.filter((path) => asPublished(read(path)) !== read(path));
+}
+
+/**
+ * Points the links of `page` that would be dead in the package at `ref` in `repository`. Without a repository, such a
+ * link becomes text that names the file. `packaged` lists the paths that relative links can still reach.
+ */
+export function relink(markdown, { page, packaged, repository, ref }) {
+  // npmjs.com shows the README without the files around it.
+  const reachable = repository && page === 'README.md' ? [] : packaged;
+  return markdown.replace(LINK, (whole, image, text, target, anchor) => {
+    const path = posix.join(posix.dirname(page), target);
+    if (reachable.includes(path)) return whole;
+    if (repository)
+      return `${image}[${text}](${repository}/${image ? 'raw' : 'blob'}/${ref}/${path}${anchor})`;
+    const place = `\`${path}\` in the repository`;
+    return text.replaceAll('`', '') === path ? place : `${text} (${place})`;
+  });
+}
