@@ -23,6 +23,10 @@ function platformOf(target) {
   return [system === 'windows' ? 'win32' : system, arch, abi].filter(Boolean).join('-');
 }
 
+/** Returns the names of the packages that contain the addons, given the `napi` field of package.json. */
+export const addonPackages = (napi) =>
+  napi.targets.map((target) => `${napi.packageName}-${platformOf(target)}`);
+
 /** Returns the modules that `sources` start as threads. All paths are relative to the folder `src`. */
 function workersOf(src, sources) {
   return sources.flatMap((source) =>
@@ -36,8 +40,7 @@ function workersOf(src, sources) {
 export function writeTracedFiles({ dir, src, sources, page, manifest }) {
   const { dependencies, peerDependencies, napi } = manifest;
   const path = join(dir, TRACED_FILES);
-  const addons = napi.targets.map((target) => `${napi.packageName}-${platformOf(target)}`);
-  const packages = [...Object.keys({ ...dependencies, ...peerDependencies }), ...addons];
+  const packages = [...Object.keys({ ...dependencies, ...peerDependencies }), ...addonPackages(napi)];
   // The search for the console's help pages follows imports through this file, so create it first.
   writeFileSync(path, '');
   const helpPages = [...pagesNamedIn(reachableFrom([join(dir, 'entries/console.js')]))].map(

@@ -1,5 +1,6 @@
 # Builds the addon for all platforms, creates the tarballs, and tries them on each platform. A tag such as v0.1.0 also
-# publishes them, but only if all platforms have passed. See "Publish a release" in CONTRIBUTING.md.
+# publishes them, but only if `.ci/run`, the upgrade test and all platforms have passed.
+# npm trusts this file by its name. See "Publish a release" in CONTRIBUTING.md.
 name: release
 on:
   push:
@@ -10,8 +11,29 @@ permissions:
 defaults:
   run:
     shell: bash
+env:
+  # Includes npm 11.13.0. Trusted publishing needs 11.5.1 or later.
+  NODE_VERSION: 24.16.0
+  RUSTUP_TOOLCHAIN: 1.95.0
+  REGISTRY: https://registry.npmjs.org
 jobs:
+  check:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: actions/setup-node@48b55a011bda9f5d6aeb4c2d9c7362e8dae4041e # v6.4.0
+        with:
+          node-version: ${{ env.NODE_VERSION }}
+      - if: github.ref_type == 'tag'
+        run: node release/check.mjs "$GITHUB_REF_NAME"
+
+  test:
+    needs: check
+    uses: ./.github/workflows/test.yml
+
   addon:
+    needs: check
     strategy:
       fail-fast: false
       # The job `try` has the same matrix, so no addon can be built without being loaded. The addon is built on `builder`,
@@ -54,19 +76,19 @@ jobs:
     runs-on: ${{ matrix.builder }}
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: actions/setup-node@48b55a011bda9f5d6aeb4c2d9c7362e8dae4041e # v6.4.0
         with:
-          node-version: 20
-      - run: rustup update stable --no-self-update && rustup target add ${{ matrix.target }}
+          node-version: ${{ env.NODE_VERSION }}
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update --target ${{ matrix.target }}
       - if: runner.os == 'Linux'
         run: |
-          python3 -m venv "$RUNNER_TEMP/zig" && "$RUNNER_TEMP/zig/bin/pip" install cargo-zigbuild
+          python3 -m venv "$RUNNER_TEMP/zig" && "$RUNNER_TEMP/zig/bin/pip" install -r release/requirements.txt
           echo "$RUNNER_TEMP/zig/bin" >> "$GITHUB_PATH"
       - run: npm ci --ignore-scripts
       # `-x` builds with cargo-zigbuild.
       - run: node native/build.mjs --dist --target ${{ matrix.target }}${{ matrix.suffix }} ${{ runner.os == 'Linux' && '-x' || '' }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
           name: addon-${{ matrix.platform }}
           path: build/holdfast.${{ matrix.platform }}.node
@@ -77,15 +99,14 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: actions/setup-node@48b55a011bda9f5d6aeb4c2d9c7362e8dae4041e # v6.4.0
         with:
-          node-version: 20
-      - if: github.ref_type == 'tag'
-        name: compare the tag with the version in package.json
-        run: test "$GITHUB_REF_NAME" = "v$(node -p "require('./package.json').version")"
+          node-version: ${{ env.NODE_VERSION }}
+      # cargo lists the licenses of the crates.
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update
       - run: npm ci --ignore-scripts
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           pattern: addon-*
           path: build
@@ -93,7 +114,7 @@ jobs:
       - run: node release/package.mjs --split
       # A stopped script unwinds through Lua's C code, which only this workflow compiles with zig.
       - run: npm run build:ts && npx vitest run test/release/versions/golden.test.ts test/native/script/stops.test.ts
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
           name: tarballs
           path: build/npm/*.tgz
@@ -113,13 +134,13 @@ jobs:
         node test/release/short/install.mjs ../project tarballs/holdfast-[0-9]*.tgz tarballs/holdfast-native-${{ matrix.platform }}-*.tgz
         && node ../project/main.mjs
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: tarballs
           path: tarballs
       - if: ${{ !matrix.image }}
-        uses: actions/setup-node@v4
+        uses: actions/setup-node@48b55a011bda9f5d6aeb4c2d9c7362e8dae4041e # v6.4.0
         with:
           node-version: 20
       - if: ${{ !matrix.image }}
@@ -128,28 +149,46 @@ jobs:
       - if: matrix.image
         run: docker run --rm --init --volume "$PWD:/checkout" --workdir /checkout ${{ matrix.image }} sh -c "$SUITE"
 
+  upgrade:
+    needs: addon
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: actions/setup-node@48b55a011bda9f5d6aeb4c2d9c7362e8dae4041e # v6.4.0
+        with:
+          node-version: ${{ env.NODE_VERSION }}
+      - run: npm ci --ignore-scripts
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: addon-linux-x64-gnu
+          path: build
+      - run: node release/upgrade.mjs --registry "$REGISTRY"
+
   publish:
     if: github.ref_type == 'tag' && github.event_name == 'push'
-    needs: try
+    needs: [test, try, upgrade]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
+    # The dist-tag depends on what is already published.
+    concurrency: publish
+    environment: npm
+    # npm exchanges this job's OIDC token for a short-lived one, so the repository stores no npm token.
+    permissions:
+      contents: read
+      id-token: write
     steps:
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: actions/setup-node@48b55a011bda9f5d6aeb4c2d9c7362e8dae4041e # v6.4.0
         with:
-          node-version: 20
-          registry-url: https://registry.npmjs.org
+          node-version: ${{ env.NODE_VERSION }}
+      - run: npm ci --ignore-scripts
       # These are the files that were tried. Nothing is built or packed again.
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: tarballs
-      # The platforms come first, because the main package depends on them. A repeated job skips only the same file. For
-      # a file of another build, npm refuses the version, so no JavaScript goes out with addons that it has not run with.
-      - run: |
-          if [[ $GITHUB_REF_NAME == *-* ]]; then tag=next; else tag=latest; fi
-          for tarball in ./holdfast-native-*.tgz ./holdfast-[0-9]*.tgz; do
-            package=$(tar xOf "$tarball" package/package.json | jq -r '.name + "@" + .version')
-            [ "$(npm view "$package" dist.shasum 2>/dev/null)" = "$(sha1sum "$tarball" | cut -d ' ' -f 1)" ] ||
-              npm publish "$tarball" --access public --tag "$tag"
-          done
+          path: tarballs
+      - run: node release/publish.mjs tarballs --registry "$REGISTRY"
         env:
-          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
+          # By default, npm publishes without provenance if it cannot provide it.
+          NPM_CONFIG_PROVENANCE: 'true'

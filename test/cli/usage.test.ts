@@ -53,7 +53,7 @@ describe('help', () => {
   it('has a version', async () => {
     expect(await run(['--version'])).toMatchObject({
       exitCode: 0,
-      stdout: expect.stringMatching(/^\d+\.\d+\.\d+\n$/),
+      stdout: expect.stringMatching(/^\d+\.\d+\.\d+(-rc\.\d+)?\n$/),
     });
   });
 });

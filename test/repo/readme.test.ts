@@ -119,7 +119,7 @@ const OTHER_TOOLS = [
   ...['bash', 'git', 'redis-cli', 'cargo', 'npx vitest', 'npx tsx', 'node', 'curl', 'openssl'],
   ...['cd', 'chmod', 'cp', 'kill', 'mkdir', 'mv', 'rm', 'sleep', 'sudo', 'docker', 'kubectl', 'pm2', 'ssh'],
 ];
-const NPM_COMMANDS = ['ci', 'init', 'install', 'version'];
+const NPM_COMMANDS = ['ci', 'init', 'install', 'login', 'trust'];
 
 /** Returns what is wrong with a command line, or `undefined` if it can be run. */
 function wrongWith(line: string): string | undefined {

@@ -6,6 +6,9 @@ import { expect, test } from 'vitest';
 import { ROOT } from '../support/markdown.js';
 
 const FOLDER = join(ROOT, '.github', 'workflows');
+const read = (name: string) => readFileSync(join(FOLDER, name), 'utf8');
+const workflow = read('release.yml');
+const jobsWith = (text: string) => workflow.split(/^(?= {2}\w+:$)/m).filter((job) => job.includes(text));
 const hasActionlint = spawnSync('actionlint', ['--version']).status === 0;
 
 test.runIf(hasActionlint)('actionlint accepts the workflows', () => {
@@ -15,16 +18,31 @@ test.runIf(hasActionlint)('actionlint accepts the workflows', () => {
   expect({ status, output: stdout + stderr }).toEqual({ status: 0, output: '' });
 });
 
-test('a release builds each target of package.json, and publishes after it has tried them all', () => {
+test('a release builds each target of package.json, and tries them all', () => {
   const { napi } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
-  const workflow = readFileSync(join(FOLDER, 'release.yml'), 'utf8');
   expect([...workflow.matchAll(/- target: (\S+)/g)].map(([, target]) => target)).toEqual(napi.targets);
 
-  const jobs = workflow.split(/^(?= {2}\w+:$)/m);
-  const jobsWith = (text: string) => jobs.filter((job) => job.includes(text));
   expect(jobsWith('test/release/short/install.mjs')).toEqual([
     expect.stringMatching(/^ {2}try:.*matrix: \*platforms/s),
   ]);
-  expect(jobsWith('npm publish')).toEqual([expect.stringContaining('needs: try\n')]);
-  expect(workflow).not.toMatch(/continue-on-error|always\(\)|cancelled\(\)/);
+});
+
+test('a tag publishes only after the checklist, the tests, the upgrade and all platforms', () => {
+  expect(jobsWith('release/publish.mjs')).toEqual([expect.stringContaining('needs: [test, try, upgrade]\n')]);
+  expect(jobsWith('release/check.mjs')).toEqual([expect.stringMatching(/^ {2}check:/)]);
+  expect(jobsWith('workflows/test.yml')).toEqual([expect.stringMatching(/^ {2}test:\s+needs: check/)]);
+  expect(jobsWith('release/upgrade.mjs')).toEqual([expect.stringMatching(/^ {2}upgrade:/)]);
+  expect(workflow + read('test.yml')).not.toMatch(/continue-on-error|always\(\)|cancelled\(\)/);
+});
+
+test('only the job that publishes has a credential, and it is not a stored token', () => {
+  expect(jobsWith('id-token: write')).toEqual([expect.stringMatching(/^ {2}publish:.*PROVENANCE: 'true'/s)]);
+  expect(workflow).not.toContain('secrets.');
+});
+
+test('actions are pinned to commits, and a release is built with the compiler that tested it', () => {
+  const all = [...readdirSync(FOLDER), '../actions/tools/action.yml'].map(read).join('');
+  expect(all.match(/uses: [^.]\S+/g)?.filter((action) => !/@[0-9a-f]{40}$/.test(action))).toEqual([]);
+  const [, rust] = /RUSTUP_TOOLCHAIN: (\d+\.\d+\.\d+)/.exec(workflow) ?? [];
+  expect(read('test.yml')).toContain(`image: rust:${rust}-`);
 });

@@ -7,23 +7,23 @@ inputs:
 runs:
   using: composite
   steps:
-    - uses: actions/setup-node@v4
+    - uses: actions/setup-node@48b55a011bda9f5d6aeb4c2d9c7362e8dae4041e # v6.4.0
       with:
         node-version: 20
         cache: npm
         cache-dependency-path: '**/package-lock.json'
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
       with:
         micromamba-binary-path: /usr/local/bin/micromamba
         init-shell: none
     - run: rustup component add rustfmt clippy
       shell: bash
-    - uses: Swatinem/rust-cache@v2
+    - uses: Swatinem/rust-cache@c19371144df3bb44fab255c43d04cbc2ab54d1c4 # v2.9.1
       with:
         shared-key: ${{ inputs.cache-key }}
         workspaces: |
           native -> target
-    - uses: actions/cache@v4
+    - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: ~/.cache/holdfast-ci
         key: servers-${{ inputs.cache-key }}-${{ hashFiles('.ci/install') }}
