@@ -41,6 +41,8 @@ const LONG_ONLY = [
   'test/libraries/large-queue.test.ts',
   // Installs Next.js. test/release/package.test.ts checks what its file tracer needs.
   'test/libraries/next.test.ts',
+  // Installs a registry, and rehearses several releases on it.
+  'test/release/registry/rehearsal.test.ts',
   // Compiles the crate again, as a future release to upgrade to.
   'test/release/versions/releases.test.ts',
 ];
