@@ -1,4 +1,4 @@
-/** Tracking, pauses, `SCRIPT KILL` and slow readers on a store with a log. */
+/** Batching, tracking, pauses, `SCRIPT KILL` and slow readers on a store with a log. */
 import { open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import type { Redis } from 'ioredis';
@@ -18,6 +18,34 @@ beforeAll(async () => {
   redis = createRedis(store);
   return () => store.close().then(() => directory.remove());
 }, 60_000);
+
+test('the writes of in-process clients in one turn share a log entry', async () => {
+  const [other, rounds] = [createRedis(store), 10];
+  const applied = async () => (await store.status()).shards[0]?.applied ?? Number.NaN;
+  await Promise.all([redis.set('first', 0), other.set('second', 0)]);
+  const before = await applied();
+  for (let round = 0; round < rounds; round++) {
+    // After a lone reply, the next write wakes the shard worker immediately.
+    await redis.incr('first');
+    const first = redis.incr('first');
+    // Gives the shard worker time to propose whatever it has received by then.
+    setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20));
+    await Promise.all([first, other.incr('second')]);
+  }
+  // The leader may add a few entries of its own.
+  expect((await applied()) - before).toBeLessThan(2.5 * rounds);
+  await other.quit();
+});
+
+test('a woken consumer finds what the application has pushed on another reply of the same entry', async () => {
+  const consumer = createRedis(store);
+  await Promise.all([redis.ping(), consumer.zadd('marker', 0, 'wake')]);
+  const fetched = consumer.bzpopmin('marker', 0).then(() => consumer.lpop('jobs'));
+  await redis.incr('completed');
+  await redis.rpush('jobs', 'next');
+  expect(await fetched).toBe('next');
+  await consumer.quit();
+});
 
 test('NOLOOP omits the own writes', async () => {
   using client = await RawClient.connect(store.respAddress);

@@ -1,5 +1,6 @@
 /** Blocking commands of Redis clients. */
 
+import { nextTick } from '../../base/timers.js';
 import type { AttemptRunner, EncodedExecutor } from '../../commands/executor.js';
 import type { Encoded } from '../../native/addon.js';
 import * as encode from '../../resp/codec/encode.js';
@@ -20,6 +21,17 @@ export interface Blocked {
   cancel(): void;
   /** Ends the wait with an error reply. */
   stop(error: unknown): void;
+}
+
+/**
+ * Delays a reply until the application has handled the other replies that arrived with it, in the same event loop turn.
+ *
+ * Suppose that one log entry completes a BullMQ job and wakes the worker, and the application then adds the next job.
+ * If the worker reacted first, its fetch would precede that job in the log and find nothing. Blocking and fetching again
+ * costs two more syncs, and leads to the same race for every later job.
+ */
+function afterOtherReplies(reply: Encoded): Promise<Encoded> {
+  return new Promise((resolve) => nextTick(() => resolve(reply)));
 }
 
 /** Starts a blocking command of the store. */
@@ -50,8 +62,9 @@ export function blockedRequest(
     );
   client.blocking.requests.add(request.argv);
   void reply.then(() => client.blocking.requests.delete(request.argv));
+  const repliesLast = client.origin.isInProcess && executor.batch !== undefined;
   return {
-    reply,
+    reply: repliesLast ? reply.then(afterOtherReplies) : reply,
     unblock: (kind) => controller.abort(kind === 'TIMEOUT' ? runner.nothing : UNBLOCKED),
     cancel: () => controller.abort(''),
     stop: (error) => controller.abort(encode.failure(error)),

@@ -17,7 +17,7 @@ import { sharedClientSettings } from '../client-settings.js';
 import { SharedCounters } from '../shared/shared-counters.js';
 import type { ValueMemory } from '../shared/shared-value.js';
 import type { Users } from '../users/users.js';
-import { MemorySocket } from './memory-socket.js';
+import { MemorySocket, sharedImmediate } from './memory-socket.js';
 import { RespServer, type SharedSetup } from './server.js';
 
 /** The RESP server's address. */
@@ -67,6 +67,8 @@ export class Endpoint {
   readonly counters = new SharedCounters();
   readonly #clientSettings = sharedClientSettings();
   readonly #server: RespServer;
+  /** In a store with a log, lets the requests of all in-process connections share an entry. */
+  readonly #atEndOfTurn = sharedImmediate();
   #worker: Worker | undefined;
   #link: ThreadLink<ApplicationFunctions, WorkerFunctions> | undefined;
   #connections = 0;
@@ -175,7 +177,7 @@ export class Endpoint {
 
   /** Opens an in-process connection, and returns the end of the client. */
   connect(): Duplex {
-    const [client, server] = MemorySocket.pair();
+    const [client, server] = MemorySocket.pair(this.#cluster && this.#atEndOfTurn);
     const remote = `in-process:${++this.#connections}`;
     client.server = this.#server.accept(server, remote, 'in-process:0', 'in-process');
     return client;

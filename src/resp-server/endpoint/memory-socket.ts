@@ -12,6 +12,25 @@ const BUFFERED_BYTES_MAX = 64 * 1024;
  */
 const TURN = { bytes: 2 * BUFFERED_BYTES_MAX, ms: 5 } as const;
 
+type Defer = (work: () => void) => void;
+
+/**
+ * Returns a function like `setImmediate` whose callbacks run without microtasks between them.
+ *
+ * Writes leave for the log in a microtask. With an immediate for each connection, the first connection's write would
+ * start a sync by itself, and the other connections would have to wait for a second one.
+ */
+export function sharedImmediate(): Defer {
+  const due: (() => void)[] = [];
+  const runAll = (): void => {
+    // Each callback has its own tick, so that an exception does not skip the others.
+    for (const work of due.splice(0)) nextTick(work);
+  };
+  return (work) => {
+    if (due.push(work) === 1) setImmediate(runAll);
+  };
+}
+
 /** The code that serves a connection, as `InProcessClients` sees it while the store closes. */
 export interface SocketServer {
   /** Whether a request has no reply yet, excluding blocked commands. */
@@ -29,7 +48,7 @@ export class MemorySocket extends Duplex {
   server: SocketServer | undefined;
   /** Called with each piece that is written to this end. */
   onWrite: ((piece: Buffer) => void) | undefined;
-  readonly #defer: (work: () => void) => void;
+  readonly #defer: Defer;
   readonly #context = new AsyncResource('holdfast.MemorySocket');
   #other: MemorySocket = this;
   /** Written pieces that the other end has not received. */
@@ -46,16 +65,16 @@ export class MemorySocket extends Duplex {
   #isYielding = false;
 
   /** Returns the ends of a client and a server. The server works for all clients, so only the client's end belongs to the caller. */
-  static pair(): readonly [client: MemorySocket, server: MemorySocket] {
+  static pair(atEndOfTurn: Defer = setImmediate): readonly [client: MemorySocket, server: MemorySocket] {
     // Requests wait for the end of the turn. Otherwise a loop of commands would starve timers and I/O.
-    const client = new MemorySocket(setImmediate, false);
+    const client = new MemorySocket(atEndOfTurn, false);
     const server = detached(() => new MemorySocket(nextTick, true));
     client.#other = server;
     server.#other = client;
     return [client, server];
   }
 
-  private constructor(defer: (work: () => void) => void, allowHalfOpen: boolean) {
+  private constructor(defer: Defer, allowHalfOpen: boolean) {
     super({ allowHalfOpen, highWaterMark: BUFFERED_BYTES_MAX });
     this.#defer = defer;
   }
@@ -118,7 +137,7 @@ export class MemorySocket extends Duplex {
     if (this.destroyed || this.#isHolding || this.#isYielding || this.#unsent.length === 0) return;
     // The server limits its own work per turn, so requests are not split. Nor are replies while the store closes, which
     // has a deadline. During that time, `InProcessClients` holds the client's writes.
-    if (this.#defer === setImmediate || this.#other.#isHolding) this.flush();
+    if (this.#defer !== nextTick || this.#other.#isHolding) this.flush();
     else if (this.#turnBytes >= TURN.bytes && stopwatchMs() - this.#resumedAtMs >= TURN.ms) this.#yield();
     else this.#deliverPiece();
   };
