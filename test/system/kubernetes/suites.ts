@@ -1,7 +1,7 @@
 /** Which cases run with which manifest. */
 import type { Case } from './cases/case.js';
 import { oneDeadNode, staleDns, twoDeadNodes } from './cases/failures.js';
-import { deleteAll, drain, restart, scale, sharedNode, undo } from './cases/maintenance.js';
+import { deleteAll, drain, restart, rotateSecret, scale, sharedNode, undo } from './cases/maintenance.js';
 import { recover, restore } from './cases/recovery.js';
 import { type Client, ListClient, OrderClient } from './clients.js';
 
@@ -42,9 +42,9 @@ const MAINTENANCE = { restart, undo, scale, drain, deleteAll };
 const FAILURES = { oneDeadNode, twoDeadNodes, staleDns };
 
 export const SUITES: readonly Suite[] = [
-  { name: 'deployment', app: DEPLOYMENT, cases: { sharedNode, ...MAINTENANCE } },
+  { name: 'deployment', app: DEPLOYMENT, cases: { sharedNode, ...MAINTENANCE, rotateSecret } },
   { name: 'deployment-failures', app: DEPLOYMENT, cases: FAILURES },
-  { name: 'statefulset', app: STATEFUL_SET, cases: MAINTENANCE },
+  { name: 'statefulset', app: STATEFUL_SET, cases: { ...MAINTENANCE, rotateSecret } },
   { name: 'statefulset-failures', app: STATEFUL_SET, cases: { ...FAILURES, recover } },
   { name: 'service', app: SERVICE, cases: { ...MAINTENANCE, oneDeadNode } },
   { name: 'deployment-archive', app: DEPLOYMENT, hasArchive: true, cases: { restore } },

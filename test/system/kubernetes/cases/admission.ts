@@ -8,7 +8,9 @@ import { createNamespace } from '../control-plane.js';
 import { waitUntil } from '../wait.js';
 
 const MANIFESTS = [
-  ...readdirSync(join(ROOT, 'deploy/kubernetes')).map((name) => `deploy/kubernetes/${name}`),
+  ...readdirSync(join(ROOT, 'deploy/kubernetes'))
+    .filter((name) => name.endsWith('.yaml'))
+    .map((name) => `deploy/kubernetes/${name}`),
   'examples/service/kubernetes.yaml',
 ];
 

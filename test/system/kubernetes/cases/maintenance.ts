@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DNS_CACHE_SECONDS } from '../dns.js';
 import { type Installation, NODES, REPLICAS } from '../installation.js';
+import { readSecret } from '../kubelet/volumes.js';
 import type { Pod } from '../objects.js';
 import { waitUntil } from '../wait.js';
 import type { Case } from './case.js';
@@ -37,6 +38,18 @@ export const undo: Case = {
     await waitUntil('a new pod is ready', 120, () => newPods().length > 0);
     await installation.kubectl(`rollout undo ${installation.workload}`);
     await installation.rolledOut();
+  },
+};
+
+export const rotateSecret: Case = {
+  async run(installation) {
+    const read = async () =>
+      new Map(await readSecret(installation.namespace, installation.app.name)).get('secret');
+    const old = await read();
+    await installation.sh(`bash deploy/kubernetes/rotate-secret.sh ${installation.workload}`);
+    const rotated = await read();
+    assert.match(rotated ?? '', /^[0-9a-f]{64}$/);
+    assert.notEqual(rotated, old);
   },
 };
 
