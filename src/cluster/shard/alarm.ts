@@ -1,8 +1,8 @@
 import type { Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 
-/** The delay until the next maintenance pass: after a change, and when idle. */
-const MAINTENANCE_MS = { changed: 25, idle: 400 } as const;
+/** The delay until the next maintenance pass: after a change, under steady traffic, and when idle. */
+const MAINTENANCE_MS = { changed: 25, steady: 100, idle: 400 } as const;
 
 /**
  * The single timer shared by all shards of a process. It fires at the earliest time that any shard has requested, or
@@ -13,7 +13,10 @@ export class Alarm {
   readonly #tick: (maintains: boolean) => void;
   #atMs = Number.POSITIVE_INFINITY;
   #maintainAtMs = 0;
-  #hasChanged = false;
+  /** The shortest maintenance delay that was requested since the last pass. */
+  #requestedMs = Number.POSITIVE_INFINITY;
+  /** The delay that {@link served} requests. */
+  #servedMs: Milliseconds = MAINTENANCE_MS.changed;
   /** Whether the timer is armed. False before the first start and during a tick. */
   #isSleeping = false;
   #stopped = false;
@@ -40,11 +43,29 @@ export class Alarm {
     if (this.#isSleeping) this.start();
   }
 
-  /** Schedules maintenance soon, because something other than a heartbeat has happened. */
+  /** Schedules maintenance soon, because something other than a heartbeat or an ordinary call has happened. */
   changed(): void {
-    if (this.#hasChanged) return;
-    this.#hasChanged = true;
-    this.#maintainAtMs = Math.min(this.#maintainAtMs, this.#clock.now() + MAINTENANCE_MS.changed);
+    this.#maintainWithin(MAINTENANCE_MS.changed);
+  }
+
+  /**
+   * Schedules maintenance after the log has had work. Shortly after a {@link changed} call, that may be the acknowledgement
+   * that a membership change is waiting for. Steady traffic rarely gives maintenance anything to do, so the delay doubles
+   * with each pass. Otherwise, at a light load, nearly every write would cost a pass in every process.
+   */
+  served(): void {
+    this.#maintainWithin(this.#servedMs);
+  }
+
+  /** Undoes the backoff of {@link served}. Called by a pass that expects the traffic to give the next pass work. */
+  resetBackoff(): void {
+    this.#servedMs = MAINTENANCE_MS.changed;
+  }
+
+  #maintainWithin(ms: Milliseconds): void {
+    if (ms >= this.#requestedMs) return;
+    this.#requestedMs = ms;
+    this.#maintainAtMs = Math.min(this.#maintainAtMs, this.#clock.now() + ms);
     this.set(this.#maintainAtMs);
   }
 
@@ -74,7 +95,11 @@ export class Alarm {
     const now = this.#clock.now();
     const maintains = now >= this.#maintainAtMs;
     if (maintains) {
-      this.#hasChanged = false;
+      const wasIdle = this.#requestedMs === Number.POSITIVE_INFINITY;
+      this.#servedMs = wasIdle
+        ? MAINTENANCE_MS.changed
+        : Math.min(2 * this.#requestedMs, MAINTENANCE_MS.steady);
+      this.#requestedMs = Number.POSITIVE_INFINITY;
       this.#maintainAtMs = now + MAINTENANCE_MS.idle;
     }
     this.#atMs = Number.POSITIVE_INFINITY;

@@ -18,7 +18,7 @@ import type {
 import type { Clock } from '../clock.js';
 import type { DigestReport } from '../comparison.js';
 import type { SessionId } from '../entry-payload.js';
-import { transfereeOf, votersStatus, withoutReplicas } from '../followers.js';
+import { isCurrent, transfereeOf, votersStatus, withoutReplicas } from '../followers.js';
 import { limitFreshness } from '../freshness.js';
 import type { CallerId, DriverStatus, PostFromShard } from '../protocol.js';
 import type { ShardTransport } from '../transport.js';
@@ -73,7 +73,7 @@ export interface ShardDriverDeps {
   readonly log: LogStorage;
   readonly transport: ShardTransport;
   readonly clock: Clock;
-  readonly alarm: Pick<Alarm, 'set' | 'changed'>;
+  readonly alarm: Pick<Alarm, 'set' | 'changed' | 'served'>;
   /** Also used by `raft`, for the times in entries and heartbeats. */
   readonly groupClock: GroupClock;
   readonly post: PostFromShard;
@@ -142,6 +142,16 @@ export class ShardDriver {
   /** Whether this peer has caught up since it started. */
   get ready(): boolean {
     return this.hooks.isReady;
+  }
+
+  /**
+   * Whether this process or a connected follower is catching up, or a membership change is uncommitted. Any entry or
+   * acknowledgement may then be the one that a vote or the write throttle is waiting for. Replicas affect neither.
+   */
+  get isSettling(): boolean {
+    const { raft, transport } = this.#deps;
+    const lags = (id: MemberId) => transport.isUp(id) && !transport.isReplica(id) && !isCurrent(raft, id);
+    return !this.ready || !raft.members.committed || raft.followers().some(({ id }) => lags(id));
   }
 
   /** The index of the last applied entry. */
@@ -473,8 +483,8 @@ export class ShardDriver {
       this.hooks.entryApplied(applied);
       this.observer.applied(replicated.get(Field.appliedTerm), now, this.ready);
       replicated.native.resume(now);
-    }
-    alarm.changed();
+      alarm.changed();
+    } else alarm.served();
     this.hooks.observeReadiness();
     this.#own.endBarriers();
     this.hooks.advanced([]);

@@ -24,6 +24,9 @@ export interface LogUsage {
 /** With this many snapshots running, a requested or post-upgrade snapshot waits. Each needs threads and buffers. */
 const SAVES_MAX = 2;
 
+/** Logs that grow by this share of their budget between two maintenance passes need frequent passes. */
+const FAST_GROWTH = 1 / 256;
+
 /** Divides the log budget among the shards of a process, and chooses the shard that takes a snapshot (rule S5). */
 export class LogBudget {
   /** The option `snapshotLogBytes`. */
@@ -33,6 +36,7 @@ export class LogBudget {
   /** The share of each shard in the recent writes. The sum is 1. */
   #shares: readonly number[];
   #compactions = 0;
+  #sampledBytes = 0;
 
   constructor(configuredBytes: number | undefined, shardCount: number, isDurable = false) {
     this.#isDurable = isDurable;
@@ -85,6 +89,13 @@ export class LogBudget {
       this.total(cost) > budget * fraction * (1 + this.total('saves')) &&
       this.#usages.every((usage) => usage[cost] <= this.usageOf(shard)[cost]);
     return exceeds('coverableBytes', this.bytesMax) || exceeds('coverableMs', this.workMsMax);
+  }
+
+  /** Returns whether the size of the logs has changed by a noticeable share of the budget since the last call. */
+  takeFastGrowth(): boolean {
+    const before = this.#sampledBytes;
+    this.#sampledBytes = this.total('bytes');
+    return Math.abs(this.#sampledBytes - before) > FAST_GROWTH * this.bytesMax;
   }
 
   /** Whether a snapshot may start for a reason other than log size. Such reasons affect all shards simultaneously. */

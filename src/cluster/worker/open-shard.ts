@@ -61,6 +61,8 @@ export interface ShardDeps extends Omit<Bootstrapped, 'type'> {
   readonly post: PostFromShard;
   readonly fault: (failure: Failure) => void;
   readonly guard: (work: () => void) => void;
+  /** Like `guard`, for the routine work of applying an entry, which needs no prompt maintenance pass. */
+  readonly guardEntry: (work: () => void) => void;
 }
 
 /** The parts of an open shard to which its worker passes messages and ticks. */
@@ -289,7 +291,7 @@ function newRaft(deps: ShardDeps, { stored, state }: Loaded, parts: Pick<RaftOpt
 
 /** Creates the driver from the shard's own components and those shared by all shards of the worker. */
 function newDriver(deps: ShardDeps, parts: DriverParts & Pick<ShardDriverDeps, 'sendSnapshot'>): ShardDriver {
-  const { setup, shard, post, guard, alarm } = deps;
+  const { setup, shard, post, guardEntry: guard, alarm } = deps;
   const { clock } = deps.platform;
   return new ShardDriver({
     ...parts,

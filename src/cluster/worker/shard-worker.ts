@@ -57,8 +57,14 @@ const SUSPENDED_MS = 500;
 /** How often {@link ShardWorker.drain} checks whether it is done. */
 const DRAIN_POLL_MS = 5;
 
-/** The messages that even an idle shard receives constantly. They do not trigger a maintenance pass. */
-const PERIODIC: ReadonlySet<Message['type']> = new Set(['heartbeat', 'heartbeatReply', 'leaseGrant']);
+/** The messages that a healthy shard receives constantly. They do not trigger a maintenance pass. */
+const ROUTINE: ReadonlySet<Message['type']> = new Set([
+  'heartbeat',
+  'heartbeatReply',
+  'leaseGrant',
+  'readIndex',
+  'readIndexReply',
+]);
 
 /** The state that a stopped `ShardWorker` passes to its replacement when the directory lock is acquired or released. */
 export interface Suspended {
@@ -208,6 +214,10 @@ export class ShardWorker {
         onStep: (sample) => this.#opening.set(parts.shard, sample),
         fault: (failure) => this.fault(failure),
         guard: (work) => this.#guard(work),
+        guardEntry: (work) => {
+          this.alarm.served();
+          this.#try(work);
+        },
       });
     } catch (error) {
       this.fault(failureOf(error));
@@ -228,7 +238,8 @@ export class ShardWorker {
     }
     const driver = this.driver(message.shard);
     if (driver === undefined) return;
-    this.#guard(() => {
+    if (message.type !== 'barrier') this.alarm.changed();
+    this.#try(() => {
       // Send before cancelling: a blocking pop with a 1 ms timeout must still get an element that is already there.
       if (message.type === 'withdraw')
         this.logDriver.afterRequests(() => driver.withdraw(message.caller, message.ids));
@@ -240,7 +251,7 @@ export class ShardWorker {
 
   /** Handles a Raft message. */
   message(shard: ShardId, message: Message): void {
-    if (!PERIODIC.has(message.type)) this.alarm.changed();
+    if (!ROUTINE.has(message.type)) this.alarm.changed();
     this.#try(() => this.driver(shard)?.message(message));
   }
 
@@ -595,7 +606,9 @@ export class ShardWorker {
     return quorumOf(raft.members.configuration, (id) => Number(waitOf(id) === undefined)) === 0;
   }
 
-  #maintainDisk(now: number): void {
+  #finishMaintenance(now: number): void {
+    this.driver(0)?.hooks.maintained();
+    if (this.#budget.takeFastGrowth()) this.alarm.resetBackoff();
     const before = this.#diskWait;
     this.disk.recordSyncs();
     this.#diskWait = diskWaitOf(this.disk.shortage, this.disk.checkProgress(now));
@@ -609,12 +622,12 @@ export class ShardWorker {
       if (wasSuspended) driver.stepDown();
       if (maintains) driver.hooks.maintain();
       if (maintains) for (const part of [upkeep, snapshots, members, versions]) part.tick();
+      if (maintains && driver.isSettling) this.alarm.resetBackoff();
       const { wakeAt } = driver;
       if (maintains || now >= wakeAt) driver.tick(driver.leads && this.#waitsForDisks(driver));
       else this.alarm.set(wakeAt);
     }
-    if (maintains) this.driver(0)?.hooks.maintained();
-    if (maintains) this.#maintainDisk(now);
+    if (maintains) this.#finishMaintenance(now);
     this.logDriver.advanceSoon();
   }
 
