@@ -7,7 +7,7 @@ import { Standby } from '../../src/cluster/sharing/standby.js';
 import { PeerWorker } from '../../src/cluster/worker/peer-worker.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { DiskThread } from '../../src/disk/disk-thread.js';
-import { type Defect, replace, replaceGetter } from './defect.js';
+import { type Defect, replace } from './defect.js';
 import { IDENTITY_SCENARIOS } from './lists/identity.js';
 import { SCENARIOS } from './scenarios.js';
 
@@ -53,7 +53,11 @@ export const LIFECYCLE_DEFECTS = {
     text: 'W3: a standby whose promotion has failed never tries again',
     symptom: /liveness: \d+ stays standby/,
     install: () =>
-      replaceGetter(Standby.prototype, 'delayMs', (ms, standby) => (standby.hasDeclined ? 1e9 : ms)),
+      replace(Standby.prototype, 'delayMs', (original) => {
+        return function (this: Standby, peers) {
+          return this.hasDeclined ? 1e9 : original.call(this, peers);
+        };
+      }),
     flavour: 'sharing',
     swarm: { peers: 1, faultEveryMs: 1e9, buggify: 0, sharing: { waiting: 1, isGentle: false } },
   },

@@ -198,7 +198,7 @@ export class Peer {
     const { role } = this.state;
     if (role.name !== 'joining' && role.name !== 'standby') return;
     this.#cancelPoll?.();
-    this.#cancelPoll = this.clock.after(role.standby.delayMs, () => this.#tryLock(role.standby));
+    this.#cancelPoll = this.clock.after(role.standby.delayMs(this.peers), () => this.#tryLock(role.standby));
   }
 
   #tryLock(standby: Standby): void {

@@ -1,13 +1,15 @@
 import { backoffMs } from '../../base/backoff.js';
 import type { StoredIdentity } from '../../disk/identity.js';
 import type { Clock } from '../clock.js';
+import type { PeerInfo } from '../protocol.js';
 import type { DirectoryAccess } from './directory-access.js';
 
 /**
  * Polling intervals for the lock. A blocking `flock` would need a thread that cannot be interrupted. A closed
- * connection is the first sign that a process has exited, so polling speeds up for `ALERT_MS` after one.
+ * connection is the first sign that a process has exited, so polling speeds up for `ALERT_MS` after one. The active
+ * process closes its connections before it releases the lock, so polling is only a fallback while it is `connected`.
  */
-const TRY_EVERY_MS = { alert: 4, idle: 100 } as const;
+const TRY_EVERY_MS = { alert: 4, unconnected: 100, connected: 1_000 } as const;
 const ALERT_MS = 2_000;
 /**
  * For this long after a connection closes, a process that is still syncing or whose options could lose data lets other
@@ -43,9 +45,13 @@ export class Standby {
   }
 
   /** How long to wait before the next {@link tryLock}. */
-  get delayMs(): number {
+  delayMs(peers: readonly PeerInfo[]): number {
     const nowMs = this.#clock.now();
-    const everyMs = nowMs - this.#alertedAtMs < ALERT_MS ? TRY_EVERY_MS.alert : TRY_EVERY_MS.idle;
+    const isConnected = peers.some((peer) => peer.isConnected && peer.id === this.member.id);
+    // Only a failed attempt clears `#vacancy`, and `close()` may be waiting for that.
+    const isTaken = isConnected && !this.#vacancy.isHandedOver && !this.hasDeclined;
+    const calmMs = isTaken ? TRY_EVERY_MS.connected : TRY_EVERY_MS.unconnected;
+    const everyMs = nowMs - this.#alertedAtMs < ALERT_MS ? TRY_EVERY_MS.alert : calmMs;
     return Math.max(everyMs, (this.#vacancy.declined?.retryAtMs ?? 0) - nowMs);
   }
 
