@@ -1,6 +1,6 @@
 /**
  * A shard's freshness is a time on the lease clock: this process has applied every write that was acknowledged before
- * that time (section 2.6.4). 0 means unknown. On a leader without followers, the freshness lies in the future, at the
+ * that time (section 2.6.4). 0 means unknown. On a leader with a long lease, the freshness lies in the future, at the
  * expiry of the lease (rule E14).
  */
 import type { Milliseconds } from '../raft/types.js';

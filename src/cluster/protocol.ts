@@ -385,6 +385,8 @@ export interface WorkerSetup {
   readonly shards: readonly { readonly shard: ShardId; readonly keyspace: number }[];
   /** For each shard, the time (since boot) before which every acknowledged write is known to be applied locally. */
   readonly freshness: Float64Array;
+  /** See `LocalShards.watchesStaleness`. */
+  readonly watchesStaleness: Uint8Array;
   /** The shared memory for the metrics, by shard. Without it, nothing is measured. */
   readonly timings?: readonly ShardTimings[];
   /** The shared memory in which fsync latency is recorded. */

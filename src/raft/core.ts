@@ -32,6 +32,7 @@ export class Core {
   readonly random: () => number;
   readonly time: () => Uint8Array;
   readonly leaseReads: boolean;
+  readonly allowsRest: (leader: MemberId) => boolean;
   readonly log: Log;
   readonly output: Output;
   /** The latest time passed by the driver. Never decreases. */
@@ -56,6 +57,7 @@ export class Core {
     this.random = options.random;
     this.time = options.time ?? (() => NO_TIME);
     this.leaseReads = options.leaseReads ?? true;
+    this.allowsRest = options.allowsRest ?? (() => false);
     this.log = options.log;
     this.connected = new Set(this.peers);
     this.output = new Output(this.log);

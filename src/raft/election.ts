@@ -89,9 +89,10 @@ export class Election {
   }
 
   /** Called for each message of this term's leader that the core accepts. */
-  leaderHeard(): void {
-    const { now } = this.#core;
-    this.#deadline = this.#timeout();
+  leaderHeard(isResting: boolean): void {
+    const { now, delay } = this.#core;
+    // A resting leader gets the longest ordinary timeout. Its standbys never campaign, so they need no random one (rule E16).
+    this.#deadline = isResting ? now + 2 * delay.electionTimeoutMs : this.#timeout();
     this.#silenceMs = this.#deadline - now;
     this.leaderHeardAt(now);
   }

@@ -1,5 +1,6 @@
 import type { Configuration } from './configuration.js';
 import type { Core } from './core.js';
+import { restHeartbeatMs } from './limits.js';
 import { Field } from './native-log.js';
 import { ReadLease } from './read-lease.js';
 import type {
@@ -16,6 +17,8 @@ import type {
 export class Follower {
   readonly #core: Core;
   readonly readLease: ReadLease;
+  /** When the next heartbeat of a resting leader is due at the latest, or 0 (rule E16). */
+  leaderRestsUntil: Milliseconds = 0;
   /** `sentAt` of the newest message from this term's leader. */
   #leaderSentAt: Milliseconds = 0;
   /**
@@ -27,6 +30,8 @@ export class Follower {
    * The newest of this follower's timestamps that the current leader has echoed in a heartbeat, and when it arrived.
    */
   #echo: { readonly at: Milliseconds; readonly arrivedAt: Milliseconds } | undefined;
+  /** When the last heartbeat of a resting leader arrived (rule E16). */
+  #restedAt: Milliseconds = 0;
   /** This peer has applied every write acknowledged before this time. */
   #freshAt: Milliseconds = Number.NEGATIVE_INFINITY;
 
@@ -50,6 +55,7 @@ export class Follower {
    */
   reset(): void {
     this.#leaderSentAt = 0;
+    this.leaderRestsUntil = 0;
     this.#echo = undefined;
     this.#confirmedCommit = undefined;
     this.readLease.reset();
@@ -57,7 +63,8 @@ export class Follower {
 
   onHeartbeat(message: Heartbeat): void {
     this.#leaderSentAt = Math.max(this.#leaderSentAt, message.sentAt);
-    const { output, id, term, now, hosting, log } = this.#core;
+    const { output, id, term, now, hosting, log, timers } = this.#core;
+    this.leaderRestsUntil = message.isResting ? now + restHeartbeatMs(timers) : 0;
     // Comparing the leader's commit index with this log is only valid once the leader has committed an entry of its own
     // term. `leased` or a nonzero `echoAt` proves that it has.
     if (message.leased || message.echoAt > 0) this.#core.checkLeaderIndex(message.commit);
@@ -78,6 +85,7 @@ export class Follower {
       readRound: message.readRound,
       repliedAt: now,
       wantsLease: this.readLease.request(),
+      allowsRest: this.#core.allowsRest(message.from),
       ...hosting.request(),
       isReplaying: this.#isReplaying,
     });
@@ -100,9 +108,11 @@ export class Follower {
    * lease, the additional age of `echoAt` is the round trip. Without a lease, the leader needs a round trip to confirm
    * each new value, so the time between two values is used. That time also contains each stall of either process.
    */
-  #measureDelay({ echoAt, leased }: Heartbeat): void {
+  #measureDelay({ echoAt, leased, isResting }: Heartbeat): void {
     const { now, timers, delay } = this.#core;
-    if (echoAt <= (this.#echo?.at ?? 0)) return;
+    // The gap after a resting leader's heartbeat is not latency.
+    if (isResting) [this.#restedAt, this.#echo] = [now, undefined];
+    if (echoAt <= (this.#echo?.at ?? this.#restedAt)) return;
     const since = Math.min(this.#echo?.arrivedAt ?? now, leased ? echoAt : now);
     delay.observe(now - since - timers.heartbeatMs);
     this.#echo = { at: echoAt, arrivedAt: now };
@@ -191,6 +201,7 @@ export class Follower {
       readRound: 0,
       repliedAt: 0,
       wantsLease: false,
+      allowsRest: false,
       wantsLog: false,
       lacksData: false,
       isReplaying: false,

@@ -3,7 +3,7 @@ import { type Configuration, checkChange, encodeConfiguration, votersOf } from '
 import type { Core } from './core.js';
 import { Grants } from './grants.js';
 import { Lease, type Promises } from './lease.js';
-import { ALONE_MS, LATE_MS, MIN_BYTES_PER_MS } from './limits.js';
+import { ALONE_MS, LATE_MS, MIN_BYTES_PER_MS, restHeartbeatMs } from './limits.js';
 import { Condition, Field } from './native-log.js';
 import type { Reads } from './reads.js';
 import { Replication } from './replication.js';
@@ -44,6 +44,8 @@ export class Leadership {
   #commitMovedAt: Milliseconds;
   #heartbeatAt: Milliseconds = 0;
   #tickedAt: Milliseconds;
+  /** The end of the log at the last heartbeat. */
+  #heartbeatIndex: LogIndex = 0;
   /** The transfer in progress: the target, when its current step began, and how long a step may take. */
   #transfer: { readonly to: MemberId; since: Milliseconds; readonly stepMs: Milliseconds } | undefined;
 
@@ -136,9 +138,12 @@ export class Leadership {
 
   /**
    * A leader without followers postpones its heartbeats (rule E14). Once a follower appears, one is due immediately.
+   * The same holds for a resting leader that gets work (rule E16).
    */
   get #heartbeatDueAt(): Milliseconds {
-    return this.#heartbeatAt + (this.lease.isAlone ? ALONE_MS.tick : 0);
+    if (!this.lease.isResting) return this.#heartbeatAt + (this.lease.isAlone ? ALONE_MS.tick : 0);
+    const everyMs = restHeartbeatMs(this.#core.timers);
+    return Math.ceil(this.#heartbeatAt / everyMs) * everyMs;
   }
 
   get #transferEndsAt(): Milliseconds {
@@ -217,6 +222,9 @@ export class Leadership {
     this.#reads.startRound(this.#canServeReads);
     this.#heartbeatAt = this.#nextHeartbeat();
     this.#grants.onHeartbeat();
+    if (this.#mayRest) this.lease.restIfIdle();
+    else this.lease.noteWork();
+    this.#heartbeatIndex = this.#core.log.lastIndex;
     const leased = this.lease.until > now;
     const time = this.#core.time();
     for (const progress of this.replication.all) {
@@ -231,10 +239,21 @@ export class Leadership {
         sentAt: now,
         readRound: this.#reads.round,
         leased,
+        isResting: this.lease.isResting,
         echoAt: progress.echo(leased ? Number.POSITIVE_INFINITY : this.lease.confirmedAt),
         time,
       });
     }
+  }
+
+  /** Whether this is a sole voter without new entries, whose followers are all idle standbys (rule E16). */
+  get #mayRest(): boolean {
+    const { id, peers, applied, log } = this.#core;
+    if (peers.length > 0 || log.lastIndex !== this.#heartbeatIndex || !this.#core.allowsRest(id))
+      return false;
+    for (const { allowsRest, match } of this.replication.all)
+      if (!allowsRest || match < log.lastIndex) return false;
+    return applied === log.lastIndex && this.#grants.isEmpty;
   }
 
   /**
@@ -336,6 +355,7 @@ export class Leadership {
     else if (message.sentAt > this.#core.now) return;
     else if (message.type === 'snapshotReply') replication.onSnapshotReply(progress, message);
     else {
+      if (message.wantsLease || !message.allowsRest) this.lease.noteWork();
       replication.onHeartbeatReply(progress, message);
       this.#grants.onHeartbeatReply(message);
     }

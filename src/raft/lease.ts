@@ -1,6 +1,6 @@
 import { quorumOf } from './configuration.js';
 import type { Core } from './core.js';
-import { ALONE_MS } from './limits.js';
+import { ALONE_MS, REST_AFTER_MS } from './limits.js';
 import type { LogIndex, MemberId, Milliseconds, RaftOptions } from './types.js';
 
 /**
@@ -66,6 +66,8 @@ export class Lease {
    */
   #waitingSince: Milliseconds;
   #isAlone = false;
+  #isResting = false;
+  #busyAt: Milliseconds = 0;
 
   constructor(core: Core, noopIndex: LogIndex, barrierUntil: Milliseconds) {
     this.#core = core;
@@ -88,8 +90,34 @@ export class Lease {
    * lease is replaced with one of normal length that starts now.
    */
   setFollowers(count: number): void {
+    this.noteWork();
     if (this.#isAlone) this.#renewAlone();
     this.#isAlone = count === 0;
+  }
+
+  /** Whether this leader has only idle standbys as followers, and sends them few heartbeats (rule E16). */
+  get isResting(): boolean {
+    return this.#isResting;
+  }
+
+  /** Whether the lease outlasts a promise. A successor needs this voter's vote or its directory lock (rule E14). */
+  get isLong(): boolean {
+    return this.#isAlone || this.#isResting;
+  }
+
+  /** Starts resting, unless there was work recently. The caller has checked that no follower needs heartbeats. */
+  restIfIdle(): void {
+    this.#isResting ||= !this.#isAlone && this.#core.now - this.#busyAt >= REST_AFTER_MS;
+  }
+
+  /**
+   * Ends or postpones a rest. Must be called before a read lease is granted: a promoted standby waits only for a lease of
+   * normal length, so a grant within the long lease would let another standby serve stale reads.
+   */
+  noteWork(): void {
+    if (this.#isResting) this.#renewAlone();
+    this.#isResting = false;
+    this.#busyAt = this.#core.now;
   }
 
   #renewAlone(): void {
@@ -105,8 +133,8 @@ export class Lease {
    * a successor begins somewhere between the two, so a lease that counted from a late reply could outlast the promise.
    */
   extend(ackedAt: (id: MemberId) => Milliseconds): void {
-    // A leader without followers ticks rarely. That interval must not be measured as network delay (rule E13).
-    if (this.#isAlone) {
+    // A leader with a long lease ticks rarely. That interval must not be measured as network delay (rule E13).
+    if (this.isLong) {
       this.#renewAlone();
       return;
     }
@@ -139,7 +167,7 @@ export class Lease {
    * When the lease expires, judging by acknowledgements alone. Reads must also meet the conditions of {@link until}.
    */
   get supportedUntil(): Milliseconds {
-    const length = this.#core.rules.leaseLength(this.#core.timers) + (this.#isAlone ? ALONE_MS.lease : 0);
+    const length = this.#core.rules.leaseLength(this.#core.timers) + (this.isLong ? ALONE_MS.lease : 0);
     return this.#supported ? this.#base + length : Number.NEGATIVE_INFINITY;
   }
 
@@ -155,7 +183,7 @@ export class Lease {
   /** How long ago the lease expired without renewal, not counting pauses of this thread (rules E10 and C11). */
   get overdueMs(): Milliseconds {
     const { now, rules, timers } = this.#core;
-    return this.#isAlone ? 0 : now - this.#waitingSince - rules.leaseLength(timers);
+    return this.isLong ? 0 : now - this.#waitingSince - rules.leaseLength(timers);
   }
 
   /**

@@ -74,5 +74,19 @@ export function checkTimers(timers: Timers): void {
 /** How much a leader without followers delays its ticks and extends its lease (rule E14). */
 export const ALONE_MS = { tick: 1_000, lease: 2_000 } as const;
 
+/** A sole voter with standbys rests after this long without work (rule E16). */
+export const REST_AFTER_MS = 1_000;
+/** Keeps a resting leader's heartbeats well within its long lease, whatever the election timeout is. */
+const REST_HEARTBEAT_MS_MAX = 400;
+
+/**
+ * Returns the heartbeat interval of a resting leader, a multiple of `heartbeatMs` (rule E16). Its standbys wait two election
+ * timeouts instead of at least one, so a heartbeat can be as late as an ordinary one before they give up.
+ */
+export function restHeartbeatMs({ heartbeatMs, electionTimeoutMs }: Timers): number {
+  const extraMs = Math.min(electionTimeoutMs, REST_HEARTBEAT_MS_MAX - heartbeatMs);
+  return heartbeatMs * (1 + Math.max(0, Math.floor(extraMs / heartbeatMs)));
+}
+
 /** A member that has not stored an entry this long after its commit no longer counts as caught up (rule C20). */
 export const STORE_WITHIN_MS = 3_000;

@@ -36,6 +36,8 @@ export class Progress {
   #echoAt: Milliseconds = 0;
   /** Whether the follower's latest heartbeat reply reported a large backlog of unapplied entries (rule G9). */
   isReplaying = false;
+  /** See `HeartbeatReply.allowsRest`. */
+  allowsRest = false;
   /** The follower's self-reported state is stale, and ignored, in replies to heartbeats sent at or before this time. */
   reportedAt: Milliseconds = Number.NEGATIVE_INFINITY;
   /** The number of snapshot transfers that have failed in a row. */

@@ -94,6 +94,11 @@ export class Raft {
     return this.#leadership?.lease.isInContact ?? false;
   }
 
+  /** Until this time, the leader's silence is one that it has announced (rule E16). */
+  get leaderRestsUntil(): Milliseconds {
+    return this.#follower.leaderRestsUntil;
+  }
+
   /** The current election timeout, adapted to the measured delay (rule E13). */
   get electionTimeoutMs(): Milliseconds {
     return this.#core.delay.electionTimeoutMs;
@@ -396,12 +401,12 @@ export class Raft {
 
   /**
    * This peer has applied every write acknowledged before this time on its own clock (section 2.6.4). For a leader
-   * without followers, that is when its lease expires (rule E14).
+   * with a long lease, that is when the lease expires (rule E14).
    */
   get freshAt(): Milliseconds {
     return Math.max(
       this.#follower.freshAt,
-      this.#leadership?.lease.isAlone ? this.#reportedLeaseUntil : Number.NEGATIVE_INFINITY,
+      this.#leadership?.lease.isLong ? this.#reportedLeaseUntil : Number.NEGATIVE_INFINITY,
     );
   }
 
@@ -464,6 +469,8 @@ export class Raft {
         this.#election.onVote(message);
         return;
       case 'readIndex':
+        // The sender is reading again, and needs a heartbeat to request a read lease (rule E16).
+        this.#leadership?.lease.noteWork();
         this.#reads.onReadIndex(message, this.#leased);
         if (this.#leadership !== undefined) this.#core.log.native.awaits(message.from, this.#core.commit);
         return;
@@ -494,7 +501,7 @@ export class Raft {
     invariant(core.leader === 0 || core.leader === message.from, 'one leader per term');
     if (core.leader === 0) this.#becomeFollower(core.term, message.from);
     this.#promises.renew(core.now);
-    this.#election.leaderHeard();
+    this.#election.leaderHeard(message.type === 'heartbeat' && message.isResting);
     if (message.type === 'append') core.log.native.receive(core.now, message.body);
     else if (message.type === 'heartbeat') this.#follower.onHeartbeat(message);
     else this.#follower.onData(message.sentAt, core.now);

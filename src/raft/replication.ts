@@ -142,6 +142,7 @@ export class Replication {
     progress.replied(message.repliedAt, now);
     if (message.sentAt <= progress.reportedAt) return;
     progress.reportedAt = message.sentAt;
+    progress.allowsRest = message.allowsRest;
     progress.isReplaying = message.isReplaying;
     hosting.requested(progress, this.#votes(progress), message);
   }

@@ -102,6 +102,8 @@ export interface Heartbeat extends Envelope {
   readonly readRound: number;
   /** Section 2.6.4: whether the leader held its lease at `sentAt`, so that `commit` was current. */
   readonly leased: boolean;
+  /** E16: whether the next heartbeat may take `restHeartbeatMs`. */
+  readonly isResting: boolean;
   /**
    * Section 2.6.4: the follower's clock in one of its heartbeat replies, or 0. `commit` covers every write that
    * was acknowledged before this time. With a lease it is the newest reply, otherwise an older one.
@@ -122,6 +124,8 @@ export interface HeartbeatReply extends Envelope {
   readonly repliedAt: Milliseconds;
   /** F1: whether the follower requests a read lease. */
   readonly wantsLease: boolean;
+  /** E16: whether the sender is a standby of the leader, and can do with few heartbeats. */
+  readonly allowsRest: boolean;
   /** H1: whether the follower requests the log. A voter receives it in any case. */
   readonly wantsLog: boolean;
   /** Whether the follower has dropped its copy of the shard, and needs a snapshot before any entries (rule H7). */
@@ -279,6 +283,8 @@ export interface RaftOptions {
   readonly time?: () => Uint8Array;
   /** Whether a leader with a lease confirms reads without a round of heartbeats. Default: true. */
   readonly leaseReads?: boolean;
+  /** E16: whether this process is `leader` or one of its standbys, and can do with few heartbeats. Default: false. */
+  readonly allowsRest?: (leader: MemberId) => boolean;
   /** The current time. */
   readonly now: Milliseconds;
   readonly hardState: HardState;

@@ -162,6 +162,7 @@ export class TestPeer {
       lockedAtMs,
       shards: machines.map((keyspace, shard) => ({ shard, keyspace })),
       freshness: new Float64Array(shards),
+      watchesStaleness: new Uint8Array(1),
       lostData: false,
     };
     this.worker = new ShardWorker(
@@ -291,6 +292,7 @@ export class TestPeer {
     const fields = {
       commit: 0,
       readRound: 0,
+      isResting: false,
       echoAt: 0,
       time: new Uint8Array(),
       sentAt: this.clock.now(),

@@ -24,6 +24,7 @@ const heartbeat = (from: number, to: number, term: number): Heartbeat => ({
   sentAt: 1,
   readRound: 0,
   leased: false,
+  isResting: false,
   echoAt: 0,
   time: new Uint8Array([1, 2]),
 });
@@ -122,6 +123,7 @@ describe('link', () => {
       wantsLog: true,
       lacksData: false,
       isReplaying: false,
+      allowsRest: false,
     });
     await until(() => b.frames.length === 2);
     const [heartbeats, replies] = b.frames.map(({ frame }) => frame);

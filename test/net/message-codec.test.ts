@@ -117,6 +117,7 @@ describe('messages', () => {
       wantsLog: true,
       lacksData: false,
       isReplaying: false,
+      allowsRest: false,
     } as const;
     const { body } = only(encodeHeartbeatReplies([{ shard: 0, message: reply }]));
     expect(() => decodeHeartbeats(body)).toThrow(/heartbeatReply among heartbeats/);

@@ -42,6 +42,7 @@ export const heartbeat: fc.Arbitrary<Heartbeat> = fc.record({
   sentAt: time,
   readRound: count,
   leased: fc.boolean(),
+  isResting: fc.boolean(),
   echoAt: time,
   time: fc.uint8Array({ maxLength: 255 }),
 });
@@ -55,6 +56,7 @@ export const heartbeatReply: fc.Arbitrary<HeartbeatReply> = fc.record({
   wantsLease: fc.boolean(),
   wantsLog: fc.boolean(),
   lacksData: fc.boolean(),
+  allowsRest: fc.boolean(),
   isReplaying: fc.boolean(),
 });
 

@@ -9,6 +9,7 @@ const BEAT = {
   commit: 0,
   readRound: 0,
   leased: false,
+  isResting: false,
   echoAt: 0,
   time: new Uint8Array(0),
 } as const;

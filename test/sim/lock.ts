@@ -28,8 +28,11 @@ export class VirtualLock implements Lock {
 
   unlock(): Lock {
     if (!this.isHeld) return this;
-    const { pid, hasOpenLogs, world } = this.#process;
+    const { pid, hasOpenLogs, world, machines, now } = this.#process;
     world.checked(() => check(!hasOpenLogs, 'one writer', () => `process ${pid} unlocks with open logs`));
+    // The next holder does not wait for a long lease (rules E14 and E16).
+    const isRevoked = machines.every(({ leaseUntil }) => leaseUntil <= now);
+    world.checked(() => check(isRevoked, 'lease exclusivity', () => `process ${pid} unlocks with a lease`));
     this.#disk.lock = { holder: undefined, messages: { options: this.message('options') } };
     return this;
   }

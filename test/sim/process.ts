@@ -323,9 +323,11 @@ export class Process {
       memory: () => memoryOf(this.world, shard),
       onLease: (untilMs, begins) => {
         if (this.peer.isNeighbour) return;
-        // No read lease may rely on the long lease of rule E14.
-        if (this.worker.driver(shard)?.raft.followers().length !== 0)
-          state?.leased(term(), this.realTime(untilMs));
+        // No read lease may rely on the long lease of rules E14 and E16, which ends with its process.
+        const { raft } = this.worker.driver(shard) ?? {};
+        const isIdleStandby = ({ id }: { id: number }) =>
+          raft?.freshAt === untilMs && this.world.peer(id).sharesWith === this.peer;
+        if (!raft?.followers().every(isIdleStandby)) state?.leased(term(), this.realTime(untilMs));
         if (begins) this.#readAll(shard);
       },
       onReadLease: (untilMs) => {

@@ -2,7 +2,7 @@
 import { truncateSync } from 'node:fs';
 import { type FullMessage, unpackMessage } from '../support/log-messages.js';
 import type { Peer } from './peer.js';
-import type { Scenario, Stage } from './stage.js';
+import { type Scenario, SILENT_READERS, type Stage } from './stage.js';
 
 function among(...peers: Peer[]): (message: FullMessage) => boolean {
   return ({ from, to }) => [from, to].every((end) => peers.some(({ id }) => id === end));
@@ -97,6 +97,17 @@ export const SCENARIOS = {
       stage.allow(among(a));
       await stage.restart(a);
       await stage.wait(400);
+    },
+  },
+  /** Two standbys start reading from a resting leader, which dies as soon as it has granted their read leases. */
+  readsAfterRest: {
+    swarm: { ...SHARED, ...SILENT_READERS, peers: 1 },
+    async play(stage, a) {
+      const standbys = [0, 1].map(() => stage.world.sharing?.startStandby(a));
+      await stage.wait(stage.world.random.between(2_500, 3_000));
+      for (const standby of standbys) standby?.linearizable[0]?.llen('filler');
+      await stage.wait(1_000, () => standbys.every((standby) => standby?.hasReadLease(0)));
+      await promoteStandby(stage, a);
     },
   },
   /** A new leader hands over while the lease of the previous one still runs. */

@@ -40,6 +40,17 @@ export const SHARING_DEFECTS = {
     },
     scenario: SCENARIOS.lateActive,
   },
+  'grant-while-resting': {
+    text: 'E16: a resting leader keeps its long lease when a standby requests a read lease',
+    symptom: /lease exclusivity|read lease/,
+    install: () =>
+      replace(Lease.prototype, 'noteWork', (original) => {
+        return function (this: Lease) {
+          if (!this.isResting) original.call(this);
+        };
+      }),
+    scenario: SCENARIOS.readsAfterRest,
+  },
   'settled-despite-grants': {
     text: 'E15: a leader records its term as settled while its read leases still run',
     symptom: /lease exclusivity|read lease/,

@@ -16,6 +16,8 @@ export interface SharingSwarm {
   readonly waiting: number;
   /** Whether the faults are so short that no call of a surviving process may fail. */
   readonly isGentle: boolean;
+  /** How many times rarer than usual reloads and handovers are. Default: 1. */
+  readonly rarity?: number;
 }
 
 /** Returns the flavour `sharing`. `only` creates the weights of the faults. */
@@ -51,6 +53,18 @@ export function sharing(
   };
 }
 
+/** Turns the flavour `sharing` into `rests`: calls and faults are so rare that many of them meet a resting leader (rule E16). */
+export function rests(random: Random): Partial<Swarm> {
+  return {
+    peers: 1,
+    thinkMs: random.pick([8_000, 20_000]),
+    readers: { thinkMs: 40_000, writeShare: 0.3 },
+    faultsMs: 30_000,
+    faultEveryMs: 3_000,
+    sharing: { waiting: random.pick([1, 2, 3]), isGentle: false, rarity: 8 },
+  };
+}
+
 /** Mean time until the process manager checks a directory, and until it closes one of its processes. */
 const CHECK_EVERY_MS = 20;
 const CLOSE_EVERY_MS = 1_000;
@@ -68,6 +82,10 @@ export class Sharing {
   constructor(world: World, swarm: SharingSwarm) {
     this.#world = world;
     this.#swarm = swarm;
+  }
+
+  get #rarity(): number {
+    return this.#swarm.rarity ?? 1;
   }
 
   #disturbs(chance: number): boolean {
@@ -93,7 +111,8 @@ export class Sharing {
     const world = this.#world;
     const { options } = engine.peer.directory as DirectoryAccess;
     const isDue = options.beginHandOver.bind(options);
-    options.beginHandOver = (how) => !world.isCalm && (isDue(how) || (how.isServing && this.#disturbs(0.4)));
+    options.beginHandOver = (how) =>
+      !world.isCalm && (isDue(how) || (how.isServing && this.#disturbs(0.4 / this.#rarity)));
   }
 
   /** Makes some promotions fail while they are being prepared (rule W3). */
@@ -148,7 +167,7 @@ export class Sharing {
       const { process } = random.pick([member, ...standbys]);
       if (member.isAlive && standbys.length < this.#swarm.waiting) this.startStandby(member);
       else if (!member.isAlive && standbys.length === 0) this.#launch(member);
-      else if (random.chance(CHECK_EVERY_MS / CLOSE_EVERY_MS))
+      else if (random.chance(CHECK_EVERY_MS / CLOSE_EVERY_MS / this.#rarity))
         // A paused process may only get here after the faults have ended, when it is expected to stay.
         process?.enter('io', () => world.isCalm || this.#close(process));
     });

@@ -8,6 +8,9 @@ import type { World } from './world.js';
 
 export const LIGHT = { clients: 1, pendingMax: 1, thinkMs: 50, snapshotLogBytes: 1e9 } as const;
 
+/** Enables read leases, but leaves all reads to the test. */
+export const SILENT_READERS = { readers: { thinkMs: 1e12, writeShare: 0 } } as const;
+
 export const FAULTLESS = {
   peers: 3,
   shards: 1,

@@ -9,7 +9,7 @@ import { partialModeFlavours } from './partial-swarm.js';
 import type { Random } from './random.js';
 import type { Readers } from './reader.js';
 import { type HandOver, replays } from './replays.js';
-import { type SharingSwarm, sharing } from './sharing.js';
+import { rests, type SharingSwarm, sharing } from './sharing.js';
 import { slowNetwork } from './slow-network.js';
 import type { Scenario } from './stage.js';
 
@@ -501,6 +501,11 @@ const ALL_FLAVOURS = {
   archive,
   busyUsurpers,
   sharing: (random: Random): Partial<Swarm> => ({ ...brisk(random), ...sharing(random, only) }),
+  rests: (random: Random): Partial<Swarm> => ({
+    ...brisk(random),
+    ...sharing(random, only),
+    ...rests(random),
+  }),
   slowNetwork,
   replays: (random: Random): Partial<Swarm> => ({ ...brisk(random), ...replays(random) }),
 };

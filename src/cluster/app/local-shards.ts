@@ -22,6 +22,8 @@ export class LocalShards {
   readonly timings: readonly ShardTimings[];
   /** For each shard, the time (since boot) before which every acknowledged write is known to be applied locally. */
   readonly freshness: Float64Array;
+  /** Shared with the shard worker: 1 once the application has called `staleness()`, so that no shard rests (rule E16). */
+  readonly watchesStaleness = new Uint8Array(new SharedArrayBuffer(1));
   /** The leader of each shard, or 0 while none is known. */
   readonly leaders: MemberId[];
   /** The shards in which this process has caught up, and with `copies` also those that it does not host. */

@@ -118,9 +118,13 @@ export class PeerEngine implements Engine, Cluster {
     return new Opening(...parts);
   }
 
-  /** `shards` selects the shards that count towards `store.local.staleness()`. */
-  protected localData(shards = [...this.peer.shards.keyspaces.keys()]): LocalData {
-    const peer = this.peer;
+  /** The shards that count towards `store.local.staleness()`. */
+  protected get localShards(): number[] {
+    return [...this.peer.shards.keyspaces.keys()];
+  }
+
+  protected localData(): LocalData {
+    const { peer, localShards } = this;
     return {
       keyspaces: peer.shards.keyspaces,
       local: this.#reads(
@@ -128,7 +132,7 @@ export class PeerEngine implements Engine, Cluster {
         () =>
           peer.ended.reason ??
           new HoldfastError('NOT_READY', 'this peer has not caught up with the others yet'),
-        () => peer.shards.staleness(shards),
+        () => this.#watchStaleness(localShards),
       ),
       leased: this.#reads(
         'leased',
@@ -138,6 +142,18 @@ export class PeerEngine implements Engine, Cluster {
       encodedExecutor: () => new ReplicatedEncodedExecutor(this.#executorDeps('lasting', false)),
       writeShard: (shard, argv) => this.#client(shard).request(argv, decodeText),
     };
+  }
+
+  /** Returns the staleness to the application, which from now on needs frequent heartbeats to keep it low (rule E16). */
+  #watchStaleness(served: readonly number[]): number {
+    const { shards, state } = this.peer;
+    // A read barrier ends a rest immediately, whereas the flag has to wait for the next heartbeat.
+    if (Atomics.exchange(shards.watchesStaleness, 0, 1) === 0 && state.isIn('standby'))
+      for (const shard of served)
+        this.#client(shard)
+          .barrier()
+          .catch(() => {});
+    return shards.staleness(served);
   }
 
   #client(shard: number): ShardClient {
@@ -233,7 +249,7 @@ export class PeerEngine implements Engine, Cluster {
   async metrics(status?: StoreStatus): Promise<ClusterMetrics> {
     const metrics = await this.#metrics.read(status);
     const { hasQuorum, unavailableShards } = this;
-    const ageMs = this.data.local.staleness();
+    const ageMs = this.peer.shards.staleness(this.localShards);
     return {
       ...metrics,
       hasQuorum,

@@ -179,6 +179,7 @@ export class Peer {
       shards: this.shards.keyspaces.map((keyspace, shard) => ({ shard, keyspace })),
       syncDurations: this.threads.syncDurations,
       freshness: this.shards.freshness,
+      watchesStaleness: this.shards.watchesStaleness,
       timings: this.shards.timings,
       secret: this.#options.secretKeys,
       tls: this.#options.tls?.current,

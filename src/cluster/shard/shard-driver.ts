@@ -210,6 +210,9 @@ export class ShardDriver {
   /** The connections to a peer are closed. */
   peerDown(peer: MemberId): void {
     if (this.#stopped) return;
+    // The time since a resting leader's last heartbeat was not an outage, unless the next heartbeat is overdue.
+    if (peer === this.raft.leader && this.#clock.now() < this.raft.leaderRestsUntil)
+      this.observer.heard(this.raft.term, this.#observe());
     this.raft.peerDown(this.#clock.now(), peer);
     this.flush();
   }

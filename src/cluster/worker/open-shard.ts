@@ -284,9 +284,15 @@ function newRaft(deps: ShardDeps, { stored, state }: Loaded, parts: Pick<RaftOpt
     unsynced: isUnsynced(deps),
     incomplete: deps.incomplete,
   };
-  if (deps.bootstrap.copies === undefined) return new Raft(options, raft.rules);
+  if (deps.bootstrap.copies === undefined)
+    return new Raft({ ...options, allowsRest: (leader) => allowsRest(deps, leader) }, raft.rules);
   const held = { isOnRequest: isPartialMode(deps), isDropped: state?.isDropped ?? false };
   return new Raft(options, raft.rules, (core) => new PartialHosting(core, held));
+}
+
+/** Whether `leader` has this process's directory, and the application does not depend on `staleness()` (rule E16). */
+function allowsRest({ setup, self }: ShardDeps, leader: number): boolean {
+  return leader === (setup.joined?.identity.id ?? self) && setup.watchesStaleness[0] === 0;
 }
 
 /** Creates the driver from the shard's own components and those shared by all shards of the worker. */

@@ -48,10 +48,14 @@ export class PartialModeEngine extends PeerEngine {
     return new PartialModeOpening(...parts);
   }
 
-  protected override localData(): LocalData {
+  protected override get localShards(): number[] {
     const { localSlots = [], shards } = this.options;
     // Only shard 0 and the shards named by `localKeys` are guaranteed to stay in this process.
-    const data = super.localData([0, ...localSlots.map((slot) => shardOfSlot(slot, shards))]);
+    return [0, ...localSlots.map((slot) => shardOfSlot(slot, shards))];
+  }
+
+  protected override localData(): LocalData {
+    const data = super.localData();
     const { requestBytes } = leaderReadsOf(this.peer.worker.mailbox.clients);
     return {
       ...data,
