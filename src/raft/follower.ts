@@ -63,7 +63,9 @@ export class Follower {
 
   onHeartbeat(message: Heartbeat): void {
     this.#leaderSentAt = Math.max(this.#leaderSentAt, message.sentAt);
-    const { output, id, term, now, hosting, log, timers } = this.#core;
+    const { output, id, term, now, hosting, log, timers, delay } = this.#core;
+    // The timeouts must also grow for a leader that keeps stalling while it rests (rule E13).
+    if (this.leaderRestsUntil > 0) delay.observe(now - this.leaderRestsUntil);
     this.leaderRestsUntil = message.isResting ? now + restHeartbeatMs(timers) : 0;
     // Comparing the leader's commit index with this log is only valid once the leader has committed an entry of its own
     // term. `leased` or a nonzero `echoAt` proves that it has.
@@ -124,6 +126,7 @@ export class Follower {
    * pre-votes for seconds when the leader fails.
    */
   peerDown(): void {
+    this.leaderRestsUntil = 0;
     this.#echo = undefined;
   }
 

@@ -99,6 +99,21 @@ describe('four workers on one directory', UNTIMED, () => {
     expect(driver.raft.leader).toBe(0);
   });
 
+  it('stop giving up on a resting process that stalls again and again (E13)', async () => {
+    const { stage, active, standby } = await idleStore();
+    const stall = async (times: number) => {
+      for (let turn = 0; turn < times; turn++) {
+        active.pause(480);
+        await stage.wait(810);
+      }
+    };
+    await stall(5);
+    const onLeader = vi.fn();
+    standby.store.on('leader', onLeader);
+    await stall(10);
+    expect(onLeader).not.toHaveBeenCalled();
+  });
+
   it('lose nothing when calls and faults meet a resting leader', async () => {
     let interrupted = 0;
     const { noteWork } = Lease.prototype;
