@@ -37,6 +37,15 @@ export function fileError(doing: string, path: string, cause: unknown): Holdfast
   return new HoldfastError('IO', `cannot ${doing} ${path}: ${reason}`, { cause });
 }
 
+/** Like `existsSync`, but throws `IO` if the answer is unknown. A denied or failed lookup must not count as a lost file. */
+export function isPresent(path: string): boolean {
+  try {
+    return statSync(path, { throwIfNoEntry: false }) !== undefined;
+  } catch (error) {
+    throw fileError('read', path, error);
+  }
+}
+
 const GO_ON =
   'let the other peers continue if they are a majority. Without peers, restore the archive or an RDB file into a new directory';
 const SALVAGE =

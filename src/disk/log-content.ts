@@ -1,5 +1,5 @@
 /** What goes into the log of a shard, and what comes out of it. The file format is in `native/src/disk/`. */
-import { existsSync } from 'node:fs';
+
 import { limits } from '../base/limits.js';
 import type {
   NativeLogContent,
@@ -11,6 +11,7 @@ import type {
 import { readBootId } from '../platform/system.js';
 import { entryKindCode } from '../raft/native-log.js';
 import type { Entry, EntryId, HardState } from '../raft/types.js';
+import { isPresent } from './durable-file.js';
 import { checkEntryVersions, type VersionRange } from './entry-version.js';
 import { snapshotPath } from './snapshot-files.js';
 import { StoredEntries } from './stored-entries.js';
@@ -81,5 +82,5 @@ export function contentOf(content: NativeLogContent, { dir, versions }: LogLocat
 
 /** Whether the snapshot exists that the log in `dir` continues. A log that starts at the first entry needs none. */
 export function hasSnapshot(dir: string, base: EntryId): boolean {
-  return base.index === 0 || existsSync(snapshotPath(dir, base));
+  return base.index === 0 || isPresent(snapshotPath(dir, base));
 }

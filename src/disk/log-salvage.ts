@@ -2,7 +2,8 @@
  * Rebuilds the log of a shard from its intact part, for `holdfast recover` (section 2.17). This module picks the newest intact
  * snapshot and keeps the previous files. `native/src/disk/salvage.rs` finds the entries that continue the snapshot.
  */
-import { closeSync, existsSync, fdatasyncSync, linkSync, openSync, readSync } from 'node:fs';
+
+import { closeSync, fdatasyncSync, linkSync, openSync, readSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { HoldfastError } from '../base/errors.js';
 import { native } from '../native/addon.js';
@@ -10,7 +11,7 @@ import type { LogPosition } from '../native/addon-disk.js';
 import { openPrivateSync } from '../platform/private-files.js';
 import type { EntryId, HardState } from '../raft/types.js';
 import { onLogFiles } from './disk-errors.js';
-import { fileError, makeDirectory, syncDirectory, writeAll } from './durable-file.js';
+import { fileError, isPresent, makeDirectory, syncDirectory, writeAll } from './durable-file.js';
 import { contentOf, type LogLocation } from './log-content.js';
 import { SnapshotFiles } from './snapshot-files.js';
 import type { StoredEntries } from './stored-entries.js';
@@ -40,7 +41,7 @@ export async function readSalvage(
   isIntact: (snapshotPath: string) => Promise<boolean>,
 ): Promise<Salvaged | undefined> {
   const { dir } = location;
-  if (!existsSync(dir)) return undefined;
+  if (!isPresent(dir)) return undefined;
   const base = await newestIntact(dir, isIntact);
   const found = onLogFiles(() => native.logReadSalvage(location, base, closedAt));
   if (found === null) return undefined;

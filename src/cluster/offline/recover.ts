@@ -2,12 +2,12 @@
  * `holdfast recover`: creates a new cluster from one surviving peer after a majority of the members is lost (section
  * 2.17). It operates on the data directory while that peer is stopped.
  */
-import { existsSync } from 'node:fs';
+
 import { dirname } from 'node:path';
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf } from '../../base/kinds.js';
 import { DirectoryLock } from '../../disk/directory-lock.js';
-import { beyondRepair, unlessCorrupt } from '../../disk/durable-file.js';
+import { beyondRepair, isPresent, unlessCorrupt } from '../../disk/durable-file.js';
 import { type BootstrapRecord, checkLogEnd, Identity, shardDirectory } from '../../disk/identity.js';
 import { LogFile } from '../../disk/log-file.js';
 import { readSalvage, type Salvaged, writeSalvage } from '../../disk/log-salvage.js';
@@ -182,7 +182,7 @@ async function readLog({ dir, shard, bootstrap, closedAt, lost }: ReadLogOptions
 }
 
 async function isIntact(snapshot: string): Promise<boolean> {
-  if (!existsSync(snapshot)) return false;
+  if (!isPresent(snapshot)) return false;
   try {
     await checkRdb(snapshot, { tmpDir: dirname(snapshot) });
     return true;
