@@ -1,4 +1,4 @@
-/** What a bootstrap record says about the archive from which its cluster has started (rules B1 to B9). */
+/** What a bootstrap record says about the archive from which its cluster has started (rules B1 to B11). */
 import { count, listOf, objectOf, optional } from '../base/json-shape.js';
 import type { EntryId, LogIndex, Term } from '../raft/types.js';
 import { ENTRY_ID } from './entry-id-shape.js';

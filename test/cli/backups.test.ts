@@ -289,8 +289,8 @@ describe('an archive with a snapshot', () => {
     const generationOf = async (one: Store) => Math.floor(((await one.status()).shards[0]?.term ?? 0) / 1e9);
     const lostGeneration = await generationOf(store);
     await store.close();
-    const newest = archive.names(/^timelines/).at(-1) ?? '';
-    rmSync(join(archive.path, newest));
+    const newest = archive.names(/^timelines\/\d+$/).at(-1) ?? '';
+    for (const name of archive.names(RegExp(newest))) rmSync(join(archive.path, name));
     await expect(archive.open()).rejects.toThrow(`${newest} is missing`);
     expect(await refused(archive, 'verify')).toContain(`${newest} is missing`);
     expect(await refused(archive, 'rewind', '--at', archive.times[2] ?? '')).toContain(
@@ -344,7 +344,7 @@ test('an archive that is emptied while its owner keeps uploading can still be re
   await expect.poll(() => archive.events.emptyArchive.length, PATIENT).toBe(2);
   await step(store, 'second');
   await store.close();
-  expect(archive.names(/^timelines/)).toEqual(['timelines/00000002']);
+  expect(archive.names(/^timelines\/\d+$/)).toEqual(['timelines/00000002']);
   await using restored = await archive.open();
   expect(await restored.get('step')).toBe('second');
 });

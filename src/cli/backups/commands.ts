@@ -1,8 +1,11 @@
 /** `holdfast backups export`, `verify`, `rewind` and `take-over`. */
 
+import { randomUUID } from 'node:crypto';
+import { messageOf } from '../../base/kinds.js';
 import { printable } from '../../base/printable.js';
 import { archiveError, problemOf, unlessDamaged } from '../../cluster/archive/objects.js';
 import { grantIdOf, isGrantId } from '../../cluster/archive/one-writer.js';
+import { probe } from '../../cluster/archive/probe.js';
 import type { Timelines } from '../../cluster/archive/timelines.js';
 import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.js';
 import { agedText, coverageText, lossText } from '../../cluster/backup/tools/coverage.js';
@@ -93,19 +96,41 @@ export async function verifyCommand(archive: string | undefined, flags: ArchiveF
       const { refusal, problems } = verified;
       const detail =
         refusal === undefined ? await coverageText(shards).catch(unlessDamaged) : `The reason: ${refusal}`;
-      const lines = [...problems, verdictText(verified), ...(detail === undefined ? [] : [detail])];
-      return { lines, isSound: refusal === undefined && problems.length === 0 };
+      const server = await checkServer(timelines);
+      watched.signal.throwIfAborted();
+      const lines = [
+        ...problems,
+        verdictText(verified, server.isRefused),
+        detail ?? [],
+        server.note ?? [],
+      ].flat();
+      return { lines, isSound: refusal === undefined && problems.length === 0 && !server.isRefused };
     },
   );
   for (const line of lines) printLine(printable(line));
   return isSound ? EXIT.fine : EXIT.failed;
 }
 
-function verdictText({ refusal, problems, objects, snapshots }: Verified): string {
+/** Runs the probe that precedes a restore. An auditor may have read-only credentials, so a denied write only gets a note. */
+async function checkServer({
+  objects,
+}: Timelines): Promise<{ isRefused: boolean; note?: string | undefined }> {
+  try {
+    const { refusal } = await probe(objects, randomUUID());
+    return { isRefused: refusal !== undefined, note: refusal };
+  } catch (error) {
+    const text = 'Not checked: a restore without backup.readOnly also has to write to the archive';
+    return { isRefused: false, note: `${text}, and this command could not (${messageOf(error)}).` };
+  }
+}
+
+function verdictText({ refusal, problems, objects, snapshots }: Verified, isServerRefused: boolean): string {
   const matching = snapshots === 0 ? '' : `, ${counted(snapshots, 'snapshot')} matching the log`;
   const checked = `${counted(objects, 'object')} with a valid checksum${matching}`;
   const count = problems.length === 0 ? '' : `, with ${counted(problems.length, 'problem')}`;
   if (refusal !== undefined) return `damaged${count}: a restore would fail (${checked}).`;
+  if (isServerRefused)
+    return `unsafe server${count}: a restore would fail without backup.readOnly (${checked}).`;
   if (problems.length === 0) return `sound: a restore would succeed (${checked}).`;
   return `damaged${count}: a restore would succeed, but other restore points may be lost (${checked}).`;
 }

@@ -1,7 +1,6 @@
 import { messageOf } from '../../base/kinds.js';
 import { printable } from '../../base/printable.js';
 import { folders } from '../../cluster/archive/layout.js';
-import { unlessDamaged } from '../../cluster/archive/objects.js';
 import type { StoredTimeline, Timelines } from '../../cluster/archive/timelines.js';
 import { ArchivedShard, type EntrySearch } from '../../cluster/backup/tools/archived-shard.js';
 import { agedText, coverageText } from '../../cluster/backup/tools/coverage.js';
@@ -57,7 +56,7 @@ async function overviewText(timelines: Timelines, shards: readonly ArchivedShard
   const rows: (string | number)[][] = [];
   for (const stored of timelines.all) {
     const { number, shards: count } = stored.timeline;
-    const objects = await timelines.objects.storage.list(folders.history(number)).catch(unlessDamaged);
+    const objects = await timelines.objects.storage.list(folders.history(number)).catch(() => undefined);
     const bytes = objects?.reduce((sum, object) => sum + object.bytes, 0) ?? 'unknown';
     const owner = ownerText(stored, stored === timelines.present);
     rows.push([number, timeText(stored.storedAtMs), startText(stored), owner, count, bytes]);

@@ -1,6 +1,5 @@
 /** Common code of the commands for an archive. */
 
-import { tagOf } from '../../base/error-tags.js';
 import { Archive } from '../../cluster/archive/archive.js';
 import { silenceLeftMs } from '../../cluster/archive/one-writer.js';
 import { openStorage } from '../../cluster/archive/storage/index.js';
@@ -51,9 +50,7 @@ export async function withArchive<T>(
       watched.signal.throwIfAborted();
       const objects = await new Archive(storage, { ...options, mustExist: true, readOnly: false }).open();
       const timelines = await Timelines.read(objects);
-      // Denied access proves no loss, so no command may continue as if the newest state were gone.
-      const isAccepted = flags.acceptsLoss && tagOf(timelines.damage) === 'damaged';
-      if (timelines.damage !== undefined && !isAccepted) throw timelines.damage;
+      if (timelines.damage !== undefined && !flags.acceptsLoss) throw timelines.damage;
       return await work(timelines, watched);
     } finally {
       storage.close();

@@ -2,9 +2,9 @@
 
 import { HoldfastError } from '../../base/errors.js';
 import { compareEntryIds } from '../../cluster/archive/layout.js';
-import { judge, requiredEntryId } from '../../cluster/archive/one-writer.js';
+import { judge, requiredEntryId, supersededBy } from '../../cluster/archive/one-writer.js';
 import type { Timelines } from '../../cluster/archive/timelines.js';
-import { whoHasContinued } from '../../cluster/backup/ownership-messages.js';
+import { howToChoose, whoHasContinued } from '../../cluster/backup/ownership-messages.js';
 import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.js';
 import { timeText } from '../../cluster/backup/tools/moments.js';
 import type { RecoveredShard, RecoverOptions } from '../../cluster/offline/recover.js';
@@ -50,11 +50,10 @@ function refuseSuperseded({ objects, present }: Timelines, bootstrap: BootstrapR
     silentMs: 0,
     renewals: 0,
   });
-  if (verdict.kind !== 'foreign' || verdict.why !== 'successor') return;
-  const text = `${objects.location} no longer continues the data in this directory, because ${whoHasContinued(state, 'successor')}`;
-  const remedy =
-    'If that shows the data that you need, stop all peers, move their directories aside, and start them again';
-  throw new HoldfastError('ARCHIVE', `${text}. See \`holdfast backups list\`. ${remedy}`);
+  const why = supersededBy(verdict);
+  if (why === undefined) return;
+  const text = `${objects.location} no longer continues the data in this directory, because ${whoHasContinued(state, why)}`;
+  throw new HoldfastError('ARCHIVE', `${text}. ${howToChoose(why)}`);
 }
 
 async function refuseOlder(

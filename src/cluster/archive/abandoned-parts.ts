@@ -1,5 +1,5 @@
 /** Deletes the parts of snapshots that will never be completed, for example after a crash (rule B9). */
-import { folders, type Place, partsIn, snapshotsIn } from './layout.js';
+import { folders, type ListedTimeline, type Place, partsIn, snapshotsIn } from './layout.js';
 import { type Objects, unlessDamaged } from './objects.js';
 
 /**
@@ -19,9 +19,7 @@ const EARLIER = { forMs: 2 * 3_600_000, timelines: 8 } as const;
  * When a timeline began, and when a restore, rewind or takeover began the next one, by the storage's clock. The current
  * timeline ends at infinity.
  */
-export interface Lifetime {
-  readonly number: number;
-  readonly beganAtMs: number;
+export interface Lifetime extends ListedTimeline {
   readonly endedAtMs: number;
 }
 

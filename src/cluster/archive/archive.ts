@@ -1,5 +1,5 @@
 /**
- * The operations that a cluster performs on its archive (rules B1 to B9). The methods are stateless, and their
+ * The operations that a cluster performs on its archive (rules B1 to B11). The methods are stateless, and their
  * arguments and results are plain data, so that they can run on another thread (`thread.ts`).
  */
 import { randomBytes } from 'node:crypto';
@@ -8,8 +8,10 @@ import { codeOf } from '../../base/kinds.js';
 import type { ArchiveOrigin, RestorePoint } from '../../disk/archive-origin.js';
 import type { CheckedBackupOptions } from '../../options/backup.js';
 import type { EntryId } from '../../raft/types.js';
+import { ABANDONED_MS } from './abandoned-parts.js';
 import { ShardHistory, type Step } from './history.js';
 import {
+  FORMAT,
   folders,
   type LogObject,
   logsIn,
@@ -19,6 +21,7 @@ import {
   names,
   newestEntryId,
   numbered,
+  ownersUpTo,
   type Place,
   partsOf,
   type ShardProgress,
@@ -26,12 +29,11 @@ import {
 } from './layout.js';
 import { archiveDamage, archiveError, Objects, problemOf, unlessDamaged, withRemedy } from './objects.js';
 import { type ArchiveState, grantIdOf } from './one-writer.js';
-import { newestState } from './restore-plan.js';
+import { probe } from './probe.js';
+import { newestState, versionAt } from './restore-plan.js';
 import { prune, storageTime } from './retention.js';
-import { ARCHIVE_IDENTITY } from './shapes.js';
 import type { ObjectStorage } from './storage/storage.js';
 
-const FORMAT = 1;
 const PUT_ID_BACK =
   'This object never changes, so put it back from any copy of the archive, or from an older version in the bucket. Otherwise give all peers an empty location as backup.archive: a store that still has its data uploads it there';
 
@@ -46,7 +48,10 @@ export interface Target {
 /** The result of {@link Archive.plan}: what a new cluster starts with. */
 export interface Plan {
   readonly origin: ArchiveOrigin;
-  /** The metadata of the backup to restore, including the settings it was written with. Undefined if there is none. */
+  /**
+   * The metadata of the backup to restore, including the settings it was written with. `version` is that of the
+   * restored state. Undefined if there is no backup.
+   */
   readonly timeline: Timeline | undefined;
 }
 
@@ -128,7 +133,7 @@ export class Archive {
     const { archive } = this.#options;
     const root = this.#objects('');
     const read = () =>
-      root.findJson(names.archive, ARCHIVE_IDENTITY).catch((error) => {
+      root.findIdentity().catch((error) => {
         throw withRemedy(error, PUT_ID_BACK);
       });
     const found = (await read()) ?? (await this.#create(root).then(read));
@@ -140,14 +145,6 @@ export class Archive {
   }
 
   async #create(root: Objects): Promise<void> {
-    const timelines = await this.#storage.list(folders.timelines);
-    // Backups exist, so read `archive-id` again: another process may have initialized the archive since `open` found
-    // the id missing.
-    if (timelines.length > 0 && (await root.find(names.archive)) === undefined)
-      throw archiveError(
-        `${root.location}/${names.archive} is missing, so the archive cannot be read. ${PUT_ID_BACK}`,
-      );
-    if (timelines.length > 0) return;
     this.#checkMayBeEmpty();
     await root.putJson(names.archive, { format: FORMAT, id: this.#newId() });
   }
@@ -171,23 +168,14 @@ export class Archive {
     const found = await objects.newestTimeline();
     if (found === undefined) return { archiveId: objects.id, newest: undefined, isGranted: false };
     const { timeline: newest, storedAtMs } = found;
-    let damage: string | undefined;
-    const read = () => objects.newestManifest(newest.number);
-    // Retry once: a running cluster replaces its manifest periodically, which can happen between our listing and our
-    // download, but not twice in a row.
-    const manifest = await read()
-      .catch(read)
-      .catch((error) => {
-        damage = problemOf(error);
-        return unlessDamaged(error);
-      });
+    const { manifest, damage } = await objects.manifestOrDamage(newest.number);
     const grant = clusterId && names.grant(newest.number + 1, grantIdOf({ newest }, clusterId));
     const isGranted = !!grant && (await objects.find(grant)) !== undefined;
     return {
       archiveId: objects.id,
       newest,
       manifest,
-      damage,
+      damage: damage === undefined ? undefined : problemOf(damage),
       renewedAtMs: manifest?.storedAtMs ?? storedAtMs,
       isGranted,
     };
@@ -212,28 +200,18 @@ export class Archive {
     if (judged !== undefined && !isSame) return undefined;
     const restored = timeline && (await newestState(objects, timeline, manifest));
     const claim = judged && { timeline: present + 1, afterManifest: manifest?.number ?? 0 };
-    const source = restored?.skippedTimeline && restored.points[0]?.timeline;
-    return {
-      origin: { archiveId: objects.id, ...(restored && { restored }), ...(claim && { claim }) },
-      timeline: source ? await objects.timeline(source) : timeline,
-    };
+    const origin = { archiveId: objects.id, ...(restored && { restored }), ...(claim && { claim }) };
+    if (timeline === undefined || restored === undefined) return { origin, timeline };
+    const earlier = restored.skippedTimeline && restored.points[0]?.timeline;
+    const source = earlier ? await objects.timeline(earlier) : timeline;
+    return { origin, timeline: { ...source, version: await versionAt(objects, source, restored.points) } };
   }
 
   /** Returns the storage's current time, using a probe object. Also checks that overwrites are refused (rule B1). */
   async now(): Promise<number> {
-    const { archive } = this.#options;
-    const name = `${folders.probes}${this.#newId()}`;
-    await this.#storage.put(name, Buffer.from('first'));
-    const overwrites = await this.#storage.put(name, Buffer.from('second'));
-    const probe = (await this.#storage.list(folders.probes)).find((object) => object.name === name);
-    await this.#storage.delete([name]);
-    if (overwrites)
-      throw archiveError(
-        `${archive} ignores If-None-Match, so two clusters could overwrite each other's backups. Use another server`,
-      );
-    if (probe === undefined)
-      throw new HoldfastError('IO', `${archive} does not list an object that it has just stored`);
-    return probe.storedAtMs;
+    const { nowMs, refusal } = await probe(this.#objects(''), this.#newId());
+    if (refusal !== undefined) throw archiveError(refusal);
+    return nowMs;
   }
 
   /**
@@ -249,15 +227,18 @@ export class Archive {
     const objects = await this.open();
     // If the archive was emptied since the caller read it, it has a new id, and the caller's decision is stale.
     if (objects.id !== archiveId) return false;
+    const previous = (await objects.newestTimeline())?.timeline;
     // The put alone would not detect a stale caller: after a long pause, retention may have deleted this number.
-    if (((await objects.newestTimeline())?.timeline.number ?? 0) >= timeline.number) return false;
+    if ((previous?.number ?? 0) >= timeline.number) return false;
     // `now()` also checks that the storage refuses overwrites. Only a cluster that already has data needs the check
     // here, because a newly bootstrapped cluster has run it in `plan`.
     if (timeline.start === 'snapshots') await this.now();
     if (afterManifest !== undefined && !(await this.#fence(objects, timeline, afterManifest))) return false;
     const number =
       timeline.start === 'snapshots' ? await unusedFrom(objects, timeline.number) : timeline.number;
-    return number !== undefined && objects.putTimeline({ ...timeline, number });
+    return (
+      number !== undefined && objects.putTimeline({ ...timeline, number, formerOwners: ownersUpTo(previous) })
+    );
   }
 
   /**
@@ -267,33 +248,15 @@ export class Archive {
   async #fence(objects: Objects, { number, owner }: Timeline, afterManifest: number): Promise<boolean> {
     if (owner === undefined) return false;
     const { clusterId: runId, intervalMs } = owner;
-    let isDamaged = false;
-    const previous = await objects.newestManifest(number - 1).catch((error) => {
-      isDamaged = true;
-      return unlessDamaged(error);
-    });
+    const { manifest: previous, damage } = await objects.manifestOrDamage(number - 1);
     if (previous?.runId === runId) return true;
     const { name = owner.name, atMs = 0, isClosed = false, shards = [] } = previous ?? {};
     const renewedAtMs = previous?.renewedAtMs ?? previous?.storedAtMs;
     const manifest = { name, intervalMs, runId, atMs, renewedAtMs, leaderlessMs: 0, isClosed, shards };
     const stored = await this.#storeManifest(objects, number - 1, { runs: [], number: afterManifest }, () =>
-      isDamaged || previous?.hasLostProgress ? { ...manifest, hasLostProgress: true } : manifest,
+      damage || previous?.hasLostProgress ? { ...manifest, hasLostProgress: true } : manifest,
     );
     return stored === 'stored';
-  }
-
-  /**
-   * B6: rewrites `timelines/N`, the metadata record of this cluster's backups, from the caller's copy if it is damaged.
-   * Only the process that last renewed the archive's write lease may do so. A restore between the delete and the put is
-   * refused, just as it was while the record was damaged.
-   */
-  async repairTimeline(archiveId: string, timeline: Timeline, runId: string): Promise<void> {
-    const objects = await this.open();
-    const { number } = timeline;
-    if (objects.id !== archiveId || (await objects.newestManifest(number))?.runId !== runId) return;
-    if ((await objects.timeline(number).catch(unlessDamaged)) !== undefined) return;
-    await this.#storage.delete([names.timeline(number)]);
-    await objects.putJson(names.timeline(number), timeline);
   }
 
   /**
@@ -382,7 +345,10 @@ export class Archive {
     const number = ((previous ?? (await listed()).at(-1))?.number ?? 0) + 1;
     if (!(await objects.putJson(names.manifest(timeline, number), next(previous)))) return 'overtaken';
     const all = await listed();
-    await this.#storage.delete(all.filter((one) => one.number < number).map(({ name }) => name));
+    // A bucket that denies deletions must not prevent a restore or a renewal of the lease. `maintain` reports it.
+    await this.#storage
+      .delete(all.filter((one) => one.number < number).map(({ name }) => name))
+      .catch(() => {});
     // If the put was delayed, another process may have used and deleted this number meanwhile, so success proves
     // nothing.
     return all.some((one) => one.number > number) ? 'overtaken' : 'stored';
@@ -401,6 +367,23 @@ export class Archive {
     const lost = await objects.lostTimeline(timeline);
     if (lost !== undefined) throw objects.lostTimelineError(lost, timeline);
     return prune(objects, timeline, retentionMs, nowMs);
+  }
+
+  /**
+   * Renews the timeline's record before an expiry rule can delete it (rule B11). Rejects if the storage has changed so
+   * that a restore would be refused, or that nothing can be deleted.
+   */
+  async maintain({ archiveId, timeline }: Target, retentionMs: number, nowMs: number): Promise<void> {
+    const objects = this.#objects(archiveId);
+    await objects.renewTimeline(timeline, nowMs - retentionMs / 2);
+    // While deletions are denied, this step fails, so that probes do not pile up.
+    const left = (await this.#storage.list(folders.probes)).filter(
+      ({ storedAtMs }) => storedAtMs < nowMs - ABANDONED_MS,
+    );
+    if (left.length > 0) await this.#storage.delete(left.map(({ name }) => name));
+    const { refusal, deleteError } = await probe(objects, this.#newId());
+    if (refusal !== undefined) throw archiveError(`${refusal}. Until then, only backup.readOnly can restore`);
+    if (deleteError !== undefined) throw deleteError;
   }
 
   /**

@@ -9,7 +9,6 @@
  *                    |       `- log                  a deposed leader has uploaded this one late
  *                 snapshot
  */
-import { codeOf } from '../../base/kinds.js';
 import type { RestorePoint } from '../../disk/archive-origin.js';
 import type { EntryId, LogIndex } from '../../raft/types.js';
 import {
@@ -82,15 +81,6 @@ interface Listed {
 function deadEnd(number: number): Listed {
   const timeline = { number, start: 'snapshots', logId: '' } as const;
   return { timeline, snapshots: [], logs: [], logsByEnd: new Map(), logsFrom: NO_ENTRY };
-}
-
-/** Reads the metadata of timeline `number`. Resolves to undefined if it is missing; rejects if it is damaged. */
-function findTimeline(objects: Objects, number: number): Promise<Timeline | undefined> {
-  return objects.timeline(number).catch(async (error) => {
-    if (codeOf(error) !== 'ARCHIVE' || (await objects.find(names.timeline(number))) !== undefined)
-      throw error;
-    return undefined;
-  });
 }
 
 /** The archived history of one shard. Listings are cached, so objects that arrive later are not seen. */
@@ -254,7 +244,7 @@ export class ShardHistory {
     const known = this.#listed.get(number);
     if (known !== undefined) return known;
     const place = { timeline: number, shard: this.shard };
-    const reading = this.#timelines.get(number) ?? findTimeline(this.#objects, number);
+    const reading = this.#timelines.get(number) ?? this.#objects.findTimeline(number);
     this.#timelines.set(number, reading);
     const [timeline, listing] = await Promise.all([
       reading,

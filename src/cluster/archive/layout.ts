@@ -3,7 +3,8 @@
  * what a restore needs. Each restore, rewind or takeover starts a new timeline N.
  *
  *     archive-id                                   the format and the random id
- *     timelines/N                                  a Timeline
+ *     timelines/N                                  a Timeline, with the format and the id
+ *     timelines/N-NUMBER-TIME                      a copy of it; TIME is when the timeline began
  *     grants/N-CLUSTER                             the operator allows this cluster to begin timeline N
  *     history/N/manifest/NUMBER                    a Manifest
  *     history/N/shard-S/log/END-FROM-TIME-…        the entries after FROM up to END, as one LZ4 block
@@ -15,6 +16,11 @@ import { type RestoredStart, restoredEntryId } from '../../disk/archive-origin.j
 import type { BootstrapRecord } from '../../disk/identity.js';
 import type { EntryId } from '../../raft/types.js';
 import { ARCHIVE_ID, METADATA_BYTES_MAX, type StoredObject } from './storage/storage.js';
+
+/** The version of this layout. */
+export const FORMAT = 1;
+/** How many former owners a timeline lists. */
+const FORMER_OWNERS_MAX = 100;
 
 /** The target size of a log object, and the size of a snapshot part. */
 export const OBJECT_BYTES = 8 * 1024 * 1024;
@@ -38,7 +44,10 @@ export interface Writer {
    * the previous uploader's lease.
    */
   readonly runId: string;
-  /** Identifies the data directory until the machine reboots. A copy has a different id. Missing without `dir`. */
+  /**
+   * Identifies the data directory until the machine reboots or, except on Linux, until the process exits. A copy has a
+   * different id. Missing exactly if the process has no `dir`.
+   */
   readonly directoryId?: string | undefined;
 }
 
@@ -55,6 +64,8 @@ export interface Timeline
    * restore without waiting for a lease to expire.
    */
   readonly owner?: Writer & { readonly clusterId: string };
+  /** The ids of the clusters that owned the most recent earlier timelines, oldest first. */
+  readonly formerOwners?: readonly string[] | undefined;
   /** The initial state: no keys, existing data that must first be uploaded as snapshots, or a restore point. */
   readonly start: 'empty' | 'snapshots' | RestoredStart;
   /**
@@ -98,7 +109,7 @@ export interface Manifest extends Writer {
   readonly leaderlessMs: number;
   /**
    * Whether the whole cluster closed cleanly. The next cluster then need not wait for the archive's write lease to
-   * expire, unless it saw the lease being renewed, in which case the closed cluster may only be restarting.
+   * expire, unless the closed cluster may only be restarting (`hasStopped` in `one-writer.ts`).
    */
   readonly isClosed: boolean;
   readonly shards: readonly ShardProgress[];
@@ -121,6 +132,8 @@ export interface LogFacts {
   readonly endCrc: number;
   /** The uncompressed size of its entries. `bytes` in a listing is the stored size. */
   readonly sizeBytes: number;
+  /** The cluster version at `end`. */
+  readonly version: number;
 }
 
 /** The metadata encoded in a snapshot's name. */
@@ -135,6 +148,8 @@ export interface SnapshotFacts {
   readonly parts: number;
   /** The size of all parts. */
   readonly sizeBytes: number;
+  /** The cluster version at `end`. */
+  readonly version: number;
 }
 
 /** A stored log object. */
@@ -174,6 +189,12 @@ export function firstTermOf({ start, term = 0 }: Timeline): number {
   return typeof start === 'string' ? term : start.term;
 }
 
+/** Returns {@link Timeline.formerOwners} for the timeline after `previous`. */
+export function ownersUpTo(previous: Timeline | undefined): string[] {
+  const { formerOwners = [], owner } = previous ?? {};
+  return formerOwners.concat(owner?.clusterId ?? []).slice(-FORMER_OWNERS_MAX);
+}
+
 /** Pads numbers to a fixed width, so that names sort in numeric order. */
 const padded = (value: number, digits = 16): string => String(value).padStart(digits, '0');
 const entryIdText = ({ term, index }: EntryId): string => `${padded(term)}-${padded(index)}`;
@@ -196,16 +217,18 @@ export const folders = {
 export const names = {
   archive: ARCHIVE_ID,
   timeline: (number: number) => `${folders.timelines}${padded(number, 8)}`,
+  timelineCopy: (timeline: number, number: number, beganAtMs: number) =>
+    `${folders.timelines}${padded(timeline, 8)}-${padded(number, 8)}-${beganAtMs}`,
   grant: (timeline: number, clusterId: string) => `grants/${padded(timeline, 8)}-${clusterId}`,
   manifest: (timeline: number, number: number) => `${folders.manifest(timeline)}${padded(number)}`,
   /** A name that sorts after everything under `history/N/`, so that a listing can start at the next number. */
   afterHistory: (timeline: number) => `${historyOf(timeline)}~~`,
   /** Sorts just before the log objects that end at `entryId`. */
   beforeLog: (place: Place, entryId: EntryId) => `${folders.log(place)}${entryIdText(entryId)}`,
-  log: (place: Place, { from, end, wallMs, endCrc, sizeBytes }: LogFacts) =>
-    `${folders.log(place)}${entryIdText(end)}-${from.term}-${from.index}-${wallMs}-${endCrc}-${sizeBytes}`,
-  snapshot: (place: Place, { end, wallMs, endCrc, id, parts, sizeBytes }: SnapshotFacts) =>
-    `${folders.snapshots(place)}${entryIdText(end)}-${wallMs}-${endCrc}-${id}-${parts}-${sizeBytes}`,
+  log: (place: Place, { from, end, wallMs, endCrc, sizeBytes, version }: LogFacts) =>
+    `${folders.log(place)}${entryIdText(end)}-${from.term}-${from.index}-${wallMs}-${endCrc}-${sizeBytes}-${version}`,
+  snapshot: (place: Place, { end, wallMs, endCrc, id, parts, sizeBytes, version }: SnapshotFacts) =>
+    `${folders.snapshots(place)}${entryIdText(end)}-${wallMs}-${endCrc}-${id}-${parts}-${sizeBytes}-${version}`,
   part: (place: Place, id: number, number: number) => `${folders.parts(place)}${id}-${padded(number, 8)}`,
 } as const;
 
@@ -236,14 +259,37 @@ function numbersOf({ name }: StoredObject, count: number): number[] | undefined 
 }
 
 /**
- * Returns the `timelines/N` or `manifest/N` objects in a listing, each with its N. Accepts only zero-padded names,
- * exactly as {@link names} writes them. A stray `timelines/1` sorts last, and would otherwise be mistaken for the
- * newest.
+ * Returns the manifests in a listing, each with its number. Accepts only zero-padded names, exactly as {@link names}
+ * writes them. A stray `manifest/1` sorts last, and would otherwise be mistaken for the newest.
  */
 export function numbered(listing: readonly StoredObject[]): (StoredObject & { readonly number: number })[] {
   return listing
-    .filter(({ name }) => /^(?:timelines\/\d{8}|history\/\d{8}\/manifest\/\d{16})$/.test(name))
+    .filter(({ name }) => /^history\/\d{8}\/manifest\/\d{16}$/.test(name))
     .flatMap((object) => numbersOf(object, 1)?.map((number) => ({ ...object, number })) ?? []);
+}
+
+/** What a listing shows of one timeline. */
+export interface ListedTimeline {
+  readonly number: number;
+  /** By the storage's clock. */
+  readonly beganAtMs: number;
+  /** The objects that contain its record, oldest first. The original, `timelines/N`, has the number 0. */
+  readonly records: (StoredObject & { readonly number: number })[];
+}
+
+/** Returns the timelines in a listing of `timelines/`, oldest first. */
+export function timelinesIn(listing: readonly StoredObject[]): ListedTimeline[] {
+  const timelines: ListedTimeline[] = [];
+  for (const object of listing) {
+    const [, timeline, copy = 0, beganAtMs = object.storedAtMs] =
+      /^timelines\/(\d{8})(?:-(\d{8})-(\d{1,15}))?$/.exec(object.name) ?? [];
+    if (timeline === undefined) continue;
+    const number = Number(timeline);
+    if (timelines.at(-1)?.number !== number)
+      timelines.push({ number, beganAtMs: Number(beganAtMs), records: [] });
+    timelines.at(-1)?.records.push({ ...object, number: Number(copy) });
+  }
+  return timelines;
 }
 
 /** Returns the parts in a listing, each with the id of its snapshot. */
@@ -255,7 +301,7 @@ export function partsIn(listing: readonly StoredObject[]): (StoredObject & { rea
 }
 
 /** Returns the N of each `history/N/…` object in a listing, ignoring snapshot parts and the placeholder manifest 0. */
-export function timelinesIn(listing: readonly StoredObject[]): number[] {
+export function historiesIn(listing: readonly StoredObject[]): number[] {
   const pattern = /^history\/(\d{8})\/(?:manifest\/0*[1-9]|shard-\d+\/(?:log|snapshots)\/\d)/;
   return listing.flatMap(({ name }) => pattern.exec(name)?.slice(1).map(Number) ?? []);
 }
@@ -263,9 +309,17 @@ export function timelinesIn(listing: readonly StoredObject[]): number[] {
 /** Returns the log objects of one shard in a listing. */
 export function logsIn(listing: readonly StoredObject[], { timeline, shard }: Place): LogObject[] {
   return listing.flatMap((object) => {
-    const numbers = numbersOf(object, 7);
-    const [term = 0, index = 0, fromTerm = 0, fromIndex = 0, wallMs = 0, endCrc = 0, sizeBytes = 0] =
-      numbers ?? [];
+    const numbers = numbersOf(object, 8);
+    const [
+      term = 0,
+      index = 0,
+      fromTerm = 0,
+      fromIndex = 0,
+      wallMs = 0,
+      endCrc = 0,
+      sizeBytes = 0,
+      version = 0,
+    ] = numbers ?? [];
     // An object without entries would be its own predecessor.
     if (numbers === undefined || fromIndex >= index || wallMs > limits.dateMsMax) return [];
     if (sizeBytes > LOG_BYTES_MAX) return [];
@@ -280,6 +334,7 @@ export function logsIn(listing: readonly StoredObject[], { timeline, shard }: Pl
       wallMs,
       endCrc,
       sizeBytes,
+      version,
     };
     return names.log(log, log) === object.name ? log : [];
   });
@@ -301,11 +356,12 @@ export function snapshotsIn(listing: readonly StoredObject[], place: Place): Sna
 }
 
 function snapshotOf(object: StoredObject, { timeline, shard }: Place): SnapshotObject | undefined {
-  const numbers = numbersOf(object, 7);
-  const [term = 0, index = 0, wallMs = 0, endCrc = 0, id = 0, parts = 0, sizeBytes = 0] = numbers ?? [];
+  const numbers = numbersOf(object, 8);
+  const [term = 0, index = 0, wallMs = 0, endCrc = 0, id = 0, parts = 0, sizeBytes = 0, version = 0] =
+    numbers ?? [];
   if (numbers === undefined || wallMs > limits.dateMsMax || sizeBytes > parts * OBJECT_BYTES)
     return undefined;
-  const facts = { end: { term, index }, wallMs, endCrc, id, parts, sizeBytes };
+  const facts = { end: { term, index }, wallMs, endCrc, id, parts, sizeBytes, version };
   const snapshot: SnapshotObject = { ...object, ...facts, kind: 'snapshot', timeline, shard };
   return names.snapshot(snapshot, snapshot) === object.name ? snapshot : undefined;
 }

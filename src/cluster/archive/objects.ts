@@ -3,11 +3,14 @@ import { crc32 } from 'node:zlib';
 import { tagged, tagOf } from '../../base/error-tags.js';
 import { HoldfastError } from '../../base/errors.js';
 import type { Shape } from '../../base/json-shape.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
+import { messageOf } from '../../base/kinds.js';
 import { native } from '../../native/addon.js';
 import {
   bytesMaxOf,
+  FORMAT,
   folders,
+  historiesIn,
+  type ListedTimeline,
   logSizeOf,
   type Manifest,
   names,
@@ -15,11 +18,21 @@ import {
   type Timeline,
   timelinesIn,
 } from './layout.js';
-import { MANIFEST, parseJson, timelineShape } from './shapes.js';
+import {
+  ARCHIVE_IDENTITY,
+  type ArchiveIdentity,
+  MANIFEST,
+  parseJson,
+  timelineShape,
+  WITH_IDENTITY,
+} from './shapes.js';
 import type { ObjectStorage } from './storage/storage.js';
 
 /** Each object ends with a line of eight hexadecimal digits, so that the small ones remain readable text. */
 export const CHECKSUM_BYTES = 10;
+
+/** How many copies of a record are tried. A timeline has three at most, but a forged archive can list millions. */
+const COPIES_MAX = 4;
 
 /** A manifest as read from the archive, with its sequence number and the storage's timestamp. */
 export interface StoredManifest extends Manifest {
@@ -37,12 +50,17 @@ export function archiveDamage(message: string): HoldfastError {
   return tagged('damaged', archiveError(message));
 }
 
+/** B10: whether an error is an {@link archiveDamage}. Nothing else may lead to a repair, a fallback or advice to give up data. */
+export function isDamage(error: unknown): boolean {
+  return tagOf(error) === 'damaged';
+}
+
 /**
  * Appends `remedy` to an {@link archiveDamage}, and returns any other error unchanged. Remedies give up data, which would
  * be wrong if the storage has merely denied access to an intact object.
  */
 export function withRemedy(error: unknown, remedy: string): unknown {
-  if (tagOf(error) !== 'damaged') return error;
+  if (!isDamage(error)) return error;
   return Object.assign(archiveDamage(`${messageOf(error)}. ${remedy}`), { problem: problemOf(error) });
 }
 
@@ -53,7 +71,7 @@ export function problemOf(error: unknown): string {
 
 /** For `catch`: turns the error for a damaged object into undefined. */
 export function unlessDamaged(error: unknown): undefined {
-  if (codeOf(error) !== 'ARCHIVE') throw error;
+  if (!isDamage(error)) throw error;
 }
 
 /** The remedy for an object that a restore needs, and that is missing or damaged. */
@@ -69,6 +87,20 @@ export function timelineError(error: unknown, hasEarlier: boolean): unknown {
     error,
     hasEarlier ? PUT_BACK_OR_REWIND : 'Put it back, or keep this archive and use an empty archive elsewhere',
   );
+}
+
+/** Returns the first intact one of several copies. If there is none, rejects if one is damaged. */
+async function firstIntact<T>(reads: readonly (() => Promise<T | undefined>)[]): Promise<T | undefined> {
+  let damage: unknown;
+  for (const read of reads) {
+    const value = await read().catch((error) => {
+      damage ??= error;
+      return unlessDamaged(error);
+    });
+    if (value !== undefined) return value;
+  }
+  if (damage !== undefined) throw damage;
+  return undefined;
 }
 
 /** The objects of the archive with the id `id`. */
@@ -146,22 +178,79 @@ export class Objects {
     throw archiveDamage(`${this.location}/${name} is damaged: ${parsed.reason}`);
   }
 
-  /** Reads the metadata record of timeline `number`. Rejects with `ARCHIVE` if it is missing or damaged. */
+  /** B11: reads `archive-id`, or else its copy in a timeline. Call it on objects with an empty id. */
+  findIdentity(): Promise<ArchiveIdentity | undefined> {
+    const read = async (name: string) => {
+      const bytes = await this.storage.get(name);
+      const parsed = bytes && parseJson(bytes.subarray(0, -CHECKSUM_BYTES), WITH_IDENTITY);
+      // The checksum covers the id, so it can only be verified with the id that the record claims.
+      const id = parsed && 'value' in parsed ? parsed.value.archive.id : '';
+      return (await new Objects(this.storage, this.location, id).findJson(name, WITH_IDENTITY))?.archive;
+    };
+    return firstIntact([
+      () => this.findJson(names.archive, ARCHIVE_IDENTITY),
+      async () => this.#readAnyRecord(await this.timelines(), read),
+    ]);
+  }
+
+  /** Lists the timelines, oldest first. */
+  async timelines(): Promise<ListedTimeline[]> {
+    return timelinesIn(await this.storage.list(folders.timelines));
+  }
+
+  /** B11: reads `timelines/N`, or else a copy. Resolves to undefined if all are missing; rejects if all are damaged. */
+  findTimeline(number: number): Promise<Timeline | undefined> {
+    const read = (name: string) => this.findJson(name, timelineShape(number));
+    return firstIntact([
+      () => read(names.timeline(number)),
+      async () =>
+        this.#readAnyRecord(
+          (await this.timelines()).filter((one) => one.number === number),
+          read,
+        ),
+    ]);
+  }
+
+  async #readAnyRecord<T>(
+    timelines: readonly ListedTimeline[],
+    read: (name: string) => Promise<T | undefined>,
+  ): Promise<T | undefined> {
+    const records = timelines
+      .flatMap(({ records }) => records)
+      .slice(-COPIES_MAX)
+      .reverse();
+    const value = await firstIntact(
+      records.map(
+        ({ name }) =>
+          () =>
+            read(name),
+      ),
+    );
+    if (value === undefined && records[0] !== undefined) throw this.#replaced(records[0].name);
+    return value;
+  }
+
+  /** Returns the error for an object that the writer has replaced since it was listed. `IO` marks that as retryable. */
+  #replaced(name: string): HoldfastError {
+    return new HoldfastError('IO', `${this.location}/${name} was just replaced`);
+  }
+
+  /** Like {@link findTimeline}, but a missing timeline counts as damage. */
   async timeline(number: number): Promise<Timeline> {
-    const timeline = await this.findJson(names.timeline(number), timelineShape(number));
+    const timeline = await this.findTimeline(number);
     if (timeline === undefined) throw archiveDamage(`${this.location}/${names.timeline(number)} is missing`);
     return timeline;
   }
 
   /** Returns the newest timeline's metadata and when it was stored, or undefined if the archive is empty. */
   async newestTimeline(): Promise<{ readonly timeline: Timeline; readonly storedAtMs: number } | undefined> {
-    const all = numbered(await this.storage.list(folders.timelines));
+    const all = await this.timelines();
     const newest = all.at(-1);
     if (newest === undefined) return undefined;
     const timeline = await this.timeline(newest.number).catch((error) => {
       throw timelineError(error, all.length > 1);
     });
-    return { timeline, storedAtMs: newest.storedAtMs };
+    return { timeline, storedAtMs: newest.beganAtMs };
   }
 
   /**
@@ -169,12 +258,12 @@ export class Objects {
    * any. Either the record was lost, or the archive was emptied and a cluster kept uploading briefly before it noticed.
    */
   async lostTimeline(present: number): Promise<number | undefined> {
-    const last = timelinesIn(await this.storage.list(folders.histories, names.afterHistory(present))).at(-1);
+    const last = historiesIn(await this.storage.list(folders.histories, names.afterHistory(present))).at(-1);
     if (last === undefined) return undefined;
     // Backup objects without a `timelines/N` record may belong to a cluster that started after the caller's read. A
     // cluster stores that record before any upload, so list the records again: if there is no new one, it really is
     // lost.
-    const begun = numbered(await this.storage.list(folders.timelines)).at(-1)?.number ?? 0;
+    const begun = (await this.timelines()).at(-1)?.number ?? 0;
     return begun > present ? undefined : last;
   }
 
@@ -191,7 +280,44 @@ export class Objects {
    */
   async putTimeline(timeline: Timeline): Promise<boolean> {
     await this.put(names.manifest(timeline.number, 0), new Uint8Array());
-    return this.putJson(names.timeline(timeline.number), timeline);
+    const record = { ...timeline, archive: { format: FORMAT, id: this.id } };
+    if (!(await this.putJson(names.timeline(timeline.number), record))) return false;
+    // The timeline exists now, so the caller must not see a failure. The writer's upkeep retries the copy.
+    await this.renewTimeline(timeline.number, 0).catch(() => {});
+    return true;
+  }
+
+  /**
+   * B11: stores a copy of a timeline's record, unless two intact ones were stored at `sinceMs` or later. Then deletes
+   * the surplus copies. The original stays, because its name keeps other clusters from claiming the number.
+   */
+  async renewTimeline(timeline: number, sinceMs: number): Promise<void> {
+    const { beganAtMs = 0, records = [] } =
+      (await this.timelines()).find(({ number }) => number === timeline) ?? {};
+    const intact = [];
+    for (const record of records.slice(-COPIES_MAX)) {
+      const content = await this.find(record.name).catch(unlessDamaged);
+      if (content !== undefined) intact.push({ ...record, content });
+    }
+    const kept = intact.at(-1);
+    if (kept === undefined || intact.filter(({ storedAtMs }) => storedAtMs >= sinceMs).length >= 2) return;
+    await this.put(names.timelineCopy(timeline, (records.at(-1)?.number ?? 0) + 1, beganAtMs), kept.content);
+    const surplus = records.filter(({ number }) => number !== 0 && number !== kept.number);
+    if (surplus.length > 0) await this.storage.delete(surplus.map(({ name }) => name));
+  }
+
+  /** Like {@link newestManifest}, but resolves to the error if the manifest is lost or damaged. */
+  async manifestOrDamage(
+    timeline: number,
+  ): Promise<{ readonly manifest?: StoredManifest | undefined; readonly damage?: unknown }> {
+    const read = () => this.newestManifest(timeline);
+    try {
+      // Retry once: a running cluster replaces its manifest periodically, which can happen between our listing and our
+      // download, but not twice in a row.
+      return { manifest: await read().catch(read) };
+    } catch (damage) {
+      return unlessDamaged(damage) ?? { damage };
+    }
   }
 
   /**
@@ -214,10 +340,7 @@ export class Objects {
     const manifest = await this.findJson(newest.name, MANIFEST).catch((error) => {
       throw withRemedy(error, PUT_BACK_OR_REWIND);
     });
-    // The uploading cluster has replaced this manifest with a newer one since the listing. `IO` marks that as
-    // retryable.
-    if (manifest === undefined)
-      throw new HoldfastError('IO', `${this.location}/${newest.name} was just replaced`);
+    if (manifest === undefined) throw this.#replaced(newest.name);
     return { ...manifest, number: newest.number, storedAtMs: newest.storedAtMs };
   }
 }

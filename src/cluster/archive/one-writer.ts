@@ -63,6 +63,8 @@ export interface Claimant {
 export type Foreign =
   /** A restore, `holdfast recover` or a rewind has superseded this store's data in the archive. */
   | 'successor'
+  /** The archive has another branch of this store's history, as after failing back to a former bucket. */
+  | 'diverged'
   /** The archive was written under this cluster's id, but has writes that this store does not have. */
   | 'copy'
   /** The archive was written under this cluster's id, but its manifest is unreadable. */
@@ -148,13 +150,19 @@ function judgeOther(
     const patient = { ...claimant, renewals: Math.max(1, claimant.renewals) };
     return manifest?.runId === clusterId ? begin : afterWriter(state, patient, SILENT_INTERVALS, begin);
   }
-  // Tell whether the archive's newest backups supersede this store's data. A restore, a rewind and `holdfast recover`
-  // all keep `hashSecret`, so an equal secret means related data. A store restored with `backup.readOnly` never wrote
-  // to the archive, so nothing there supersedes it.
-  const isRelated = newest.hashSecret === bootstrap.hashSecret;
+  // A restore, a rewind and `holdfast recover` all keep `hashSecret`, so an equal secret means related data. A store
+  // restored with `backup.readOnly` never wrote to the archive, so nothing there supersedes it.
   const isReadOnlyCopy = origin?.archiveId === archiveId && claim === undefined;
-  const isLater = next >= (claim?.timeline ?? 0) && !isReadOnlyCopy;
-  return { kind: 'foreign', why: isRelated && isLater ? 'successor' : 'stranger' };
+  if (newest.hashSecret !== bootstrap.hashSecret || isReadOnlyCopy)
+    return { kind: 'foreign', why: 'stranger' };
+  // Related data need not be newer. The archive has only continued from this store if this store once wrote to it.
+  return { kind: 'foreign', why: newest.formerOwners?.includes(clusterId) ? 'successor' : 'diverged' };
+}
+
+/** B5: returns why a store with this verdict must not start, if another cluster has continued its history. */
+export function supersededBy(verdict: Verdict): 'successor' | 'diverged' | undefined {
+  const why = verdict.kind === 'foreign' && verdict.why;
+  return why === 'successor' || why === 'diverged' ? why : undefined;
 }
 
 /**
@@ -173,7 +181,11 @@ function afterWriter(state: ArchiveState, claimant: Claimant, intervals: number,
 
 function hasStopped(state: ArchiveState, { bootstrap, directoryId, knowsRun, renewals }: Claimant): boolean {
   const [{ manifest }, writer] = [state, writerOf(state)];
-  if (writer === undefined || (hasClosed(manifest) && renewals === 0)) return true;
+  if (writer === undefined) return true;
+  // A store with `dir` keeps its data when it closes, as in every deploy. If an empty process restored the archive
+  // meanwhile, that store would be refused at its next start.
+  const mayRestart = renewals > 0 || (bootstrap === undefined && writer.directoryId !== undefined);
+  if (hasClosed(manifest) && !mayRestart) return true;
   // The lease holder reports that it has long had no Raft leader for shard 0, so it is in a minority. The rest
   // of its cluster, or a cluster that `holdfast recover` made from it, need not wait for the lease to expire.
   if (

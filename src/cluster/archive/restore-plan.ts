@@ -11,7 +11,7 @@ import {
   type Place,
   type Timeline,
 } from './layout.js';
-import { archiveError, type Objects, PUT_BACK_OR_REWIND, unlessDamaged } from './objects.js';
+import { archiveDamage, type Objects, PUT_BACK_OR_REWIND, unlessDamaged } from './objects.js';
 
 /** The timeline whose newest state a restore loads, with its last manifest. */
 export interface Source {
@@ -40,6 +40,18 @@ export async function newestState(
   const points = await completeTips(objects, source.timeline, source.manifest);
   const start = startAt(points, source.manifest, source.skippedTerm);
   return source.timeline === present ? start : { ...start, skippedTimeline: present.number };
+}
+
+/** B7: returns the cluster version of the state at `points`. The cluster may have upgraded since `timeline` began. */
+export async function versionAt(
+  objects: Objects,
+  timeline: Timeline,
+  points: readonly RestorePoint[],
+): Promise<number> {
+  const histories = ShardHistory.ofShards(objects, timeline.shards);
+  const chains = await Promise.all(points.map((point, shard) => histories[shard]?.stepsTo(point)));
+  const versions = chains.map((steps) => steps?.findLast((step) => 'version' in step)?.version ?? 0);
+  return Math.max(timeline.version, ...versions);
 }
 
 /**
@@ -161,7 +173,7 @@ async function incomplete(objects: Objects, history: ShardHistory, timeline: Tim
   const where = `shard ${shard} in timeline ${number} of ${objects.location}`;
   const good = await history.newestRestorable(number);
   if (good === undefined && history.missingTimeline !== undefined)
-    return archiveError(
+    return archiveDamage(
       `${lostBaseText(objects, { shard, timeline: number }, history.missingTimeline)}. Otherwise use another archive`,
     );
   if (good === undefined) {
@@ -171,13 +183,13 @@ async function incomplete(objects: Objects, history: ShardHistory, timeline: Tim
         : '';
     const remedy =
       'If the store still has its data, start it with that. Or choose an earlier timeline N with `holdfast backups list`, and run `holdfast backups rewind --timeline N --latest`. Or use another archive';
-    return archiveError(`${where} has no complete snapshot${cause}. ${remedy}`);
+    return archiveDamage(`${where} has no complete snapshot${cause}. ${remedy}`);
   }
   const times = (await history.stepsTo(good))?.map((step) => ('wallMs' in step ? step.wallMs : 0));
   const wallMs = times?.findLast((time) => time > 0);
   const until =
     wallMs === undefined ? 'is not usable' : `is complete only until ${new Date(wallMs).toISOString()}`;
-  return archiveError(
+  return archiveDamage(
     `${where} is missing writes that the cluster made, and ${until}. ${PUT_BACK_OR_REWIND}`,
   );
 }

@@ -1,7 +1,6 @@
 /** Deletes objects that no state within the retention period needs. Always keeps the newest restorable state (B9). */
 
-import { tagged, tagOf } from '../../base/error-tags.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
+import { messageOf } from '../../base/kinds.js';
 import type { RestorePoint } from '../../disk/archive-origin.js';
 import { deleteAbandonedParts, type Lifetime } from './abandoned-parts.js';
 import { isBase, ShardHistory } from './history.js';
@@ -10,7 +9,6 @@ import {
   firstTermOf,
   folders,
   type LogObject,
-  names,
   newestEntryId,
   numbered,
   type Place,
@@ -19,7 +17,7 @@ import {
   type SnapshotObject,
   type Timeline,
 } from './layout.js';
-import { archiveError, type Objects, unlessDamaged, withRemedy } from './objects.js';
+import { archiveDamage, type Objects, unlessDamaged, withRemedy } from './objects.js';
 import { lostBaseText } from './restore-plan.js';
 import type { StoredObject } from './storage/storage.js';
 
@@ -50,11 +48,10 @@ export async function prune(
   retentionMs: number,
   nowMs: number,
 ): Promise<void> {
-  const lifetimes = numbered(await objects.storage.list(folders.timelines)).map(
-    ({ number, storedAtMs }, at, all): Lifetime => ({
-      number,
-      beganAtMs: storedAtMs,
-      endedAtMs: all[at + 1]?.storedAtMs ?? Number.POSITIVE_INFINITY,
+  const lifetimes = (await objects.timelines()).map(
+    (listed, at, all): Lifetime => ({
+      ...listed,
+      endedAtMs: all[at + 1]?.beganAtMs ?? Number.POSITIVE_INFINITY,
     }),
   );
   if (lifetimes.at(-1)?.number !== owned) return;
@@ -81,8 +78,7 @@ async function readTimelines(objects: Objects, lifetimes: readonly Lifetime[]): 
     try {
       return { ...(await objects.timeline(lifetime.number)), ...lifetime };
     } catch (error) {
-      if (codeOf(error) !== 'ARCHIVE') throw error;
-      return { number: lifetime.number, error };
+      return unlessDamaged(error) ?? { number: lifetime.number, error };
     }
   };
   const timelines = [];
@@ -92,9 +88,9 @@ async function readTimelines(objects: Objects, lifetimes: readonly Lifetime[]): 
 }
 
 function damageError({ number, error }: Damaged): unknown {
-  const remedy = `Put it back. Or, if \`holdfast backups verify\` says that a restore would succeed, move it and ${folders.history(number)} out of the archive`;
+  const remedy = `Put it back. Or, if \`holdfast backups verify\` says that a restore would succeed, move it, its copies and ${folders.history(number)} out of the archive`;
   const text = `${messageOf(error)}, so the backups up to timeline ${number} do not expire`;
-  return withRemedy(tagged(tagOf(error), archiveError(text)), remedy);
+  return withRemedy(archiveDamage(text), remedy);
 }
 
 /**
@@ -199,7 +195,7 @@ export class Expiry {
    * on it may be deleted.
    */
   #lostBase(place: Place, parent: number): Error {
-    return archiveError(
+    return archiveDamage(
       `${lostBaseText(this.#objects, place, parent)}. No expired backup is deleted meanwhile`,
     );
   }
@@ -246,11 +242,11 @@ export class Expiry {
   async #deleteTimelines(unused: readonly Dated[]): Promise<void> {
     if (unused.length === 0) return;
     const spared = await this.#withHighestTerm([...unused, ...this.#timelines.slice(-1)]);
-    for (const { number } of unused.filter((timeline) => timeline !== spared)) {
+    for (const { number, records } of unused.filter((timeline) => timeline !== spared)) {
       const listing = await this.#objects.storage.list(folders.history(number));
       const rest = [...partsIn(listing), ...numbered(listing)].map(({ name }) => name);
       // Delete `timelines/N` last: after an interruption, the next pass finds the remaining objects only through it.
-      if (!(await this.#delete([rest, [names.timeline(number)]]))) return;
+      if (!(await this.#delete([rest, records.map(({ name }) => name).reverse()]))) return;
     }
   }
 
@@ -277,7 +273,7 @@ export class Expiry {
   async #delete(batches: readonly string[][]): Promise<boolean> {
     const { storage } = this.#objects;
     if (batches.every((batch) => batch.length === 0)) return true;
-    const present = numbered(await storage.list(folders.timelines)).at(-1);
+    const present = (await this.#objects.timelines()).at(-1);
     if (present?.number !== this.#timelines.at(-1)?.number) return false;
     for (const batch of batches) if (batch.length > 0) await storage.delete(batch);
     return true;

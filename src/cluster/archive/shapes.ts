@@ -1,6 +1,6 @@
 /**
  * Validates the JSON objects of an archive. Their checksums only detect accidents, so the content is untrusted input.
- * `Objects.findJson` is the only code that parses them, and it requires one of these shapes.
+ * `Objects` is the only code that parses them, and it requires one of these shapes.
  */
 import {
   boolean,
@@ -52,7 +52,16 @@ export const APPLIED = objectOf<ShardProgress['applied']>({
 });
 
 /** The content of `archive-id`. */
-export const ARCHIVE_IDENTITY = objectOf<{ format: number; id: string }>({ format: count, id: ID });
+export interface ArchiveIdentity {
+  readonly format: number;
+  readonly id: string;
+}
+
+/** The shape of an {@link ArchiveIdentity}. */
+export const ARCHIVE_IDENTITY = objectOf<ArchiveIdentity>({ format: count, id: ID });
+
+/** The part of a timeline's record that stands in for a lost `archive-id`. */
+export const WITH_IDENTITY = objectOf<{ archive: ArchiveIdentity }>({ archive: ARCHIVE_IDENTITY });
 
 /** The content of a manifest. */
 export const MANIFEST = objectOf<Manifest>({
@@ -68,6 +77,7 @@ export const MANIFEST = objectOf<Manifest>({
 const TIMELINE = objectOf<Timeline>({
   number: count,
   owner: optional(objectOf<NonNullable<Timeline['owner']>>({ ...WRITER, clusterId: ID })),
+  formerOwners: optional(listOf(ID)),
   start: either(oneOf('empty', 'snapshots'), RESTORED_START),
   term: optional(count),
   shards: count,

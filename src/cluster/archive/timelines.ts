@@ -1,10 +1,17 @@
 import type { RestorePoint } from '../../disk/archive-origin.js';
 import { nextRollCallTerm } from '../../raft/generation.js';
 import { ShardHistory } from './history.js';
-import { firstTermOf, folders, names, newestEntryId, numbered, objectsIn, type Timeline } from './layout.js';
+import {
+  firstTermOf,
+  folders,
+  names,
+  newestEntryId,
+  objectsIn,
+  ownersUpTo,
+  type Timeline,
+} from './layout.js';
 import { archiveError, type Objects, type StoredManifest, timelineError, unlessDamaged } from './objects.js';
 import { sourceOf, startAt } from './restore-plan.js';
-import { timelineShape } from './shapes.js';
 import type { StoredObject } from './storage/storage.js';
 
 /** A timeline, with its start time by the storage's clock and its last manifest. */
@@ -65,26 +72,16 @@ export class Timelines {
     const damaged = new Map<number, unknown>();
     let damage: unknown;
     let highest = 0;
-    for (const { number, storedAtMs } of numbered(await objects.storage.list(folders.timelines))) {
+    for (const { number, beganAtMs: storedAtMs } of await objects.timelines()) {
       highest = number;
-      const timeline = await objects
-        .findJson(names.timeline(number), timelineShape(number))
-        .catch((error) => {
-          damaged.set(number, error);
-          return unlessDamaged(error);
-        });
+      const timeline = await objects.findTimeline(number).catch((error) => {
+        damaged.set(number, error);
+        return unlessDamaged(error);
+      });
       // The `timelines/N` record is either damaged, or retention has deleted it since the listing.
       if (timeline === undefined) continue;
-      damage = undefined;
-      // Retry once: a running cluster replaces its manifest periodically, which can happen between our listing and our
-      // download, but not twice in a row.
-      const manifest = await objects
-        .newestManifest(number)
-        .catch(() => objects.newestManifest(number))
-        .catch((error) => {
-          damage = error;
-          return unlessDamaged(error);
-        });
+      const { manifest, damage: ofManifest } = await objects.manifestOrDamage(number);
+      damage = ofManifest;
       const ofOwner = manifest && { ...manifest, storedAtMs: manifest.renewedAtMs ?? manifest.storedAtMs };
       all.push({ timeline, storedAtMs, manifest: ofOwner });
     }
@@ -127,7 +124,8 @@ export class Timelines {
     const { shards, limits, version, hashSecret, logId } = timeline;
     const number = this.#next;
     const start = startAt(points, manifest, await this.#highestTerm());
-    const next = { number, start, version, shards, limits, hashSecret, logId };
+    const formerOwners = ownersUpTo(this.present.timeline);
+    const next = { number, formerOwners, start, version, shards, limits, hashSecret, logId };
     if (await this.objects.putTimeline(next)) return next;
     throw archiveError(
       `another process has just created timeline ${number} of ${this.objects.location}, so nothing was changed. See \`holdfast backups list\``,

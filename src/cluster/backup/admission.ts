@@ -11,12 +11,12 @@ import { electorateOf } from '../../raft/configuration.js';
 import type { Milliseconds } from '../../raft/types.js';
 import type { ArchiveCalls } from '../archive/archive.js';
 import { compareEntryIds } from '../archive/layout.js';
-import { type ArchiveState, requiredEntryId } from '../archive/one-writer.js';
+import { type ArchiveState, requiredEntryId, supersededBy } from '../archive/one-writer.js';
 import type { Clock } from '../clock.js';
 import { timeOf } from '../entry-payload.js';
 import type { ArchiveWait, Bootstrapped } from '../protocol.js';
 import type { Ownership } from './ownership.js';
-import { whyNotStarted } from './ownership-messages.js';
+import { type Continued, whyNotStarted } from './ownership-messages.js';
 import { LISTEN_MS } from './restore.js';
 import type { UploadedShard } from './uploader.js';
 
@@ -38,10 +38,9 @@ export interface AdmissionDeps {
 
 /**
  * The outcome of an {@link Admission}. `lost`: this cluster was bootstrapped from the archive, but another cluster
- * claimed the archive first. `successor`: the store's data has since been restored, recovered or rewound. `copy`: the
- * archive has newer writes from another copy of this directory.
+ * claimed the archive first. Otherwise the archive has continued without this store.
  */
-export type Decision = 'serve' | 'lost' | 'successor' | 'copy';
+export type Decision = 'serve' | 'lost' | Continued;
 
 /** Decides at startup whether the shards may run, or another store has superseded their data in the archive. */
 export class Admission {
@@ -101,8 +100,7 @@ export class Admission {
     const { state, verdict, failure } = ownership;
     if (state === undefined || verdict === undefined)
       return failure !== undefined || clock.now() - this.#loadedAtMs >= PROMPT_MS ? 'serve' : undefined;
-    if (verdict.kind === 'foreign' && verdict.why === 'successor') return 'successor';
-    return verdict.kind === 'wait' && this.#isOldCopy(state) ? 'copy' : 'serve';
+    return verdict.kind === 'wait' && this.#isOldCopy(state) ? 'copy' : (supersededBy(verdict) ?? 'serve');
   }
 
   /**
@@ -149,9 +147,13 @@ export class Admission {
     const { archiveId, newest } = state;
     const ownMs = Math.max(...shards.map(lastWriteOf));
     const chains = Array.from({ length: newest.shards }, (_, shard) =>
-      archive.chain(archiveId, { timeline: newest.number, shard }).catch(() => undefined),
+      archive.chain(archiveId, { timeline: newest.number, shard }),
     );
-    const archivedMs = Math.max(...(await Promise.all(chains)).map((chain) => chain?.untilMs ?? 0));
+    // B10: an unreadable shard may have the last write, so the time is then unknown.
+    const archivedMs = Math.max(
+      0,
+      ...(await Promise.all(chains).catch(() => [])).map(({ untilMs = 0 }) => untilMs),
+    );
     return whyNotStarted(options, state, bootstrapped.bootstrap.clusterId, decision, { ownMs, archivedMs });
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Implements the `backup` option on the shard worker (rules B1 to B9). {@link Backups} wires up these components:
+ * Implements the `backup` option on the shard worker (rules B1 to B11). {@link Backups} wires up these components:
  *
  *     before bootstrap       BootstrapCheck    reads the archive, and waits for the previous uploader to stop
  *     before a shard opens   Restore          loads the restore point named in the `BootstrapRecord`
@@ -106,7 +106,8 @@ export class Backups {
     const archive = options && this.#archive && { calls: this.#archive.calls, location: options.archive };
     this.restore = new Restore({ archive, clock, emit, onChange, signal: this.#ending.signal });
     if (options === undefined || archive === undefined) return;
-    const directoryId = settings.dir === undefined ? undefined : deps.directoryIdOf(settings.dir);
+    const directoryId =
+      settings.dir === undefined ? undefined : (deps.directoryIdOf(settings.dir) ?? deps.runId);
     const shared = {
       ...deps,
       archive: archive.calls,

@@ -173,7 +173,8 @@ export class BootstrapCheck implements RollCallArchive {
 
   /**
    * Adds the plan that {@link mayBootstrap} has read to the record of a new cluster. The cluster inherits the archived
-   * `hashSecret`, because replay depends on the same key order.
+   * `hashSecret`, because replay depends on the same key order. It also inherits the cluster version, so that a restore
+   * into a new release leaves the rollback window open (rule V4).
    */
   complete(bootstrap: BootstrapRecord): BootstrapRecord {
     const plan = this.#plan;
@@ -183,6 +184,7 @@ export class BootstrapCheck implements RollCallArchive {
       ...bootstrap,
       origin: plan.origin,
       hashSecret: plan.timeline?.hashSecret ?? bootstrap.hashSecret,
+      version: Math.max(plan.timeline?.version ?? bootstrap.version, this.#deps.versions.oldest),
     };
   }
 

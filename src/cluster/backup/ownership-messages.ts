@@ -4,6 +4,9 @@ import { archiveArguments, type CheckedBackupOptions } from '../../options/backu
 import { type ArchiveState, type Foreign, grantIdOf, writerOf } from '../archive/one-writer.js';
 import { type BackupPeers, SAME_ARCHIVE } from './peers.js';
 
+/** The ways in which an archive can have continued a store's history without that store. */
+export type Continued = Extract<Foreign, 'successor' | 'diverged' | 'copy'>;
+
 /**
  * Returns why uploads to an empty archive have not started, if a voter uses a different archive or none. A process
  * cannot tell a rollout of a new `backup.archive` from a permanent mismatch, so the message covers both.
@@ -38,10 +41,10 @@ export function whyNotWriter(
   const text = `nothing is uploaded to ${options.archive}, because`;
   const takeOver = takeOverCommand(options, state, clusterId);
   const { name } = writerOf(state) ?? {};
-  if (why === 'successor' || why === 'copy')
-    return `${text} ${whoHasContinued(state, why)}. ${choice(takeOver)}`;
+  if (why === 'successor' || why === 'diverged' || why === 'copy')
+    return `${text} ${whoHasContinued(state, why)}. ${howToChoose(why)}. ${replacing(takeOver)}`;
   if (why === 'damaged')
-    return `${text} its last writer is unknown: ${state.damage}. If you cannot make that object readable again, and no copy of this store runs, ${takeOver}`;
+    return `${text} its last writer is unknown: ${state.damage}. If you cannot put that object back, and no copy of this store runs, ${takeOver}`;
   if (why === 'stranger') {
     const owner =
       name === undefined ? 'another store, and was rewound' : `another cluster, which includes peer ${name}`;
@@ -58,7 +61,7 @@ export function whyNotStarted(
   options: CheckedBackupOptions,
   state: ArchiveState,
   clusterId: string,
-  why: 'successor' | 'copy',
+  why: Continued,
   lastWrites: { readonly ownMs: number | undefined; readonly archivedMs: number | undefined },
 ): string {
   const [own, archived] = [lastWrites.ownMs, lastWrites.archivedMs].map((ms) =>
@@ -69,23 +72,27 @@ export function whyNotStarted(
   // A related archive need not be newer, as after failing back to a former bucket. Only a rewind is older on purpose.
   const isAhead =
     writerOf(state) !== undefined && (lastWrites.ownMs ?? 0) > (lastWrites.archivedMs || Infinity);
-  const advice = isAhead
-    ? `This directory has the later write, so keep it. ${replacing(takeOver)}`
-    : choice(takeOver);
-  return `this store does not start with ${options.archive}, because ${whoHasContinued(state, why)}. ${times}. ${advice}. If this is a copy for a test, give it another archive, or backup.readOnly`;
+  const advice = isAhead ? 'This directory has the later write, so keep it' : howToChoose(why);
+  return `this store does not start with ${options.archive}, because ${whoHasContinued(state, why)}. ${times}. ${advice}. ${replacing(takeOver)}. If this is a copy for a test, give it another archive, or backup.readOnly`;
 }
 
 /** Returns the clause of a message that says what has superseded this store's data in the archive. */
-export function whoHasContinued(state: ArchiveState, why: 'successor' | 'copy'): string {
+export function whoHasContinued(state: ArchiveState, why: Continued): string {
   const { name } = writerOf(state) ?? {};
   if (name === undefined) return 'it was rewound';
+  if (why === 'diverged')
+    return `it has another branch of this store's history, from peer ${name}, and no record of uploads from this store`;
   return why === 'copy'
     ? `it has newer writes than this store, from peer ${name} with another copy of this directory`
     : `peer ${name} has restored or recovered this store's data, and has continued from there`;
 }
 
-const choice = (takeOver: string): string =>
-  `If \`holdfast backups list\` shows that the archive has the data that you need, stop all peers, move their directories aside, and start them again. ${replacing(takeOver)}`;
+/** Returns the advice for choosing between the data of this store and that of the archive. */
+export function howToChoose(why: Continued): string {
+  return why === 'diverged'
+    ? 'Either side may have writes that the other is missing, so keep the directories, and compare with `holdfast backups list`'
+    : 'If `holdfast backups list` shows that the archive has the data that you need, stop all peers, move their directories aside, and start them again';
+}
 
 const replacing = (takeOver: string): string =>
   `To replace the backup with the data of this store, stop the other one if it runs, and ${takeOver}`;

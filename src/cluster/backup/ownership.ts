@@ -1,13 +1,11 @@
 /** Polls the archive's exclusive write lease, and acquires it when `judge` allows that (rule B4). */
 
-import { codeOf } from '../../base/kinds.js';
 import type { BootstrapRecord } from '../../disk/identity.js';
 import type { CheckedBackupOptions } from '../../options/backup.js';
 import { versionOf } from '../../raft/configuration.js';
 import type { Milliseconds, Term } from '../../raft/types.js';
 import type { ArchiveCalls, Target } from '../archive/archive.js';
 import { MANIFEST_INTERVALS, names, type Timeline, type Writer } from '../archive/layout.js';
-import { unlessDamaged } from '../archive/objects.js';
 import {
   type ArchiveState,
   type Claimant,
@@ -84,8 +82,6 @@ export class Ownership {
   #target: Target | undefined;
   /** Whether the last read has missed a manifest that a peer had seen before that read began. */
   #hasMissedManifest = false;
-  /** Whether a repair of the damaged `timelines/N` object has started but not completed. */
-  #isRepairing = false;
 
   constructor(deps: OwnershipDeps) {
     this.#deps = deps;
@@ -223,7 +219,7 @@ export class Ownership {
     const beganAtMs = clock.now();
     const { target, manifestNumber: before = 0 } = this;
     const { manifestNumber: seenByPeer = 0 } = peers.aheadOf(target, this.manifestNumber) ?? {};
-    const state = await this.#readOrRepair(clusterId).catch((error) => {
+    const state = await archive.readState(clusterId).catch((error) => {
       this.watch.interrupt();
       throw error;
     });
@@ -246,30 +242,6 @@ export class Ownership {
     if (!isWaiting || !this.watch.needsClock || options.readOnly) return;
     this.watch.setClock(await archive.now().catch(() => undefined));
     this.#judge();
-  }
-
-  /**
-   * Reads who holds the archive's write lease. If that fails with `ARCHIVE`, tries to rewrite the metadata record of
-   * this cluster's backups (`timelines/N`) from memory. Rejects even after a successful repair, so that the damage is
-   * reported. The next read shows whether it is fixed.
-   */
-  async #readOrRepair(clusterId: string | undefined): Promise<ArchiveState> {
-    // A repair deletes the damaged `timelines/N` record, then stores it again. If that put failed, finish the repair
-    // first: a new read would replace the cached one (`#state`), which holds the record's only intact copy.
-    if (this.#isRepairing) await this.#repairTimeline();
-    return this.#deps.archive.readState(clusterId).catch(async (error) => {
-      if (codeOf(error) === 'ARCHIVE') await this.#repairTimeline().catch(() => {});
-      throw error;
-    });
-  }
-
-  async #repairTimeline(): Promise<void> {
-    const { archive, writer } = this.#deps;
-    const [target, timeline] = [this.target, this.#state?.newest];
-    this.#isRepairing = true;
-    if (target !== undefined && timeline !== undefined)
-      await archive.repairTimeline(target.archiveId, timeline, writer.runId).catch(unlessDamaged);
-    this.#isRepairing = false;
   }
 
   #knowsRun(runId: string): boolean {

@@ -7,7 +7,7 @@ import { native } from '../../native/addon.js';
 import type { EntryId, LogIndex, Term } from '../../raft/types.js';
 import type { Step } from '../archive/history.js';
 import { type LogObject, NO_ENTRY, OBJECT_BYTES, partsOf } from '../archive/layout.js';
-import { archiveDamage, archiveError, withRemedy } from '../archive/objects.js';
+import { archiveDamage, withRemedy } from '../archive/objects.js';
 import type { Clock } from '../clock.js';
 import { timeOf } from '../entry-payload.js';
 import type { SnapshotIo } from '../shard/platform.js';
@@ -198,6 +198,6 @@ export class Replay {
       sliceEndsAtMs = clock.now() + SLICE_MS;
     }
     if (this.#last.index < log.untilIndex)
-      throw archiveError(`${log.name} ends before entry ${log.untilIndex}`);
+      throw archiveDamage(`${log.name} ends before entry ${log.untilIndex}`);
   }
 }

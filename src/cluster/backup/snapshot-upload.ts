@@ -3,6 +3,7 @@
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf } from '../../base/kinds.js';
 import { delay } from '../../base/wait.js';
+import { versionOf } from '../../raft/configuration.js';
 import type { EntryId, LogIndex, Milliseconds } from '../../raft/types.js';
 import type { SaveStream } from '../../rdb/streams.js';
 import { ABANDONED_MS } from '../archive/abandoned-parts.js';
@@ -33,7 +34,7 @@ export interface SnapshotUploadDeps extends SnapshotsDeps {
   readonly discard: (names: readonly string[]) => Promise<void>;
 }
 
-type Taken = TakenSnapshot & Pick<SnapshotFacts, 'wallMs' | 'endCrc'>;
+type Taken = TakenSnapshot & Pick<SnapshotFacts, 'wallMs' | 'endCrc' | 'version'>;
 
 /** Takes one snapshot and uploads its parts. The caller publishes the snapshot afterwards. */
 export class SnapshotUpload {
@@ -115,7 +116,8 @@ export class SnapshotUpload {
       if (this.#isCancelled) return undefined;
       this.#isEncoded = true;
       await Promise.all(inFlight);
-      return { end: taken.entryId, wallMs: taken.wallMs, endCrc: taken.endCrc, id, parts, sizeBytes };
+      const { entryId: end, wallMs, endCrc, version } = taken;
+      return { end, wallMs, endCrc, id, parts, sizeBytes, version };
     } catch (error) {
       if (this.#isCancelled) return undefined;
       throw error;
@@ -176,7 +178,12 @@ export class SnapshotUpload {
     if (applied === undefined) return;
     const { entryId, state } = applied;
     const taken = store.stream(machine.id, entryId, state);
-    this.#taken = taken && { ...taken, wallMs: state.time.wallMs, endCrc: this.#deps.crcAt(entryId.index) };
+    this.#taken = taken && {
+      ...taken,
+      wallMs: state.time.wallMs,
+      endCrc: this.#deps.crcAt(entryId.index),
+      version: versionOf(state.configuration),
+    };
   }
 }
 

@@ -1,6 +1,8 @@
 /** Sends the committed entries and the snapshots of one shard to the archive (rules B2 and B3). */
+
 import { isDeepStrictEqual } from 'node:util';
 import { backoffMs } from '../../base/backoff.js';
+import { versionOf } from '../../raft/configuration.js';
 import type { EntryId, LogIndex, MemberId, Milliseconds } from '../../raft/types.js';
 import type { Chain, Target } from '../archive/archive.js';
 import {
@@ -367,7 +369,7 @@ export class Uploader {
           chain.isLarge = false;
         }),
       );
-    const isNeeded = continues ? this.#shard.driver.leads && this.#isSnapshotDue(state) : order >= 0;
+    const isNeeded = continues ? this.#shard.driver.leads && this.isSnapshotDue(state) : order >= 0;
     if (isNeeded && this.#maySnapshot(chain)) chain.parts.start(() => this.#putParts(chain));
   }
 
@@ -409,11 +411,12 @@ export class Uploader {
   }
 
   /**
-   * Whether to upload a new snapshot. Retention can only delete log objects that precede a snapshot, so even a few
-   * writes trigger one after `retentionMs / 2`.
+   * Whether to upload a new snapshot. Even an idle shard needs one after `retentionMs / 2`: retention can only delete
+   * log objects that precede a snapshot, and an expiry rule of the bucket would delete an old snapshot (rule B11).
+   * Public so that the simulator can override it.
    */
-  #isSnapshotDue(state: Chain): boolean {
-    const { logCount, sinceMs } = state;
+  isSnapshotDue(state: Chain): boolean {
+    const { sinceMs } = state;
     // Take a snapshot if a restore would have to replay the logs of many earlier clusters. Do so even while closing,
     // because a short-lived store has no other chance to speed up its next restore.
     if (
@@ -422,8 +425,9 @@ export class Uploader {
       (this.#flushed === undefined || this.isShorteningChain)
     )
       return true;
-    if (logCount === 0 || this.#flushed !== undefined) return false;
-    const ageMs = sinceMs === undefined ? 0 : this.#shard.clock.wall() - sinceMs;
+    if (this.#flushed !== undefined) return false;
+    // A time far in the future comes from a wrong clock, and must not postpone the snapshot until then.
+    const ageMs = sinceMs === undefined ? 0 : Math.abs(this.#shard.clock.wall() - sinceMs);
     const workMs = this.#shard.machine.workMsAfter(state.snapshotIndex);
     return ageMs >= this.#deps.options.retentionMs / 2 || isLogLong(state, workMs, ageMs);
   }
@@ -532,11 +536,12 @@ export class Uploader {
     if (excerpt === null) return;
     const { bytes, lastIndex, lastCrc, wallMs } = excerpt;
     const end = { index: lastIndex, term: driver.raft.termAt(lastIndex) ?? 0 };
-    const facts = { from, end, wallMs, endCrc: lastCrc, sizeBytes: bytes.length };
+    const version = versionOf(driver.raft.configurationAt(lastIndex));
+    const facts = { from, end, wallMs, endCrc: lastCrc, sizeBytes: bytes.length, version };
     const name = names.log({ ...chain.target, shard }, facts);
     chain.isLarge = bytes.length > LARGE_BYTES;
     await this.#put(chain, name, bytes);
-    const { logBytes, logCount, sinceMs = wallMs || undefined } = state;
+    const { logBytes, logCount, sinceMs = wallMs || clock.wall() } = state;
     chain.state = {
       ...state,
       tip: end,

@@ -188,11 +188,13 @@ export class Uploads implements OwnShards {
         this.#hasPruned = true;
         duty.pruneAtMs = now + periodMs;
         const { archive } = this.#deps;
-        await archive.prune(
+        const pass = [
           target,
           options.retentionMs,
           this.#retentionClock.read(await archive.time(target)),
-        );
+        ] as const;
+        // Prune first, because a full bucket accepts no put until then.
+        await archive.prune(...pass).finally(() => archive.maintain(...pass));
         duty.pruneAtMs = now + upkeepMsOf(options);
       });
   }

@@ -97,7 +97,7 @@ export async function forge(): Promise<Forged> {
     const entries = writes.map((write, at) => entryOf(write, { term, index: from.index + 1 + at }));
     const content = Buffer.concat(entries);
     const wallMs = Math.max(...writes.map(wallMsOf));
-    const facts = { from, end: last, wallMs, endCrc: 0, sizeBytes: content.length };
+    const facts = { from, end: last, wallMs, endCrc: 0, version: 1, sizeBytes: content.length };
     const name = names.log({ timeline, shard: 0 }, facts);
     await objects.put(name, content);
     return { name, end: last };

@@ -40,6 +40,13 @@ export class MemoryStorage implements ObjectStorage {
       .filter((name) => pattern.test(name));
   }
 
+  /** Applies an expiry rule. */
+  expire(ageMs: number): void {
+    for (const folder of this.#folders.values())
+      for (const { name, storedAtMs } of folder.values())
+        if (storedAtMs < this.nowMs - ageMs) folder.delete(name);
+  }
+
   /** Resolves when no request is pending. */
   async idle(): Promise<void> {
     do await nextTurn();
@@ -96,6 +103,8 @@ export class MemoryArchive {
   readonly archive = new Archive(this.storage, OPTIONS);
   /** The size of the next snapshot of each shard. */
   snapshotBytes = 10;
+  /** The cluster version of new entries. */
+  version = 1;
   /** How long each entry takes to execute. */
   entryMs = 0;
   /** When each snapshot was taken, by the monotonic clock. */
@@ -214,7 +223,7 @@ export class MemoryArchive {
       leads: true,
       termAt,
       bytesAfter: () => 0,
-      configurationAt: () => ({}),
+      configurationAt: () => ({ version: { current: this.version } }),
     };
     const hooks = { mayUpload: true, hasKeys: true, snapshotFields: () => ({}), beginsAnew: () => false };
     const excerpt = (_: number, lastIndex: number) => ({

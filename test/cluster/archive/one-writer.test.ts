@@ -1,10 +1,10 @@
 /** Who may write to an archive (rule B4), decided from real objects in a directory. */
-import { appendFileSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { HoldfastError } from '../../../src/base/errors.js';
 import { Archive, type NewManifest } from '../../../src/cluster/archive/archive.js';
-import { folders, NO_ENTRY, names, type Timeline } from '../../../src/cluster/archive/layout.js';
+import { folders, NO_ENTRY, type Timeline } from '../../../src/cluster/archive/layout.js';
 import { type Claimant, descends, grantIdOf, judge } from '../../../src/cluster/archive/one-writer.js';
 import { openStorage } from '../../../src/cluster/archive/storage/index.js';
 import { Timelines } from '../../../src/cluster/archive/timelines.js';
@@ -59,6 +59,7 @@ async function ownedArchive() {
 
 const SILENT = { silentMs: 7 * INTERVAL_MS };
 const CLOSED = { isClosed: true };
+const CLOSED_IN_MEMORY = { ...CLOSED, directoryId: undefined };
 
 describe.each([
   ['an empty process', undefined, 'restore'],
@@ -67,8 +68,14 @@ describe.each([
 ])('%s', (_, bootstrap, success) => {
   it.each<[string, Partial<NewManifest>, Partial<Claimant>, boolean]>([
     ['waits for a writer that may be running', {}, {}, false],
-    ['follows a writer that has closed, unless it may be a drill', CLOSED, {}, bootstrap !== RECOVERED],
-    ['waits after a close if it has seen the writer at work', CLOSED, { renewals: 1 }, false],
+    [
+      'follows a writer that has closed, unless it may be a drill',
+      CLOSED_IN_MEMORY,
+      {},
+      bootstrap !== RECOVERED,
+    ],
+    ['follows a closed writer with a directory only as that store', CLOSED, {}, bootstrap === PRODUCTION],
+    ['waits after a close if it has seen the writer at work', CLOSED_IN_MEMORY, { renewals: 1 }, false],
     ['follows a silent writer', {}, { ...SILENT, renewals: 1 }, true],
     ['follows a writer whose directory it has locked', {}, { directoryId: WRITER.directoryId }, true],
     ['waits for a writer that is electing a leader', { leaderlessMs: 500 }, {}, false],
@@ -114,6 +121,8 @@ it('a successor is distinguished from an unrelated cluster', async () => {
   await archive.begin(archiveId, timelineOf(2, RECOVERED), 0);
   expect(await verdictFor({ bootstrap: PRODUCTION })).toEqual({ kind: 'foreign', why: 'successor' });
   expect(await verdictFor({ bootstrap: newBootstrap() })).toEqual({ kind: 'foreign', why: 'stranger' });
+  const sibling = recoveredBootstrap(PRODUCTION, []);
+  expect(await verdictFor({ bootstrap: sibling })).toEqual({ kind: 'foreign', why: 'diverged' });
 });
 
 it.each([true, false])(
@@ -182,40 +191,6 @@ it('a process waiting for the writer polls once per interval, and writes one pro
   expect([ownership.verdict?.kind, ownership.watch.isWriterAlive]).toEqual(['wait', false]);
   await runUntil(35 * INTERVAL_MS, false);
   expect(ownership.verdict?.kind).toBe('restore');
-});
-
-it('only the writer may repair a damaged object in its timeline, and it reports the damage', async () => {
-  const { archive, archiveId, storage, options, renew } = await ownedArchive();
-  await renew();
-  let nowMs = 0;
-  let ended = () => {};
-  const network = { bootstrap: PRODUCTION, members: undefined, connected: new Map() };
-  const ownership = new Ownership({
-    archive,
-    options,
-    writer: WRITER,
-    clock: { now: () => nowMs },
-    network,
-    peers: new BackupPeers(network),
-    shards: () => undefined,
-    onEmpty() {},
-    onChange: () => ended(),
-  });
-  const read = () =>
-    new Promise<void>((resolve) => {
-      ended = resolve;
-      nowMs += 3 * INTERVAL_MS;
-      ownership.tick();
-    });
-  await read();
-  appendFileSync(join(options.archive, names.timeline(1)), 'x');
-  await archive.repairTimeline(archiveId, timelineOf(1), 'another run');
-  vi.spyOn(storage, 'put').mockRejectedValueOnce(new Error('the bucket is full'));
-  await read();
-  expect(ownership.problem?.message).toMatch(/00000001 is damaged.* Put it back/);
-  await read();
-  expect(ownership.problem).toBeUndefined();
-  expect((await archive.plan())?.timeline).toEqual(timelineOf(1));
 });
 
 describe('a shard with entries 1 to 10 in term 1, and 11 to 20 in term 2', () => {

@@ -105,7 +105,7 @@ describe('retention', () => {
     const { storage } = memory;
     await memory.start();
     await memory.start();
-    await storage.delete([names.timeline(2)]);
+    await storage.delete(storage.names(RegExp(names.timeline(2))));
     await storage.put(names.timeline(2), Buffer.from('damaged'));
     const earlier = storage.names(/^(history|timelines)\/0+[12]\b/);
     await memory.work(20 * DAY_MS);
@@ -125,7 +125,15 @@ describe('retention', () => {
   ])('keeps a snapshot that is missing a part if there is %s', async (_, own) => {
     const memory = new MemoryArchive(1);
     const place = { timeline: 1, shard: 0 };
-    const facts = { end: { term: 5, index: 200 }, wallMs: 1, endCrc: 0, id: 7, parts: 1, sizeBytes: 1 };
+    const facts = {
+      end: { term: 5, index: 200 },
+      wallMs: 1,
+      endCrc: 0,
+      version: 1,
+      id: 7,
+      parts: 1,
+      sizeBytes: 1,
+    };
     memory.storage.refuses = (name) => name.includes('/parts/');
     await memory.start(own);
     await memory.objects.putJson(names.snapshot(place, facts), facts);
@@ -150,11 +158,24 @@ describe('retention', () => {
     const memory = await started(1);
     await memory.start();
     await memory.work(5 * DAY_MS);
-    await memory.storage.delete([names.timeline(1)]);
+    await memory.storage.delete(memory.storage.names(RegExp(names.timeline(1))));
     const bases = [];
     for await (const { steps } of new ShardHistory(memory.objects, 0).spans(2)) bases.push(steps[0]?.kind);
     expect(bases).toEqual(['snapshot']);
   });
+});
+
+it('a restore has the cluster version of its state, not that of the start of its timeline', async () => {
+  const memory = await started(1);
+  const version = async () => (await memory.archive.plan())?.timeline?.version;
+  const { points } = await memory.newestState();
+  memory.version = 2;
+  await memory.work(HOUR_MS, HOUR_MS);
+  expect(await version()).toBe(2);
+  await memory.run(4 * DAY_MS);
+  expect([memory.snapshotsAtMs.length, await version()]).toEqual([1, 2]);
+  await (await Timelines.read(memory.objects)).rewind(points);
+  expect(await version()).toBe(1);
 });
 
 it('the archive gets a snapshot after a few slow commands', async () => {
@@ -264,7 +285,7 @@ describe('after many restarts with 16 shards', () => {
     const young = await costOf(memory, prune);
     expect(young.requests).toBeLessThan(restarts + 16 * 20);
     await memory.work(20 * DAY_MS, 4 * DAY_MS);
-    expect(memory.storage.names(/^timelines/)).toEqual([names.timeline(restarts + 1)]);
+    expect(memory.storage.names(/^timelines\/\d+$/)).toEqual([names.timeline(restarts + 1)]);
     await prune();
     const old = await costOf(memory, prune);
     expect(old.requests).toBeLessThanOrEqual(firstPrune.requests + 16);

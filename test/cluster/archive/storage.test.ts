@@ -347,6 +347,30 @@ function refuse(response: ServerResponse, status: number, code: string, more = '
 }
 
 describe('an S3 server', () => {
+  test('that rejects an expired token gets the one from the rewritten credentials file', async () => {
+    const file = join(newDirectory(), 'credentials');
+    const store = (token: string) =>
+      fs.writeFileSync(
+        file,
+        `[default]\naws_access_key_id=id-1\naws_secret_access_key=key-1\naws_session_token=${token}\n`,
+      );
+    setEnv({
+      AWS_ACCESS_KEY_ID: undefined,
+      AWS_SECRET_ACCESS_KEY: undefined,
+      AWS_SHARED_CREDENTIALS_FILE: file,
+    });
+    const { options } = await serve((response, { headers }) =>
+      headers['x-amz-security-token'] === 'second'
+        ? response.end(ONE)
+        : refuse(response, 400, 'ExpiredToken'),
+    );
+    store('first');
+    const storage = await opened(options);
+    await expect(storage.get('a/1')).rejects.toThrow('ExpiredToken');
+    store('second');
+    expect(await storage.get('a/1')).toEqual(ONE);
+  });
+
   test('that never replies fails the calls, which close their connections', async () => {
     const { options, connections } = await serve(() => {});
     await expectAllToFail(await opened(options, SHORT_TIMEOUT_MS), 'IO', /no reply within/);

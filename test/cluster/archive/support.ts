@@ -1,5 +1,5 @@
 /** Archives in temporary directories, and stores that use them. */
-import { cpSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, statSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { type BackupOptions, type OpenOptions, open, type Store, type StoreEvents } from 'holdfast';
 import { expect } from 'vitest';
@@ -60,6 +60,11 @@ export class TestArchive implements Disposable {
   entries(name: string): Buffer | undefined {
     const block = readFileSync(join(this.path, name)).subarray(0, -CHECKSUM_BYTES);
     return native.lz4Decompress(block, logSizeOf(name) ?? 0) ?? undefined;
+  }
+
+  /** Backdates the manifests of a stopped store, so that a restore need not wait for its lease. */
+  expireLease(): void {
+    for (const name of this.names(/\/manifest\//)) utimesSync(join(this.path, name), 1e9, 1e9);
   }
 
   /** Returns a copy, which no store may be changing. */

@@ -14,6 +14,7 @@ import {
   OBJECT_BYTES,
   partsOf,
   snapshotsIn,
+  timelinesIn,
 } from '../../../dist/cluster/archive/layout.js';
 import { Objects } from '../../../dist/cluster/archive/objects.js';
 import { withPinnedPaths } from '../../../dist/cluster/archive/storage/directory-files.js';
@@ -27,8 +28,8 @@ import { forge, manifestAt, TIMELINE } from './forged.js';
 
 const PLACE = { timeline: 1, shard: 0 };
 const END = { term: 1, index: 5 };
-const SNAPSHOT = { end: END, wallMs: 1, endCrc: 0, id: 7, parts: 1, sizeBytes: 1 };
-const LOG = { from: NO_ENTRY, end: END, wallMs: 1, endCrc: 0, sizeBytes: 1 };
+const SNAPSHOT = { end: END, wallMs: 1, endCrc: 0, version: 1, id: 7, parts: 1, sizeBytes: 1 };
+const LOG = { from: NO_ENTRY, end: END, wallMs: 1, endCrc: 0, version: 1, sizeBytes: 1 };
 const BYTES = Buffer.from('x');
 const RUNS = { numRuns: repetitions(300, 30_000) };
 
@@ -245,8 +246,9 @@ describe('the object name parser', () => {
     });
     const property = fc.property(changed, (name) => {
       const listing = [listed(name)];
+      for (const { number } of timelinesIn(listing)) expect(name).toContain(names.timeline(number));
       for (const { number } of numbered(listing))
-        expect([names.timeline(number), names.manifest(Number(name.split('/')[1]), number)]).toContain(name);
+        expect(names.manifest(Number(name.split('/')[1]), number)).toBe(name);
       const [logs, snapshots] = [logsIn(listing, PLACE), snapshotsIn(listing, PLACE)];
       for (const log of logs) expect(names.log(PLACE, log)).toBe(name);
       for (const snapshot of snapshots) {
@@ -283,6 +285,7 @@ describe('JSON with a valid checksum', { timeout: repetitions(15_000, 120_000) }
   test('is refused if the id is not an object', async () => {
     const { to, archive, objects } = await forge();
     await objects.storage.delete([names.archive]);
+    fs.rmSync(join(to, 'timelines'), { recursive: true });
     await new Objects(objects.storage, to, '').putJson(names.archive, null);
     await expect(archive.open()).rejects.toMatchObject(refusal('archive-id is damaged'));
     await expect(archive.open()).rejects.toThrow(

@@ -26,7 +26,14 @@ async function survivor(to: string, recoveries = 0) {
   const { archiveId } = await archive.readState();
   const owner = { clusterId: bootstrap.clusterId, name: 'a', runId: 'run', intervalMs: options.intervalMs };
   await archive.begin(archiveId, { ...bootstrap, number: 1, owner, start: 'empty' });
-  const facts = { from: NO_ENTRY, end: { index: 5, term: 1 }, wallMs: 1, endCrc: 0, sizeBytes: 0 };
+  const facts = {
+    from: NO_ENTRY,
+    end: { index: 5, term: 1 },
+    wallMs: 1,
+    endCrc: 0,
+    version: 1,
+    sizeBytes: 0,
+  };
   await archive.put(archiveId, names.log({ timeline: 1, shard: 0 }, facts), new Uint8Array());
   const seen = { nowMs: 0, failure: '', outage: undefined as (() => Promise<never>) | undefined };
   const readState = archive.readState.bind(archive);
@@ -39,7 +46,7 @@ async function survivor(to: string, recoveries = 0) {
     archive,
     options,
     settings: workerSettingsOf(checkOpenOptions({})),
-    versions: { oldest: 1, newest: 1 },
+    versions: { oldest: 1, newest: 3 },
     clock,
     network,
     peers: new BackupPeers({ connected: new Map(), members: undefined, bootstrap: present }),
@@ -65,6 +72,15 @@ describe('a cluster that was recovered twice before starting a timeline', () => 
     const { check } = await survivor(dir.path, 2);
     await expect.poll(() => check.isBehind(0, NO_ENTRY), PATIENT).toBe(true);
   });
+});
+
+it('a restore into a newer release keeps the cluster version of the archive', async () => {
+  using dir = temporaryDirectory();
+  const { check } = await survivor(dir.path);
+  await expect.poll(() => check.mayBootstrap([]), PATIENT).toBe(true);
+  expect(check.complete(bootstrapOf([], { shards: 1, timers: TIMERS, limits: {}, version: 3 })).version).toBe(
+    1,
+  );
 });
 
 describe('a roll call with an archive', () => {

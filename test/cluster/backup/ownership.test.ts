@@ -108,7 +108,7 @@ test('a drill that recovers a copy does not take over the archive while producti
   await expect.poll(() => problemOf(drill), PATIENT).toContain('is writing to it');
   await production.close();
   await sleep(500);
-  expect(archive.names(/^timelines/)).toHaveLength(1);
+  expect(archive.names(/^timelines\/\d+$/)).toHaveLength(1);
 });
 
 test('when two empty stores start together, only the archive owner opens', async () => {
@@ -154,6 +154,37 @@ test.each([
     expect(await restoredValue(archive)).toBe('first');
   },
 );
+
+test('an empty process leaves the archive to a store with dir that restarts', async () => {
+  using archive = new TestArchive();
+  using dir = temporaryDirectory();
+  const start = () => archive.open({ dir: dir.path }, { intervalMs: 600_000 });
+  await (await start()).close();
+  const ending = new AbortController();
+  const waiting = ({ reason = '' }) => reason.includes('may start again') && ending.abort(new Error(reason));
+  await expect(archive.open({ on: { waiting }, signal: ending.signal })).rejects.toThrow('has just closed');
+  await using production = await start();
+  await expect.poll(async () => (await production.status()).backup?.timeline, PATIENT).toBe(1);
+});
+
+test('failing back from a lagging replica of the archive brings no advice to drop the directory', async () => {
+  using original = new TestArchive();
+  using dir = temporaryDirectory();
+  const { dir: lost } = await copiedStore(original);
+  using replica = original.copy();
+  await (await original.open({ dir: lost })).close();
+  replica.expireLease();
+  await using restored = await replica.open({ dir: dir.path });
+  await restored.set('k', 'since the disaster');
+  await restored.close();
+  const { message } = await original.open({ dir: dir.path }).catch((error) => error);
+  expect(message).toContain("another branch of this store's history");
+  expect(message).not.toMatch(/aside|has continued/);
+  await takeOver(message);
+  await using store = await original.open({ dir: dir.path });
+  await archived(store);
+  expect(await restoredValue(original)).toBe('since the disaster');
+});
 
 test('the writer deletes a grant that it does not need, so that no later copy can use it', async () => {
   using archive = new TestArchive();

@@ -65,6 +65,7 @@ describe('a restore', () => {
       let digest: string | undefined;
       for (let round = 0; round < 3; round++) {
         using dir = temporaryDirectory();
+        if (durable) archive.expireLease();
         await using store = await archive.open(durable ? { dir: dir.path } : {}, { intervalMs: 60_000 });
         if (digest !== undefined) expect(await store.digest()).toBe(digest);
         await write(store, round);
@@ -85,6 +86,7 @@ describe('a restore', () => {
     using archive = new TestArchive();
     let digest: string | undefined;
     for (let round = 0; round < 2; round++) {
+      if ('durable' in options) archive.expireLease();
       await using cluster = await TestCluster.open({
         ...options,
         ...archive.options({ intervalMs: 60_000 }),
@@ -119,6 +121,15 @@ describe('a restore', () => {
     const store = await cluster.start('c', archive.options({ archive: join(archive.path, 'missing') }));
     expect(await store.digest()).toBe(digest);
     await expect.poll(() => archive.events.backupFailed[0]?.message, PATIENT).toContain('missing');
+  });
+
+  test('needs neither of the objects that were written first', async () => {
+    using archive = new TestArchive();
+    const digest = await fill(archive);
+    for (const name of ['archive-id', 'timelines/00000001']) rmSync(join(archive.path, name));
+    await using store = await archive.open();
+    expect(await store.digest()).toBe(digest);
+    await archived(store);
   });
 
   test('never reissues a lock token, and starts a new generation of terms', async () => {
@@ -157,7 +168,6 @@ describe('an archive that cannot be restored', () => {
       /is missing writes that the cluster made/,
     ],
     ['a foreign object', (one, other) => copyFileSync(longLog(other), longLog(one)), /another archive/],
-    ['a missing id', (one) => rmSync(join(one.path, 'archive-id')), /archive-id is missing/],
   ];
 
   test.each(damages)('rejects open() and is left untouched: %s', async (_, damage, message) => {
@@ -219,7 +229,7 @@ describe('a bootstrap', () => {
     await expect(archive.open({ openTimeoutMs: 3_000 })).rejects.toThrow(
       /peer production, which is still running/,
     );
-    expect(archive.names(/^timelines/)).toHaveLength(1);
+    expect(archive.names(/^timelines\/\d+$/)).toHaveLength(1);
     expect((await production.status()).backup).toMatchObject({ timeline: 1, error: undefined });
   });
 
@@ -263,7 +273,7 @@ describe('a bootstrap', () => {
       await expect.poll(() => reasons.at(-1), PATIENT).toContain('which is still running');
       await production.close();
       await expect.poll(() => reasons.at(-1), PATIENT).toContain('may start again');
-      expect(archive.names(/^timelines/)).toHaveLength(1);
+      expect(archive.names(/^timelines\/\d+$/)).toHaveLength(1);
       ending.abort();
       await expect(stray).rejects.toThrow();
     },

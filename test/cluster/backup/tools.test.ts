@@ -2,9 +2,10 @@
  * The `holdfast backups` commands report what the archive covers, which writes a state loses, and whether a
  * restore would succeed.
  */
+
 import { appendFileSync, rmSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import {
   exportCommand,
   rewindCommand,
@@ -14,7 +15,9 @@ import {
 import { listCommand } from '../../../dist/cli/backups/list.js';
 import { Archive } from '../../../dist/cluster/archive/archive.js';
 import { names } from '../../../dist/cluster/archive/layout.js';
+import { archiveError } from '../../../dist/cluster/archive/objects.js';
 import { grantIdOf } from '../../../dist/cluster/archive/one-writer.js';
+import { DirectoryStorage } from '../../../dist/cluster/archive/storage/directory.js';
 import { Timelines } from '../../../dist/cluster/archive/timelines.js';
 import { ArchivedShard } from '../../../dist/cluster/backup/tools/archived-shard.js';
 import { positionsAt } from '../../../dist/cluster/backup/tools/moments.js';
@@ -244,12 +247,45 @@ describe('verify', () => {
   });
 });
 
+describe('verify with intact backups', () => {
+  const denial = archiveError('access is denied');
+
+  test.each([
+    ['fails on a server that overwrites objects', /^unsafe server.*ignores If-None-Match.*exit 1$/s, true],
+    ['says what read-only credentials cannot check', /^sound.*Not checked.*is denied.*exit 0$/s, false],
+  ])('%s', async (_, verdict, mayWrite) => {
+    const { to } = await threeObjects();
+    const { put } = DirectoryStorage.prototype;
+    const spy = vi.spyOn(DirectoryStorage.prototype, 'put').mockImplementation(function (
+      this: DirectoryStorage,
+      ...args
+    ) {
+      return mayWrite ? put.apply(this, args).then(() => true) : Promise.reject(denial);
+    });
+    onTestFinished(() => spy.mockRestore());
+    expect(await output(() => verifyCommand(to, {}))).toMatch(verdict);
+  });
+
+  test('reports a denied read instead of a verdict', async () => {
+    const { to } = await threeObjects();
+    const { get } = DirectoryStorage.prototype;
+    const spy = vi.spyOn(DirectoryStorage.prototype, 'get').mockImplementation(function (
+      this: DirectoryStorage,
+      ...args
+    ) {
+      return args[0].includes('/log/') ? Promise.reject(denial) : get.apply(this, args);
+    });
+    onTestFinished(() => spy.mockRestore());
+    await expect(verifyCommand(to, {})).rejects.toThrow(/is denied$/);
+  });
+});
+
 describe('a damaged timeline', () => {
   test('blocks no command if the newest state does not need it', async () => {
     const { to, objects, log } = await threeObjects();
     await objects.putTimeline({ ...TIMELINE, number: 2 });
     await log([['SET e 1', 200]], 2, { index: 0, term: 0 });
-    appendFileSync(join(to, names.timeline(1)), 'x');
+    for (const { name } of (await objects.timelines())[0]?.records ?? []) appendFileSync(join(to, name), 'x');
     expect(await output(() => exportCommand(to, join(to, '.dump.rdb'), {}))).toContain('Wrote');
     expect(await output(() => verifyCommand(to, {}))).toMatch(
       /00000001 is damaged.*1 problem: a restore would succeed, but.*exit 1$/s,
@@ -265,10 +301,10 @@ describe('a damaged timeline', () => {
     const place = { timeline: 2, shard: 0 };
     await objects.put(names.part(place, 7, 0), Buffer.from('x'));
     await objects.putJson(
-      names.snapshot(place, { end, wallMs: at(200), endCrc: 0, id: 7, parts: 1, sizeBytes: 1 }),
+      names.snapshot(place, { end, wallMs: at(200), endCrc: 0, version: 1, id: 7, parts: 1, sizeBytes: 1 }),
       {},
     );
-    appendFileSync(join(to, names.timeline(1)), 'x');
+    for (const { name } of (await objects.timelines())[0]?.records ?? []) appendFileSync(join(to, name), 'x');
     expect(await output(() => listCommand(to, {}))).toMatch(/00000001 is damaged.*can be restored/s);
     expect(await output(() => rewindCommand(to, {}))).toContain('Timeline 3 begins');
   });

@@ -193,7 +193,7 @@ test('retention deletes old objects, including from earlier timelines, but never
   await expect.poll(oldObjects, PATIENT).toEqual([]);
   await archived(store);
   const digest = await store.digest();
-  await expect.poll(() => archive.names(/snapshots/).length, PATIENT).toBeLessThanOrEqual(4);
+  await expect.poll(() => archive.names(/snapshots/).length, PATIENT).toBeLessThanOrEqual(8);
   await store.close();
   expect(await restoredDigest(archive, 2)).toBe(digest);
 });

@@ -104,7 +104,7 @@ export class Audit {
   /** Returns the state of each shard in the newest timeline in which all shards have one. */
   async newestRestorable(): Promise<RestorePoint[] | undefined> {
     const objects = await this.open();
-    for (const { number } of numbered(await objects.storage.list(folders.timelines)).reverse()) {
+    for (const { number } of (await objects.timelines()).reverse()) {
       const histories = ShardHistory.ofShards(objects, (await objects.timeline(number)).shards);
       const points = await Promise.all(histories.map((history) => history.newestRestorable(number)));
       if (points.every((point) => point !== undefined)) return points;
@@ -166,7 +166,7 @@ export class Audit {
     const [, number, kind] = /^history\/(\d+)\/(?:shard-\d+\/)?(\w+)\//.exec(name) ?? [];
     const timeline = Number(number);
     // The manifest 0 comes before its timeline.
-    if (name === names.manifest(timeline, 0) || (kind === undefined && !name.startsWith(folders.timelines)))
+    if (name === names.manifest(timeline, 0) || (kind === undefined && !/^timelines\/\d+$/.test(name)))
       return;
     if (sender !== undefined) {
       if (kind === undefined) await this.#begun(Number(name.slice(folders.timelines.length)), sender);
@@ -231,6 +231,17 @@ export class Audit {
     this.losses.add(loss, scheduler.now);
     this.#restorable = [];
     await this.#inspect();
+  }
+
+  /** B11: an expiry rule deletes the objects above this age, of which no retained state may need any. */
+  async expire(ageMs: number): Promise<void> {
+    this.#world.trace(() => `the archive expires the objects that are older than ${ageMs} ms`);
+    this.#bucket.expire(ageMs);
+    const plan = await new Archive(this.#bucket.direct, { ...this.#options, readOnly: true })
+      .plan()
+      .catch(String);
+    check(typeof plan !== 'string', 'harmless expiry', () => `${plan}`);
+    await this.deleted(this.#world.scheduler.now);
   }
 
   /** The operator puts all lost objects back. */

@@ -1,7 +1,7 @@
 /** Deliberate defects in the uploads, the ownership, the restore and the retention. */
 import { Archive, type Plan } from '../../../src/cluster/archive/archive.js';
 import { ShardHistory } from '../../../src/cluster/archive/history.js';
-import { archiveError, Objects, unlessDamaged } from '../../../src/cluster/archive/objects.js';
+import { archiveDamage, archiveError, Objects, unlessDamaged } from '../../../src/cluster/archive/objects.js';
 import { startAt } from '../../../src/cluster/archive/restore-plan.js';
 import { Expiry } from '../../../src/cluster/archive/retention.js';
 import { Admission } from '../../../src/cluster/backup/admission.js';
@@ -37,6 +37,17 @@ const BLACKOUTS = narrowed({ intervalMs: 200, weights: { blackout: 1, outage: 1 
 const LOSSES = narrowed({ disasterEveryMs: 5_000, weights: { loseSite: 1 } }, VOLATILE);
 const COPIES = narrowed({ disasterEveryMs: 3_000, weights: { copyDirectory: 1 } }, SINGLE);
 const RIVALS = narrowed({ sites: 2, weights: { siteOutage: 1 } }, SINGLE);
+
+const EXPIRY = { ...narrowed({ retentionMs: 1_500, expiry: 'after' }, SINGLE), faultsMs: 1_000 };
+
+const takesDenialForDamage = () =>
+  replace(Objects.prototype, 'find', (original) => {
+    return function (this: Objects, name) {
+      return original.call(this, name).catch((error) => {
+        throw error.code === 'ARCHIVE' ? archiveDamage(error.message) : error;
+      });
+    };
+  });
 
 /** Returns an `install` with which the retention also deletes the old objects in some timelines, whoever needs them. */
 function prunesAll(isAffected: (timeline: number, owned: number) => boolean) {
@@ -183,7 +194,7 @@ export const ARCHIVE_DEFECTS = {
       replace(Objects.prototype, 'newestManifest', (original) => {
         return async function (this: Objects, timeline) {
           const manifest = await original.call(this, timeline);
-          return manifest && { ...manifest, isClosed: true };
+          return manifest && { ...manifest, isClosed: true, directoryId: undefined };
         };
       }),
     swarm: narrowed({ sites: 2, disasterEveryMs: 4_000, weights: { loseSite: 1 } }, SINGLE),
@@ -278,5 +289,34 @@ export const ARCHIVE_DEFECTS = {
     symptom: /bounded parts/,
     install: () => replace(SnapshotUpload.prototype, 'discard', () => async () => {}),
     swarm: narrowed({ retentionMs: 1_500, weights: { outage: 1 }, outages: ['bodyLimit'] }, SINGLE),
+  },
+  'denied-read-is-repaired': {
+    text: 'B10: the writer takes an object that it may not read for damaged',
+    symptom: /no false alarm/,
+    install: takesDenialForDamage,
+    swarm: narrowed({ retentionMs: 4_000, weights: { outage: 1 }, outages: ['cold'] }, SINGLE),
+  },
+  'denied-read-advises-rewind': {
+    text: 'B10: a restore takes an object that it may not read for damaged',
+    symptom: /harmless advice/,
+    install: takesDenialForDamage,
+    swarm: narrowed({ weights: { outage: 1, loseSite: 0.5 }, outages: ['cold'] }, SINGLE),
+  },
+  'timeline-written-once': {
+    text: 'B11: the writer does not renew the record of its timeline',
+    symptom: /harmless expiry/,
+    install: () => replace(Archive.prototype, 'maintain', () => async () => {}),
+    swarm: EXPIRY,
+  },
+  'idle-snapshot-grows-old': {
+    text: 'B11: a shard without new entries does not renew its snapshot',
+    symptom: /harmless expiry/,
+    install: () =>
+      replace(Uploader.prototype, 'isSnapshotDue', (original) => {
+        return function (this: Uploader, chain) {
+          return chain.logCount > 0 && original.call(this, chain);
+        };
+      }),
+    swarm: EXPIRY,
   },
 } as const satisfies Readonly<Record<string, Defect>>;

@@ -12,8 +12,11 @@ const CLOCK_MS = 1_600_000_000_400;
 /** The longest time that a slow request takes, and by which a failed one can take effect late. */
 const LATE_MS = 5_000;
 
+/** The end of the message for a denied request. Any advice would follow it. */
+export const DENIED = 'the simulated archive denies access';
+
 /** What becomes of a request. With `lostReply` and `late`, its caller gets an error although it takes effect. */
-type Fate = 'served' | 'slow' | 'refused' | 'lostReply' | 'late';
+type Fate = 'served' | 'slow' | 'refused' | 'denied' | 'lostReply' | 'late';
 
 /** For each kind of outage, the fates from which each request draws one. */
 export const OUTAGES = {
@@ -26,6 +29,10 @@ export const OUTAGES = {
   bodyLimit: ['refused', 'lostReply'],
   /** Nothing can be stored, not even a manifest, but reading and deleting work. */
   quota: ['refused'],
+  /** A change of the bucket's policy has reached only some servers. */
+  policy: ['served', 'served', 'denied'],
+  /** The objects of the shards are in cold storage, or encrypted with a key that the role cannot use. */
+  cold: ['denied'],
 } as const satisfies Record<string, readonly Fate[]>;
 
 /** The requests that an outage affects, if it does not affect all. */
@@ -33,6 +40,7 @@ const AFFECTED: Partial<Record<keyof typeof OUTAGES, RegExp>> = {
   full: /^put .*\/shard-/,
   bodyLimit: /^put .*\/parts\//,
   quota: /^put /,
+  cold: /^get .*\/shard-/,
 };
 
 /** A time in which the requests of some processes go wrong. */
@@ -98,6 +106,12 @@ export class Bucket {
     this.#objects.delete(name);
   }
 
+  /** Applies an expiry rule. */
+  expire(ageMs: number): void {
+    for (const { name, storedAtMs } of this.#objects.values())
+      if (storedAtMs < CLOCK_MS + this.#world.scheduler.now - ageMs) this.lose(name);
+  }
+
   /** Adds an outage. All of them end when the world is calm. */
   disturb(outage: Outage): void {
     const { now } = this.#world.scheduler;
@@ -136,7 +150,7 @@ export class Bucket {
     const replyMs = fate === 'late' ? delayMs(false) : arrivalMs + delayMs(fate === 'slow');
     if (fate !== 'served') this.#observer.disturbed(peer, scheduler.now + replyMs);
     let result: T;
-    if (fate !== 'refused')
+    if (fate !== 'refused' && fate !== 'denied')
       scheduler.after(arrivalMs, () => {
         this.#world.trace(() => `archive <- ${peer.id}: ${action.replaceAll(/\b0+(?=\d)/g, '')} (${fate})`);
         result = effect();
@@ -144,6 +158,7 @@ export class Bucket {
     return new Promise((resolve, reject) => {
       process.after(replyMs, 'io', () => {
         if (fate === 'served' || fate === 'slow') resolve(result);
+        else if (fate === 'denied') reject(new HoldfastError('ARCHIVE', `cannot ${action}: ${DENIED}`));
         else reject(new HoldfastError('IO', `cannot ${action}: the simulated archive is away`));
       });
     });

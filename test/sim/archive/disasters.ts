@@ -9,7 +9,7 @@ import type { Deployment } from '../lists/deployment.js';
 import type { Troubles } from '../lists/troubles.js';
 import type { Peer } from '../peer.js';
 import type { World } from '../world.js';
-import { OUTAGES, type Outage } from './bucket.js';
+import { DENIED, OUTAGES, type Outage } from './bucket.js';
 import { Recovery } from './recovery.js';
 import { clusterOf, storeOf } from './stores.js';
 import { type ArchiveWatch, KNOWN_MS } from './watch.js';
@@ -220,6 +220,7 @@ export class Disasters {
     const { process } = peer;
     const site = this.siteOf(peer);
     this.#world.trace(() => `${peer.id} is faulted: ${code}: ${message}`);
+    if (message.includes(DENIED)) return void this.#denied(peer, message);
     const isOutdated = /has newer writes than any surviving process|has just started using/.test(message);
     // Without its snapshot, a chain can lead into a timeline that the retention has deleted.
     const isLost = /has expired or is lost/.test(message) && this.#watch.audit.losses.lastAtMs > 0;
@@ -243,6 +244,15 @@ export class Disasters {
       const { copies = 3 } = this.#deployment.swarm;
       if (isOvertaken || copies < 3 || this.#repaired.has(site)) this.lose(site);
       else this.#repaired.add(site);
+    });
+  }
+
+  /** B10: after a denied request, a plain restart has to be enough. */
+  #denied(peer: Peer, message: string): void {
+    const { process } = peer;
+    check(!/rewind|aside|Put /.test(message), 'harmless advice', () => `${peer.id}: ${message}`);
+    this.#world.scheduler.after(0, () => {
+      if (!process?.hasEnded) this.#troubles.crash([peer], 'kill');
     });
   }
 

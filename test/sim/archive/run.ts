@@ -31,7 +31,8 @@ export async function runArchived(world: World, deployment: Deployment, watch: A
   const first = disasters.deploy(0);
   write(world, deployment);
   // Most schedules should have data before the first fault. In the others, two sites race for an empty archive.
-  if (world.random.chance(0.75)) await script.opened(first);
+  if (world.random.chance(0.75) || watch.swarm.expiry === 'before') await script.opened(first);
+  if (watch.swarm.expiry === 'before') await expire(script, watch);
   for (const site of sites.slice(1)) disasters.deploy(site);
   troubles.start();
   disasters.start();
@@ -44,6 +45,10 @@ export async function runArchived(world: World, deployment: Deployment, watch: A
       ? 'a process does not close, or the operator is not done'
       : unarchived(world, deployment, watch, disasters);
   await script.require(unsettled);
+  if (watch.swarm.expiry === 'after') {
+    await expire(script, watch);
+    await script.require(unsettled);
+  }
   const tips = watch.audit.newest?.tips ?? [];
   for (const site of new Set(world.peers.map((peer) => disasters.siteOf(peer)))) disasters.lose(site);
   await script.require(unsettled);
@@ -54,6 +59,15 @@ export async function runArchived(world: World, deployment: Deployment, watch: A
     const text = () => `shard ${shard} comes back with ${textOf(end)}, not ${textOf(wanted)}`;
     check(compareEntryIds(end, wanted) >= 0, 'archived writes', text);
   }
+}
+
+/** B11: lets the store run until all present objects are well beyond a short retention, and then expires them. */
+async function expire(script: Script, { swarm, audit }: ArchiveWatch): Promise<void> {
+  if (swarm.retentionMs > 4_000) return;
+  // The addition covers the storage's whole seconds and the upkeep period, which are negligible against a real retention.
+  const ageMs = 3 * swarm.retentionMs + 4_000;
+  await script.wait(ageMs + 1_000);
+  await audit.expire(ageMs);
 }
 
 /** Lets any open process write, until the world is calm. The checkers look at the entries, and not at the replies. */

@@ -21,6 +21,8 @@ export interface ArchiveSwarm {
   readonly weights: Readonly<Partial<Record<Disaster, number>>>;
   /** The kinds of the outages. Default: all. */
   readonly outages?: readonly Outage['kind'][];
+  /** Whether an expiry rule deletes the old objects before the faults, or after them, when the store is idle. */
+  readonly expiry?: 'never' | 'before' | 'after';
   /** For how long a survivor is cut off before its recovery. Default: up to 9 s. */
   readonly cutOffMs?: number;
 }
@@ -59,6 +61,7 @@ export function archive(
       sites: random.pick([1, 1, 2]),
       disasterEveryMs: random.pick([1_500, 3_000]),
       weights: Object.fromEntries(weights),
+      expiry: random.pick(['never', 'before', 'after'] as const),
     },
     withoutDirectory: hasDirectories ? 0 : 1,
     ...(hasDirectories && { fsync: 'everysec' }),

@@ -26,7 +26,7 @@ import type { Process } from '../process.js';
 import type { VirtualStateMachine } from '../state-machine.js';
 import type { World } from '../world.js';
 import { Audit, type Finding } from './audit.js';
-import { Bucket, type Sender } from './bucket.js';
+import { Bucket, DENIED, type Sender } from './bucket.js';
 import { type Histories, textOf } from './histories.js';
 import { clusterOf, type Store, storeOf } from './stores.js';
 import type { ArchiveSwarm } from './swarm.js';
@@ -188,7 +188,10 @@ export class ArchiveWatch {
     const { findings } = this.audit;
     const [seen, owner] = [Math.max(0, findings.length - 1), this.#livingOwner];
     const result = await plan().catch((error) => {
-      const isRight = codeOf(error) !== 'ARCHIVE' || findings.slice(seen).some(({ isShort }) => isShort);
+      const isRight =
+        codeOf(error) !== 'ARCHIVE' ||
+        messageOf(error).includes(DENIED) ||
+        findings.slice(seen).some(({ isShort }) => isShort);
       this.#check(isRight, 'right refusal', () => `${peer.id}: ${messageOf(error)}`);
       throw error;
     });
@@ -371,6 +374,7 @@ export class ArchiveWatch {
   /** A false alarm repairs itself with a snapshot, so no other check would notice it. */
   #checkAlarm(peer: Peer, message: string): void {
     const isFalse =
+      (message.includes(DENIED) && !message.endsWith(DENIED)) ||
       message.includes('different copies of one archive') ||
       (message.includes('another process has uploaded') && !this.mayHaveForked && this.rollCalls === 0) ||
       (message.includes('an object is missing or damaged') && this.audit.losses.lastAtMs < 0);

@@ -38,7 +38,7 @@ const REMEDIES: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Error codes that are transient despite a 4xx status. The SDK renews expired tokens, and corrects clock skew from the
+ * Error codes that are transient despite a 4xx status. Expired tokens are reloaded, and the SDK corrects clock skew from the
  * reply. Servers use different codes for a full bucket, but all contain "Quota".
  */
 const PASSING =
@@ -56,6 +56,11 @@ export function statusOf(error: unknown): number | undefined {
 /** Whether the object is missing. Status 404 is not enough: a missing bucket or a misrouted proxy returns it too. */
 export function isMissingObject(error: unknown): boolean {
   return isError(error) && error.name === 'NoSuchKey';
+}
+
+/** Whether the server may accept the request with newer credentials. */
+export function rejectsCredentials(error: unknown): boolean {
+  return [401, 403].includes(statusOf(error) ?? 0) || (isError(error) && error.name.includes('Token'));
 }
 
 /** Returns the region of the bucket, if the server has named it while it refused a request. */

@@ -9,7 +9,15 @@ import type { BucketLocation } from '../../../options/archive-location.js';
 import type { StorageOptions } from '../../../options/backup.js';
 import { type Call, Calls } from './calls.js';
 import { Listing } from './listing.js';
-import { CHECK_ENDPOINT, isMissingObject, reasonOf, regionOf, remedyOf, statusOf } from './s3-errors.js';
+import {
+  CHECK_ENDPOINT,
+  isMissingObject,
+  reasonOf,
+  regionOf,
+  rejectsCredentials,
+  remedyOf,
+  statusOf,
+} from './s3-errors.js';
 import { checkSdk } from './sdk.js';
 import { METADATA_BYTES_MAX, type ObjectStorage, type StoredObject } from './storage.js';
 
@@ -56,6 +64,8 @@ class S3Storage implements ObjectStorage {
   /** The region that the server or the option has named. Without one, the configuration of the SDK applies. */
   #region: string | undefined;
   #hadCredentials = false;
+  /** Set after a rejection. Credentials from a file have no expiry time, so the SDK would never reload them. */
+  #mustReloadCredentials = false;
 
   constructor(
     sdk: typeof Sdk,
@@ -78,6 +88,8 @@ class S3Storage implements ObjectStorage {
         configured ??= configuredRegion(sdk);
         return configured;
       },
+      // The client passes this on to its credential providers, which otherwise read each file once per thread.
+      ...{ ignoreCache: true },
       maxAttempts: SDK_ATTEMPTS,
       streamCollector: readXml,
       // Many other servers refuse the CRC headers that the SDK sends by default. `put` sends an MD5 digest instead.
@@ -205,12 +217,17 @@ class S3Storage implements ObjectStorage {
   #request<T>(action: string, send: (call: Call) => Promise<T>): Promise<T> {
     return this.#calls.run(action, async (call) => {
       let secrets: (string | undefined)[] = [];
+      const forceRefresh = this.#mustReloadCredentials;
+      this.#mustReloadCredentials = false;
       try {
-        const { accessKeyId, secretAccessKey, sessionToken } = await this.#client.config.credentials();
+        const { accessKeyId, secretAccessKey, sessionToken } = await this.#client.config.credentials({
+          forceRefresh,
+        });
         secrets = [sessionToken, secretAccessKey, accessKeyId];
         this.#hadCredentials = true;
         return await this.#inRegionOfBucket(() => send(call));
       } catch (error) {
+        this.#mustReloadCredentials ||= rejectsCredentials(error);
         // The error of the SDK is not kept as the cause, because its properties can contain the signed request.
         const reason = reasonOf(error, (text) => redact(text, secrets));
         const remedy = remedyOf(error, this.#hadCredentials);

@@ -1,10 +1,9 @@
 /** Reads the entries of one shard from an archive, without executing them. */
 
-import { codeOf } from '../../../base/kinds.js';
 import type { RestorePoint } from '../../../disk/archive-origin.js';
 import type { ShardHistory, Span, Step } from '../../archive/history.js';
 import { compareEntryIds, newestEntryId, OBJECT_BYTES, type SnapshotObject } from '../../archive/layout.js';
-import { unlessDamaged } from '../../archive/objects.js';
+import { isDamage, unlessDamaged } from '../../archive/objects.js';
 import { completeTip } from '../../archive/restore-plan.js';
 import type { StoredTimeline, Timelines } from '../../archive/timelines.js';
 import { timeOf } from '../../entry-payload.js';
@@ -104,7 +103,7 @@ export class ArchivedShard {
     } catch (error) {
       // Reading backwards may hit the damaged metadata of an earlier cluster's backups. Just stop there: the restorable
       // ranges found so far do not depend on it.
-      const endsAtDamage = codeOf(error) === 'ARCHIVE' && this.timelines.damagedEarlier.size > 0;
+      const endsAtDamage = isDamage(error) && this.timelines.damagedEarlier.size > 0;
       if (spans.length === 0 || !endsAtDamage) throw error;
     }
     return spans;

@@ -1,12 +1,11 @@
 /** Resolves the point in time that an operator has requested to a restorable state of each shard. */
 
-import { tagOf } from '../../../base/error-tags.js';
 import { HoldfastError } from '../../../base/errors.js';
 import type { RestorePoint } from '../../../disk/archive-origin.js';
 import { native } from '../../../native/addon.js';
 import type { LogIndex } from '../../../raft/types.js';
 import type { Step } from '../../archive/history.js';
-import { archiveError, withRemedy } from '../../archive/objects.js';
+import { archiveError, isDamage, withRemedy } from '../../archive/objects.js';
 import { damagedSnapshot, objectsOf } from '../replay.js';
 import { ArchivedShard, logsIn, type TimedSpan } from './archived-shard.js';
 import type { LogStep } from './crossings.js';
@@ -76,7 +75,7 @@ export async function intact(position: Position, mayGoBack: boolean, signal: Abo
         else for (const entry of await shard.entriesOf(step)) shard.describe(step, entry);
       }
     } catch (error) {
-      if (tagOf(error) !== 'damaged') throw error;
+      if (!isDamage(error)) throw error;
       if (step.kind === 'snapshot') throw damagedSnapshot(step, error);
       if (!mayGoBack || step.kind !== 'log')
         throw withRemedy(error, 'Choose an earlier time, or use --latest');

@@ -8,7 +8,7 @@ import type { Watched } from '../../../rdb/watched.js';
 import { Archive } from '../../archive/archive.js';
 import { isBase, type Step } from '../../archive/history.js';
 import { type LogObject, partsOf, type SnapshotObject } from '../../archive/layout.js';
-import type { Objects } from '../../archive/objects.js';
+import { isDamage, type Objects } from '../../archive/objects.js';
 import { completeTips } from '../../archive/restore-plan.js';
 import type { Timelines } from '../../archive/timelines.js';
 import type { SnapshotIo } from '../../shard/platform.js';
@@ -54,7 +54,7 @@ export class Verification {
 
   /**
    * Restores the newest state of `shards`, replays their earlier history, and then checks the remaining snapshots and
-   * log objects, including those of earlier clusters. Rejects if the archive is unreachable.
+   * log objects, including those of earlier clusters. Rejects if the archive is unreachable or denies a read.
    */
   async run(shards: readonly ArchivedShard[]): Promise<Verified> {
     // List the restorable ranges before the trial restore, so that the restore reaches at least their ends even if a
@@ -83,7 +83,8 @@ export class Verification {
   /** Returns the message of an error that is caused by the content of the archive, and throws any other error. */
   #reasonOf(error: unknown): string {
     this.#watched.signal.throwIfAborted();
-    if (codeOf(error) === 'IO' || shortageOf(error) !== undefined) throw error;
+    const isUnread = codeOf(error) === 'IO' || (codeOf(error) === 'ARCHIVE' && !isDamage(error));
+    if (isUnread || shortageOf(error) !== undefined) throw error;
     return messageOf(error);
   }
 
@@ -209,7 +210,7 @@ export class Verification {
       if (content !== undefined) this.#count(name, content);
       return content !== undefined;
     } catch (error) {
-      if (codeOf(error) !== 'ARCHIVE') throw error;
+      if (!isDamage(error)) throw error;
       this.#problems.add(messageOf(error));
       return true;
     }
