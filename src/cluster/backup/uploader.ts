@@ -56,6 +56,30 @@ export interface UploadedShard extends SnapshotsDeps {
 export type Continues = (id: MemberId) => boolean;
 
 /**
+ * How far an {@link Uploader} has got with closing (rule B8). It can skip a phase, but never goes back.
+ *
+ *     running     uploads once per interval
+ *     flushing    uploads up to `until` immediately, while the shard keeps applying entries
+ *     sealed      the shard applies no more entries, and `until` follows the last one
+ *     finished    takes no more snapshots, and deletes the parts of an unfinished one
+ *
+ * `until` is undefined as long as the uploads are left to a leader that keeps running.
+ */
+type Lifecycle =
+  | { readonly phase: 'running'; readonly until?: undefined }
+  | { readonly phase: 'flushing'; readonly until: EntryId }
+  | { readonly phase: 'sealed' | 'finished'; readonly until: EntryId | undefined };
+
+/** What is known to have reached one destination. */
+interface Progress {
+  readonly target: Target | undefined;
+  /** The newest uploaded entry. */
+  archived?: EntryId;
+  /** The archive has all writes that were acknowledged before this time on the monotonic clock. */
+  completeAtMs?: Milliseconds | undefined;
+}
+
+/**
  * Uploads one shard from one process.
  *
  * Normally the leader uploads. If there is no leader, or its uploads fail or go to a different destination, each voter
@@ -67,6 +91,7 @@ export class Uploader {
   readonly #shard: UploadedShard;
   readonly #deps: UploaderDeps;
   readonly #log: LogReader;
+  #lifecycle: Lifecycle = { phase: 'running' };
   /** The checksum of the local entry at the tip of the chain, which the log may evict at any time. */
   #ownTip: { readonly index: LogIndex; readonly crc: number } | undefined;
   #target: Target | undefined;
@@ -78,22 +103,14 @@ export class Uploader {
   /** The number of consecutive failed or cancelled snapshots, and when the backoff for the next one expires. */
   #failedSnapshots = 0;
   #snapshotAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
-  /** The newest entry that is known to be uploaded, and the destination that it was uploaded to. */
-  #archived: EntryId | undefined;
-  #archivedIn: Target | undefined;
-  /** The archive has all writes that were acknowledged before this time on the monotonic clock. */
-  #completeAtMs: Milliseconds | undefined;
+  #progress: Progress = { target: undefined };
   /** The index of the last compacted entry when the shard was opened. */
   readonly #openedAfter: LogIndex;
-  /** Set while this process is closing: the last entry that it has to upload. */
-  #flushed: EntryId | undefined;
-  #isSealed = false;
   #auditAtMs: Milliseconds;
   /** The start of the term of the last applied entry. */
   #term: TermStart | undefined;
   /** The snapshots whose parts are neither published nor deleted. */
   readonly #unfinished = new Set<SnapshotUpload>();
-  #hasAbandoned = false;
 
   constructor(shard: UploadedShard, deps: UploaderDeps) {
     this.#shard = shard;
@@ -181,11 +198,12 @@ export class Uploader {
   status(): ShardBackup {
     this.#hear();
     const ofLeader = this.isUploading ? undefined : this.#ofLeader;
-    const lagMs = this.#completeAtMs && Math.ceil(this.#shard.clock.now() - this.#completeAtMs);
+    const lagMs =
+      this.#progress.completeAtMs && Math.ceil(this.#shard.clock.now() - this.#progress.completeAtMs);
     return {
       target: this.#target ?? ofLeader?.target,
       applied: ofLeader?.applied ?? this.#appliedWithCrc,
-      archived: this.#archived ?? NO_ENTRY,
+      archived: this.#progress.archived ?? NO_ENTRY,
       lagMs,
       wallMs: this.#shard.clock.wall(),
       problem: this.#chain === undefined ? ofLeader?.problem : this.#problemOf(this.#chain),
@@ -195,7 +213,7 @@ export class Uploader {
   /** The log must keep the entries after this index for upload. Undefined if some of them are already compacted. */
   get neededAfter(): LogIndex | undefined {
     const { index: base } = this.#shard.driver.raft.base;
-    const indexes = [this.#archived?.index ?? this.#openedAfter, this.#boundary?.index];
+    const indexes = [this.#progress.archived?.index ?? this.#openedAfter, this.#boundary?.index];
     return indexes.find((index) => index !== undefined && index >= base);
   }
 
@@ -219,13 +237,15 @@ export class Uploader {
    */
   flush(continues: Continues): boolean {
     if (!this.#shard.driver.hooks.mayUpload || this.#isLeftToLeader(continues)) return true;
-    if (this.#flushed === undefined || this.#isSealed) this.#flushed = this.#applied;
-    if (this.#isSealed && this.#shard.driver.applying) return false;
+    const state = this.#lifecycle;
+    const until = state.phase === 'flushing' ? state.until : this.#applied;
+    this.#lifecycle = { phase: state.phase === 'running' ? 'flushing' : state.phase, until };
+    if (this.#lifecycle.phase !== 'flushing' && this.#shard.driver.applying) return false;
     const { tip, isRestorable } = this.#chain?.state ?? {};
     return (
       tip !== undefined &&
-      compareEntryIds(tip, this.#flushed) >= 0 &&
-      ((isRestorable && !this.#chain?.damage) || this.#flushed.index === 0)
+      compareEntryIds(tip, until) >= 0 &&
+      ((isRestorable && !this.#chain?.damage) || until.index === 0)
     );
   }
 
@@ -234,8 +254,9 @@ export class Uploader {
    * (rule R6), so this process acknowledges no further write for a peer, even if it is re-elected before it exits.
    */
   seal(): void {
-    if (!this.#isSealed) void this.#shard.driver.holdApply();
-    this.#isSealed = true;
+    const { phase, until } = this.#lifecycle;
+    if (phase !== 'sealed') void this.#shard.driver.holdApply();
+    if (phase !== 'finished') this.#lifecycle = { phase: 'sealed', until };
   }
 
   /**
@@ -260,7 +281,8 @@ export class Uploader {
     if (this.#isLed) this.#ledAtMs = clock.now();
     const isDeserted = clock.now() - this.#ledAtMs >= this.#deps.options.intervalMs / 2;
     const isResponsible =
-      this.#shard.driver.hooks.mayUpload && (driver.leads || isDeserted || this.#flushed !== undefined);
+      this.#shard.driver.hooks.mayUpload &&
+      (driver.leads || isDeserted || this.#lifecycle.until !== undefined);
     const { term } = driver.raft;
     if (!isResponsible || this.#chain?.target !== target || this.#chain?.term !== term) void this.stop();
     if (!isResponsible || target === undefined) return;
@@ -279,7 +301,7 @@ export class Uploader {
 
   /** B9: cancels a running snapshot and prevents new ones. Returns whether all parts are published or deleted. */
   abandonSnapshot(): boolean {
-    this.#hasAbandoned = true;
+    this.#lifecycle = { phase: 'finished', until: this.#lifecycle.until };
     void this.#chain?.snapshot?.cancel();
     return this.#unfinished.size === 0;
   }
@@ -320,13 +342,14 @@ export class Uploader {
    * can refer to another archive, or to an earlier timeline in the same archive.
    */
   #forgetUnlessIn(target: Target | undefined): void {
-    if (!isDeepStrictEqual(target, this.#archivedIn)) this.#archived = this.#completeAtMs = undefined;
-    this.#archivedIn = target;
+    if (!isDeepStrictEqual(target, this.#progress.target)) this.#progress = { target };
   }
 
   #note(archived: EntryId, completeAtMs: Milliseconds | undefined): void {
-    if (compareEntryIds(archived, this.#archived ?? NO_ENTRY) >= 0) this.#archived = archived;
-    if (completeAtMs !== undefined) this.#completeAtMs = Math.max(completeAtMs, this.#completeAtMs ?? 0);
+    if (compareEntryIds(archived, this.#progress.archived ?? NO_ENTRY) >= 0)
+      this.#progress.archived = archived;
+    if (completeAtMs !== undefined)
+      this.#progress.completeAtMs = Math.max(completeAtMs, this.#progress.completeAtMs ?? 0);
   }
 
   /** This process has applied every write that was acknowledged before this time (section 2.6.4). Undefined if unknown. */
@@ -402,7 +425,7 @@ export class Uploader {
 
   #isLogDue({ tip }: Chain): boolean {
     const { clock, driver } = this.#shard;
-    const isAwaited = [this.#flushed, this.#boundary].some(
+    const isAwaited = [this.#lifecycle.until, this.#boundary].some(
       (entryId) => entryId !== undefined && tip.index < entryId.index,
     );
     const bytes = driver.raft.bytesAfter(tip.index) - driver.raft.bytesAfter(this.#applied.index);
@@ -419,13 +442,9 @@ export class Uploader {
     const { sinceMs } = state;
     // Take a snapshot if a restore would have to replay the logs of many earlier clusters. Do so even while closing,
     // because a short-lived store has no other chance to speed up its next restore.
-    if (
-      crossesManyStarts(state) &&
-      !this.#isSealed &&
-      (this.#flushed === undefined || this.isShorteningChain)
-    )
-      return true;
-    if (this.#flushed !== undefined) return false;
+    if (this.#lifecycle.phase !== 'running')
+      return this.#lifecycle.phase === 'flushing' && this.isShorteningChain;
+    if (crossesManyStarts(state)) return true;
     // A time far in the future comes from a wrong clock, and must not postpone the snapshot until then.
     const ageMs = sinceMs === undefined ? 0 : Math.abs(this.#shard.clock.wall() - sinceMs);
     const workMs = this.#shard.machine.workMsAfter(state.snapshotIndex);
@@ -436,8 +455,13 @@ export class Uploader {
     const { clock, snapshots } = this.#shard;
     if (snapshot !== undefined || stored !== undefined || this.#applied.index === 0) return false;
     // A closing process cannot wait for the backoff, because this snapshot may be its only way to save the last writes.
-    const isPaused = clock.now() < this.#snapshotAtMs && this.#flushed === undefined;
-    return !snapshots.needsKeyspace && !isPaused && !this.#hasAbandoned && this.#deps.hasRoomFor('snapshot');
+    const isPaused = clock.now() < this.#snapshotAtMs && this.#lifecycle.until === undefined;
+    return (
+      !snapshots.needsKeyspace &&
+      !isPaused &&
+      this.#lifecycle.phase !== 'finished' &&
+      this.#deps.hasRoomFor('snapshot')
+    );
   }
 
   async #readChain(chain: OwnChain): Promise<void> {
@@ -457,7 +481,8 @@ export class Uploader {
 
   #isAuditDue({ damage, state }: OwnChain): boolean {
     const { driver, clock } = this.#shard;
-    const isIdle = state?.isRestorable === true && damage === undefined && this.#flushed === undefined;
+    const isIdle =
+      state?.isRestorable === true && damage === undefined && this.#lifecycle.phase === 'running';
     return driver.leads && isIdle && clock.now() >= this.#auditAtMs;
   }
 
@@ -519,7 +544,7 @@ export class Uploader {
       code: 'ARCHIVE',
       message: `${text}. A new snapshot repairs that. Find the cause, such as a lifecycle rule of the bucket, with \`holdfast backups verify\``,
     };
-    this.#completeAtMs = undefined;
+    this.#progress.completeAtMs = undefined;
   }
 
   async #putLog(chain: OwnChain, state: Chain): Promise<void> {
