@@ -35,7 +35,7 @@ export const sizeQuestions: readonly Question[] = [
   {
     id: 'size-backup',
     title: 'How long do the first backup and a restore of a gigabyte take?',
-    method: `${DATA} A store with a directory gets the backup option, and uploads to SeaweedFS on the same host. A new process then restores the backup.`,
+    method: `${DATA} A store with a directory gets the backup option, and uploads to SeaweedFS on the same host. A new process then restores the backup with backup.readOnly, which skips the wait for the previous owner.`,
     seconds: { full: 250 },
     run: (context) => Bench.create(context).then(measureBackup),
   },

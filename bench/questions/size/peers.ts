@@ -72,6 +72,8 @@ export async function measureBackup(bench: Bench): Promise<void> {
       ),
     );
     await close(worker);
-    await bench.timeOpen('from the backup, into an empty directory', { dir: `${dir}-restored`, backup });
+    // Without `readOnly`, the time would include the minute for which the closed store keeps its lease (rule B4).
+    const restoring = { dir: `${dir}-restored`, backup: { ...backup, readOnly: true } };
+    await bench.timeOpen('from the backup, into an empty directory', restoring);
   });
 }
