@@ -189,7 +189,7 @@ export class Objects {
     };
     return firstIntact([
       () => this.findJson(names.archive, ARCHIVE_IDENTITY),
-      async () => this.#readAnyRecord(await this.timelines(), read),
+      () => this.#readAnyRecord(read),
     ]);
   }
 
@@ -201,32 +201,18 @@ export class Objects {
   /** B11: reads `timelines/N`, or else a copy. Resolves to undefined if all are missing; rejects if all are damaged. */
   findTimeline(number: number): Promise<Timeline | undefined> {
     const read = (name: string) => this.findJson(name, timelineShape(number));
-    return firstIntact([
-      () => read(names.timeline(number)),
-      async () =>
-        this.#readAnyRecord(
-          (await this.timelines()).filter((one) => one.number === number),
-          read,
-        ),
-    ]);
+    return firstIntact([() => read(names.timeline(number)), () => this.#readAnyRecord(read, number)]);
   }
 
+  /** Reads the newest intact record of the timeline `number`, or of any timeline. */
   async #readAnyRecord<T>(
-    timelines: readonly ListedTimeline[],
     read: (name: string) => Promise<T | undefined>,
+    number?: number,
   ): Promise<T | undefined> {
-    const records = timelines
-      .flatMap(({ records }) => records)
-      .slice(-COPIES_MAX)
-      .reverse();
-    const value = await firstIntact(
-      records.map(
-        ({ name }) =>
-          () =>
-            read(name),
-      ),
-    );
-    if (value === undefined && records[0] !== undefined) throw this.#replaced(records[0].name);
+    const timelines = (await this.timelines()).filter((one) => number === undefined || one.number === number);
+    const listed = timelines.flatMap(({ records }) => records.map(({ name }) => name)).reverse();
+    const value = await firstIntact(listed.slice(0, COPIES_MAX).map((name) => () => read(name)));
+    if (value === undefined && listed[0] !== undefined) throw this.#replaced(listed[0]);
     return value;
   }
 
