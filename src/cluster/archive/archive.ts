@@ -88,7 +88,7 @@ export interface Chain {
   readonly snapshotIndex: number;
   /** How many earlier restores and rewinds lie within the log that a restore would now replay. */
   readonly startCount: number;
-  /** The wall-clock time of the snapshot that a restore would load, or else of the first log object, if any. */
+  /** When the snapshot that a restore would load was stored, or else the first log object, if any. */
   readonly sinceMs: number | undefined;
   /** The wall-clock time of the last archived write. Only set when this summary was read from the archive. */
   readonly untilMs?: number | undefined;
@@ -270,7 +270,7 @@ export class Archive {
     const steps = tip && (await history.stepsTo(tip).catch(unlessDamaged));
     const logs = steps?.filter((step) => step.kind === 'log') ?? [];
     const snapshot = steps?.find((step) => step.kind === 'snapshot');
-    const last = steps?.at(-1);
+    const [oldest, last] = [snapshot ?? logs[0], steps?.at(-1)];
     return {
       tip: tip?.end ?? NO_ENTRY,
       tipCrc: last !== undefined && 'endCrc' in last ? last.endCrc : 0,
@@ -281,7 +281,8 @@ export class Archive {
       logCount: logs.length,
       snapshotIndex: snapshot?.end.index ?? 0,
       startCount: steps?.filter((step) => step.kind === 'start').length ?? 0,
-      sinceMs: (snapshot ?? logs[0])?.wallMs,
+      // The last write of an idle shard can be much older than the snapshot that contains it.
+      sinceMs: oldest && Math.max(oldest.wallMs, oldest.storedAtMs),
       untilMs: (logs.at(-1) ?? snapshot)?.wallMs,
     };
   }
@@ -345,7 +346,7 @@ export class Archive {
     const number = ((previous ?? (await listed()).at(-1))?.number ?? 0) + 1;
     if (!(await objects.putJson(names.manifest(timeline, number), next(previous)))) return 'overtaken';
     const all = await listed();
-    // A bucket that denies deletions must not prevent a restore or a renewal of the lease. `maintain` reports it.
+    // A bucket that denies deletions must not prevent a restore or a renewal of the lease. `checkStorage` reports it.
     await this.#storage
       .delete(all.filter((one) => one.number < number).map(({ name }) => name))
       .catch(() => {});
@@ -369,19 +370,19 @@ export class Archive {
     return prune(objects, timeline, retentionMs, nowMs);
   }
 
-  /**
-   * Renews the timeline's record before an expiry rule can delete it (rule B11). Rejects if the storage has changed so
-   * that a restore would be refused, or that nothing can be deleted.
-   */
-  async maintain({ archiveId, timeline }: Target, retentionMs: number, nowMs: number): Promise<void> {
-    const objects = this.#objects(archiveId);
-    await objects.renewTimeline(timeline, nowMs - retentionMs / 2);
+  /** B11: renews the timeline's record before an expiry rule can delete it. */
+  renew({ archiveId, timeline }: Target, retentionMs: number, nowMs: number): Promise<void> {
+    return this.#objects(archiveId).renewTimeline(timeline, nowMs - retentionMs / 2);
+  }
+
+  /** Rejects if the storage has changed so that a restore would be refused, or that nothing can be deleted. */
+  async checkStorage(nowMs: number): Promise<void> {
     // While deletions are denied, this step fails, so that probes do not pile up.
     const left = (await this.#storage.list(folders.probes)).filter(
       ({ storedAtMs }) => storedAtMs < nowMs - ABANDONED_MS,
     );
     if (left.length > 0) await this.#storage.delete(left.map(({ name }) => name));
-    const { refusal, deleteError } = await probe(objects, this.#newId());
+    const { refusal, deleteError } = await probe(this.#objects(''), this.#newId());
     if (refusal !== undefined) throw archiveError(`${refusal}. Until then, only backup.readOnly can restore`);
     if (deleteError !== undefined) throw deleteError;
   }

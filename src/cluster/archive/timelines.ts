@@ -126,7 +126,9 @@ export class Timelines {
     const start = startAt(points, manifest, await this.#highestTerm());
     const formerOwners = ownersUpTo(this.present.timeline);
     const next = { number, formerOwners, start, version, shards, limits, hashSecret, logId };
-    if (await this.objects.putTimeline(next)) return next;
+    // The put alone would not notice a timeline of which only copies remain (rule B11).
+    const isTaken = (await this.objects.timelines()).some((listed) => listed.number >= number);
+    if (!isTaken && (await this.objects.putTimeline(next))) return next;
     throw archiveError(
       `another process has just created timeline ${number} of ${this.objects.location}, so nothing was changed. See \`holdfast backups list\``,
     );

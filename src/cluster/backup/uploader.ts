@@ -172,12 +172,13 @@ export class Uploader {
   }
 
   /**
-   * Whether a snapshot is needed to speed up the next restore, which would otherwise replay the logs of too many
-   * earlier clusters, and that snapshot can be expected to succeed.
+   * Whether a snapshot is overdue, and can be expected to succeed. Without it, the next restore would replay the logs
+   * of too many earlier clusters, or need objects that are older than the retention period (rule B11).
    */
   get isShorteningChain(): boolean {
     const chain = this.#chain;
-    if (chain?.state === undefined || !crossesManyStarts(chain.state) || !this.#shard.driver.leads)
+    if (chain?.state === undefined || !this.#shard.driver.leads) return false;
+    if (!crossesManyStarts(chain.state) && this.#ageMsOf(chain.state) < this.#deps.options.retentionMs)
       return false;
     const { isPostponed, needsKeyspace } = this.#shard.snapshots;
     return this.#failedSnapshots === 0 && chain.links.failure === undefined && !isPostponed && !needsKeyspace;
@@ -439,16 +440,18 @@ export class Uploader {
    * Public so that the simulator can override it.
    */
   isSnapshotDue(state: Chain): boolean {
-    const { sinceMs } = state;
-    // Take a snapshot if a restore would have to replay the logs of many earlier clusters. Do so even while closing,
-    // because a short-lived store has no other chance to speed up its next restore.
+    // Take an overdue snapshot even while closing, because a short-lived store has no other chance.
     if (this.#lifecycle.phase !== 'running')
       return this.#lifecycle.phase === 'flushing' && this.isShorteningChain;
     if (crossesManyStarts(state)) return true;
-    // A time far in the future comes from a wrong clock, and must not postpone the snapshot until then.
-    const ageMs = sinceMs === undefined ? 0 : Math.abs(this.#shard.clock.wall() - sinceMs);
+    const ageMs = this.#ageMsOf(state);
     const workMs = this.#shard.machine.workMsAfter(state.snapshotIndex);
     return ageMs >= this.#deps.options.retentionMs / 2 || isLogLong(state, workMs, ageMs);
+  }
+
+  #ageMsOf({ sinceMs }: Chain): Milliseconds {
+    // A time far in the future comes from a wrong clock, and must not postpone the snapshot until then.
+    return sinceMs === undefined ? 0 : Math.abs(this.#shard.clock.wall() - sinceMs);
   }
 
   #maySnapshot({ snapshot, stored }: OwnChain): boolean {

@@ -145,10 +145,7 @@ export class Uploads implements OwnShards {
     return Math.max(0, ...ofLeaders, ...this.shards.map(({ driver }) => driver.raft.term));
   }
 
-  /**
-   * B8: whether a shard still has to upload a snapshot so that the next restore need not replay the logs of several
-   * earlier clusters.
-   */
+  /** B8: whether a shard still has to upload a snapshot that is worth delaying the close for. */
   get isShorteningChain(): boolean {
     return this.#uploaders.some((uploader) => uploader.isShorteningChain);
   }
@@ -188,13 +185,12 @@ export class Uploads implements OwnShards {
         this.#hasPruned = true;
         duty.pruneAtMs = now + periodMs;
         const { archive } = this.#deps;
-        const pass = [
-          target,
-          options.retentionMs,
-          this.#retentionClock.read(await archive.time(target)),
-        ] as const;
+        const nowMs = this.#retentionClock.read(await archive.time(target));
         // Prune first, because a full bucket accepts no put until then.
-        await archive.prune(...pass).finally(() => archive.maintain(...pass));
+        await archive
+          .prune(target, options.retentionMs, nowMs)
+          .finally(() => archive.renew(target, options.retentionMs, nowMs));
+        await archive.checkStorage(nowMs);
         duty.pruneAtMs = now + upkeepMsOf(options);
       });
   }
@@ -261,11 +257,17 @@ export class Uploads implements OwnShards {
    * on the archive to expire. Never rejects, because a failure only delays the next cluster.
    */
   async putLastManifest(): Promise<void> {
-    const target = this.#deps.ownership?.target;
+    const { archive, options, ownership } = this.#deps;
+    const target = ownership?.target;
     if (target === undefined) return;
     // Another closing peer can win the same manifest number. Each peer wins only once, so this loop terminates.
     for (let result: ManifestResult | undefined = 'overtaken'; result === 'overtaken'; )
       result = await this.#putManifest(target, true).catch(() => undefined);
+    // B11: a store that only ever runs for seconds never reaches its periodic upkeep.
+    await archive
+      .time(target)
+      .then((nowMs) => archive.renew(target, options.retentionMs, nowMs))
+      .catch(() => {});
   }
 
   /** Resolves when no snapshot uses a keyspace any more. */

@@ -101,6 +101,27 @@ it.each(['busy', 'idle'])(
   },
 );
 
+it('a timeline of which only a copy remains cannot be claimed again', async () => {
+  const memory = new MemoryArchive(1);
+  const { archive, storage } = memory;
+  await memory.start();
+  const [stale, { points }] = [await Timelines.read(memory.objects), await memory.newestState()];
+  await memory.start();
+  await storage.delete([names.archive, names.timeline(2)]);
+  const before = storage.names(/./);
+  expect(await archive.begin(memory.objects.id, memory.timeline)).toBe(false);
+  await expect(stale.rewind(points)).rejects.toThrow('has just created timeline 2');
+  expect(storage.names(/./)).toEqual(before);
+});
+
+it("a new leader dates an idle shard's snapshot by its upload, and not by its last write", async () => {
+  const memory = new MemoryArchive(1);
+  memory.wallAheadMs = -30 * DAY_MS;
+  await memory.start({ term: 1, index: 5 });
+  const chain = await memory.archive.chain(memory.objects.id, { timeline: 1, shard: 0 });
+  expect(chain.sinceMs).toBe(memory.storage.nowMs);
+});
+
 it('the writer replaces a damaged copy of its timeline', async () => {
   const memory = await restoredOnce();
   const { storage, archive } = memory;

@@ -13,6 +13,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { type DiagnosedStatus, type OpenOptions, open, type Store } from 'holdfast';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -209,6 +210,26 @@ test('a short-lived store takes snapshots, so that startup crosses few timelines
   await using restored = await archive.open({ shards: 4 }, { readOnly: true });
   expect(await restored.get('runs')).toBe('4');
   expect(archive.events.unsafeClose).toEqual([]);
+});
+
+test('a short-lived store with dir renews its old objects before an expiry rule deletes them', async () => {
+  using archive = new TestArchive();
+  using dir = temporaryDirectory();
+  const retentionMs = 1_000;
+  const run = async () => {
+    await using store = await archive.open(
+      { dir: dir.path, shards: 4 },
+      { intervalMs: 600_000, retentionMs },
+    );
+    await store.incr('runs');
+  };
+  await run();
+  const old = archive.names();
+  await sleep(retentionMs);
+  await run();
+  for (const name of old) rmSync(join(archive.path, name), { force: true });
+  await using restored = await archive.open({ shards: 4 }, { readOnly: true });
+  expect(await restored.get('runs')).toBe('2');
 });
 
 describe('a cluster that already has data', () => {

@@ -305,7 +305,7 @@ export const ARCHIVE_DEFECTS = {
   'timeline-written-once': {
     text: 'B11: the writer does not renew the record of its timeline',
     symptom: /harmless expiry/,
-    install: () => replace(Archive.prototype, 'maintain', () => async () => {}),
+    install: () => replace(Archive.prototype, 'renew', () => async () => {}),
     swarm: EXPIRY,
   },
   'idle-snapshot-grows-old': {
