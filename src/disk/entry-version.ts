@@ -16,8 +16,13 @@ export function versionError(
   subject: string,
 ): HoldfastError {
   const reason = `${subject} has cluster version ${version}, and this release supports ${oldest} to ${newest}`;
-  const advice = `start this peer with a release that supports version ${version} (see CHANGELOG.md)`;
+  const advice = `use a release that supports version ${version} (see CHANGELOG.md)`;
   return new HoldfastError('VERSION', `${reason}; ${advice}`);
+}
+
+/** Throws `VERSION` if `subject` needs a later release. */
+export function refuseNewer(version: number, range: VersionRange, subject: string): void {
+  if (version > range.newest) throw versionError(version, range, subject);
 }
 
 /** Returns the cluster version in an entry, or undefined if it has none. Each payload begins with its version. */

@@ -33,7 +33,7 @@ import {
   syncDirectory,
   unlessCorrupt,
 } from './durable-file.js';
-import { type VersionRange, versionError } from './entry-version.js';
+import { refuseNewer, type VersionRange } from './entry-version.js';
 import { LogFile, readWatermark } from './log-file.js';
 import { lostName, moveLostFiles } from './lost-files.js';
 
@@ -195,8 +195,7 @@ export class Identity {
     const { bootId = readBootId(), versions = native.clusterVersions } = options;
     if (found === undefined) refuseLogs(dir, `${path} is missing`, () => true);
     else {
-      const { version = 0 } = found;
-      if (version > versions.newest) throw versionError(version, versions, dir);
+      refuseNewer(found.version ?? 0, versions, dir);
       refuseForeign(dir, found, options);
       // A single voter has no peer from which it could repair itself, so it continues with the data that it
       // has.

@@ -4,6 +4,7 @@ import { Archive } from '../../cluster/archive/archive.js';
 import { silenceLeftMs } from '../../cluster/archive/one-writer.js';
 import { openStorage } from '../../cluster/archive/storage/index.js';
 import { type StoredTimeline, Timelines } from '../../cluster/archive/timelines.js';
+import { refuseNewer } from '../../disk/entry-version.js';
 import { native } from '../../native/addon.js';
 import type { StorageOptions } from '../../options/backup.js';
 import { BACKUP_OPTIONS } from '../../options/backup-rows.js';
@@ -50,6 +51,7 @@ export async function withArchive<T>(
       watched.signal.throwIfAborted();
       const objects = await new Archive(storage, { ...options, mustExist: true, readOnly: false }).open();
       const timelines = await Timelines.read(objects);
+      refuseNewer(timelines.present.timeline.version, native.clusterVersions, options.archive);
       if (timelines.damage !== undefined && !flags.acceptsLoss) throw timelines.damage;
       return await work(timelines, watched);
     } finally {

@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf } from '../../base/kinds.js';
 import type { ArchiveOrigin, RestorePoint } from '../../disk/archive-origin.js';
+import { newerFormat } from '../../disk/durable-file.js';
 import type { CheckedBackupOptions } from '../../options/backup.js';
 import type { EntryId } from '../../raft/types.js';
 import { ABANDONED_MS } from './abandoned-parts.js';
@@ -139,9 +140,7 @@ export class Archive {
     const found = (await read()) ?? (await this.#create(root).then(read));
     if (found === undefined) throw new HoldfastError('IO', `${archive}/${names.archive} has disappeared`);
     if (found.format === FORMAT) return this.#objects(found.id);
-    throw archiveError(
-      `${archive} has format ${found.format}, which this release cannot read; use the release that wrote it`,
-    );
+    throw newerFormat(archive, found.format);
   }
 
   async #create(root: Objects): Promise<void> {

@@ -29,6 +29,7 @@ import { BootstrapCheck } from './bootstrap-check.js';
 import { Ownership } from './ownership.js';
 import { BackupPeers, type KnownRuns } from './peers.js';
 import { Restore } from './restore.js';
+import { needsOperator } from './task.js';
 import type { Continues } from './uploader.js';
 import { Uploads } from './uploads.js';
 
@@ -376,7 +377,7 @@ export class Backups {
       const isTooLate = verdict?.kind === 'wait' && this.#deps.clock.now() + verdict.leftMs > deadlineMs;
       return (
         uploads.flush(continues) ||
-        (target === undefined && (problem?.code === 'ARCHIVE' || verdict?.kind === 'foreign' || isTooLate))
+        (target === undefined && (needsOperator(problem) || verdict?.kind === 'foreign' || isTooLate))
       );
     });
   }

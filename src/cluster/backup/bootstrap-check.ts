@@ -5,7 +5,7 @@
 
 import type { HoldfastError } from '../../base/errors.js';
 import { differingLimit } from '../../disk/bootstrap-limits.js';
-import type { VersionRange } from '../../disk/entry-version.js';
+import { type VersionRange, versionError } from '../../disk/entry-version.js';
 import type { BootstrapRecord } from '../../disk/identity.js';
 import type { ShardId } from '../../engine/router.js';
 import type { CheckedBackupOptions } from '../../options/backup.js';
@@ -21,7 +21,7 @@ import type { RollCallArchive } from '../roll-call/roll-call.js';
 import type { Network } from '../transport.js';
 import type { Ownership } from './ownership.js';
 import { type BackupPeers, SAME_ARCHIVE } from './peers.js';
-import { Task } from './task.js';
+import { needsOperator, Task } from './task.js';
 
 /** How long a reply from the archive is cached. A pending bootstrap or election asks several times a second. */
 const FRESH_MS = 5_000;
@@ -115,7 +115,7 @@ export class BootstrapCheck implements RollCallArchive {
 
   agrees(initialMembers: readonly MemberId[]): boolean {
     const { peers, ownership, options, fail } = this.#deps;
-    if (ownership.failure?.code === 'ARCHIVE') fail(ownership.failure);
+    if (needsOperator(ownership.failure)) fail(ownership.failure);
     const agreement =
       ownership.archiveId !== undefined && peers.agreement(initialMembers, ownership.archiveId);
     if (typeof agreement === 'string')
@@ -131,7 +131,7 @@ export class BootstrapCheck implements RollCallArchive {
     const { clock, ownership, options, fail } = this.#deps;
     this.#askedAtMs = clock.now();
     if (!this.agrees(initialMembers)) return false;
-    if (this.#planning.failure?.code === 'ARCHIVE') fail(this.#planning.failure);
+    if (needsOperator(this.#planning.failure)) fail(this.#planning.failure);
     const { state, verdict } = ownership;
     const difference = state?.newest && this.#settingsError(state.newest);
     if (difference !== undefined) fail(difference);
@@ -158,11 +158,11 @@ export class BootstrapCheck implements RollCallArchive {
   /** Returns an error if the backup was written with incompatible settings, which would change what replay does. */
   #settingsError({ shards, limits, version }: Timeline): HoldfastError | undefined {
     const { settings, versions, options } = this.#deps;
+    if (version > versions.newest) return versionError(version, versions, options.archive);
     const limit = differingLimit(limits, { ...settings.limits });
     const differences = [
       shards !== settings.shards && `shards: ${shards}, not ${settings.shards}`,
       limit && `limits.${limit.name}: ${limit.left}, not ${limit.right}`,
-      version > versions.newest && `cluster version ${version}, which this release does not support`,
     ];
     const difference = differences.find(Boolean);
     if (!difference) return undefined;

@@ -1,5 +1,6 @@
 /** Polls the archive's exclusive write lease, and acquires it when `judge` allows that (rule B4). */
 
+import type { VersionRange } from '../../disk/entry-version.js';
 import type { BootstrapRecord } from '../../disk/identity.js';
 import type { CheckedBackupOptions } from '../../options/backup.js';
 import { versionOf } from '../../raft/configuration.js';
@@ -53,6 +54,7 @@ export interface OwnershipDeps {
   readonly options: CheckedBackupOptions;
   /** How this process identifies itself in the archive. */
   readonly writer: Writer;
+  readonly versions: VersionRange;
   readonly clock: Pick<Clock, 'now'>;
   readonly network: Pick<Network, 'bootstrap' | 'members'>;
   readonly peers: BackupPeers;
@@ -240,6 +242,8 @@ export class Ownership {
     // The lease holder may have died long before this process started, so ask the storage's clock how old its last
     // renewal is. That probe writes an object and fails on a full bucket, so errors are ignored.
     if (!isWaiting || !this.watch.needsClock || options.readOnly) return;
+    // V5: `open()` is about to reject with `VERSION`, which would interrupt the probe and leave its object behind.
+    if ((state.newest?.version ?? 0) > this.#deps.versions.newest) return;
     this.watch.setClock(await archive.now().catch(() => undefined));
     this.#judge();
   }

@@ -6,6 +6,15 @@ import type { Failure } from '../protocol.js';
 /** The maximum retry delay after a failure. It is short, because the backup lag grows in the meantime. */
 const RETRY_MS_MAX = 2_000;
 
+const LASTING_CODES = ['ARCHIVE', 'VERSION'] as const;
+
+/** Whether an operator has to act, because retries will fail too. */
+export function needsOperator(
+  failure: Failure | undefined,
+): failure is Failure & { code: (typeof LASTING_CODES)[number] } {
+  return LASTING_CODES.some((code) => code === failure?.code);
+}
+
 /** Runs archive work one call at a time, with a delay after a failure. Failures are recorded, never thrown. */
 export class Task {
   readonly #clock: Pick<Clock, 'now'>;
@@ -52,7 +61,10 @@ export class Task {
       await work();
       this.#failure = undefined;
     } catch (error) {
-      this.#failure = { code: codeOf(error) === 'ARCHIVE' ? 'ARCHIVE' : 'IO', message: messageOf(error) };
+      this.#failure = {
+        code: LASTING_CODES.find((code) => code === codeOf(error)) ?? 'IO',
+        message: messageOf(error),
+      };
       this.#retryAtMs = this.#clock.now() + Math.min(this.#intervalMs / 2, RETRY_MS_MAX);
     }
     this.#isRunning = false;

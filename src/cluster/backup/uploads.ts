@@ -12,7 +12,7 @@ import type { ShardBackup } from '../protocol.js';
 import type { Ownership, OwnShards } from './ownership.js';
 import type { BackupPeers } from './peers.js';
 import { RetentionClock } from './retention-clock.js';
-import { Task } from './task.js';
+import { needsOperator, Task } from './task.js';
 import { type Continues, type UploadedShard, Uploader } from './uploader.js';
 import type { Heavy, UploaderDeps } from './uploader-deps.js';
 
@@ -282,7 +282,7 @@ export class Uploads implements OwnShards {
   neededAfter(shard: ShardId): LogIndex | undefined {
     const { ownership, shardCount, archiveKeptBytesMax: bytesMax = KEPT_BYTES_MAX } = this.#deps;
     const uploader = this.#shards.get(shard)?.uploader;
-    const isRefused = ownership?.target === undefined && ownership?.problem?.code === 'ARCHIVE';
+    const isRefused = ownership?.target === undefined && needsOperator(ownership?.problem);
     if (ownership === undefined || uploader === undefined || isRefused) return undefined;
     const allBytes = this.#uploaders.reduce((sum, { backlogBytes }) => sum + backlogBytes, 0);
     const isTooLong = allBytes > bytesMax && uploader.backlogBytes > bytesMax / shardCount;

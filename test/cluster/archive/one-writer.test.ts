@@ -158,6 +158,7 @@ it('a process waiting for the writer polls once per interval, and writes one pro
   let ended = () => {};
   const network = { bootstrap: undefined, members: undefined, connected: new Map() };
   const ownership = new Ownership({
+    versions: { oldest: 1, newest: 1 },
     archive,
     options,
     writer: { ...WRITER, runId: 'stray', directoryId: undefined },

@@ -4,6 +4,7 @@ import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { run } from '../../cli/run-cli.js';
 import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
+import { PeerProcess } from '../../support/processes.js';
 import { type Builds, createBuilds } from './builds.js';
 import { filesOf } from './files.js';
 import { roll } from './rolling.js';
@@ -93,11 +94,31 @@ describe('this release and the next one', { timeout: 90_000 }, () => {
     await soon(async () => (await shards()).every((at) => at.version === 2 && at.snapshotIndex > 0)).toBe(
       true,
     );
+    const standby = new PeerProcess(packages.path);
+    await expect(standby.ask('open', options).finally(() => standby.kill())).rejects.toMatchObject({
+      code: 'VERSION',
+    });
     await store.close();
     const files = filesOf(dir.path);
     expect(Object.values(files).filter((file) => atob(file).includes('holdfast-next'))).toHaveLength(3);
     await expect(open(options)).rejects.toMatchObject(OUTDATED);
     expect(filesOf(dir.path)).toEqual(files);
+  });
+
+  it('leave an archive unchanged whose cluster version has risen within a timeline', async () => {
+    using dir = temporaryDirectory();
+    using archive = temporaryDirectory();
+    const backup = { archive: archive.path, intervalMs: 200 };
+    await (await open({ dir: dir.path, backup })).close();
+    await using store = await next.open({ dir: dir.path, backup });
+    await store.upgrade();
+    await store.call('NEXTSET', 'new', '1');
+    await store.close();
+    const files = filesOf(archive.path);
+    await expect(open({ backup })).rejects.toMatchObject({ code: 'VERSION' });
+    for (const command of [['verify'], ['rewind', '--latest']])
+      expect((await run(['backups', ...command, archive.path])).stderr).toContain('version 2');
+    expect(filesOf(archive.path)).toEqual(files);
   });
 
   it('bootstrap a new store with the newest version', async () => {

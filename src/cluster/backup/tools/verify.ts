@@ -83,7 +83,8 @@ export class Verification {
   /** Returns the message of an error that is caused by the content of the archive, and throws any other error. */
   #reasonOf(error: unknown): string {
     this.#watched.signal.throwIfAborted();
-    const isUnread = codeOf(error) === 'IO' || (codeOf(error) === 'ARCHIVE' && !isDamage(error));
+    const code = codeOf(error);
+    const isUnread = code === 'IO' || code === 'VERSION' || (code === 'ARCHIVE' && !isDamage(error));
     if (isUnread || shortageOf(error) !== undefined) throw error;
     return messageOf(error);
   }
