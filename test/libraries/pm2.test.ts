@@ -1,6 +1,6 @@
 /** The real PM2, with a daemon of its own: the commands of `docs/deploy/one-machine.md`, and the example service. */
 import { once } from 'node:events';
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
@@ -23,27 +23,8 @@ const REQUEST_MS = 15_000;
 /** Returns a project in which `pm2` uses its own daemon, and the port of its application. */
 async function withPm2(): Promise<{ guide: Guide; port: number }> {
   const guide = new Guide();
-  const port = await guide.movePort(3000);
-  Object.assign(guide.env, {
-    PORT: String(port),
-    PATH: `${guide.env.PATH}:${join(import.meta.dirname, 'node_modules/.bin')}`,
-    PM2_HOME: join(guide.cwd, 'pm2'),
-    HOME: guide.cwd,
-    // Without these two, PM2 asks a server for its newest version.
-    PM2_DISCRETE_MODE: 'true',
-    PM2_DISABLE_VERSION_CHECK: 'true',
-  });
-  onTestFinished(async () => {
-    await guide.run('pm2 kill').finally(() => guide[Symbol.asyncDispose]());
-  }, 60_000);
-  return { guide, port };
-}
-
-/** Returns what all workers have written to stdout or to stderr. */
-function outputOf({ cwd }: Guide, stream: 'out' | 'error'): string {
-  const folder = join(cwd, 'pm2/logs');
-  const files = readdirSync(folder).filter((name) => name.includes(`-${stream}`));
-  return files.map((name) => readFileSync(join(folder, name), 'utf8')).join('');
+  onTestFinished(() => guide[Symbol.asyncDispose](), 60_000);
+  return { guide, port: await guide.usePm2() };
 }
 
 test('PM2 starts workers that share a store, which survives kills, and no request fails in a reload', {
@@ -63,7 +44,7 @@ test('PM2 starts workers that share a store, which survives kills, and no reques
     }
     const before = await pids();
     await guide.run(line);
-    if (line.includes('reload')) expect(outputOf(guide, 'error')).not.toMatch(/holdfast: (failover|peer)/);
+    if (line.includes('reload')) expect(guide.pm2Output('error')).not.toMatch(/holdfast: (failover|peer)/);
     if (line.includes('SIGKILL'))
       await expect.poll(() => before.map(Number).filter((pid) => pid > 0 && isAlive(pid)), WAIT).toEqual([]);
     else expect((await pids()).filter((pid) => before.includes(pid))).toEqual([]);
@@ -93,7 +74,7 @@ test('a client with only a URL stays connected to holdfast serve while the worke
   mkdirSync(join(guide.cwd, 'node_modules/.bin'));
   save('node_modules/.bin/holdfast', '#!/bin/sh\nexec npx holdfast "$@"\n');
   for (const line of commandsOf('Programs that accept only a URL', page)) await guide.run(line);
-  await expect.poll(() => outputOf(guide, 'out'), WAIT).toContain(' ready ');
+  await expect.poll(() => guide.pm2Output('out'), WAIT).toContain(' ready ');
 
   // Without a reconnect, any disconnect fails the test.
   const client = closing(await createClient({ url, socket: { reconnectStrategy: false } }).connect());
@@ -104,7 +85,7 @@ test('a client with only a URL stays connected to holdfast serve while the worke
     () => visit(port).then(() => client.get('visits')),
     () => guide.run('pm2 reload app'),
   );
-  expect(outputOf(guide, 'error')).toBe('');
+  expect(guide.pm2Output('error')).toBe('');
 });
 
 /** A worker that serves the console, and replies to each request with its own views. */
@@ -285,7 +266,7 @@ test.runIf(IS_LONG)(
     const untilStarted = async (count: number) => {
       started += count;
       await expect
-        .poll(() => outputOf(guide, 'out').match(/^process \d+ is ready/gm)?.length, WAIT)
+        .poll(() => guide.pm2Output('out').match(/^process \d+ is ready/gm)?.length, WAIT)
         .toBe(started);
     };
     const lockedBy = () => Number(/^process (\d+)/.exec(readFileSync(join(dir, 'lock'), 'utf8'))?.[1]);
@@ -313,7 +294,7 @@ test.runIf(IS_LONG)(
       [...loads, disturb()].map((work) =>
         work.finally(() => {
           isDone = true;
-          errors = outputOf(guide, 'error');
+          errors = guide.pm2Output('error');
         }),
       ),
     );
@@ -322,7 +303,7 @@ test.runIf(IS_LONG)(
     expect(invoices.length).toBeGreaterThan(ROUNDS);
     expect(new Set(invoices)).toEqual(new Set(invoices.map((_, index) => index + 1)));
     // The service logs each failed call of its sessions, its queue and its routes as an error with a stack.
-    expect(outputOf(guide, 'error')).not.toMatch(/Error|holdfast: (fault|unsafeClose)/);
+    expect(guide.pm2Output('error')).not.toMatch(/Error|holdfast: (fault|unsafeClose)/);
     await guide.run('pm2 delete orders');
     await using store = await open({ dir });
     expect(await store.get('last-invoice')).toBe(String(invoices.length));

@@ -1,17 +1,20 @@
 // One peer in a process of its own, for tests that kill, stop and restart it. Told what to do over the IPC channel.
 import { randomBytes } from 'node:crypto';
-import { closeSync, openSync } from 'node:fs';
+import { closeSync, existsSync, openSync } from 'node:fs';
 import { open, optionsFromEnv } from 'holdfast';
-import { native } from '../../dist/native/addon.js';
 import { Clients, nowMs } from '../chaos/clients.mjs';
 import { waysOfMethods } from '../chaos/store-ways.mjs';
+
+// `npm run test:upgrade` copies this file next to an installed tarball, which has only the public modules.
+const ADDON = new URL('../../dist/native/addon.js', import.meta.url);
+const { native } = existsSync(ADDON) ? await import(ADDON) : {};
 
 /** Digests are compared of so many parts of a shard's keys. */
 const PARTS = 64;
 /** The ids of keyspaces count up from a random number. */
-const firstId = native.keyspaceCreate();
-const emptyDigest = native.digest(firstId);
-native.keyspaceClose(firstId);
+const firstId = native?.keyspaceCreate();
+const emptyDigest = native?.digest(firstId);
+native?.keyspaceClose(firstId);
 
 let store;
 let openedFromMs;

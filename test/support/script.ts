@@ -43,7 +43,7 @@ export interface Failure {
   readonly message: string;
 }
 
-// `peer-process.mjs` uses these messages, too. The tests of upgrades run that file of older releases, so they must stay.
+// `peer-process.mjs` uses these messages, too.
 type Request = { readonly id: number; readonly method: string; readonly args: never[] };
 type Reply = { readonly id: number; readonly value?: unknown; readonly error?: Failure };
 

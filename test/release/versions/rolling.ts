@@ -1,8 +1,9 @@
 /** Rolling replacements under load that alternate between two releases. */
 import assert from 'node:assert/strict';
-import { rmSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { HoldfastError, StoreStatus } from 'holdfast';
+import { lostName } from '../../../dist/disk/lost-files.js';
 import { blocking } from '../../differential/families/blocking.js';
 import { FAMILIES } from '../../differential/families/index.js';
 import { Generator } from '../../differential/generate.js';
@@ -12,8 +13,9 @@ import type { Builds } from './builds.js';
 
 /** How a process ends. `lose` also removes its directory. */
 const ENDS = ['close', 'kill', 'lose'] as const;
-/** Errors with which Redis also replies to invalid random requests. */
-const REPLIES = /^(ERR|WRONGTYPE|NOGROUP|BUSYGROUP|BUSYKEY|INVALIDOBJ|CROSSSLOT)$/;
+export type End = (typeof ENDS)[number];
+/** Errors with which Redis also replies to invalid random requests, and that for a command of the newer release. */
+const REPLIES = /^(ERR|WRONGTYPE|NOGROUP|BUSYGROUP|BUSYKEY|INVALIDOBJ|CROSSSLOT|VERSION)$/;
 /** Between two transactions of a caller. The test release is not optimized, and must be able to catch up. */
 const PAUSE_MS = 20;
 /** Random requests after each replacement. */
@@ -36,76 +38,82 @@ export interface RollingOptions {
 export async function roll(builds: Builds, options: RollingOptions): Promise<number> {
   const shared = { release: builds.present, shards: 2, snapshotLogBytes: 256 * 1024 };
   await using cluster = await ProcessCluster.open(shared);
-  return await new Deployment(cluster, builds, options).run();
+  const { seed, replacements, newCommand = 'NEXTSET', log } = options;
+  const random = new SeededRandom(seed);
+  const rollout = new Rollout(cluster, random);
+  const releases = new Map<string, keyof Builds>();
+  let replaced = 0;
+  const replace = async (name: string, release: keyof Builds) => {
+    const end = ENDS[replaced++ % ENDS.length] ?? 'close';
+    log?.(`${replaced}: ${end} ${name}, start the ${release} release`);
+    await rollout.replace(name, builds[release], end);
+    releases.set(name, release);
+    if (release === 'next') await rollout.call(name, [newCommand, 'new', name], /^VERSION$/);
+  };
+  const check = async (version: number) => {
+    const transactions = await rollout.check();
+    assert.equal((await cluster.peer('c').ask<StoreStatus>('status')).version.current, version);
+    assert.equal(await cluster.peer('c').ask('call', 'GET', 'new'), version === 1 ? null : 'b');
+    return transactions;
+  };
+
+  await rollout.startLoad();
+  while (replaced < replacements) {
+    const name = random.pick(cluster.names);
+    await replace(name, releases.get(name) === 'next' ? 'present' : 'next');
+  }
+  await check(1);
+  await rollout.startLoad();
+  for (const name of cluster.names) if (releases.get(name) !== 'next') await replace(name, 'next');
+  assert.equal(await cluster.peer('a').ask('upgrade'), 2);
+  await replace('b', 'next');
+  return await check(2);
 }
 
-class Deployment {
+/** Replaces the processes of a cluster while each of them writes. No call may fail, and each write must count once. */
+export class Rollout {
   readonly #cluster: ProcessCluster;
-  readonly #builds: Builds;
-  readonly #options: RollingOptions;
-  readonly #random: SeededRandom;
   readonly #requests: Generator;
-  readonly #releases = new Map<string, keyof Builds>();
   #acknowledged = 0;
-  #replaced = 0;
 
-  constructor(cluster: ProcessCluster, builds: Builds, options: RollingOptions) {
+  constructor(cluster: ProcessCluster, random: SeededRandom) {
     this.#cluster = cluster;
-    this.#builds = builds;
-    this.#options = options;
-    this.#random = new SeededRandom(options.seed);
     this.#requests = new Generator(
-      this.#random,
+      random,
       FAMILIES.filter((family) => family !== blocking),
     );
   }
 
-  async run(): Promise<number> {
-    const { names } = this.#cluster;
-    const isNext = (name: string) => this.#releases.get(name) === 'next';
-    for (const name of names) await this.#startLoad(name);
-    while (this.#replaced < this.#options.replacements) {
-      const name = this.#random.pick(names);
-      await this.#replace(name, isNext(name) ? 'present' : 'next');
-    }
-    await this.#check(1);
-    for (const name of names) await this.#startLoad(name);
-    for (const name of names) if (!isNext(name)) await this.#replace(name, 'next');
-    assert.equal(await this.#cluster.peer('a').ask('upgrade'), 2);
-    await this.#replace('b', 'next');
-    return this.#check(2);
+  async startLoad(): Promise<void> {
+    for (const name of this.#cluster.names) await this.#startLoad(name);
   }
 
-  async #replace(name: string, release: keyof Builds): Promise<void> {
-    const end = ENDS[this.#replaced++ % ENDS.length];
-    this.#options.log?.(
-      `${this.#replaced}: ${end} ${name}, start the ${release} release (${this.#acknowledged} checked)`,
-    );
+  /** Restarts a peer with the package in the directory `release`, and sends it random requests. */
+  async replace(name: string, release: string, end: End): Promise<void> {
     const peer = this.#cluster.peer(name);
     while (!(await peer.ask('safeToStop'))) await sleep(20);
     await this.#stopLoad(name);
     if (end === 'close') await peer.ask('close');
     await peer.kill();
-    if (end === 'lose') rmSync(this.#cluster.dir(name), { recursive: true });
-    await this.#cluster.start(name, this.#builds[release]);
-    this.#releases.set(name, release);
+    const dir = this.#cluster.dir(name);
+    if (end === 'lose') rmSync(dir, { recursive: true });
+    await this.#cluster.start(name, release);
+    // A peer that cannot read its files moves them aside and copies the data, which no caller would notice.
+    assert(!readdirSync(dir).some((file) => lostName.test(file)), `${name} could not read its directory`);
     await this.#startLoad(name);
-    await this.#sendRequests(name);
-  }
-
-  async #sendRequests(name: string): Promise<void> {
-    const call = (request: readonly unknown[], allowed: RegExp) =>
-      this.#cluster
-        .peer(name)
-        .ask('call', ...request)
-        .catch(({ code, message }: HoldfastError) =>
-          assert.match(code, allowed, `${request}: ${code} ${message}`),
-        );
     const requests = Array.from({ length: REQUESTS }, () => this.#requests.next());
     const kept = requests.filter(([command]) => !/^(FLUSH|SWAPDB)/i.test(String(command)));
-    await Promise.all(kept.map((request) => call(request, REPLIES)));
-    if (this.#releases.get(name) === 'next')
-      await call([this.#options.newCommand ?? 'NEXTSET', 'new', name], /^VERSION$/);
+    await Promise.all(kept.map((request) => this.call(name, request, REPLIES)));
+  }
+
+  /** Sends a request, which may fail only with an `allowed` code. */
+  async call(name: string, request: readonly unknown[], allowed: RegExp): Promise<void> {
+    await this.#cluster
+      .peer(name)
+      .ask('call', ...request)
+      .catch(({ code, message }: HoldfastError) =>
+        assert.match(code, allowed, `${request}: ${code} ${message}`),
+      );
   }
 
   #startLoad(name: string): Promise<void> {
@@ -128,13 +136,11 @@ class Deployment {
   }
 
   /** Ends the load. Returns the number of acknowledged transactions. */
-  async #check(version: number): Promise<number> {
+  async check(): Promise<number> {
     const { names } = this.#cluster;
     for (const name of names) await this.#stopLoad(name);
     assert.equal(new Set(await this.#cluster.settled()).size, 1, 'the keys of the peers differ');
     const peer = this.#cluster.peer('c');
-    assert.equal((await peer.ask<StoreStatus>('status')).version.current, version);
-    assert.equal(await peer.ask('call', 'GET', 'new'), version === 1 ? null : 'b');
     let counted = 0;
     for (const name of names) counted += Number(await peer.ask('call', 'GET', `{${name}}n`));
     assert.equal(counted, this.#acknowledged, 'a write is lost or repeated');

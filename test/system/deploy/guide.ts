@@ -1,12 +1,12 @@
 /** Runs the shell commands of a guide in a project of its own, with free ports. */
+import assert from 'node:assert/strict';
 import { type ChildProcess, execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
-import { expect } from 'vitest';
 import { blocksOf, makeProject, ROOT } from '../../support/markdown.js';
 import { freePort } from '../../support/ports.js';
 import { type Running, startProgram } from '../../support/program.js';
@@ -62,6 +62,7 @@ export class Guide implements AsyncDisposable {
   /** Texts of the page, and what replaces them in commands. */
   readonly replaced = new Map<string, string>();
   readonly #terminals: Terminal[] = [];
+  #hasPm2 = false;
 
   constructor() {
     const bin = join(this.cwd, 'bin');
@@ -80,11 +81,34 @@ export class Guide implements AsyncDisposable {
     return free;
   }
 
+  /** Provides `pm2` from `test/libraries`, with a daemon that stops with this project. Returns the application's port. */
+  async usePm2(): Promise<number> {
+    const port = await this.movePort(3000);
+    this.#hasPm2 = true;
+    Object.assign(this.env, {
+      PORT: String(port),
+      PATH: `${this.env.PATH}:${join(ROOT, 'test/libraries/node_modules/.bin')}`,
+      PM2_HOME: join(this.cwd, 'pm2'),
+      HOME: this.cwd,
+      // Without these two, PM2 asks a server for its newest version.
+      PM2_DISCRETE_MODE: 'true',
+      PM2_DISABLE_VERSION_CHECK: 'true',
+    });
+    return port;
+  }
+
+  /** Returns what all PM2 workers have written to stdout or to stderr. */
+  pm2Output(stream: 'out' | 'error'): string {
+    const folder = join(this.cwd, 'pm2/logs');
+    const files = existsSync(folder) ? readdirSync(folder).filter((name) => name.includes(`-${stream}`)) : [];
+    return files.map((name) => readFileSync(join(folder, name), 'utf8')).join('');
+  }
+
   /** Runs a command, which must succeed. Its output must contain the text of a comment `# prints ...`. */
   async run(line: string): Promise<string> {
     const { cwd, env } = this;
     const { stdout } = await promisify(execFile)('sh', ['-c', this.localize(line)], { cwd, env });
-    expect(stdout, line).toContain(line.split('# prints ')[1] ?? '');
+    assert(stdout.includes(line.split('# prints ')[1] ?? ''), `${line}\n${stdout}`);
     return stdout;
   }
 
@@ -104,6 +128,7 @@ export class Guide implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#terminals.map((terminal) => terminal.signal('SIGKILL')));
+    if (this.#hasPm2) await this.start('pm2 kill').ended;
     rmSync(this.cwd, { recursive: true, force: true });
   }
 }
@@ -123,7 +148,7 @@ export async function whileCounting(
   let isDone = false;
   const count = async () => {
     for (let next = Number(await increment()) + 1; !isDone; next++)
-      expect(Number(await increment())).toBe(next);
+      assert.equal(Number(await increment()), next);
   };
   const working = work().finally(() => {
     isDone = true;

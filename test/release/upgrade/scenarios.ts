@@ -1,0 +1,179 @@
+/** What users do with two releases. In each scenario, `from` creates the store, `to` replaces it, and `from` returns. */
+import assert from 'node:assert/strict';
+import { mkdirSync, rmSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import type { OpenOptions, StoreStatus } from 'holdfast';
+import { temporaryDirectory } from '../../support/cluster.js';
+import { PeerProcess, ProcessCluster } from '../../support/processes.js';
+import { SeededRandom } from '../../support/random.js';
+import { until } from '../../support/until.js';
+import { Guide, visit, whileCounting } from '../../system/deploy/guide.js';
+import { filesOf } from '../versions/files.js';
+import { type End, Rollout } from '../versions/rolling.js';
+import { WRITES } from '../versions/writes.js';
+import { type Release, run } from './install.js';
+
+/** Announces and runs `work`. Rejects early at a timeout or a signal, so that the scenario stops its processes. */
+export type Step = <T>(title: string, work: () => Promise<T>) => Promise<T>;
+
+const SECRET = 'the secret that both releases share';
+/** With so short a log, each release loads snapshots of the other. */
+const OPTIONS = { secret: SECRET, shards: 2, snapshotLogBytes: 16_384 };
+
+/** Each release reads the other's directory after a crash and after `close()`, and receives a snapshot from the other. */
+const ENDS: Readonly<Record<string, End>> = { a: 'lose', b: 'kill', c: 'close' };
+
+/** A rolling upgrade of three peers, and its rollback. */
+export async function rollPeers(from: Release, to: Release, step: Step): Promise<void> {
+  const options = { ...OPTIONS, release: from.project, resp: { port: 0 } };
+  await using cluster = await step(`start three peers with ${from.label}`, () =>
+    ProcessCluster.open(options),
+  );
+  const rollout = new Rollout(cluster, new SeededRandom(1));
+  for (const release of [to, from]) {
+    await step(`connect the clients of ${release.label}`, () => connectClients(cluster, release));
+    await step(`roll the peers to ${release.label}`, async () => {
+      await rollout.startLoad();
+      await snapshotsTaken(cluster.peer('b'));
+      for (const [name, end] of Object.entries(ENDS)) await rollout.replace(name, release.project, end);
+      await rollout.check();
+    });
+  }
+}
+
+/** Uses the command line and a light client of `release`. */
+async function connectClients(cluster: ProcessCluster, release: Release): Promise<void> {
+  await holdfast(release, 'status', '--peer', cluster.address('a'));
+  await withStore(release, { connect: await cluster.respAddress('a') }, async (client) => {
+    await client.ask('openFeed', 'feed', 'changes', 'light');
+    await client.ask('call', 'SET', 'light', release.label);
+    assert.equal((await client.ask<{ key: string }>('nextOfFeed', 'feed')).key, 'light');
+    assert.equal((await client.ask<StoreStatus>('status')).shards.length, OPTIONS.shards);
+  });
+}
+
+/** `pm2 reload` of `deploy/node`, during which workers of both releases share the directory. */
+export async function reloadWorkers(from: Release, to: Release, step: Step): Promise<void> {
+  await using guide = new Guide();
+  const port = await guide.usePm2();
+  guide.env.HOLDFAST_SECRET = SECRET;
+  const deploy = async ({ packageDir }: Release, command: string) => {
+    const link = join(guide.cwd, 'node_modules/holdfast');
+    rmSync(link);
+    symlinkSync(packageDir, link);
+    const terminal = guide.start(command);
+    assert.equal(await terminal.ended, 0, terminal.output);
+  };
+  let visits = 0;
+  const count = async () => {
+    assert.equal(await visit(port), `${++visits}\n`);
+    // PM2 restarts a worker that fails to open, and keeps the previous worker meanwhile.
+    assert(!/Error|holdfast: (fault|optionsDiffer)/.test(guide.pm2Output('error')), 'a worker has failed');
+    return visits;
+  };
+  try {
+    await step(`start PM2 with ${from.label}`, async () => {
+      await deploy(from, 'pm2 start ecosystem.config.cjs');
+      await until('a worker listens', () => visit(port).then(Boolean, () => false));
+      visits = Number(await visit(port));
+    });
+    for (const release of [to, from])
+      await step(`reload PM2 with ${release.label}`, () =>
+        whileCounting(count, () => deploy(release, 'pm2 reload app')).then(count),
+      );
+  } catch (error) {
+    process.stderr.write(guide.pm2Output('error'));
+    throw error;
+  }
+}
+
+/** The releases take turns with a single store and its archive, and each restores the other's backups. */
+export async function restoreBackups(from: Release, to: Release, step: Step): Promise<void> {
+  using home = temporaryDirectory();
+  const archive = join(home.path, 'archive');
+  mkdirSync(archive);
+  const own = { ...OPTIONS, dir: join(home.path, 'data') };
+  // The archive begins with snapshots only if the store already has data.
+  let digest = await step(`create a store with ${from.label}`, () => withStore(from, own, write));
+  const hasSameKeys = async (store: PeerProcess) =>
+    assert.equal(await store.ask('digest'), digest, 'the keys differ');
+  const backUp = (release: Release, dir: string) =>
+    withStore(release, { ...own, dir, backup: { archive, intervalMs: 200 } }, async (store) => {
+      await hasSameKeys(store);
+      digest = await write(store);
+    });
+  const restore = async (release: Release) => {
+    await withStore(release, { ...OPTIONS, backup: { archive, readOnly: true } }, hasSameKeys);
+    await holdfast(release, 'backups', 'verify', archive);
+  };
+  await step(`back up with ${from.label}`, () => backUp(from, own.dir));
+  await step(`restore with ${to.label}`, () => restore(to));
+  await step(`continue the directory and the archive with ${to.label}`, () => backUp(to, own.dir));
+  await step(`restore into a new directory with ${from.label}`, () => backUp(from, join(home.path, 'new')));
+  await step(`restore the new timeline with ${to.label}`, () => restore(to));
+}
+
+/** After the rollback window, `older` refuses the directory and the archive, and changes neither. */
+export async function refuseNewerData(older: Release, newer: Release, step: Step): Promise<void> {
+  using home = temporaryDirectory();
+  const options = {
+    ...OPTIONS,
+    dir: join(home.path, 'data'),
+    backup: { archive: join(home.path, 'archive'), intervalMs: 200 },
+  };
+  mkdirSync(options.backup.archive);
+  await step(`end the rollback window with ${newer.label}`, async () => {
+    await withStore(older, options, write);
+    await withStore(newer, options, (store) => store.ask('upgrade').then(() => write(store)));
+  });
+  await step(`expect VERSION from ${older.label}`, async () => {
+    const files = filesOf(home.path);
+    for (const dir of [options.dir, undefined])
+      await assert.rejects(withStore(older, { ...options, dir }, write), { code: 'VERSION' });
+    assert.deepEqual(filesOf(home.path), files);
+  });
+}
+
+/** Opens a store in a new process, and closes it after `use`. */
+async function withStore<T>(
+  release: Release,
+  options: OpenOptions,
+  use: (store: PeerProcess) => Promise<T>,
+): Promise<T> {
+  using temporary = temporaryDirectory();
+  const store = new PeerProcess(temporary.path, [], release.project);
+  try {
+    await store.ask('open', options);
+    const result = await use(store);
+    await store.ask('close');
+    assert.deepEqual(await store.ask('unsafeCloses'), []);
+    return result;
+  } finally {
+    await store.kill();
+  }
+}
+
+/** Writes keys of all types before and after a snapshot. Returns the digest of all keys. */
+async function write(store: PeerProcess): Promise<string> {
+  for (const request of WRITES) await store.ask('call', ...request);
+  await snapshotsTaken(store);
+  for (const request of WRITES) await store.ask('call', ...request);
+  return store.ask('digest');
+}
+
+async function snapshotsTaken(store: PeerProcess): Promise<void> {
+  // These two keys belong to different shards.
+  for (const key of ['{a}long', '{b}long']) await store.ask('setLong', key, OPTIONS.snapshotLogBytes);
+  await until('each shard has a snapshot', async () =>
+    (await store.ask<StoreStatus>('status')).shards.every(({ snapshotIndex }) => snapshotIndex > 0),
+  );
+}
+
+function holdfast({ packageDir }: Release, ...args: string[]): Promise<unknown> {
+  const env = { ...process.env, HOLDFAST_SECRET: SECRET };
+  return run(process.execPath, [join(packageDir, 'dist/cli/main.js'), ...args], { env }).catch(
+    ({ stdout, stderr }) => {
+      throw new Error(`holdfast ${args.join(' ')}:\n${stdout}${stderr}`);
+    },
+  );
+}
