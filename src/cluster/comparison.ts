@@ -88,7 +88,7 @@ export function encodeDigestReport({ index, digest, differs = false, lost = fals
   return Buffer.from(JSON.stringify({ index, digest, differs, lost }));
 }
 
-const DIGEST_REPORT = objectOf<DigestReport>({
+export const DIGEST_REPORT = objectOf<DigestReport>({
   index: count,
   digest: string,
   differs: optional(boolean),

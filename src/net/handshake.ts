@@ -319,7 +319,7 @@ const HELLO = objectOf<Hello>({
   cluster: optional(CLUSTER_FACTS),
 });
 
-const HELLO_BODY = objectOf<HelloBody>({
+export const HELLO_BODY = objectOf<HelloBody>({
   connectionKind: oneOf(...CONNECTION_KINDS),
   secret: boolean,
   isSecretOptional: optional(boolean),

@@ -17,7 +17,7 @@ import type { StatusReply } from './status-server.js';
 import { connectToPeer, fallbackAfter, type PeerCredentials } from './tls.js';
 
 /** The caller of {@link StatusClient.status} checks `value`, because its type depends on the request. */
-const REPLY: Shape<StatusReply> = either(
+export const REPLY: Shape<StatusReply> = either(
   objectOf<Extract<StatusReply, { ok: true }>>({ ok: oneOf(true), value: anything }),
   objectOf<Extract<StatusReply, { ok: false }>>({ ok: oneOf(false), code: string, message: string }),
 );

@@ -74,7 +74,7 @@ export const MANIFEST = objectOf<Manifest>({
   shards: listOf(objectOf<ShardProgress>({ applied: APPLIED, archived: ENTRY_ID, due: ENTRY_ID })),
 });
 
-const TIMELINE = objectOf<Timeline>({
+export const TIMELINE = objectOf<Timeline>({
   number: count,
   owner: optional(objectOf<NonNullable<Timeline['owner']>>({ ...WRITER, clusterId: ID })),
   formerOwners: optional(listOf(ID)),

@@ -87,7 +87,7 @@ const ORIGIN = objectOf<ArchiveOrigin>({
   claim: optional(objectOf({ timeline: count, afterManifest: number })),
 });
 
-const BOOTSTRAP = objectOf<BootstrapRecord>({
+export const BOOTSTRAP = objectOf<BootstrapRecord>({
   clusterId: string,
   logId: string,
   hashSecret: string,

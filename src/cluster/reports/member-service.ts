@@ -34,8 +34,11 @@ const RESERVED_MS = 10_000;
 /** The reply of another process, or the error with which it refuses the request. */
 type Answer = MemberReply | Failure;
 
-const REQUEST = objectOf<{ id: number; request: MemberRequest }>({ id: count, request: MEMBER_REQUEST });
-const REPLY = objectOf<{ id: number; reply: Answer }>({
+export const REQUEST = objectOf<{ id: number; request: MemberRequest }>({
+  id: count,
+  request: MEMBER_REQUEST,
+});
+export const REPLY = objectOf<{ id: number; reply: Answer }>({
   id: count,
   reply: either(objectOf<Failure>({ code: string, message: string }), MEMBER_REPLY),
 });

@@ -81,7 +81,7 @@ const ANSWER = objectOf<Answer>({
   admittedInTerm: optional(count),
 });
 
-const MESSAGE = unionOf<RollCallMessage, 'type'>('type', {
+export const MESSAGE = unionOf<RollCallMessage, 'type'>('type', {
   ask: { round: count },
   answer: { round: count, answer: ANSWER },
   admission: { term: count },

@@ -30,7 +30,7 @@ interface Body {
   readonly metrics?: readonly unknown[];
 }
 
-const BODY = objectOf<Body>({ id: count, metrics: optional(listOf(objectOf<unknown>({}))) });
+export const BODY = objectOf<Body>({ id: count, metrics: optional(listOf(objectOf<unknown>({}))) });
 
 /** Exchanges metrics among the processes that share a directory. The metrics are opaque to this thread. */
 export class Siblings {

@@ -57,10 +57,10 @@ const FIELDS: ReadonlySet<string> = new Set([
 /** Sessions are split into fields of this size, because large cached replies could exceed the string size limit. */
 const SESSIONS_FIELD_BYTES = 16 * 1024 * 1024;
 
-const TERM_STARTS = listOf(
+export const TERM_STARTS = listOf(
   objectOf<MachineState['terms'][number]>({ index: count, term: count, crc: optional(count) }),
 );
-const GROUP_TIME = objectOf<MachineState['time']>({
+export const GROUP_TIME = objectOf<MachineState['time']>({
   groupMs: number,
   wallMs: number,
   trustedMs: number,

@@ -22,7 +22,7 @@ import type { PeerNetwork } from './peer-network.js';
 import type { PeerLinks } from './platform.js';
 import type { Run } from './run.js';
 
-const STATUS_REQUEST = objectOf<{ members?: MemberRequest }>({ members: optional(MEMBER_REQUEST) });
+export const STATUS_REQUEST = objectOf<{ members?: MemberRequest }>({ members: optional(MEMBER_REQUEST) });
 
 /** The shard worker's connections to its peers. Dispatches each frame and connection event to the right component. */
 export class Sockets {

@@ -43,7 +43,7 @@ export interface ByeBody {
   readonly hasOtherSecret?: boolean;
 }
 
-const BYE = objectOf<ByeBody>({ code: string, message: string, hasOtherSecret: optional(boolean) });
+export const BYE = objectOf<ByeBody>({ code: string, message: string, hasOtherSecret: optional(boolean) });
 
 /** @throws HoldfastError `PROTOCOL` */
 export function decodeBye(body: Uint8Array): ByeBody {

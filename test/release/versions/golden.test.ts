@@ -1,126 +1,175 @@
-/**
- * Every build reads the directory and the frames of every release. `HOLDFAST_WRITE_GOLDEN=1` records those of the
- * release in `package.json`. The file of a published release never changes.
- */
-import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { gunzipSync, gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+/** Every build reads what every release has stored and sent. See "Change a format" in CONTRIBUTING.md. */
+import { appendFileSync, cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { open } from 'holdfast';
-import { describe, expect, it, vi } from 'vitest';
-import { type Frame, FrameDecoder, FrameKind } from '../../../dist/net/codec/frame.js';
-import * as messages from '../../../dist/net/codec/message-codec.js';
-import * as snapshots from '../../../dist/net/codec/snapshot-codec.js';
-import { Handshake } from '../../../dist/net/handshake.js';
-import { helloOf } from '../../net/hello.js';
-import { heartbeat, message } from '../../net/messages.js';
-import { decodeChecked } from '../../raft/stepped-log.js';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { FrameKind } from '../../../dist/net/codec/frame.js';
+import { SteppedDisk } from '../../disk/stepped-disk.js';
 import { temporaryDirectory } from '../../support/cluster.js';
-import { encodeFullMessage } from '../../support/log-messages.js';
-import { filesOf } from './files.js';
+import { ROOT } from '../../support/markdown.js';
+import { meaningOf } from './formats/frames.js';
+import { JSON_FORMATS, OTHER_PARSERS, rejectedFields } from './formats/json.js';
+import { breakingChanges } from './formats/json-types.js';
+import { LOG_OPTIONS, readFromCheckpoint, readLog, recordTypesIn } from './formats/log.js';
+import { SOURCES, tableOf } from './formats/names.js';
+import {
+  bytesOf,
+  CURRENT,
+  changedReleases,
+  freeze,
+  GOLDEN,
+  load,
+  outlineOf,
+  record,
+  releasesIn,
+  unpack,
+} from './formats/recording.js';
+import { readStore, readValues } from './formats/stores.js';
+import { WRITES } from './writes.js';
 
-const GOLDEN = join(import.meta.dirname, 'golden');
-const { version } = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8'));
-const OWN = join(GOLDEN, `${version}.json.gz`);
+const releases = releasesIn(GOLDEN);
+const missing = (needed: readonly string[], found: readonly string[]) =>
+  needed.filter((one) => !found.includes(one));
 
-const NO_SECRET = { secret: undefined, channelBinding: () => Buffer.alloc(0) };
+let outline: string[];
+beforeAll(async () => {
+  outline = outlineOf(await record());
+}, 120_000);
 
-/** The content of a golden file. Bytes are in base64. */
-interface Golden {
-  readonly files: Record<string, string>;
-  readonly digest: string;
-  readonly frames: string;
-  readonly decoded: object[];
-}
+describe.each([CURRENT, ...Object.keys(releases)])('the recording %s', { timeout: 60_000 }, (name) => {
+  const recording = load(name);
+  const { tokens, meaning, evictions, log } = recording.contents;
 
-/** Sent once for the snapshot, and once for the log after it. */
-const REQUESTS = [
-  'INCRBYFLOAT number 0.1',
-  'SET expiring value EXAT 9000000000',
-  'HINCRBY hash field 7',
-  'HEXPIREAT hash 9000000000 FIELDS 1 field',
-  'RPUSH list a 1',
-  'SADD set a b c d e f g h',
-  'SPOP set 3',
-  'ZINCRBY zset 1.5 a',
-  'XADD stream * field value',
-  'PFADD hll a b c',
-];
+  it('has no name or field that this build has renamed or dropped', () => {
+    expect(breakingChanges(outlineOf(recording), outline)).toEqual([]);
+  });
 
-async function recordDirectory(): Promise<Pick<Golden, 'files' | 'digest'>> {
-  using dir = temporaryDirectory();
-  await using store = await open({ dir: dir.path, snapshotLogBytes: 8_192 });
-  const write = async () => {
-    for (const [name = '', ...args] of REQUESTS.map((line) => line.split(' ')))
-      await store.call(name, ...args);
-    await store.multi().incr('counter').lpop('list').exec();
-  };
-  await write();
-  await store.set('long', 'x'.repeat(8_192));
-  await vi.waitUntil(async () => (await store.status()).shards[0]?.snapshotIndex, 10_000);
-  await write();
-  const digest = await store.digest();
-  await store.close();
-  return { files: filesOf(dir.path), digest };
-}
-
-function recordFrames(): string {
-  const [data, entryId] = [Buffer.from('data'), { index: 5, term: 4 }];
-  const sample = <T>(values: fc.Arbitrary<T>, numRuns: number) => fc.sample(values, { seed: 1, numRuns });
-  return Buffer.concat([
-    new Handshake({ ...NO_SECRET, hello: helloOf(1), dial: 'control' }).start(),
-    ...sample(message, 80).map((one) => encodeFullMessage(1, one)),
-    messages.encodeHeartbeats(sample(heartbeat, 2).map((one, shard) => ({ shard, message: one }))),
-    snapshots.encodeSnapshotOffer(1, { transfer: 2, from: 3, term: 6, entryId, sizeBytes: 7 }),
-    snapshots.encodeSnapshotChunk(1, { transfer: 2, offset: 3, last: true, data }),
-    snapshots.encodeSnapshotAck(1, { transfer: 2, offset: 3, creditBytes: 4, state: 'done', reason: '' }),
-  ]).toString('base64');
-}
-
-function decodeFrame(frame: Frame): unknown {
-  const { kind, body } = frame;
-  if (kind === FrameKind.message) return decodeChecked(body);
-  if (kind === FrameKind.heartbeats) return messages.decodeHeartbeats(body);
-  if (kind === FrameKind.snapshotOffer) return snapshots.decodeSnapshotOffer(body);
-  if (kind === FrameKind.snapshotChunk) return snapshots.decodeSnapshotChunk(body);
-  if (kind === FrameKind.snapshotAck) return snapshots.decodeSnapshotAck(body);
-  const handshake = new Handshake({ ...NO_SECRET, hello: helloOf(2), dial: undefined });
-  handshake.receive(frame);
-  return handshake.claimed;
-}
-
-function decodeFrames(frames: string): object[] {
-  const decoded: object[] = [];
-  const bytes = Buffer.from(frames, 'base64');
-  new FrameDecoder(bytes.length).push(bytes, (frame) => decoded.push([frame.shard, decodeFrame(frame)]));
-  return JSON.parse(JSON.stringify(decoded));
-}
-
-if (process.env.HOLDFAST_WRITE_GOLDEN !== undefined) {
-  const frames = recordFrames();
-  const golden: Golden = { ...(await recordDirectory()), frames, decoded: decodeFrames(frames) };
-  writeFileSync(OWN, gzipSync(JSON.stringify(golden)));
-}
-
-it('this release has a small golden file', () => {
-  expect(statSync(OWN).size).toBeLessThan(64 * 1024);
-});
-
-describe.each(readdirSync(GOLDEN))('%s (see "Change a format" in CONTRIBUTING.md)', (name) => {
-  const golden: Golden = JSON.parse(gunzipSync(readFileSync(join(GOLDEN, name))).toString());
-
-  it('has a snapshot and a log that lead to the same keys', async () => {
-    using dir = temporaryDirectory();
-    for (const [path, content] of Object.entries(golden.files)) {
-      mkdirSync(dirname(join(dir.path, path)), { recursive: true });
-      writeFileSync(join(dir.path, path), content, 'base64');
-    }
-    await using store = await open({ dir: dir.path });
-    expect(await store.get('counter')).toBe('2');
-    expect(await store.digest()).toBe(golden.digest);
+  it('has valid JSON', async () => {
+    expect(await rejectedFields(recording.json)).toEqual([]);
   });
 
   it('has frames with the same meaning', () => {
-    expect(decodeFrames(golden.frames)).toMatchObject(golden.decoded);
+    for (const [kind, recorded, hex] of recording.frames)
+      expect(meaningOf(kind, hex), kind).toMatchObject(recorded);
+  });
+
+  it('has a directory with the same data, in which cursors and feed positions continue', async () => {
+    using dir = unpack(recording, 'directory');
+    await using store = await open({ dir: dir.path, on: { optionsDiffer() {} } });
+    expect(await readStore(store, tokens)).toMatchObject(meaning);
+    const feed = await store.changes('*', { after: tokens.feedPosition });
+    expect((await feed[Symbol.asyncIterator]().next()).value.key).toBe(WRITES[0]?.[1]);
+  });
+
+  it('has an archive that restores the same data', async () => {
+    using archive = unpack(recording, 'archive');
+    await using store = await open({
+      backup: { archive: archive.path, readOnly: true },
+      on: { restore() {} },
+    });
+    expect(await readStore(store, tokens)).toMatchObject(meaning);
+  });
+
+  it('has DUMP payloads with the same values', async () => {
+    await using store = await open();
+    for (const [key, dump] of Object.entries(tokens.dumps))
+      await store.call('RESTORE', key, 0, Buffer.from(dump, 'base64'));
+    expect(meaning).toHaveProperty('values', await readValues(store));
+  });
+
+  it('has a log that evicts the same keys', async () => {
+    using dir = unpack(recording, 'evictions');
+    await using store = await open({ dir: dir.path, on: { optionsDiffer() {} } });
+    expect(await store.digest()).toBe(evictions);
+  });
+
+  it('has log files and a checkpoint with the same entries', async () => {
+    using dir = unpack(recording, 'log');
+    expect(readLog(dir.path)).toEqual(log);
+    expect(await readFromCheckpoint(dir.path, new SteppedDisk(LOG_OPTIONS))).toEqual(log);
+  });
+});
+
+describe('the current recording', () => {
+  const recording = load(CURRENT);
+
+  it('is up to date', () => {
+    expect(missing(outline, outlineOf(recording)), 'run `npm run formats`').toEqual([]);
+  });
+
+  it('has a sample of each kind of frame', () => {
+    const kinds = [...recording.frames, ...recording.json].map(([kind]) => kind);
+    expect(missing(Object.keys(FrameKind), kinds), 'extend CODECS or JSON_FORMATS').toEqual([]);
+  });
+
+  it('has a sample of each log record, and of each request that exists only in the log', () => {
+    const segments = Object.entries(recording.files).flatMap(([path, content]) =>
+      path.endsWith('.log') ? [bytesOf(content)] : [],
+    );
+    const types = new Set(segments.flatMap((segment) => [...recordTypesIn(segment)]));
+    expect(tableOf('logRecord').filter(([, code]) => !types.has(Number(code)))).toEqual([]);
+    expect(
+      tableOf('logRequest').filter(([name]) => !segments.some((one) => one.includes(`${name}\r\n`))),
+    ).toEqual([]);
+  });
+
+  it('covers all JSON that the sources parse', () => {
+    const formats = Object.values(JSON_FORMATS);
+    const parsers = SOURCES.filter(({ text }) => /^(?!\s*\*).*JSON\.parse\(/m.test(text)).map(({ path }) =>
+      path.slice('src/'.length),
+    );
+    expect(missing(parsers, [...formats.map(([file]) => file), ...Object.keys(OTHER_PARSERS)])).toEqual([]);
+    const uses = SOURCES.flatMap(({ path, text }) =>
+      [...text.matchAll(/\b(?:(?:decode|check|find|parse)Json|(?<=: )json)\([^;]*?,\s+([A-Z_]{3,})\b/g)].map(
+        ([, shape]) => ({
+          shape,
+          declaredIn: new RegExp(`const ${shape}\\b`).test(text) ? path : undefined,
+        }),
+      ),
+    );
+    expect(uses.length).toBeGreaterThan(10);
+    const unlisted = uses.filter(
+      ({ shape, declaredIn }) =>
+        !formats.some(([file, name]) => name === shape && (declaredIn?.endsWith(file) ?? true)),
+    );
+    expect(unlisted, 'extend JSON_FORMATS').toEqual([]);
+  });
+
+  it('is listed in docs/formats.md', () => {
+    const listed = readFileSync(join(ROOT, 'docs/formats.md'), 'utf8').split(/\W+/);
+    expect(missing(Object.keys(FrameKind), listed)).toEqual([]);
+  });
+});
+
+describe('the recordings of releases', () => {
+  it('are unchanged', () => {
+    expect(changedReleases(GOLDEN)).toEqual([]);
+  });
+
+  it('include each release in the changelog', () => {
+    const advice = 'run `npm run formats -- --freeze`';
+    const changelog = readFileSync(join(ROOT, 'CHANGELOG.md'), 'utf8');
+    const published = changelog.match(/(?<=^## )[\d.]+(?=$| (?!\(unreleased))/gm) ?? [];
+    expect(missing(published, Object.keys(releases)), advice).toEqual([]);
+  });
+
+  it('cannot be replaced, edited or deleted unnoticed', () => {
+    using golden = temporaryDirectory();
+    cpSync(join(GOLDEN, CURRENT), join(golden.path, CURRENT), { recursive: true });
+    writeFileSync(join(golden.path, 'released.json'), '{}');
+    for (const version of ['1.0.0', '1.1.0', '1.2.0']) freeze(golden.path, version);
+    expect(() => freeze(golden.path, '1.0.0')).toThrow(/exist/i);
+    appendFileSync(join(golden.path, '1.1.0/names.json'), ' ');
+    rmSync(join(golden.path, '1.2.0'), { recursive: true });
+    expect(changedReleases(golden.path)).toEqual(['1.1.0', '1.2.0']);
+  });
+
+  it('allow new optional fields, but no required or renamed ones', () => {
+    const earlier = ['a: object', 'a.b?: number'];
+    expect(breakingChanges(earlier, [...earlier, 'a.c?: object', 'a.c?.d: number', 'e: object'])).toEqual([]);
+    expect(breakingChanges(earlier, ['a: object', 'a.c: number'])).toEqual([
+      'dropped: a.b?: number',
+      'not optional: a.c: number',
+    ]);
   });
 });

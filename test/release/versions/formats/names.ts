@@ -1,0 +1,150 @@
+/** The names, codes and derived values on which two releases must agree. */
+import { names as objectNames } from '../../../../dist/cluster/archive/layout.js';
+import { memberDigest } from '../../../../dist/cluster/members/rival-clusters.js';
+import { processesFolder } from '../../../../dist/cluster/sharing/presence.js';
+import { shardOfSlot } from '../../../../dist/engine/router.js';
+import { type Frame, FrameDecoder, FrameKind } from '../../../../dist/net/codec/frame.js';
+import { Handshake } from '../../../../dist/net/handshake.js';
+import { deriveKeys, macOf, pipeKeysOf, selectPsk } from '../../../../dist/net/secret-keys.js';
+import { PSK_CIPHER } from '../../../../dist/net/tls.js';
+import { checkOpenOptions } from '../../../../dist/options/open.js';
+import { memberIdOf } from '../../../../dist/raft/configuration.js';
+import { helloOf } from '../../../net/hello.js';
+import { readTree } from '../../../repo/tidy/tree.js';
+
+/** The product's source files, without the Rust tests. */
+export const SOURCES = readTree()
+  .filter(
+    ({ path }) => /^(native\/)?src\//.test(path) && !/\/tests\b|^src\/(testing|console\/page)\//.test(path),
+  )
+  .map(({ path, text }) => ({ path, text: text.split(/#\[cfg\(test\)\]\s+mod tests \{/)[0] ?? '' }));
+
+const RUST_BYTE = /const (\w+): u8 = (\d+);/g;
+const entriesOf = (table: string) =>
+  new RegExp(`(\\w+): ('.'|\\d+)(?<=const ${table}\\b[^=]*= \\{[^}]*)`, 'g');
+const itemsOf = (list: string) => new RegExp(`'(\\w+)'(?<=const ${list} = \\[[^\\]]*)`, 'g');
+
+/** The files in which to find each table, and the pattern of an entry. Most tables are private, or written in Rust. */
+const TABLES = {
+  message: [/message-codec\.ts/, entriesOf('typeCodes')],
+  snapshotAck: [/snapshot-codec\.ts/, itemsOf('ackStates')],
+  saveRequest: [/save-frames\.ts/, itemsOf('STEPS')],
+  saveReply: [/save-frames\.ts/, itemsOf('STATES')],
+  outcome: [/entry-payload\.ts/, itemsOf('OUTCOME_KINDS')],
+  topic: [/addon-subscriber\.ts/, entriesOf('Topic')],
+  eventSide: [/event-stream\.ts/, entriesOf('Side')],
+  eventItem: [/partial\/item\.rs/, /Item::(\w+)[^=]*=> put\((\d+, .*)\),/g],
+  logRecord: [/disk\/block\.rs/, RUST_BYTE],
+  entry: [/raft\/entries\.rs/, /^ {4}(\w+) = (\d+),/gm],
+  payload: [/entry_payload\.rs/, RUST_BYTE],
+  logRequest: [/^native\/src\/state_machine\//, /const \w+: &\[u8\] = b"(HOLDFAST\.[\w-]+)"/g],
+  request: [/^src\//, /['+](HOLDFAST\.[A-Z_]+)/g],
+  rdbField: [
+    /snapshot-store\.ts|src\/rdb\/(consistency|scripts|write\/mod|tools\/remote)/,
+    /(?<!name\()['"](holdfast-[\w-]+)['"]/g,
+  ],
+  keyPrefix: [/^src\/commands\/(api\/lock|json)/, /['`](holdfast:[\w:]+)/g],
+  file: [
+    /src\/(disk|platform|cli\/dev|console\/token|cluster\/(sharing|members|archive\/storage\/(?!s3)))/,
+    /^(?:export )?const \w+(?:: &str)? = ['"]([a-z.][a-z.-]+)['"];/gm,
+  ],
+  presence: [/presence\.ts/, entriesOf('State')],
+  lockMessage: [/directory-lock\.ts/, itemsOf('TOPICS')],
+  lockWait: [/active-wait\.ts/, entriesOf('ENDS')],
+} as const;
+
+/** Returns the entries of one of the product's tables: each name, and its code if it has one. */
+export function tableOf(table: keyof typeof TABLES): [name: string, code?: string][] {
+  const [files, pattern] = TABLES[table];
+  const found = SOURCES.filter(({ path }) => files.test(path)).flatMap(({ text }) => [
+    ...text.matchAll(pattern),
+  ]);
+  if (found.length === 0) throw new Error(`the table "${table}" has moved: update ${import.meta.filename}`);
+  return found.map((match) => match.slice(1) as [string]);
+}
+
+/** The two excluded names are only where a listing starts. */
+function archiveNames(): Record<Exclude<keyof typeof objectNames, 'afterHistory' | 'beforeLog'>, string> {
+  const [place, end] = [
+    { timeline: 1, shard: 2 },
+    { term: 4, index: 9 },
+  ];
+  const facts = { end, wallMs: 10, endCrc: 11, sizeBytes: 12, version: 15 };
+  return {
+    archive: objectNames.archive,
+    timeline: objectNames.timeline(1),
+    timelineCopy: objectNames.timelineCopy(1, 2, 3),
+    grant: objectNames.grant(1, 'cluster'),
+    manifest: objectNames.manifest(1, 2),
+    log: objectNames.log(place, { ...facts, from: { term: 3, index: 5 } }),
+    snapshot: objectNames.snapshot(place, { ...facts, id: 13, parts: 14 }),
+    part: objectNames.part(place, 13, 14),
+  };
+}
+
+/** Decodes a single frame. */
+export function frameOf(bytes: Buffer): Frame {
+  const frames: Frame[] = [];
+  new FrameDecoder(bytes.length).push(bytes, (frame) => frames.push(frame));
+  return frames[0] as Frame;
+}
+
+const SECRET = 'the secret of the recorded samples';
+const KEYS = await deriveKeys([SECRET]);
+
+/** Returns the `auth` frames of both sides. */
+function proofs(): Record<string, unknown> {
+  const shared = { secret: KEYS, channelBinding: () => Buffer.from('channel') };
+  const dialer = new Handshake({ ...shared, hello: helloOf(1), dial: 'control' });
+  const acceptor = new Handshake({ ...shared, hello: helloOf(2), dial: undefined });
+  const pass = (to: Handshake, bytes: Buffer) => to.receive(frameOf(bytes)).reply as Buffer;
+  const first = pass(dialer, pass(acceptor, dialer.start()));
+  return { dialer: first.toString('hex'), acceptor: pass(acceptor, first).toString('hex') };
+}
+
+/** The workers of a directory warn about each other if these digests differ. */
+function optionDigests(): Record<string, unknown> {
+  const { storeOptions } = checkOpenOptions({
+    dir: 'data',
+    name: 'a',
+    peers: { a: '10.0.0.1:7000' },
+    secret: SECRET,
+    fsync: 'everysec',
+    maxMemory: '1gb',
+    resp: { port: 6379 },
+    backup: { archive: 's3://bucket/store' },
+  });
+  return Object.fromEntries(Object.entries(storeOptions).map(([name, { digest }]) => [name, digest]));
+}
+
+function derivedValues(): Record<string, unknown> {
+  const nonce = Buffer.alloc(16, 1);
+  const identity = Buffer.concat([nonce, macOf(KEYS[0], 'identity', nonce)]).toString('hex');
+  return {
+    pskIdentity: identity,
+    // Only a valid identity selects the second key.
+    preSharedKey: selectPsk([Buffer.alloc(32), ...KEYS], identity).toString('hex'),
+    pipeKey: Buffer.concat(pipeKeysOf(SECRET) ?? []).toString('hex'),
+    cipher: PSK_CIPHER,
+    memberId: memberIdOf('0123456789abcdef'.repeat(2)),
+    memberDigest: memberDigest({ name: 'a', address: '10.0.0.1:7000' }),
+    shardOfSlot: [0, 5_461, 5_462, 10_922, 10_923, 16_383].map((slot) => shardOfSlot(slot, 3)),
+    processesFolder: processesFolder(''),
+  };
+}
+
+/** Returns a line for each name, such as `frame hello = 1`. */
+export function recordNames(): string[] {
+  const computed = {
+    frame: FrameKind,
+    archive: archiveNames(),
+    auth: proofs(),
+    option: optionDigests(),
+    derived: derivedValues(),
+  };
+  const tables = [
+    ...Object.entries(computed).map(([table, entries]) => [table, Object.entries(entries)] as const),
+    ...Object.keys(TABLES).map((table) => [table, tableOf(table as keyof typeof TABLES)] as const),
+  ];
+  return tables.flatMap(([table, entries]) => entries.map((entry) => `${table} ${entry.join(' = ')}`));
+}
