@@ -1,6 +1,6 @@
 /** Compares the options with the scope `store` between the processes that share a directory (rule I7). */
 import { digestOf } from '../base/digest.js';
-import type { Row, Scoped } from './rows.js';
+import type { Row, Rows, Scoped } from './rows.js';
 import { OPTIONS } from './table.js';
 
 /**
@@ -19,10 +19,10 @@ const ROWS: Readonly<Record<string, Row<unknown> & Scoped>> = OPTIONS;
 
 /** `checked` contains the result of `checkValues` for each option. */
 export function storeOptionsOf(checked: Readonly<Record<string, unknown>>): StoreOptions {
-  const isSet = ([name, row]: [string, Row<unknown> & Scoped]) =>
-    row.scope === 'store' && checked[name] !== ('default' in row ? row.default : undefined);
+  const values = withoutDefaults(ROWS, checked);
+  const isSet = ([name, { scope }]: [string, Scoped]) => scope === 'store' && name in values;
   const entryOf = ([name, { keeps }]: [string, Scoped]) => {
-    const digest = digestOf(canonical(checked[name], SECRETS, name)).slice(0, 12);
+    const digest = digestOf(canonical(values[name], SECRETS, name)).slice(0, 12);
     return [name, { digest, ...(keeps && { keeps: keeps(checked) }) }];
   };
   return Object.fromEntries(Object.entries(ROWS).filter(isSet).map(entryOf));
@@ -30,11 +30,25 @@ export function storeOptionsOf(checked: Readonly<Record<string, unknown>>): Stor
 
 /** Returns what {@link storeOptionsOf} leaves out of its digests. */
 export function storeSecretsOf(checked: Readonly<Record<string, unknown>>): StoreSecrets {
+  const values = withoutDefaults(ROWS, checked);
   const entries = Object.keys(storeOptionsOf(checked)).flatMap((name) => {
     const textWithout = (hidden: ReadonlySet<string>) =>
-      JSON.stringify(canonical(checked[name], hidden, name));
+      JSON.stringify(canonical(values[name], hidden, name));
     const text = textWithout(new Set());
     return text === textWithout(SECRETS) ? [] : [[name, text]];
+  });
+  return Object.fromEntries(entries);
+}
+
+/**
+ * Also removes the defaults within groups such as `resp`. Otherwise a release that adds an option or changes a default would
+ * compute another digest for the same configuration, and the workers would warn about each other during a reload.
+ */
+function withoutDefaults(rows: Rows, checked: object): Record<string, unknown> {
+  const entries = Object.entries(rows).flatMap(([name, row]) => {
+    const value = Reflect.get(checked, name);
+    if (value === undefined || ('default' in row && value === row.default)) return [];
+    return [[name, row.kind.rows ? withoutDefaults(row.kind.rows, value) : value]];
   });
   return Object.fromEntries(entries);
 }

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type OpenOptions, open, type StoreEvents, type StoreStatus } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { processClock } from '../../../dist/cluster/clock.js';
 import { OptionWatch } from '../../../dist/cluster/sharing/option-watch.js';
 import { Presence } from '../../../dist/cluster/sharing/presence.js';
@@ -255,3 +255,30 @@ test('the guide lists the store-wide options', () => {
   const guide = readFileSync(new URL('../../../docs/reference/deployment.md', import.meta.url), 'utf8');
   expect(guide).toContain(`\n${names.join(', ')}\n`);
 });
+
+test.for(['resp', 'backup'] as const)(
+  'a release that adds an option to %s computes the same digests',
+  (group) => {
+    const options = {
+      dir: 'data',
+      resp: { port: 1, password: 'word' },
+      backup: { archive: 's3://bucket/a' },
+    };
+    const published = (more = {}) => {
+      const { storeOptions, storeSecrets } = checkOpenOptions({
+        ...options,
+        [group]: { ...options[group], ...more },
+      });
+      return { storeOptions, storeSecrets };
+    };
+    const before = published();
+    const rows = OPTIONS[group].kind.rows ?? {};
+    const added = { withDefault: OPTIONS.insecure, withoutDefault: OPTIONS.zone };
+    Object.assign(rows, added);
+    onTestFinished(() => {
+      for (const name of Object.keys(added)) Reflect.deleteProperty(rows, name);
+    });
+    expect(published()).toEqual(before);
+    expect(published({ withDefault: true }).storeOptions).not.toEqual(before.storeOptions);
+  },
+);
