@@ -26,7 +26,9 @@ const releases = Object.keys(releasesIn(GOLDEN));
 for (const changed of changedReleases(GOLDEN))
   program.error(`error: the recording of ${changed} has changed. Restore it with git`);
 if (freezes && releases.includes(version))
-  program.error(`error: the formats of ${version} are already frozen. Set the next version in package.json`);
+  program.error(
+    `error: the formats of ${version} are already frozen. Set the next version in package.json. If ${version} was never published, you can instead delete its folder in ${GOLDEN} and its line in released.json`,
+  );
 const recording = await record();
 for (const release of releases) {
   const changes = breakingChanges(outlineOf(load(release)), outlineOf(recording));
