@@ -51,7 +51,7 @@ export async function writeStore(home: string): Promise<{ tokens: Tokens; meanin
 
   await using store = await open({ dir: join(home, 'directory'), backup, on });
   await store.set('before', 'the position');
-  const feedPosition = (await store.changes('*')).position;
+  const feedPosition = String((await store.changes('*')).position);
   await write(store);
   const dumps: Record<string, string> = {};
   for (const key of (await store.keys('*')).sort())
