@@ -278,15 +278,15 @@ function traitsOf({ setup, platform }: Run, incarnation: string): Run['traits'] 
     voters,
     ...(settings.dir !== undefined && { isDurable: true }),
     ...(syncsFirst(settings) && { syncsFirst: true }),
-    peersDigest: digestOf(describePeers(settings)),
+    peersDigest: peersDigestOf(settings),
     versions: platform.versions,
     limits: { ...settings.limits },
   };
 }
 
-/** Returns the `peers` option in a canonical form that is the same for all processes of one application. */
-function describePeers({ peerSource, peers }: WorkerSettings): unknown {
-  return peerSource?.kind === 'addresses' ? peerSource.addresses.toSorted() : (peerSource ?? peers);
+/** Returns a digest of the `peers` option that is the same for all processes of one application. */
+export function peersDigestOf({ peerSource, peers }: Pick<WorkerSettings, 'peerSource' | 'peers'>): string {
+  return digestOf(peerSource?.kind === 'addresses' ? peerSource.addresses.toSorted() : (peerSource ?? peers));
 }
 
 function bootstrapDelayMs({ listen, peers, isDiscovered }: WorkerSettings): number {

@@ -24,6 +24,7 @@ import {
   releasesIn,
   unpack,
 } from './formats/recording.js';
+import { readSample } from './formats/samples.js';
 import { readStore, readValues } from './formats/stores.js';
 import { WRITES } from './writes.js';
 
@@ -53,12 +54,16 @@ describe.each([CURRENT, ...Object.keys(releases)])('the recording %s', { timeout
       expect(meaningOf(kind, hex), kind).toMatchObject(recorded);
   });
 
+  it.for(recording.samples)('has a sample of %s with the same meaning', async ([kind, recorded, parts]) => {
+    expect(await readSample(kind, parts)).toMatchObject(recorded);
+  });
+
   it('has a directory with the same data, in which cursors and feed positions continue', async () => {
     using dir = unpack(recording, 'directory');
     await using store = await open({ dir: dir.path, on: { optionsDiffer() {} } });
     expect(await readStore(store, tokens)).toMatchObject(meaning);
     const feed = await store.changes('*', { after: tokens.feedPosition });
-    expect((await feed[Symbol.asyncIterator]().next()).value.key).toBe(WRITES[0]?.[1]);
+    expect((await feed[Symbol.asyncIterator]().next()).value?.key).toBe(WRITES[0]?.[1]);
   });
 
   it('has an archive that restores the same data', async () => {
@@ -111,6 +116,23 @@ describe('the current recording', () => {
     expect(
       tableOf('logRequest').filter(([name]) => !segments.some((one) => one.includes(`${name}\r\n`))),
     ).toEqual([]);
+  });
+
+  const partsOf = (kind: string) => recording.samples.find(([name]) => name === kind)?.[2] ?? {};
+
+  it('has a sample of each event item and AUX field', () => {
+    const items = tableOf('eventItem').map(([name]) => name);
+    // `Touched` never leaves the leader's journal.
+    expect(missing(items, Object.keys(partsOf('eventItems')))).toEqual(['Touched']);
+    const files = Object.values(partsOf('auxFields')).map(atob).join();
+    expect(tableOf('rdbField').filter(([name]) => !files.includes(name))).toEqual([]);
+  });
+
+  it('has a sample of each request of light clients', () => {
+    const requests = SOURCES.filter(({ path }) => /light-client|resp\/client/.test(path)).flatMap(
+      ({ text }) => text.match(/(?<=')HOLDFAST\.\w+/g) ?? [],
+    );
+    expect(missing(requests, Object.values(partsOf('lightClient')).join(' ').split(/\s/))).toEqual([]);
   });
 
   it('covers all JSON that the sources parse', () => {

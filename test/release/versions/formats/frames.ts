@@ -64,7 +64,7 @@ const PROPOSAL: Codec = {
   samples: (kind) => [encodeProposal(SHARD, [batch], kind === FrameKind.nonHostPropose)],
   decode: (body) => decodeProposal(body).map(decodeBatch),
 };
-/** Only the addon parses the items in these frames. The table `eventItem` in `names.ts` has their tags and parts. */
+/** Only the addon parses the items in these frames. `machine.ts` has samples of them. */
 const eventStream = (items: string): Codec => ({
   samples: withBody(`02000000 01000000 ${items}`),
   decode: decodeStreamFrame,

@@ -1,7 +1,11 @@
 /** The names, codes and derived values on which two releases must agree. */
 import { names as objectNames } from '../../../../dist/cluster/archive/layout.js';
+import { grantIdOf } from '../../../../dist/cluster/archive/one-writer.js';
 import { memberDigest } from '../../../../dist/cluster/members/rival-clusters.js';
+import { continuedBootstrap } from '../../../../dist/cluster/partial/bootstrap.js';
 import { processesFolder } from '../../../../dist/cluster/sharing/presence.js';
+import { peersDigestOf } from '../../../../dist/cluster/worker/run.js';
+import { lostDirectory } from '../../../../dist/disk/lost-files.js';
 import { shardOfSlot } from '../../../../dist/engine/router.js';
 import { type Frame, FrameDecoder, FrameKind } from '../../../../dist/net/codec/frame.js';
 import { Handshake } from '../../../../dist/net/handshake.js';
@@ -9,6 +13,7 @@ import { deriveKeys, macOf, pipeKeysOf, selectPsk } from '../../../../dist/net/s
 import { PSK_CIPHER } from '../../../../dist/net/tls.js';
 import { checkOpenOptions } from '../../../../dist/options/open.js';
 import { memberIdOf } from '../../../../dist/raft/configuration.js';
+import * as goodbye from '../../../../dist/resp/codec/goodbye.js';
 import { helloOf } from '../../../net/hello.js';
 import { readTree } from '../../../repo/tidy/tree.js';
 
@@ -33,21 +38,25 @@ const TABLES = {
   outcome: [/entry-payload\.ts/, itemsOf('OUTCOME_KINDS')],
   topic: [/addon-subscriber\.ts/, entriesOf('Topic')],
   eventSide: [/event-stream\.ts/, entriesOf('Side')],
-  eventItem: [/partial\/item\.rs/, /Item::(\w+)[^=]*=> put\((\d+, .*)\),/g],
+  eventItem: [/partial\/item\.rs/, /Item::(\w+)[^=]*=> put\((\d+),/g],
   logRecord: [/disk\/block\.rs/, RUST_BYTE],
   entry: [/raft\/entries\.rs/, /^ {4}(\w+) = (\d+),/gm],
   payload: [/entry_payload\.rs/, RUST_BYTE],
   logRequest: [/^native\/src\/state_machine\//, /const \w+: &\[u8\] = b"(HOLDFAST\.[\w-]+)"/g],
   request: [/^src\//, /['+](HOLDFAST\.[A-Z_]+)/g],
   rdbField: [
-    /snapshot-store\.ts|src\/rdb\/(consistency|scripts|write\/mod|tools\/remote)/,
+    /snapshot-store\.ts|src\/rdb\/(consistency|scripts|write\/mod)/,
     /(?<!name\()['"](holdfast-[\w-]+)['"]/g,
   ],
+  replconf: [/remote\/redis-save\.ts/, /\['(holdfast-[\w-]+)',/g],
   keyPrefix: [/^src\/commands\/(api\/lock|json)/, /['`](holdfast:[\w:]+)/g],
   file: [
     /src\/(disk|platform|cli\/dev|console\/token|cluster\/(sharing|members|archive\/storage\/(?!s3)))/,
     /^(?:export )?const \w+(?:: &str)? = ['"]([a-z.][a-z.-]+)['"];/gm,
   ],
+  channelBinding: [/net\/tls\.ts/, /BINDING_BYTES = (\d+).*exportKeyingMaterial\(\w+, '([\w-]+)'/gs],
+  recovery: [/cli\/recover\.ts/, /join\(staging, `([a-z-]+)/g],
+  windowsPipe: [/local-sockets\.ts/, /\{PIPES\}([a-z-]+)\$/g],
   presence: [/presence\.ts/, entriesOf('State')],
   lockMessage: [/directory-lock\.ts/, itemsOf('TOPICS')],
   lockWait: [/active-wait\.ts/, entriesOf('ENDS')],
@@ -104,20 +113,42 @@ function proofs(): Record<string, unknown> {
 
 /** The workers of a directory warn about each other if these digests differ. */
 function optionDigests(): Record<string, unknown> {
-  const { storeOptions } = checkOpenOptions({
+  const { storeOptions, storeSecrets } = checkOpenOptions({
     dir: 'data',
     name: 'a',
     peers: { a: '10.0.0.1:7000' },
     secret: SECRET,
     fsync: 'everysec',
     maxMemory: '1gb',
-    resp: { port: 6379 },
+    resp: { port: 6379, password: 'password' },
     backup: { archive: 's3://bucket/store' },
   });
-  return Object.fromEntries(Object.entries(storeOptions).map(([name, { digest }]) => [name, digest]));
+  const digests = Object.entries(storeOptions).map(([name, { digest, keeps = [] }]) => [
+    name,
+    [digest, keeps].flat(),
+  ]);
+  return { ...Object.fromEntries(digests), respSecrets: storeSecrets.resp };
+}
+
+/** Processes bootstrap together only if these digests are equal. */
+function peersDigests(): Record<string, unknown> {
+  const forms = {
+    names: { b: '10.0.0.2:7000', a: '10.0.0.1:7000', c: '10.0.0.3:7000' },
+    addresses: ['10.0.0.2:7000', '10.0.0.1:7000', '10.0.0.3:7000'],
+    host: 'app.internal:7000',
+    srv: '_holdfast._tcp.app.internal',
+    function: () => [],
+  };
+  return Object.fromEntries(
+    Object.entries(forms).map(([form, peers]) => [
+      form,
+      peersDigestOf(checkOpenOptions({ name: 'a', peers, secret: SECRET })),
+    ]),
+  );
 }
 
 function derivedValues(): Record<string, unknown> {
+  const clusterId = 'c1'.repeat(16);
   const nonce = Buffer.alloc(16, 1);
   const identity = Buffer.concat([nonce, macOf(KEYS[0], 'identity', nonce)]).toString('hex');
   return {
@@ -130,16 +161,23 @@ function derivedValues(): Record<string, unknown> {
     memberDigest: memberDigest({ name: 'a', address: '10.0.0.1:7000' }),
     shardOfSlot: [0, 5_461, 5_462, 10_922, 10_923, 16_383].map((slot) => shardOfSlot(slot, 3)),
     processesFolder: processesFolder(''),
+    lostDirectory: lostDirectory('', 1_234_567_890_123),
+    grantId: grantIdOf({ newest: undefined }, clusterId),
+    grantIdOfCopy: grantIdOf({ newest: { number: 2, owner: { clusterId } } as never }, clusterId),
+    recoveredClusterId: continuedBootstrap({ clusterId } as never, { id: 1, generation: 2, surveyed: [] })
+      .clusterId,
   };
 }
 
-/** Returns a line for each name, such as `frame hello = 1`. */
+/** Returns a line for each name, such as `frame hello = 1`. If a constant is renamed, map it to its recorded name here. */
 export function recordNames(): string[] {
   const computed = {
     frame: FrameKind,
+    goodbye,
     archive: archiveNames(),
     auth: proofs(),
     option: optionDigests(),
+    peersDigest: peersDigests(),
     derived: derivedValues(),
   };
   const tables = [

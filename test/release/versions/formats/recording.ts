@@ -11,6 +11,7 @@ import { JSON_FORMATS, type JsonSample, recordJson } from './json.js';
 import { linesOf, readTypes } from './json-types.js';
 import { readLog, writeLog } from './log.js';
 import { recordNames } from './names.js';
+import { type RecordedSample, recordSamples } from './samples.js';
 import { type Tokens, writeEvictions, writeStore } from './stores.js';
 
 export const GOLDEN = join(import.meta.dirname, '../golden');
@@ -30,6 +31,7 @@ export interface Recording {
   readonly fields: readonly string[];
   readonly json: readonly JsonSample[];
   readonly frames: readonly FrameSample[];
+  readonly samples: readonly RecordedSample[];
   readonly files: Readonly<Record<string, Content>>;
   /** What the recording release has found in `files`. */
   readonly contents: {
@@ -60,17 +62,18 @@ export async function record(): Promise<Recording> {
     fields: sorted([...types].flatMap(([format, type]) => linesOf(format, type))),
     json: recordJson(types),
     frames: recordFrames(),
+    samples: await recordSamples(),
     files: Object.fromEntries(files.sort()),
     contents,
   };
 }
 
 /** Returns the part of a recording that has no random ids or times, and so changes only with a format. */
-export function outlineOf({ names, fields, frames, files }: Recording): string[] {
+export function outlineOf({ names, fields, frames, samples, files }: Recording): string[] {
   return [
     ...names,
     ...fields,
-    ...sorted(frames.map(([kind]) => `sample ${kind}`)),
+    ...sorted([...frames, ...samples].map(([kind]) => `sample ${kind}`)),
     ...sorted(Object.keys(files).map((path) => `path ${path.replaceAll(/\d+/g, 'N')}`)),
   ];
 }

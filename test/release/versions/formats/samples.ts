@@ -1,0 +1,21 @@
+/** The part `samples` of a recording. */
+import { lightClient } from './light-client.js';
+import { auxFields, comparison, eventItems } from './machine.js';
+import type { Parts } from './sample.js';
+import { claim, processFiles } from './sharing.js';
+
+const SAMPLES = { auxFields, claim, comparison, eventItems, lightClient, processFiles };
+type Kind = keyof typeof SAMPLES;
+
+export type RecordedSample = readonly [kind: Kind, meaning: object, parts: Parts];
+
+export const readSample = async (kind: Kind, parts: Parts): Promise<object> => SAMPLES[kind].read(parts);
+
+export async function recordSamples(): Promise<RecordedSample[]> {
+  const samples: RecordedSample[] = [];
+  for (const kind of Object.keys(SAMPLES) as Kind[]) {
+    const parts = await SAMPLES[kind].write();
+    samples.push([kind, await readSample(kind, parts), parts]);
+  }
+  return samples;
+}
