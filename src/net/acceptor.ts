@@ -91,7 +91,9 @@ export class Acceptor {
       else pending.settle(socket, isAuthenticated ? undefined : certificateRefusal(socket, tls));
     }).on('tlsClientError', (error, socket) => {
       const refusal = handshakeRefusal(error, credentials);
-      if (refusal !== undefined) this.#pending.get(keyOf(socket))?.report(refusal);
+      // On Bun, a failed `TLSSocket` has no addresses. Its private `_parent` is the TCP socket, which still has them.
+      const tcp: Socket = Reflect.get(socket, '_parent') ?? socket;
+      if (refusal !== undefined) this.#pending.get(keyOf(tcp))?.report(refusal);
       socket.destroy();
     });
     return { server, plainRefusal: plainRefusalOf(credentials) };

@@ -51,7 +51,8 @@ test('`sendNow` copies the rest of a partial write, and later frames do not over
     false,
     false,
   ]);
-  expect(sender.queuedBytes).toBeLessThan(30 * MiB);
+  // A stream counts a write in full until all of it has left.
+  expect(sender.queuedBytes < 30 * MiB).toBe(HAS_FAST_PATH);
   reused.fill(0);
   const [received] = await Promise.all([other.toArray(), sender.closeWith(frameOf(99, 1), 30_000)]);
   const expected = Buffer.concat([...frames, frameOf(99, 1)]);
