@@ -14,6 +14,7 @@ roll_out() {
   kubectl rollout restart "$workload"
   kubectl rollout status "$workload"
   # A Deployment's rollout is complete while its old pods are still handing over their votes.
+  echo "Waiting for terminating pods to exit. See: kubectl get pods -l app=$name"
   while true; do
     terminating="$(kubectl get pods -l "app=$name" -o 'jsonpath={.items[*].metadata.deletionTimestamp}')"
     [ -n "$terminating" ] || return 0
@@ -23,6 +24,8 @@ roll_out() {
 
 kubectl rollout status "$workload"
 old="$(kubectl get secret "$name" -o 'jsonpath={.data.secret}' | openssl base64 -d -A)"
+# holdfast ignores trailing whitespace in the file, but not inside a list.
+old="${old%"${old##*[![:space:]]}"}"
 plain='[^]["\[:cntrl:]]+'
 if [[ $old =~ ^\[\"($plain)\" ]]; then
   first="${BASH_REMATCH[1]}"
