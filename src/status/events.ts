@@ -168,9 +168,9 @@ export interface StoreEvents {
   /** With `backup`: uploads to the archive are succeeding, either for the first time or after `backupFailed`. */
   backup: [{ readonly archive: string; readonly timeline: number }];
   /**
-   * Uploads to the archive are failing. `IO` means the archive is unreachable, and `ARCHIVE` means an operator must
-   * intervene. The store keeps running and retries. If there is no listener or `logger`, this becomes a
-   * `HOLDFAST_BACKUP_FAILED` process warning.
+   * Uploads to the archive are failing. `IO` means the archive is unreachable, `ARCHIVE` that an operator must
+   * intervene, and `VERSION` that a later release wrote it. The store keeps running and retries. If there is no listener
+   * or `logger`, this becomes a `HOLDFAST_BACKUP_FAILED` process warning.
    */
   backupFailed: [{ readonly code: string; readonly message: string }];
   /**

@@ -6,7 +6,6 @@ import { printable } from '../../base/printable.js';
 import { archiveError, problemOf, unlessDamaged } from '../../cluster/archive/objects.js';
 import { grantIdOf, isGrantId } from '../../cluster/archive/one-writer.js';
 import { probe } from '../../cluster/archive/probe.js';
-import { versionAt } from '../../cluster/archive/restore-plan.js';
 import type { Timelines } from '../../cluster/archive/timelines.js';
 import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.js';
 import { agedText, coverageText, lossText } from '../../cluster/backup/tools/coverage.js';
@@ -20,8 +19,6 @@ import {
 } from '../../cluster/backup/tools/moments.js';
 import { Verification, type Verified } from '../../cluster/backup/tools/verify.js';
 import { systemIo } from '../../cluster/shard/platform.js';
-import { refuseNewer } from '../../disk/entry-version.js';
-import { native } from '../../native/addon.js';
 import { archiveArguments } from '../../options/backup.js';
 import { EXIT, UsageError } from '../common/failure.js';
 import { printLine } from '../common/output.js';
@@ -180,11 +177,8 @@ export async function rewindCommand(archive: string | undefined, flags: MomentFl
         (ms, { storedAtMs }) => Math.max(ms, storedAtMs),
         0,
       );
-      const points = positions.map(({ point }) => point);
-      const version = await versionAt(timelines.objects, timelines.get(flags.timeline).timeline, points);
-      refuseNewer(version, native.clusterVersions, timelines.objects.location);
       signal.throwIfAborted();
-      const { number } = await timelines.rewind(points);
+      const { number } = await timelines.rewind(positions.map(({ point }) => point));
       const running =
         'The cluster that wrote this archive may still be running. From now on, its writes are not archived.';
       return [

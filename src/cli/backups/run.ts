@@ -36,6 +36,18 @@ function storageOptionsOf(archive: string | undefined, { endpoint, region }: Arc
   };
 }
 
+/**
+ * Throws `VERSION` if a later release has written the present timeline, even if the cluster upgraded after it began. This
+ * must precede reading any entry: one in a later layout would look damaged, and `rewind --latest` would discard it.
+ */
+async function refuseNewerArchive(timelines: Timelines): Promise<void> {
+  const { timeline } = timelines.present;
+  const versions = await Promise.all(
+    timelines.historiesOf(timeline).map((history) => history.newestVersion(timeline.number)),
+  );
+  refuseNewer(Math.max(timeline.version, ...versions), native.clusterVersions, timelines.objects.location);
+}
+
 /** Runs a command on an archive that must exist. A signal also aborts in-flight requests. */
 export async function withArchive<T>(
   verb: string,
@@ -51,7 +63,7 @@ export async function withArchive<T>(
       watched.signal.throwIfAborted();
       const objects = await new Archive(storage, { ...options, mustExist: true, readOnly: false }).open();
       const timelines = await Timelines.read(objects);
-      refuseNewer(timelines.present.timeline.version, native.clusterVersions, options.archive);
+      await refuseNewerArchive(timelines);
       if (timelines.damage !== undefined && !flags.acceptsLoss) throw timelines.damage;
       return await work(timelines, watched);
     } finally {

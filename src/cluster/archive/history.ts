@@ -120,6 +120,14 @@ export class ShardHistory {
     return end && { timeline: number, end, index: end.index };
   }
 
+  /** Returns the cluster version of the shard's newest objects in timeline `number`, or 0 if there are none. */
+  async newestVersion(number: number): Promise<number> {
+    const listed = await this.#list(number);
+    const snapshot = listed.snapshots.at(-1);
+    await this.#listLogs(listed, snapshot?.end ?? NO_ENTRY);
+    return Math.max(snapshot?.version ?? 0, listed.logs.at(-1)?.version ?? 0);
+  }
+
   /** Returns all of the shard's snapshots and log objects in timeline `number`, sorted by their last entry. */
   async all(number: number): Promise<(SnapshotObject | LogObject)[]> {
     const listed = await this.#list(number);

@@ -356,7 +356,7 @@ export class Backups {
    * A replica can keep writing during the upload. So the shards then stop acknowledging writes (`seal`), and a second
    * upload sends the rest. Sealing waits for the first upload to succeed, because an unreachable archive must not block
    * writes. If all voters are closing, up to half of the remaining time first goes to slower voters finishing their own
-   * calls, and to snapshots that speed up the next start.
+   * calls, and to overdue snapshots (rules B2 and B11).
    */
   async #uploadAll(deadlineMs: Milliseconds, continues: Continues): Promise<boolean> {
     const { clock, guard } = this.#deps;

@@ -254,7 +254,8 @@ export class Uploads implements OwnShards {
 
   /**
    * Stores the final manifest (`isClosed`), which lets the next cluster start without waiting for this cluster's lease
-   * on the archive to expire. Never rejects, because a failure only delays the next cluster.
+   * on the archive to expire, unless this one has `dir` and may return. Also renews the timeline's record (rule B11).
+   * Never rejects, because a failure only delays the next cluster.
    */
   async putLastManifest(): Promise<void> {
     const { archive, options, ownership } = this.#deps;

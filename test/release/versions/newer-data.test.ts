@@ -10,7 +10,7 @@ import { openStorage } from '../../../dist/cluster/archive/storage/index.js';
 import { Identity } from '../../../dist/disk/identity.js';
 import { native } from '../../../dist/native/addon.js';
 import { run } from '../../cli/run-cli.js';
-import { TIMELINE } from '../../cluster/archive/forged.js';
+import { forge, START_MS, TIMELINE } from '../../cluster/archive/forged.js';
 import { temporaryDirectory } from '../../support/cluster.js';
 import { filesOf } from './files.js';
 
@@ -52,3 +52,26 @@ test.each(['cluster version', 'format'])(
     expect(filesOf(archive)).toEqual(files);
   },
 );
+
+test('no command mistakes entries in a later layout for damage', { timeout: 60_000 }, async () => {
+  const { to, objects, log } = await forge();
+  const { end: from } = await log([['SET a 1', 0]]);
+  const content = Buffer.from('an entry in a later layout');
+  const facts = {
+    from,
+    end: { ...from, index: from.index + 1 },
+    wallMs: START_MS,
+    endCrc: 0,
+    sizeBytes: content.length,
+  };
+  await objects.put(names.log({ timeline: 1, shard: 0 }, { ...facts, version: NEWER }), content);
+  const expectRefusal = async (...words: string[]) => {
+    const files = filesOf(to);
+    expect((await run(['backups', ...words, to])).stderr).toContain(`has cluster version ${NEWER}`);
+    expect(filesOf(to)).toEqual(files);
+  };
+  await expectRefusal('rewind', '--latest');
+  await expectRefusal('take-over', '--cluster', TIMELINE.logId);
+  await objects.putTimeline({ ...TIMELINE, number: 2 });
+  await expectRefusal('rewind', '--timeline', '1', '--latest');
+});

@@ -2,6 +2,7 @@
 
 import { HoldfastError } from '../../../base/errors.js';
 import type { RestorePoint } from '../../../disk/archive-origin.js';
+import { refuseNewer } from '../../../disk/entry-version.js';
 import { native } from '../../../native/addon.js';
 import type { LogIndex } from '../../../raft/types.js';
 import type { Step } from '../../archive/history.js';
@@ -63,11 +64,13 @@ export async function positionsAt(shards: readonly ArchivedShard[], moment: Mome
  * Downloads every object that restoring `position` needs, because a listing does not reveal damage. Returns `position`
  * if all are intact. With `mayGoBack`, a damaged log object yields the position just before that object.
  *
- * @throws HoldfastError `ARCHIVE` for any other damage, or if access to an object is denied.
+ * @throws HoldfastError `ARCHIVE` for any other damage, or if access to an object is denied; `VERSION` for a later release's object.
  */
 export async function intact(position: Position, mayGoBack: boolean, signal: AbortSignal): Promise<Position> {
   const { shard, steps } = position;
   for (const [at, step] of steps.entries()) {
+    // An earlier timeline can be newer than this release too, and its entries would look damaged.
+    if ('version' in step) refuseNewer(step.version, native.clusterVersions, shard.where);
     try {
       for (const { name } of objectsOf([step])) {
         signal.throwIfAborted();
