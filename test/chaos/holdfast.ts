@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type PeerProcess, ProcessCluster } from '../support/processes.js';
 import type { Machines } from './machines.js';
 import { COPIES, OWN_OPTIONS, Placement } from './placement.js';
-import type { ClientOptions, System } from './system.js';
+import { type ClientOptions, SECRET, type System } from './system.js';
 
 /** Keys in different shards, if there are several. */
 const HEALED = ['{a}healed', '{b}healed', '{c}healed', '{d}healed'];
@@ -59,7 +59,7 @@ export class Holdfast implements System {
     const { isPartialMode, ...shared } = shape;
     const partialMode = isPartialMode && { copies: COPIES, own: OWN_OPTIONS };
     const options = { ...shared, ...partialMode, snapshotLogBytes: SNAPSHOT_LOG_BYTES, resp: { port: 0 } };
-    const cluster = await ProcessCluster.open(options, machines);
+    const cluster = await ProcessCluster.open({ ...options, secret: SECRET }, machines);
     try {
       await cluster.peer('a').ask('call', 'SET', LASTING, '', 'PX', String(LASTING_MS));
     } catch (error) {

@@ -7,6 +7,9 @@ export const NAMES = ['a', 'b', 'c'];
 /** The machines of a round with moves. They are more than the copies of a shard. */
 export const PARTIAL_MODE_NAMES = [...NAMES, 'd', 'e'];
 
+/** Peers on separate machines need a secret, and encrypted sockets have their own code for reads and writes. */
+export const SECRET = 'the secret of the torture test, which protects nothing';
+
 /** The callers use a key for this time, and then a new one. */
 export const PERIOD_MS = 1_000;
 

@@ -5,6 +5,7 @@ import type { SeededRandom } from '../../support/random.js';
 import { nowMs } from '../history.js';
 import type { Machines } from '../machines.js';
 import type { Application, Platform } from '../platform.js';
+import { SECRET } from '../system.js';
 import { DNS_NAME, type HostRecord, type LateNameServer } from './late-dns.js';
 import type { MajorityLoss } from './losses.js';
 
@@ -13,7 +14,6 @@ export const VOTERS = 3;
 /** The machines for processes. An address is used again only after all the others. */
 export const POOL = Array.from({ length: 24 }, (_, at) => `m${at + 1}`);
 
-const SECRET = 'the secret of the torture test, which protects nothing';
 /** Keys in different shards, if there are several. */
 const PROBES = ['{a}probe', '{b}probe', '{c}probe', '{d}probe'];
 const POLL_MS = 50;
