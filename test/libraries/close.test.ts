@@ -52,7 +52,7 @@ test('the last writes reach the archive when socket.io closes just before the st
   const backup = { archive: join(root, 'archive'), intervalMs: 3_600_000 };
   mkdirSync(backup.archive);
   await runSocketIo({ dir: join(root, 'data'), backup });
-  await using restored = await open({ backup });
+  await using restored = await open({ backup: { ...backup, readOnly: true } });
   expect(await restored.get('order')).toBe('paid');
 });
 

@@ -17,6 +17,8 @@ export const SILENT_INTERVALS = 6;
 const SILENT_INTERVALS_OWN = SILENT_INTERVALS - 1;
 /** S3 timestamps have a resolution of one second, so an age can be overestimated by this much. */
 const CLOCK_STEP_MS = 1_000;
+/** The longest that a closed store's restart delays a restore. With hourly uploads, its lease would last six hours. */
+const RESTART_MS_MAX = 60_000 + CLOCK_STEP_MS;
 
 /** The result of reading an archive to find out which cluster may upload to it. */
 export interface ArchiveState {
@@ -175,7 +177,10 @@ function afterWriter(state: ArchiveState, claimant: Claimant, intervals: number,
   // when the original has an outage. One observed renewal is not proof, because a crashed predecessor's last request
   // can take effect late.
   if (claimant.bootstrap !== undefined && claimant.renewals > 1) return { kind: 'foreign', why: 'rival' };
-  const leftMs = silenceLeftMs(state, claimant.silentMs, intervals);
+  const { bootstrap, renewals, silentMs } = claimant;
+  const awaitsRestart = bootstrap === undefined && renewals === 0 && hasClosed(state.manifest);
+  const leaseMs = silenceLeftMs(state, silentMs, intervals);
+  const leftMs = awaitsRestart ? Math.min(leaseMs, RESTART_MS_MAX - silentMs) : leaseMs;
   return leftMs > 0 ? { kind: 'wait', leftMs } : verdict;
 }
 

@@ -116,6 +116,16 @@ it('a stale copy needs a grant, and rerunning the command does not renew it', as
   expect((await verdictFor(copy)).kind).toBe('wait');
 });
 
+it('a restore after a clean close waits a minute, not six long intervals', async () => {
+  const { renew, verdictFor } = await ownedArchive();
+  const hourly = { intervalMs: 3_600_000 };
+  await renew(hourly);
+  expect(await verdictFor(SILENT)).toMatchObject({ kind: 'wait' });
+  await renew({ ...hourly, ...CLOSED, atMs: 2 });
+  expect(await verdictFor({ silentMs: 1_000 })).toEqual({ kind: 'wait', leftMs: 60_000 });
+  expect(await verdictFor(SILENT)).toMatchObject({ kind: 'restore' });
+});
+
 it('a successor is distinguished from an unrelated cluster', async () => {
   const { archive, archiveId, verdictFor } = await ownedArchive();
   await archive.begin(archiveId, timelineOf(2, RECOVERED), 0);
