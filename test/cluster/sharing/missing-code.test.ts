@@ -63,7 +63,10 @@ test('without its package, a standby is promoted and uploads to the archive', as
   await second.ask('close');
 
   renameSync(`${root}-removed`, root);
-  const restored = await start({ dir: join(root, 'restored') });
+  const restored = await start({
+    dir: join(root, 'restored'),
+    backup: { archive: archive.path, readOnly: true },
+  });
   expect(await restored.ask('call', 'GET', 'k')).toBe('new');
   await restored.kill();
 });
