@@ -124,6 +124,8 @@ it('a restore after a clean close waits a minute, not six long intervals', async
   await renew({ ...hourly, ...CLOSED, atMs: 2 });
   expect(await verdictFor({ silentMs: 1_000 })).toEqual({ kind: 'wait', leftMs: 60_000 });
   expect(await verdictFor(SILENT)).toMatchObject({ kind: 'restore' });
+  // The store that has the data still comes first.
+  expect(await verdictFor({ bootstrap: PRODUCTION, renewals: 1 })).toEqual({ kind: 'wait', leftMs: 51_000 });
 });
 
 it('a successor is distinguished from an unrelated cluster', async () => {
