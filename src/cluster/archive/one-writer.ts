@@ -17,8 +17,8 @@ export const SILENT_INTERVALS = 6;
 const SILENT_INTERVALS_OWN = SILENT_INTERVALS - 1;
 /** S3 timestamps have a resolution of one second, so an age can be overestimated by this much. */
 const CLOCK_STEP_MS = 1_000;
-/** After a clean close, the lease only has to outlast a restart. With hourly uploads, it would otherwise last six hours. */
-const CLOSED_INTERVAL_MS_MAX = 10_000;
+/** The longest that a closed store's restart delays a restore. With hourly uploads, its lease would last six hours. */
+const RESTART_MS_MAX = 60_000 + CLOCK_STEP_MS;
 
 /** The result of reading an archive to find out which cluster may upload to it. */
 export interface ArchiveState {
@@ -177,7 +177,12 @@ function afterWriter(state: ArchiveState, claimant: Claimant, intervals: number,
   // when the original has an outage. One observed renewal is not proof, because a crashed predecessor's last request
   // can take effect late.
   if (claimant.bootstrap !== undefined && claimant.renewals > 1) return { kind: 'foreign', why: 'rival' };
-  const leftMs = silenceLeftMs(state, claimant.silentMs, intervals);
+  const { bootstrap, renewals, silentMs } = claimant;
+  // A recovery drill, or a stray process that has seen the writer running, could be waiting during any deploy. Both
+  // wait for the whole lease, so that they cannot take the archive from a store that is slow to restart.
+  const awaitsRestart = bootstrap === undefined && renewals === 0 && hasClosed(state.manifest);
+  const leaseMs = silenceLeftMs(state, silentMs, intervals);
+  const leftMs = awaitsRestart ? Math.min(leaseMs, RESTART_MS_MAX - silentMs) : leaseMs;
   return leftMs > 0 ? { kind: 'wait', leftMs } : verdict;
 }
 
@@ -214,9 +219,7 @@ export function silenceLeftMs(
   intervals = SILENT_INTERVALS,
 ): number {
   const writer = writerOf(state);
-  if (writer === undefined) return 0;
-  const limitMs = hasClosed(state.manifest) ? CLOSED_INTERVAL_MS_MAX : Number.POSITIVE_INFINITY;
-  return Math.max(0, intervals * Math.min(writer.intervalMs, limitMs) + CLOCK_STEP_MS - silentMs);
+  return writer === undefined ? 0 : Math.max(0, intervals * writer.intervalMs + CLOCK_STEP_MS - silentMs);
 }
 
 /** Returns the process that last acquired or renewed the write lease. Undefined if the archive is empty or rewound. */

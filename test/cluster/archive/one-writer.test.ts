@@ -124,8 +124,9 @@ it('a restore after a clean close waits a minute, not six long intervals', async
   await renew({ ...hourly, ...CLOSED, atMs: 2 });
   expect(await verdictFor({ silentMs: 1_000 })).toEqual({ kind: 'wait', leftMs: 60_000 });
   expect(await verdictFor(SILENT)).toMatchObject({ kind: 'restore' });
-  // The store that has the data still comes first.
-  expect(await verdictFor({ bootstrap: PRODUCTION, renewals: 1 })).toEqual({ kind: 'wait', leftMs: 51_000 });
+  // A drill and a process that has seen the writer running get no such shortcut.
+  expect(await verdictFor({ ...SILENT, bootstrap: RECOVERED })).toMatchObject({ kind: 'wait' });
+  expect(await verdictFor({ ...SILENT, renewals: 1 })).toMatchObject({ kind: 'wait' });
 });
 
 it('a successor is distinguished from an unrelated cluster', async () => {
