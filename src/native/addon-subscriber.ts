@@ -35,7 +35,10 @@ export interface NativeSubscriber {
    * only `HOLDFAST.PAGE` on the leader returns further changes. Throws `POSITION_LOST`.
    */
   readChanges(pattern: Uint8Array, after: string | undefined): Buffer;
-  /** Returns the numbers of this process's subscribers that have changed. The next change wakes the thread. */
+  /**
+   * Returns the numbers of this process's subscribers that have changed. The next change wakes the thread. The first
+   * call returns all local counts, and clears the remote ones.
+   */
   takeCounts(): { topic: Topic; name: Buffer; count: number }[];
   /** Sets the number of subscribers on all other peers. */
   setRemoteCount(topic: Topic, name: Uint8Array, count: number): void;

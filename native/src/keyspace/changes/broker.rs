@@ -154,6 +154,20 @@ impl Table {
         }
     }
 
+    /// A promotion replaces the reporter, while the subscriptions continue. The new reporter has not sent any local
+    /// count yet, and would never retract the remote counts that its predecessor has set.
+    fn replace_reporter(&mut self, reporter: &Arc<Inbox>) {
+        self.reporter = Some(reporter.clone());
+        for topic in Topic::ALL.into_iter().filter(|topic| topic.has_messages()) {
+            let names = &mut self.by_name[topic as usize];
+            names.retain(|_, subscribers| !subscribers.local.is_empty());
+            for (name, subscribers) in names {
+                subscribers.remote = 0;
+                self.unreported.insert((topic, name.clone()));
+            }
+        }
+    }
+
     fn add(&mut self, inbox: &Arc<Inbox>, topic: Topic, name: &[u8]) -> bool {
         let own = self.by_inbox.entry(inbox.id()).or_default();
         let bytes = own.bytes + name.len() + SUBSCRIPTION_BYTES;
@@ -414,10 +428,12 @@ impl Broker {
     }
 
     /// Returns the numbers of local subscribers that have changed since the previous call. Wakes `reporter` at
-    /// the next change.
+    /// the next change. A reporter's first call returns all local counts, and clears the remote ones.
     pub fn take_unreported(&self, reporter: &Arc<Inbox>) -> Vec<(Topic, Name, usize)> {
         let mut table = self.table.lock();
-        table.reporter = Some(reporter.clone());
+        if table.reporter.as_ref().map(|inbox| inbox.id()) != Some(reporter.id()) {
+            table.replace_reporter(reporter);
+        }
         let unreported = std::mem::take(&mut table.unreported);
         let counted = |(topic, name): (Topic, Name)| {
             let count = table.of(topic).get(&name).map_or(0, |all| all.local.len());

@@ -44,6 +44,25 @@ fn subscribers_on_other_peers_are_counted_but_not_reported_back() {
 }
 
 #[test]
+fn a_new_reporter_gets_all_local_counts_and_inherits_no_remote_ones() {
+    let (broker, reader) = (Broker::default(), Reader::new());
+    let (first, second) = (Reader::new(), Reader::new());
+    broker.subscribe(&reader.inbox, Channel, b"news");
+    broker.subscribe(&reader.inbox, Key, b"cached");
+    broker.take_unreported(&first.inbox);
+    broker.set_remote(Channel, b"news", 2);
+    broker.set_remote(Pattern, b"n*", 1);
+    broker.leave(&first.inbox);
+    assert_eq!(
+        broker.take_unreported(&second.inbox),
+        [(Channel, b"news"[..].into(), 1)]
+    );
+    assert_eq!(broker.take_unreported(&second.inbox), []);
+    assert_eq!(broker.publish(Channel, b"news", b"1"), 1);
+    assert_eq!(broker.name_count(Pattern), 0);
+}
+
+#[test]
 fn a_slow_subscriber_overflows_alone() {
     let (broker, slow, fast) = (Broker::default(), Reader::new(), Reader::new());
     slow.inbox.set_limit(1);
