@@ -472,7 +472,7 @@ export class Peer {
     const { standby } = this.state;
     if (standby !== undefined && request.action === 'recover') {
       const text = `${this.#options.dir} is locked by another process, and only that one can recover the cluster`;
-      const step = 'call recover() there, or stop all and run `holdfast recover`';
+      const step = 'call recover() there and reopen this store, or stop all and run `holdfast recover`';
       throw new HoldfastError('NOT_ALLOWED', `${text}; ${step}`);
     }
     // `stop` asks whether this process is safe to stop. A standby's configured name would refer to the active process.

@@ -27,10 +27,10 @@ export function reasonToYield(process: Hello, rival: Hello): HoldfastError | und
   const lead = otherAncestors.length - ownAncestors.length;
   const isBeaten = isTwin && (lead === 0 ? rival.clusterId < process.clusterId : lead > 0);
   if (otherAncestors.includes(process.clusterId) || isBeaten) {
-    const text = `the cluster was recovered without this peer, and continues on ${rival.name}`;
+    const text = `the cluster was recovered without this process, and continues on ${rival.name}`;
     return new HoldfastError(
       'LOST_STATE',
-      `${text}. When this peer is opened again, it copies the data from there`,
+      `${text}. When this store is opened again, it copies the data from there`,
     );
   }
   if (isTwin) return undefined;

@@ -112,7 +112,7 @@ export class Sockets {
       listen: setup.settings.listen,
       isDiscovered: setup.settings.isDiscovered,
       refusesForwarding: refusesForwarding(setup),
-      tls: setup.tls,
+      tls: this.tls,
       secret: setup.secret,
       limits: {
         linkStallMs: Math.max(limits.linkStallMs, 3 * setup.settings.timers.heartbeatMs),

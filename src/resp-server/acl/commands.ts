@@ -29,7 +29,6 @@ import {
   SEPARATOR,
   type User,
 } from '../users/rules.js';
-import { readUsers } from '../users/setup.js';
 import { describeDenial, disconnectDenied } from './gate.js';
 import { showLog } from './log.js';
 
@@ -115,14 +114,8 @@ function generatePassword(argv: readonly Buffer[]): string {
 }
 
 async function load(_: readonly Buffer[], client: Client, server: ServerContext): Promise<string> {
-  const { file, passwordHash } = server.users.setup;
-  if (file === undefined) return NO_FILE;
-  const loaded = await readUsers(file, passwordHash);
-  // The clients of the remaining users stay logged in.
-  server.users.update((users) => {
-    const ids = new Map(users.map(({ name, id }) => [name, id]));
-    return loaded.map((user) => ({ ...user, id: ids.get(user.name) ?? user.id }));
-  });
+  if (server.users.setup.file === undefined) return NO_FILE;
+  await server.users.load();
   await disconnectDenied(server, client.id);
   return OK;
 }

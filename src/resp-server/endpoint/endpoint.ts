@@ -5,6 +5,7 @@
 import type { Duplex } from 'node:stream';
 import type { Worker } from 'node:worker_threads';
 import { HoldfastError, storeClosed } from '../../base/errors.js';
+import { messageOf } from '../../base/kinds.js';
 import { clearTimeout, setTimeout } from '../../base/timers.js';
 import type { Attachment, Cluster, LocalData } from '../../engine/engine.js';
 import { ThreadLink } from '../../native/thread-link.js';
@@ -12,6 +13,7 @@ import { startThread } from '../../native/threads.js';
 import { formatAddress } from '../../net/address.js';
 import type { TlsMaterial } from '../../net/tls.js';
 import type { CheckedRespOptions } from '../../options/resp.js';
+import { disconnectDenied } from '../acl/gate.js';
 import type { StoreServices } from '../client.js';
 import { sharedClientSettings } from '../client-settings.js';
 import { SharedCounters } from '../shared/shared-counters.js';
@@ -73,6 +75,7 @@ export class Endpoint {
   #link: ThreadLink<ApplicationFunctions, WorkerFunctions> | undefined;
   #connections = 0;
   #isClosed = false;
+  #mustLoadUsers = false;
   #retry: NodeJS.Timeout | undefined;
 
   constructor(data: LocalData, cluster: Cluster | undefined, store: StoreServices, shared: SharedSetup) {
@@ -133,11 +136,12 @@ export class Endpoint {
    * Opens the addresses. Port 0 selects a free port.
    *
    * A promoted standby passes `onUnusable`. Its application is already using the store, so an address that
-   * cannot be bound is only reported, and retried until the store closes.
+   * cannot be bound, or an unusable ACL file, is only reported, and retried until the store closes.
    *
    * @throws HoldfastError `IO` if an address cannot be used, for example because the port is in use.
    */
   async listen(addresses: CheckedRespOptions, onUnusable?: (error: HoldfastError) => void): Promise<void> {
+    this.#mustLoadUsers = onUnusable !== undefined && this.users.setup.file !== undefined;
     try {
       await this.#openAddresses(addresses, onUnusable !== undefined);
     } catch (error) {
@@ -153,7 +157,22 @@ export class Endpoint {
     this.#retry = setTimeout(retry, LISTEN_RETRY_MS);
   }
 
+  /**
+   * `ACL LOAD` and `ACL SAVE` reach only the process that has the port. A promoted standby must therefore read the ACL
+   * file again before it listens, or it would accept every password that was revoked since its start.
+   */
+  async #loadUsers(): Promise<void> {
+    await this.users.load().catch((cause) => {
+      const text = `the RESP server starts as soon as resp.aclFile is fixed: ${messageOf(cause)}`;
+      throw new HoldfastError('IO', text, { cause });
+    });
+    this.#mustLoadUsers = false;
+    await disconnectDenied(this.#server.context(), 0);
+    if (this.#isClosed) throw storeClosed();
+  }
+
   async #openAddresses(addresses: CheckedRespOptions, isPromoted: boolean): Promise<void> {
+    if (this.#mustLoadUsers) await this.#loadUsers();
     this.address = await this.#link?.call(
       'listen',
       { ...addresses, tls: addresses.tls?.current },

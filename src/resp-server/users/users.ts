@@ -4,7 +4,7 @@ import type { Request } from '../../commands/executor.js';
 import { SharedValue } from '../shared/shared-value.js';
 import { Permissions } from './permissions.js';
 import { hashOf, newUser, type User, withRules } from './rules.js';
-import { type AclSetup, type AclState, openSetup } from './setup.js';
+import { type AclSetup, type AclState, openSetup, readUsers } from './setup.js';
 
 /** The user of in-process clients until they send `AUTH`. No command can change it. */
 export const TRUSTED: User = withRules(newUser('default'), ['on', '~*', '&*', '+@all']);
@@ -78,6 +78,18 @@ export class Users {
   /** Replaces the users atomically. If `change` throws, they remain. */
   update(change: (users: readonly User[]) => readonly User[]): void {
     this.state.update((state) => ({ ...state, users: change(state.users) }));
+  }
+
+  /** Replaces the users by those in the ACL file, if there is one. Rejects like {@link readUsers}. */
+  async load(): Promise<void> {
+    const { file, passwordHash } = this.setup;
+    if (file === undefined) return;
+    const loaded = await readUsers(file, passwordHash);
+    // The clients of the remaining users stay logged in.
+    this.update((users) => {
+      const ids = new Map(users.map(({ name, id }) => [name, id]));
+      return loaded.map((user) => ({ ...user, id: ids.get(user.name) ?? user.id }));
+    });
   }
 
   /** Applies rules to a user, which is created if it is missing. Throws a `RuleError` for an invalid rule. */

@@ -39,7 +39,7 @@ test('a surviving peer becomes a new cluster, which the others join', TIMEOUT, a
   const repairs: string[] = [];
   const b = await cluster.start('b', { on: { repair: ({ message }) => repairs.push(message) } });
   expect(b.local.get('k1')).toBe('changed');
-  expect(repairs).toEqual([expect.stringContaining('was recovered without this peer')]);
+  expect(repairs).toEqual([expect.stringContaining('was recovered without this process')]);
 });
 
 test('is refused while a majority is available, and changes nothing', TIMEOUT, async () => {

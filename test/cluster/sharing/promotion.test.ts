@@ -56,6 +56,25 @@ describe('without peers', () => {
     expect(await (await workers.start()).ask('digest')).toBe(digest);
   });
 
+  test('subscriber counts are right in every process after a promotion', async () => {
+    await using workers = new Workers({});
+    for (const worker of await workers.startTogether(4)) {
+      await worker.ask('openFeed', 'news', 'subscribe', 'news');
+      await worker.ask('openFeed', 'own', 'subscribe', `own:${worker.pid}`);
+    }
+    for (const how of ['kill', 'close'] as const) {
+      await workers.end(await workers.withLock(), how);
+      await (await workers.withLock()).ask('call', 'SET', 'promoted', how);
+      const running = [...workers.running];
+      for (const worker of running) {
+        await expect.poll(() => worker.ask('call', 'PUBLISH', 'news', how), SOON).toBe(running.length);
+        await expect
+          .poll(() => worker.ask('call', 'PUBSUB', 'CHANNELS', 'own:*'), SOON)
+          .toHaveLength(running.length);
+      }
+    }
+  });
+
   test('blocked calls, subscriptions, feeds and locks continue, and no snapshot is read', async () => {
     await using workers = new Workers({ snapshotLogBytes: 64 * 1024 });
     const first = await workers.start();
@@ -119,6 +138,28 @@ describe('without peers', () => {
       expect(standby.respAddress).toEqual({ host: '127.0.0.1', port: await active.ask('respPort') });
     },
   );
+
+  test.each(['valid', 'invalid'])('a revoked user stays revoked after a promotion: %s file', async (kind) => {
+    using root = temporaryDirectory();
+    const resp = { port: await freePort(), aclFile: join(root.path, 'users.acl') };
+    const allowOnly = (name: string) => writeFileSync(resp.aclFile, `user ${name} on >pw ~* &* +@all\n`);
+    const connectAs = (username: string) =>
+      open({ connect: `127.0.0.1:${resp.port}`, username, password: 'pw' });
+    allowOnly('revoked');
+    await using workers = new Workers({ resp });
+    const active = await workers.start();
+    const directoryFailed = vi.fn(() => allowOnly('added'));
+    await using standby = await open({ dir: workers.dir, resp, on: { directoryFailed } });
+    allowOnly(kind === 'valid' ? 'added' : 'added no-such-rule');
+    await workers.end(active, 'kill');
+    await standby.set('k', 'v');
+
+    await expect(connectAs('revoked')).rejects.toMatchObject({ code: 'WRONGPASS' });
+    await using client = await connectAs('added');
+    expect(await client.get('k')).toBe('v');
+    const failure = { code: 'IO', message: expect.stringContaining('users.acl:1') };
+    expect(directoryFailed.mock.calls).toEqual(kind === 'valid' ? [] : [[failure]]);
+  });
 
   test('the RESP server and uploads move with the lock, even away from a faulted store', async () => {
     using backups = temporaryDirectory();

@@ -239,7 +239,7 @@ export class Disasters {
       if (!peer.hasDirectory || process?.run?.network.bootstrap === undefined) return;
       // The repair of C10 is not simulated, but an empty directory has the same effect. A second one could cost the majority.
       peer.isGone = true;
-      if (/recovered without this peer/.test(message)) return;
+      if (/recovered without this process/.test(message)) return;
       // With fewer than three `copies`, already the first one does.
       const { copies = 3 } = this.#deployment.swarm;
       if (isOvertaken || copies < 3 || this.#repaired.has(site)) this.lose(site);
