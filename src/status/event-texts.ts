@@ -45,7 +45,7 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
   directory: ({ hasLock }) =>
     hasLock ? 'This process was promoted to the active process' : 'Another process has the directory lock',
   optionsDiffer: ({ message }) => `The processes sharing the directory have different options: ${message}`,
-  directoryFailed: ({ message }) => `This standby cannot be promoted: ${message}`,
+  directoryFailed: ({ message }) => `This standby cannot complete its promotion: ${message}`,
   certificate: ({ option }) => `New connections use the new certificate of ${option}`,
   certificateFailed: ({ option, message }) => `The certificate of ${option} cannot be used: ${message}`,
   follow: (news) => {

@@ -141,7 +141,7 @@ export class Endpoint {
    * @throws HoldfastError `IO` if an address cannot be used, for example because the port is in use.
    */
   async listen(addresses: CheckedRespOptions, onUnusable?: (error: HoldfastError) => void): Promise<void> {
-    this.#mustLoadUsers = onUnusable !== undefined && this.users.setup.file !== undefined;
+    this.#mustLoadUsers = this.#cluster?.directory !== undefined && this.users.setup.file !== undefined;
     try {
       await this.#openAddresses(addresses, onUnusable !== undefined);
     } catch (error) {
@@ -159,11 +159,12 @@ export class Endpoint {
 
   /**
    * `ACL LOAD` and `ACL SAVE` reach only the process that has the port. A promoted standby must therefore read the ACL
-   * file again before it listens, or it would accept every password that was revoked since its start.
+   * file again before it listens, or it would accept every password that was revoked since its start. That
+   * includes a standby that is promoted before its `open()` resolves.
    */
   async #loadUsers(): Promise<void> {
     await this.users.load().catch((cause) => {
-      const text = `the RESP server starts as soon as resp.aclFile is fixed: ${messageOf(cause)}`;
+      const text = `the RESP server cannot start until resp.aclFile is fixed: ${messageOf(cause)}`;
       throw new HoldfastError('IO', text, { cause });
     });
     this.#mustLoadUsers = false;
