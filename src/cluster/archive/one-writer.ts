@@ -178,7 +178,7 @@ function afterWriter(state: ArchiveState, claimant: Claimant, intervals: number,
   // can take effect late.
   if (claimant.bootstrap !== undefined && claimant.renewals > 1) return { kind: 'foreign', why: 'rival' };
   const { bootstrap, renewals, silentMs } = claimant;
-  // A recovery drill, or a stray process that has seen the writer running, could be waiting during any deploy. Both
+  // A recovery drill, or a stray process that has seen a renewal, could be waiting during any deploy. Both
   // wait for the whole lease, so that they cannot take the archive from a store that is slow to restart.
   const awaitsRestart = bootstrap === undefined && renewals === 0 && hasClosed(state.manifest);
   const leaseMs = silenceLeftMs(state, silentMs, intervals);

@@ -124,7 +124,7 @@ it('a restore after a clean close waits a minute, not six long intervals', async
   await renew({ ...hourly, ...CLOSED, atMs: 2 });
   expect(await verdictFor({ silentMs: 1_000 })).toEqual({ kind: 'wait', leftMs: 60_000 });
   expect(await verdictFor(SILENT)).toMatchObject({ kind: 'restore' });
-  // A drill and a process that has seen the writer running get no such shortcut.
+  // A drill and a process that has seen a renewal get no such shortcut.
   expect(await verdictFor({ ...SILENT, bootstrap: RECOVERED })).toMatchObject({ kind: 'wait' });
   expect(await verdictFor({ ...SILENT, renewals: 1 })).toMatchObject({ kind: 'wait' });
 });
