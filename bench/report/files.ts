@@ -11,14 +11,21 @@ export function writeResult(directory: string, result: Result): void {
   writeFileSync(join(directory, RESULT), `${JSON.stringify(result)}\n`);
 }
 
+/** Loads the plotting library on demand, because its hundreds of modules would delay `--help` and `--list`. */
+export async function loadDrawing() {
+  return {
+    ...(await import('./document.js')),
+    ...(await import('./figures.js')),
+    ...(await import('./overview.js')),
+    ...(await import('./plot.js')),
+  };
+}
+
 /** Writes the result with its page and plots. `before` is an earlier result, which the page compares with. */
 export async function writeReport(directory: string, result: Result, before?: Result): Promise<void> {
   writeResult(directory, result);
-  // The plotting library consists of hundreds of modules, which would delay `--help` and the first question.
-  const { documentOf } = await import('./document.js');
-  const { drawFigure } = await import('./figures.js');
-  const { comparedIn, drawOverview, OVERVIEW_TITLE } = await import('./overview.js');
-  const { grid, heading, svgFile } = await import('./plot.js');
+  const { documentOf, drawFigure, comparedIn, drawOverview, OVERVIEW_TITLE, grid, heading, svgFile } =
+    await loadDrawing();
   writeFileSync(join(directory, 'index.html'), documentOf(result, before));
   const compared = comparedIn(result);
   if (compared.length > 0)

@@ -31,6 +31,7 @@ function start(main: string, ...words: string[]) {
   mkdirSync(temporary);
   const child = spawn(process.execPath, ['--import', 'tsx', main, '--report', report, ...words], {
     env: { ...process.env, TMPDIR: temporary },
+    detached: true,
   });
   onTestFinished(() => {
     child.kill('SIGKILL');
@@ -95,8 +96,10 @@ test('a crashed question and a failed rival lose no other result, and leave noth
 test('Ctrl-C ends a blocked question, keeps its rows, and leaves nothing', async () => {
   const run = start(FIXTURES, 'hang-blocked');
   await vi.waitFor(() => expect(run.output.stderr).toContain('pids'), PATIENCE);
-  run.child.kill('SIGINT');
+  // A terminal signals the whole process group. tsx's cache is cold, because it is in the new temporary directory.
+  process.kill(-Number(run.child.pid), 'SIGINT');
   expect(await run.code).toBe(130);
+  expect(readdirSync(run.report)).toContain('index.html');
   expect(run.result()).toMatchObject({
     interrupted: true,
     answers: [{ figures: [{ id: 'pause' }], failures: [] }],
