@@ -168,13 +168,16 @@ export function lostBaseText({ location }: Objects, { shard, timeline }: Place, 
   return `${text}. Put back the snapshot with all its parts, or that timeline if it has not expired`;
 }
 
+/** The remedy for a shard without a complete snapshot, because a running store uploads a new one. */
+export const START_WITH_DATA = 'If the store still has its data, start it with that';
+
 async function incomplete(objects: Objects, history: ShardHistory, timeline: Timeline): Promise<Error> {
   const [{ number, start }, { shard }] = [timeline, history];
   const where = `shard ${shard} in timeline ${number} of ${objects.location}`;
   const good = await history.newestRestorable(number);
   if (good === undefined && history.missingTimeline !== undefined)
     return archiveDamage(
-      `${lostBaseText(objects, { shard, timeline: number }, history.missingTimeline)}. Otherwise use another archive`,
+      `${lostBaseText(objects, { shard, timeline: number }, history.missingTimeline)}. ${START_WITH_DATA}. Otherwise use another archive`,
     );
   if (good === undefined) {
     const cause =
@@ -182,8 +185,8 @@ async function incomplete(objects: Objects, history: ShardHistory, timeline: Tim
         ? '. Either that snapshot is lost, or the store stopped before uploading it and has no usable earlier backup here'
         : '';
     const remedy =
-      'If the store still has its data, start it with that. Or choose an earlier timeline N with `holdfast backups list`, and run `holdfast backups rewind --timeline N --latest`. Or use another archive';
-    return archiveDamage(`${where} has no complete snapshot${cause}. ${remedy}`);
+      'Or choose an earlier timeline N with `holdfast backups list`, and run `holdfast backups rewind --timeline N --latest`. Or use another archive';
+    return archiveDamage(`${where} has no complete snapshot${cause}. ${START_WITH_DATA}. ${remedy}`);
   }
   const times = (await history.stepsTo(good))?.map((step) => ('wallMs' in step ? step.wallMs : 0));
   const wallMs = times?.findLast((time) => time > 0);

@@ -77,6 +77,24 @@ test('the tools skip a timeline without its first snapshots, as a restore does',
   expect((await objects.timeline(3)).start).toMatchObject({ term: 2_000_000_000 });
 });
 
+test('the tools suggest another timeline only if it can be restored', async () => {
+  const { to, objects, archive } = await threeObjects();
+  const start = (await archive.plan())?.origin.restored ?? expect.fail();
+  await objects.putTimeline({ ...TIMELINE, number: 2, start: 'snapshots' });
+  await objects.putTimeline({ ...TIMELINE, number: 3, start });
+  await expect(rewindCommand(to, { timeline: 2 })).rejects.toThrow('list --timeline 3');
+  const records = await objects.storage.list('timelines/');
+  await objects.storage.delete([
+    names.manifest(1, 1),
+    ...records.map(({ name }) => name).filter((name) => name.includes('00000001')),
+  ]);
+  const advice = /has expired or is lost.*start it with that. No other timeline can be restored/;
+  await expect(rewindCommand(to, {})).rejects.toThrow(advice);
+  const listing = await output(() => listCommand(to, {}));
+  expect(listing).toMatch(advice);
+  expect(listing).not.toContain('The archive covers');
+});
+
 test('a rewind can be rerun after an interruption at any point', async () => {
   const { to, objects } = await threeObjects();
   const rewind = () => output(() => rewindCommand(to, { before: new Map([[0, 2]]) }));

@@ -2,9 +2,10 @@
 
 import { native } from '../../../native/addon.js';
 import { newestEntryId } from '../../archive/layout.js';
+import { unlessDamaged } from '../../archive/objects.js';
 import type { ArchivedShard, Clocks, TimedSpan } from './archived-shard.js';
 import { STEP_MS } from './crossings.js';
-import { type Position, timeText } from './moments.js';
+import { noSnapshotText, type Position, timeText } from './moments.js';
 
 const UNITS = [
   ['days', 86_400_000],
@@ -35,6 +36,10 @@ export async function coverageText(shards: readonly ArchivedShard[]): Promise<st
 
 async function timelineCoverageText(shards: readonly ArchivedShard[]): Promise<string> {
   const { timeline, manifest, storedAtMs } = (shards[0] as ArchivedShard).end;
+  for (const shard of shards) {
+    if ((await shard.spans().catch(unlessDamaged))?.length === 0)
+      return `Timeline ${timeline.number} cannot be restored: ${await noSnapshotText(shard)}.`;
+  }
   if (timeline.owner === undefined)
     return `Timeline ${timeline.number} was started by a rewind at ${agedText(storedAtMs)}, and has no writes of its own.`;
   let [untilMs, isComplete] = [Number.POSITIVE_INFINITY, true];

@@ -6,7 +6,8 @@ import { refuseNewer } from '../../../disk/entry-version.js';
 import { native } from '../../../native/addon.js';
 import type { LogIndex } from '../../../raft/types.js';
 import type { Step } from '../../archive/history.js';
-import { archiveError, isDamage, withRemedy } from '../../archive/objects.js';
+import { archiveError, isDamage, unlessDamaged, withRemedy } from '../../archive/objects.js';
+import { lostBaseText, START_WITH_DATA } from '../../archive/restore-plan.js';
 import { damagedSnapshot, objectsOf } from '../replay.js';
 import { ArchivedShard, logsIn, type TimedSpan } from './archived-shard.js';
 import type { LogStep } from './crossings.js';
@@ -107,9 +108,36 @@ async function locatorOf(shards: readonly ArchivedShard[], moment: Moment): Prom
 async function newestSpan(shard: ArchivedShard): Promise<TimedSpan> {
   const [newest] = await shard.spans();
   if (newest !== undefined) return newest;
-  throw archiveError(
-    `${shard.where} has no complete snapshot. Choose an earlier timeline with --timeline. ${SEE_LIST}`,
-  );
+  throw archiveError(await noSnapshotText(shard));
+}
+
+/** Explains why `shard` has no restorable state. Suggests another timeline only if that timeline has one. */
+export async function noSnapshotText({
+  timelines,
+  end,
+  history,
+  shard,
+  where,
+}: ArchivedShard): Promise<string> {
+  const reason =
+    history.missingTimeline === undefined
+      ? `${where} has no complete snapshot`
+      : lostBaseText(timelines.objects, { shard, timeline: end.timeline.number }, history.missingTimeline);
+  const text = `${reason}. ${START_WITH_DATA}`;
+  for (const other of timelines.all.toReversed()) {
+    const { number } = other.timeline;
+    // Reuse the cached listings of `history`, or each timeline would list all its ancestors again.
+    const shards = ArchivedShard.allOf(timelines, number).filter((one) => one.shard !== shard);
+    if (shard < other.timeline.shards) shards.unshift(new ArchivedShard(timelines, other, history));
+    if (await isRestorable(shards).catch(unlessDamaged))
+      return `${text}. Otherwise see \`holdfast backups list --timeline ${number}\`, the newest timeline with a restorable state`;
+  }
+  return `${text}. No other timeline can be restored`;
+}
+
+async function isRestorable(shards: readonly ArchivedShard[]): Promise<boolean> {
+  for (const shard of shards) if ((await shard.spans()).length === 0) return false;
+  return true;
 }
 
 async function newestPoint(shard: ArchivedShard): Promise<RestorePoint> {
