@@ -1,4 +1,6 @@
 /** The screens "Cluster" and "Demo" in Chromium, while real processes fail. */
+import { mkdirSync, renameSync } from 'node:fs';
+import { join } from 'node:path';
 import { open } from 'holdfast';
 import { serveConsole } from 'holdfast/console';
 import type { Page } from 'playwright-core';
@@ -105,6 +107,24 @@ describe('a cluster in a browser', IN_BROWSER, () => {
     await shows(stats, workers.dir, 'BackupUnknown');
     active.signal('SIGCONT');
     await shows(stats, ...expected);
+  });
+
+  test('the Keys screen says why a backup is failing', async () => {
+    using root = temporaryDirectory();
+    const archive = join(root.path, 'archive');
+    mkdirSync(archive);
+    await using store = await open({
+      dir: join(root.path, 'data'),
+      backup: { archive, intervalMs: 1_000 },
+      on: { backupFailed() {} },
+    });
+    await using server = await serveConsole(store);
+    const page = await openTab(server.url);
+    await goTo(page, 'Keys');
+    await shows(page.locator('.stats'), 'BackupOn');
+    renameSync(archive, `${archive}-away`);
+    await shows(page.locator('.stats'), 'BackupFailing', 'Backup error', archive);
+    renameSync(`${archive}-away`, archive);
   });
 
   test.runIf(IS_LONG)('the demo loses no write when its peers are killed and paused', async () => {

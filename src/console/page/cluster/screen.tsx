@@ -125,6 +125,7 @@ function ReplicationStats({ peers, voters, shards, placement, backup }: ClusterV
       {backup && (
         <Stat
           label="Backup lag"
+          tone={backup.error && 'bad'}
           note={backup.timeline === undefined ? 'no timeline' : `timeline ${backup.timeline}`}
         >
           {backup.lagMs === undefined ? 'unknown' : period(backup.lagMs)}

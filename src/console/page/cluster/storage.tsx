@@ -1,20 +1,12 @@
 /** Where a store on one machine keeps its data, and whether it has a backup. */
+
 import type { ClusterView, StorageView } from '../../protocol.js';
-import { Stat, type Tone } from '../parts/controls.js';
-import { period, size } from '../parts/format.js';
+import { Stat } from '../parts/controls.js';
+import { size } from '../parts/format.js';
 import { Text } from '../parts/text.js';
 import { live } from '../state/connection.js';
 import { useWatched } from '../state/watched.js';
-
-function backupOf({ backup, peers }: ClusterView): { text: string; note: string; tone?: Tone } {
-  const status = peers[0]?.status;
-  // Only the active process uploads, and a standby may have been opened with different options.
-  if (!status?.shards.length || status.isStandby) return { text: 'Unknown', note: 'no status yet' };
-  if (backup === undefined) return { text: 'None', note: 'see the backup option', tone: 'warn' };
-  const note = backup.lagMs === undefined ? 'no upload confirmed yet' : `lag ${period(backup.lagMs)}`;
-  if (backup.error !== undefined) return { text: 'Failing', note, tone: 'bad' };
-  return backup.lagMs === undefined ? { text: 'Pending', note, tone: 'warn' } : { text: 'On', note };
-}
+import { backupOf } from './backup-label.js';
 
 function Directory({ hasDir, dir, usedBytes, freeBytes }: StorageView) {
   if (!hasDir) {
@@ -60,6 +52,14 @@ export function StorageSummary() {
   return (
     <dl class="stats storage">
       <StorageStats {...cluster} />
+      {cluster.backup?.error && (
+        <div class="path">
+          <dt>Backup error</dt>
+          <dd>
+            <Text value={cluster.backup.error.message} isBlock />
+          </dd>
+        </div>
+      )}
     </dl>
   );
 }
