@@ -3,7 +3,8 @@ import { spawnSync } from 'node:child_process';
 import { outdatedFiles } from './pages.mjs';
 import { PROJECT, REPOSITORY, ROOT, read, refuse, WORKFLOW_REPOSITORY } from './project.mjs';
 
-const tag = process.argv[2] ?? refuse('usage: node release/check.mjs TAG');
+const tag = process.argv[2];
+if (tag === undefined || tag.startsWith('-')) refuse('usage: node release/check.mjs TAG');
 const { version } = PROJECT;
 const [stable, candidate] = version.split('-');
 
