@@ -33,6 +33,11 @@ export function tagOf(thrown: unknown): ErrorTag | undefined {
   return isError(thrown) ? Reflect.get(thrown, TAG) : undefined;
 }
 
+/** Whether a connection failed because the secrets differ, or only one side has a secret. */
+export function isSecretMismatch(thrown: unknown): boolean {
+  return tagOf(thrown) === 'otherSecret' || tagOf(thrown) === 'noSecret';
+}
+
 /** The advice for an error with the tag `otherSecret`, if the user is changing the secret. */
 export const ROTATION_STEPS =
-  'restart all processes with ["old","new"], then with ["new","old"], then with only the new secret';
+  'A process reads its secret only when it starts. To change the secret, restart all processes with ["old","new"], then with ["new","old"], then with only the new secret';

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { isSecretMismatch } from '../base/error-tags.js';
 import { HoldfastError } from '../base/errors.js';
 import { printable } from '../base/printable.js';
 import { askPeer } from '../cluster/reports/member-shapes.js';
@@ -100,12 +101,17 @@ export function reportOf(replies: readonly Reply[], earlier: readonly Reply[] = 
   const asked = replies.map(({ address, status, failure }): AskedPeer => {
     const isSame = (peer: AskedPeer) =>
       status ? peer.name === status.name && peer.address === status.address : peer.address === address;
-    const peer = known.find(isSame) ?? { ...STRANGER, name: status?.name ?? '?' };
+    // `error` and `hasOtherSecret` must describe this command's connection, not that of the reporting peer.
+    const { hasOtherSecret: _, ...peer }: AskedPeer = known.find(isSame) ?? {
+      ...STRANGER,
+      name: status?.name ?? '?',
+    };
     return {
       ...peer,
       address: status?.address || address,
       isConnected: status !== undefined,
       error: failure?.message,
+      ...(isSecretMismatch(failure) && { hasOtherSecret: true }),
       status,
     };
   });

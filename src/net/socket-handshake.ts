@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { ROTATION_STEPS, tagged, tagOf } from '../base/error-tags.js';
+import { tagged, tagOf } from '../base/error-tags.js';
 import { HoldfastError } from '../base/errors.js';
 import { limits } from '../base/limits.js';
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from '../base/timers.js';
@@ -181,7 +181,7 @@ function withRotationHint(
 ): HoldfastError {
   const hasList = (credentials.secret?.length ?? 0) > 1;
   if (dial === undefined || !hasList || tagOf(error) !== 'otherSecret') return error;
-  const hint = `a process dials only with the first secret in its list, so ${ROTATION_STEPS}`;
+  const hint = 'only the first secret was tried';
   return tagged('otherSecret', new HoldfastError(error.code, `${error.message} (${hint})`));
 }
 

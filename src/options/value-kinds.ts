@@ -274,7 +274,7 @@ function oneOrMore(description: string, check: (value: unknown, name: string) =>
   const checkAll = (value: unknown, name: string): string[] => {
     const values = [value].flat();
     if (values.length === 0) throw new TypeError(`${name} must not be empty`);
-    return values.map((one) => check(one, name));
+    return values.map((one, at) => check(one, values.length > 1 ? `${name}[${at}]` : name));
   };
   return { description: `${description}, or a list`, check: checkAll };
 }
@@ -297,8 +297,11 @@ export const redisAddresses = oneOrMore('`redis://` address', (value, name) =>
   checks.text(value, name, "'redis://localhost:6379'"),
 );
 
-/** Also matches a JSON array that is cut off, or whose quotes a shell has removed. Neither may pass as one secret. */
-const LOOKS_LIKE_LIST = /^\[(\s*"|.*\]$)/s;
+/**
+ * Also matches a JSON array that is cut off, has lost its inner quotes to a shell, or has kept its outer quotes, as with
+ * `docker --env-file`. None of them may pass as one secret.
+ */
+const LOOKS_LIKE_LIST = /^(['"]?)\s*\[(\s*"|.*\]\s*\1$)/s;
 const secretList = oneOrMore('string', checks.text);
 
 /**
@@ -312,9 +315,9 @@ export const secrets: Kind<readonly string[]> = {
       return secretList.check(value, name, store);
     // The error of `JSON.parse` would quote the secret.
     const list: unknown = attempt(() => JSON.parse(value.trim()));
-    if (list !== undefined) return secretList.check(list, name, store);
+    if (Array.isArray(list)) return secretList.check(list, name, store);
     throw new TypeError(
-      `${name} looks like a list, but is not valid JSON; write ["first","second"] with the double quotes, or ["[value]"] for one value with brackets`,
+      `${name} looks like a list, but is not a JSON array; write ["first","second"] with the double quotes and no quotes around it, or ["[value]"] for one value with brackets`,
     );
   },
 };

@@ -162,7 +162,7 @@ function diagnoseBootstrap({ peers, lost, hasArchive }: Opening): Diagnosis {
 }
 
 function secretAdvice(refusing: readonly PeerStatus[]): string {
-  return `set the same secret on this peer and on ${namesOf(refusing)}, or correct the addresses in the peers option. A process reads its secret only when it starts. To change the secret, ${ROTATION_STEPS}`;
+  return `set the same secret on this peer and on ${namesOf(refusing)}, or correct the addresses in the peers option. ${ROTATION_STEPS}`;
 }
 
 /** What the advice for a lost majority depends on. */

@@ -4,6 +4,7 @@
  * severities and thresholds, which `test/status/alerts.test.ts` checks.
  */
 
+import { ROTATION_STEPS } from '../base/error-tags.js';
 import { bestInformed, type ClusterStatus, isConnectedTo, statusesOf } from './cluster.js';
 import { DISK_WAIT_TEXTS } from './disk-stall.js';
 import { withDeadNodeAdvice, withReschedulingAdvice } from './kubernetes.js';
@@ -203,10 +204,16 @@ export const PROBLEMS = {
       const advice = hasLostQuorum(facts) ? restart : withDeadNodeAdvice(restart);
       for (const member of missingMembers(peers)) {
         const { name, error = 'it is not connected' } = member;
-        // The command line can run on a machine with a worse network than that of the peers.
-        if (self === undefined && peers.some((peer) => isConnectedTo(peer, member))) {
-          const remedy = 'Check its load and the network between it and this machine, or raise --timeout-ms.';
-          yield [`${name} does not reply`, `Other peers are connected to it. ${remedy}`];
+        // The command line can have a worse network than the peers, or other credentials.
+        const isUpForPeers = self === undefined && peers.some((peer) => isConnectedTo(peer, member));
+        if (member.hasOtherSecret) yield otherSecret(member, isUpForPeers);
+        else if (isUpForPeers) {
+          const remedy =
+            'After a timeout, check its load and the network between it and this machine, or raise --timeout-ms.';
+          yield [
+            `${name} does not reply`,
+            `Other peers are connected to it, but this command failed: ${error}. ${remedy}`,
+          ];
         } else yield [`${name} is down`, `${advice}. Reason: ${error}.`];
       }
     },
@@ -315,6 +322,13 @@ export function problemsOf(facts: Facts): Problem[] {
     const { severity, find }: ProblemKind = PROBLEMS[name];
     return [...find(facts)].map(([title, detail]) => ({ name, severity, title, detail, page: pageOf(name) }));
   });
+}
+
+function otherSecret({ name, error }: PeerStatus, isUpForPeers: boolean): Finding {
+  const remedy = isUpForPeers
+    ? 'Other peers are connected to it. Give this command the secret that they dial with, which is the first in their list'
+    : `Set the same secret on both sides. ${ROTATION_STEPS}`;
+  return [`${name} has a different secret`, `${remedy}. Reason: ${error}.`];
 }
 
 function* diskStalls(peers: readonly PeerStatus[]): Iterable<Finding> {

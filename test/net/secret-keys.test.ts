@@ -80,7 +80,7 @@ describe('a list of secrets', () => {
       probePeer(peers[0]?.address ?? '', { secret: keysOf(...names), tls }, 10_000);
     await Promise.all([dial('old'), dial('new'), dial('new', 'old'), dial('new', 'other')]);
     await expect(dial('other')).rejects.toThrow(/the secret differs$/);
-    await expect(dial('other', 'old')).rejects.toThrow(/the secret differs .*first secret.*\["old","new"\]/);
+    await expect(dial('other', 'old')).rejects.toThrow(/the secret differs .*first secret was tried/);
   });
 
   it('differs from its reverse for the processes of a directory', async () => {
@@ -101,6 +101,8 @@ describe('a list of secrets', () => {
 
   it.each([
     ['[hunter2,b]'],
+    [`'["hunter2","b"]'`],
+    [JSON.stringify('["hunter2","b"]')],
     ["['hunter2']"],
     ['["hunter2","b'],
     ['["hunter2",""]'],
@@ -111,7 +113,11 @@ describe('a list of secrets', () => {
     const error = await Promise.resolve(secret as string)
       .then(optionsWith)
       .catch((thrown) => thrown);
-    expect(error).toMatchObject({ name: 'TypeError', message: expect.stringMatching(/^secret /) });
+    expect(error).toMatchObject({ name: 'TypeError', message: expect.stringMatching(/^secret\b/) });
     expect(inspect(error)).not.toContain('hunter2');
+  });
+
+  it('names the element that is invalid', () => {
+    expect(() => checkOpenOptions({ secret: ['a', ''] })).toThrow('secret[1] must be a non-empty string');
   });
 });

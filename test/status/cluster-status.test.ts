@@ -1,6 +1,8 @@
 /** How `holdfast status` combines the replies of the peers, and which problems it finds in them. */
+
 import { open } from 'holdfast';
 import { describe, expect, it } from 'vitest';
+import { tagged } from '../../dist/base/error-tags.js';
 import { HoldfastError } from '../../dist/base/errors.js';
 import { type Reply, reportOf } from '../../dist/cli/status.js';
 import { readStatus } from '../../dist/status/read-status.js';
@@ -72,6 +74,15 @@ describe('the status of a cluster', () => {
   it('distinguishes a stopped peer from one that only the command does not reach', () => {
     const replies = [reply('a', {}, { peers: membersOf('abc', 'ab') }), silent('b'), silent('c')];
     expect(titlesOf(replies)).toEqual(['b does not reply', 'c is down']);
+  });
+
+  it('blames neither the network nor a stopped peer for a refused secret', () => {
+    const failure = tagged('otherSecret', new HoldfastError('FOREIGN', 'the secret differs'));
+    const refused = ['b', 'c'].map((name) => ({ address: addressOf(name), failure }));
+    expect(reportOf([reply('a', {}, { peers: membersOf('abc', 'ab') }), ...refused]).problems).toMatchObject([
+      { title: 'b has a different secret', detail: expect.stringContaining('Give this command the secret') },
+      { title: 'c has a different secret', detail: expect.stringContaining('["old","new"]') },
+    ]);
   });
 
   it('explains a lost majority as open() does', () => {

@@ -178,8 +178,9 @@ export class DiscoveredList implements PeerList {
     return this.#listed.get(address)?.error?.message;
   }
 
-  refusalAt(address: string): string | undefined {
-    return this.#listed.get(address)?.isRefused ? this.errorAt(address) : undefined;
+  refusalAt(address: string): Error | undefined {
+    const listed = this.#listed.get(address);
+    return listed?.isRefused ? listed.error : undefined;
   }
 
   #tick(): void {

@@ -44,7 +44,7 @@ export interface PeerList {
   /** Returns why the last attempt to reach a discovered address has failed. */
   errorAt(address: string): string | undefined;
   /** Like {@link errorAt}, but only if a process runs there and refuses us, for example over a wrong secret. */
-  refusalAt(address: string): string | undefined;
+  refusalAt(address: string): Error | undefined;
   /** Probes whether a connected process with an unlisted address is at a listed one under another spelling (rule I5). */
   identify?(connected: readonly (Connected & Pick<Hello, 'peerKind'>)[]): void;
 }

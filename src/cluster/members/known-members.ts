@@ -5,7 +5,7 @@
  * an address that only the running members know.
  */
 
-import { tagOf } from '../../base/error-tags.js';
+import { isSecretMismatch } from '../../base/error-tags.js';
 import type { LinkTarget } from '../../net/link-targets.js';
 import { type Configuration, type Member, revisionOf } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
@@ -134,7 +134,7 @@ export class KnownMembers {
       const running = processes.find(({ id }) => id === member.id);
       const hasVote = member.id !== 0 && this.members !== undefined;
       const error = running === undefined ? errorOf(member.name) : undefined;
-      const hasOtherSecret = tagOf(error) === 'otherSecret' || tagOf(error) === 'noSecret';
+      const hasOtherSecret = isSecretMismatch(error);
       const failure = { error: error?.message, ...(hasOtherSecret && { hasOtherSecret }) };
       return {
         ...member,

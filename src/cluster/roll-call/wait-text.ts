@@ -1,4 +1,5 @@
 /** Explains to users what is delaying the election that bootstraps a cluster or restarts it after quorum loss. */
+import { isSecretMismatch, ROTATION_STEPS } from '../../base/error-tags.js';
 import { withDeadNodeAdvice } from '../../status/kubernetes.js';
 import { capitalized } from '../../status/peers.js';
 import type { PeerList } from '../discovery/peer-list.js';
@@ -10,6 +11,7 @@ const NAMED_MAX = 10;
 
 const RECOVER = 'run `holdfast recover --peer` with the address of a process that has the data';
 
+type RefusalAt = (address: string) => Pick<Error, 'message'> | undefined;
 type Settings = Pick<WorkerSetup['settings'], 'voters' | 'listLagMs' | 'backup'>;
 
 /**
@@ -20,7 +22,7 @@ export function describeWait(
   wait: RollCallWait,
   list: PeerList,
   settings: Settings,
-  refusalAt: (address: string) => string | undefined,
+  refusalAt: RefusalAt,
   mayBeLate: boolean,
 ): ListWait {
   const description = describe(wait, list, settings, refusalAt);
@@ -43,7 +45,7 @@ function describe(
   wait: RollCallWait,
   list: PeerList,
   { voters, listLagMs, backup }: Settings,
-  refusalAt: (address: string) => string | undefined,
+  refusalAt: RefusalAt,
 ): ListWait {
   const start = backup === undefined ? 'a new one starts only' : 'the archive is read';
   const goal = wait.isBootstrapping
@@ -121,15 +123,13 @@ function adviceForSilence(
  * remove its address from `peers`, would make this process bootstrap a second cluster. So refusals get different
  * advice.
  */
-function describeRefusals(
-  addresses: readonly string[],
-  refusalAt: (address: string) => string | undefined,
-): ListWait | undefined {
+function describeRefusals(addresses: readonly string[], refusalAt: RefusalAt): ListWait | undefined {
   const refusing = addresses.filter((address) => refusalAt(address) !== undefined);
   if (refusing.length === 0) return undefined;
+  const step = 'correct the options of the process that differs from the others, and start it again';
   return {
-    reason: `the connections to running processes in peers are refused: ${namesOf(refusing, refusalAt)}`,
-    step: 'correct the options of the process that differs from the others, and start it again',
+    reason: `the connections to running processes in peers are refused: ${namesOf(refusing, (address) => refusalAt(address)?.message)}`,
+    step: refusing.map(refusalAt).some(isSecretMismatch) ? `${step}. ${ROTATION_STEPS}` : step,
   };
 }
 

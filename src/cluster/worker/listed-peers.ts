@@ -284,15 +284,23 @@ export class ListedPeers {
     const isSettled = this.#offerDeadlineMs === undefined && this.list.isProbed && !this.list.problem;
     const overdue = this.#openOffers.filter((id) => isSettled && membership.offeredBy.includes(id));
     for (const peer of overdue.flatMap((id) => this.#network.connected.get(id) ?? [])) {
-      const members = peer.members?.members.map(({ name, address }) => address || name).join(', ');
-      const reason = `the peers option of ${this.self.name} does not describe the cluster of ${peer.name}, whose members are ${members}`;
-      const step =
-        'To join that cluster, list its members in peers. If it belongs to another application, give each its own secret';
-      const error = new HoldfastError('FOREIGN', `${reason}. ${step}`);
+      const error = new HoldfastError('FOREIGN', this.#whyDeclined(peer));
       this.#network.sockets.disconnect(peer.id, error);
       this.#run.reportRefusal(peer.name, error);
     }
     this.#openOffers = membership.offeredBy;
+  }
+
+  #whyDeclined(peer: ConnectedPeer): string {
+    // After a skipped rotation step, the members can dial this process, but they refuse its probes.
+    const [refusal] = this.list.answer?.addresses.flatMap((one) => this.list.refusalAt(one) ?? []) ?? [];
+    if (refusal !== undefined)
+      return `${this.self.name} cannot check that its peers option lists the cluster of ${peer.name}: ${refusal.message}`;
+    const members = peer.members?.members.map(({ name, address }) => address || name).join(', ');
+    const reason = `the peers option of ${this.self.name} does not describe the cluster of ${peer.name}, whose members are ${members}`;
+    const step =
+      'To join that cluster, list its members in peers. If it belongs to another application, give each its own secret';
+    return `${reason}. ${step}`;
   }
 
   /**
@@ -323,11 +331,11 @@ export class ListedPeers {
    * Returns why connections to `address` are refused. There are two sources: the discovery probe checks only the secret
    * and the certificates, while other mismatches, such as `dir`, show up only in the full peer handshake.
    */
-  #refusalAt(address: string): string | undefined {
+  #refusalAt(address: string): Pick<Error, 'message'> | undefined {
     const target = this.list.targets().find((one) => one.address === address);
     const refusal = target && this.#refusals.get(target.name);
     const isRecent = refusal !== undefined && this.#run.platform.clock.now() - refusal.atMs < REFUSAL_MS;
-    return this.list.refusalAt(address) ?? (isRecent ? refusal.message : undefined);
+    return this.list.refusalAt(address) ?? (isRecent ? refusal : undefined);
   }
 
   /** Notifies the application thread when the reason for waiting changes, or when the peer list keeps failing. */

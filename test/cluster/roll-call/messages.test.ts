@@ -1,7 +1,7 @@
 /** What discovered processes tell their users when they wait, are refused, or cannot read their list. */
 import { execFile } from 'node:child_process';
 import { type OpenOptions, open, type Store } from 'holdfast';
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { FixedList } from '../../../dist/cluster/discovery/peer-list.js';
 import { describeWait } from '../../../dist/cluster/roll-call/wait-text.js';
 import { freeAddress, temporaryDirectory } from '../../support/cluster.js';
@@ -85,15 +85,47 @@ test.each(variants(['secret'], ['dir']))(
     (await start({ ...shared, listen: first })).on('refused', ({ message }) => refusals.push(message));
     listed.push(second);
     const wrong = option === 'dir' ? { dir: directory.path } : { secret: 'b'.repeat(32) };
-    const reason = await firstReason({ ...shared, ...wrong, listen: second });
+    const reason = await firstReason({ ...shared, ...wrong, listen: second }, 'refused');
     expect(reason).toMatch(
       /^the connections to running processes in peers are refused: .*(secret differs|dir, unlike)/,
     );
     expect(reason).not.toMatch(/remove the address/);
+    expect(String(reason).includes('To change the secret')).toBe(option === 'secret');
     if (option === 'secret')
       expect(refusals).toContainEqual(expect.stringMatching(/^127\.[\d.]+:\d+: the secret differs/));
   },
 );
+
+test('a skipped rotation step is explained once, and not blamed on the peers option', async () => {
+  const [first, second] = [await freeAddress(), await freeAddress()];
+  const listed = [first];
+  await start({ peers: () => listed, secret: 'old'.repeat(8), listen: first });
+  listed.push(second);
+  const opening = new AbortController();
+  const seen = { reason: '', refusals: '' };
+  const on: OpenOptions['on'] = {
+    waiting({ reason }) {
+      seen.reason = reason;
+    },
+    refused({ message }) {
+      seen.refusals += message;
+    },
+  };
+  const skipping = start({
+    peers: () => listed,
+    secret: ['new'.repeat(8), 'old'.repeat(8)],
+    listen: second,
+    signal: opening.signal,
+    on,
+  }).catch(() => {});
+  onTestFinished(async () => {
+    opening.abort();
+    await skipping;
+  });
+  await expect.poll(() => seen.reason.match(/restart all processes/g), SOON).toHaveLength(1);
+  await expect.poll(() => seen.refusals, SOON).toContain('cannot check that its peers option');
+  expect(seen.refusals).not.toContain('does not describe');
+});
 
 test("a new process at a dead process's address causes no warning", async () => {
   using directory = temporaryDirectory();
