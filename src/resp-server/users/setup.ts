@@ -1,5 +1,5 @@
 /** Creates the users from the options of a store and from an ACL file. */
-import { readFile } from 'node:fs/promises';
+import { readFile, stat } from 'node:fs/promises';
 import { HoldfastError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import type { CheckedRespOptions } from '../../options/resp.js';
@@ -23,6 +23,8 @@ export interface AclState {
 export interface AclSetup {
   readonly initial: AclState;
   readonly file: string | undefined;
+  /** Whether `file` is a regular file. A second read of a pipe would hang, or find no users. */
+  readonly isRereadable: boolean;
   /** The digest of `resp.password`. */
   readonly passwordHash: string | undefined;
   readonly stateMemory: ValueMemory;
@@ -77,6 +79,7 @@ export function openSetup(): AclSetup {
   return {
     initial: { users: [withRules(newUser('default'), EVERYTHING)], protectedMode: true, logEntriesMax: 128 },
     file: undefined,
+    isRereadable: false,
     passwordHash: undefined,
     stateMemory: valueMemory(STATE_BYTES_MAX),
   };
@@ -98,5 +101,6 @@ export async function setupOf(options: Access): Promise<AclSetup> {
   const { aclFile: file, protectedMode } = options;
   const setup = setupWith(options, 'resp.users');
   const users = file === undefined ? setup.initial.users : await readUsers(file, setup.passwordHash);
-  return { ...setup, file, initial: { ...setup.initial, users, protectedMode } };
+  const isRereadable = file !== undefined && (await stat(file).catch(() => undefined))?.isFile() !== false;
+  return { ...setup, file, isRereadable, initial: { ...setup.initial, users, protectedMode } };
 }
