@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { createHash, randomUUID } from 'node:crypto';
 import { existsSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { describe, expect, test } from 'vitest';
 import { createRedis } from '../../../dist/entries/ioredis.js';
@@ -158,6 +159,17 @@ describe('authentication', () => {
     writeFileSync(aclFile, 'user a on\nuser b onn');
     expect(await ask(admin, 'ACL LOAD')).toBe(`ERR ${aclFile}:2, rule 1: Syntax error`);
     expect(await ask(admin, 'ACL LIST')).toEqual(list);
+  });
+
+  test('an ACL file that is a pipe is neither replaced nor read again', async () => {
+    using files = new Temporary();
+    const aclFile = files.path('users.acl');
+    execFileSync('mkfifo', [aclFile]);
+    const users = 'user ops on >pw +@all\n';
+    const [store] = await Promise.all([storeWith({ aclFile }), writeFile(aclFile, users)]);
+    const admin = await clientOf(portOf(store), 'ops', 'pw');
+    expect(await ask(admin, 'ACL SAVE')).toMatch(/^ERR The ACL file is not a regular file/);
+    expect(await ask(admin, 'ACL LOAD')).toMatch(/^ERR The ACL file is not a regular file/);
   });
 
   test('ACL SAVE removes the temporary file of a killed process', async () => {
