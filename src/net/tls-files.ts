@@ -1,13 +1,13 @@
 /** Reads and checks certificates and keys, and notices when their files change. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import type { EventEmitter } from 'node:events';
-import { readFile } from 'node:fs/promises';
 import type { ConnectionOptions } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../base/errors.js';
 import { messageOf } from '../base/kinds.js';
 import { clearTimeout, queueMicrotask, setTimeout } from '../base/timers.js';
 import { native } from '../native/addon.js';
+import { readConfigFile } from '../platform/files.js';
 import type { StoreEvents } from '../status/events.js';
 import type { CertificateStatus } from '../status/status.js';
 import { contextOf, peerNameProblem, type TlsMaterial, type TlsRules } from './tls.js';
@@ -124,8 +124,8 @@ export class TlsSource {
 
 async function read(path: string | undefined): Promise<string | undefined> {
   if (path === undefined) return undefined;
-  return readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
-    throw new Error(`${path} cannot be read (${error.code})`);
+  return readConfigFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
+    throw error instanceof HoldfastError ? error : new Error(`${path} cannot be read (${error.code})`);
   });
 }
 

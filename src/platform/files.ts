@@ -8,9 +8,10 @@ import {
   rmSync,
   type Stats,
 } from 'node:fs';
-import { open, rename as renameOnce, stat, unlink } from 'node:fs/promises';
+import { open, readFile, rename as renameOnce, stat, unlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { HoldfastError } from '../base/errors.js';
 import { codeOf } from '../base/kinds.js';
 import { sleep } from '../base/timers.js';
 import { isLinux, isWindows } from './system.js';
@@ -102,6 +103,13 @@ export async function unlinkOpenFile(path: string, aside: string): Promise<void>
   if (!isWindows) return unlink(path);
   await rename(path, aside);
   await retryWhileBusy(() => unlink(aside));
+}
+
+/** Reads a file that may be read again later. Refuses a pipe, because its second read would hang or find nothing. */
+export async function readConfigFile(path: string, encoding: BufferEncoding): Promise<string> {
+  if (!(await stat(path)).isFile())
+    throw new HoldfastError('IO', `${path} must be a regular file, because holdfast reads it again later`);
+  return readFile(path, encoding);
 }
 
 /** Removes a file that an earlier run has left. On Windows, it stays if another program still has it open. */

@@ -36,9 +36,6 @@ const PASSWORD_BITS_MAX = 4096;
 const NO_FILE = error(
   'ERR This Redis instance is not configured to use an ACL file. Set resp.aclFile or --acl-file.',
 );
-const NOT_REGULAR_FILE = error(
-  'ERR The ACL file is not a regular file, so it is only read at startup. Restart to load other users.',
-);
 
 const textsOf = (argv: readonly Buffer[]): string[] => argv.slice(2).map((word) => word.toString('latin1'));
 const bytes = (text: string): string => bulk(Buffer.from(text, 'latin1'));
@@ -118,16 +115,14 @@ function generatePassword(argv: readonly Buffer[]): string {
 
 async function load(_: readonly Buffer[], client: Client, server: ServerContext): Promise<string> {
   if (server.users.setup.file === undefined) return NO_FILE;
-  if (!server.users.setup.isRereadable) return NOT_REGULAR_FILE;
   await server.users.load();
   await disconnectDenied(server, client.id);
   return OK;
 }
 
 async function save(_: readonly Buffer[], __: Client, server: ServerContext): Promise<string> {
-  const { file, isRereadable } = server.users.setup;
+  const { file } = server.users.setup;
   if (file === undefined) return NO_FILE;
-  if (!isRereadable) return NOT_REGULAR_FILE;
   const temporary = `${file}.${randomUUID()}.tmp`;
   const text = `${sorted(server).map(describeUser).join('\n')}\n`;
   // A process that was killed during a save has left a file with the hashes of passwords.

@@ -141,7 +141,7 @@ export class Endpoint {
    * @throws HoldfastError `IO` if an address cannot be used, for example because the port is in use.
    */
   async listen(addresses: CheckedRespOptions, onUnusable?: (error: HoldfastError) => void): Promise<void> {
-    this.#mustLoadUsers = this.#cluster?.directory !== undefined && this.users.setup.isRereadable;
+    this.#mustLoadUsers = this.#cluster?.directory !== undefined && this.users.setup.file !== undefined;
     try {
       await this.#openAddresses(addresses, onUnusable !== undefined);
     } catch (error) {

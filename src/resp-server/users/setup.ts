@@ -1,8 +1,8 @@
 /** Creates the users from the options of a store and from an ACL file. */
-import { readFile, stat } from 'node:fs/promises';
 import { HoldfastError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import type { CheckedRespOptions } from '../../options/resp.js';
+import { readConfigFile } from '../../platform/files.js';
 import { type ValueMemory, valueMemory } from '../shared/shared-value.js';
 import { hashOf, newUser, RuleError, SEPARATOR, type User, withRules, wordsOf } from './rules.js';
 
@@ -23,8 +23,6 @@ export interface AclState {
 export interface AclSetup {
   readonly initial: AclState;
   readonly file: string | undefined;
-  /** Whether `file` is a regular file. A second read of a pipe would hang, or find no users. */
-  readonly isRereadable: boolean;
   /** The digest of `resp.password`. */
   readonly passwordHash: string | undefined;
   readonly stateMemory: ValueMemory;
@@ -59,7 +57,7 @@ function withDefault(users: readonly User[], passwordHash: string | undefined): 
  * @throws TypeError for an invalid line. HoldfastError `IO` if the file cannot be read.
  */
 export async function readUsers(file: string, passwordHash: string | undefined): Promise<User[]> {
-  const text = await readFile(file, 'latin1').catch((cause) => {
+  const text = await readConfigFile(file, 'latin1').catch((cause) => {
     throw new HoldfastError('IO', `cannot read the ACL file: ${messageOf(cause)}`, { cause });
   });
   const users = new Map<string, User>();
@@ -79,7 +77,6 @@ export function openSetup(): AclSetup {
   return {
     initial: { users: [withRules(newUser('default'), EVERYTHING)], protectedMode: true, logEntriesMax: 128 },
     file: undefined,
-    isRereadable: false,
     passwordHash: undefined,
     stateMemory: valueMemory(STATE_BYTES_MAX),
   };
@@ -101,6 +98,5 @@ export async function setupOf(options: Access): Promise<AclSetup> {
   const { aclFile: file, protectedMode } = options;
   const setup = setupWith(options, 'resp.users');
   const users = file === undefined ? setup.initial.users : await readUsers(file, setup.passwordHash);
-  const isRereadable = file !== undefined && (await stat(file).catch(() => undefined))?.isFile() !== false;
-  return { ...setup, file, isRereadable, initial: { ...setup.initial, users, protectedMode } };
+  return { ...setup, file, initial: { ...setup.initial, users, protectedMode } };
 }

@@ -1,8 +1,6 @@
 /** A standby is promoted and continues as the member when the active process exits (rules W1 to W7). */
 
-import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { open, type StoreStatus } from 'holdfast';
@@ -163,16 +161,12 @@ describe('without peers', () => {
     expect(directoryFailed.mock.calls).toEqual(kind === 'valid' ? [] : [[failure]]);
   });
 
-  test.each(['changes during open()', 'is a pipe'])('users are current if the ACL file %s', async (kind) => {
+  test('users are current if the ACL file changes during open()', async () => {
     using root = temporaryDirectory();
     const resp = { port: 0, aclFile: join(root.path, 'users.acl') };
-    const [isPipe, current] = [kind === 'is a pipe', 'user current on >pw ~* &* +@all\n'];
-    if (isPipe) execFileSync('mkfifo', [resp.aclFile]);
-    else writeFileSync(resp.aclFile, '');
-    const written = isPipe && writeFile(resp.aclFile, current);
-    const on = isPipe ? {} : { leader: () => writeFileSync(resp.aclFile, current) };
+    writeFileSync(resp.aclFile, '');
+    const on = { leader: () => writeFileSync(resp.aclFile, 'user current on >pw ~* &* +@all\n') };
     await using store = await open({ dir: join(root.path, 'data'), resp, on });
-    await written;
     const connect = `127.0.0.1:${store.respAddress?.port}`;
     await using client = await open({ connect, username: 'current', password: 'pw' });
     expect(await client.incr('n')).toBe(1);

@@ -1,7 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { createHash, randomUUID } from 'node:crypto';
 import { existsSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { describe, expect, test } from 'vitest';
 import { createRedis } from '../../../dist/entries/ioredis.js';
@@ -161,15 +160,12 @@ describe('authentication', () => {
     expect(await ask(admin, 'ACL LIST')).toEqual(list);
   });
 
-  test('an ACL file that is a pipe is neither replaced nor read again', async () => {
+  test('an ACL file that is a pipe is refused', async () => {
     using files = new Temporary();
     const aclFile = files.path('users.acl');
     execFileSync('mkfifo', [aclFile]);
-    const users = 'user ops on >pw +@all\n';
-    const [store] = await Promise.all([storeWith({ aclFile }), writeFile(aclFile, users)]);
-    const admin = await clientOf(portOf(store), 'ops', 'pw');
-    expect(await ask(admin, 'ACL SAVE')).toMatch(/^ERR The ACL file is not a regular file/);
-    expect(await ask(admin, 'ACL LOAD')).toMatch(/^ERR The ACL file is not a regular file/);
+    const refusal = { code: 'IO', message: expect.stringContaining(`${aclFile} must be a regular file`) };
+    await expect(storeWith({ aclFile })).rejects.toMatchObject(refusal);
   });
 
   test('ACL SAVE removes the temporary file of a killed process', async () => {
