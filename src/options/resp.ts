@@ -30,7 +30,7 @@ export interface RespOptions {
   users?: Readonly<Record<string, string>> | undefined;
   /**
    * Path to a Redis ACL file, instead of `users`. `ACL LOAD` and `ACL SAVE` use it, too. `open` rejects with `IO` if it
-   * is not a readable, regular file, and with a `TypeError` for an invalid line. Default: none.
+   * is not a readable regular file, and with a `TypeError` for an invalid line. Default: none.
    */
   aclFile?: string | URL | undefined;
   /**

@@ -105,10 +105,14 @@ export async function unlinkOpenFile(path: string, aside: string): Promise<void>
   await retryWhileBusy(() => unlink(aside));
 }
 
-/** Reads a file that may be read again later. Refuses a pipe, because its second read would hang or find nothing. */
+/**
+ * Reads a file that may be read again later. Follows symbolic links.
+ *
+ * @throws HoldfastError `IO` unless it is a regular file, because a second read of a pipe would hang or find nothing.
+ */
 export async function readConfigFile(path: string, encoding: BufferEncoding): Promise<string> {
   if (!(await stat(path)).isFile())
-    throw new HoldfastError('IO', `${path} must be a regular file, because holdfast reads it again later`);
+    throw new HoldfastError('IO', `${path} must be a regular file, not a pipe, device or directory`);
   return readFile(path, encoding);
 }
 

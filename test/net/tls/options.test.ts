@@ -77,7 +77,7 @@ describe('open', WITHIN, () => {
 
   it.each<[string, () => object]>([
     ['cannot be read (ENOENT)', () => ({ caFile: join(dir, 'missing') })],
-    ['must be a regular file', () => ({ keyFile: '/dev/null' })],
+    ['must be a regular file', () => ({ keyFile: dir })],
     ['is not the key of', () => ({ keyFile: authority.issue().keyFile })],
     ['complete private key', () => ({ keyFile: fileWith(pem.key.slice(0, -30)) })],
     ['complete certificates', () => ({ certFile: tls.keyFile })],
