@@ -146,7 +146,10 @@ describe.each([
 test('a cache stays at its limit during a load, and refuses a key that is larger', SLOW, async () => {
   const limit = 1024 * 1024;
   using cache = new Keyspace({ maxMemory: limit, maxMemoryPolicy: 'allkeys-lru' });
-  const sizes = await sizesDuring(cache.load(path), () => cache.memory().memoryBytes);
+  // `memory()` adds up the segments one by one, so it can count evicted keys along with the keys that replaced them.
+  // A script's `INFO` locks all segments.
+  const usedMemory = "return redis.call('INFO', 'memory'):match('used_memory:(%d+)')";
+  const sizes = await sizesDuring(cache.load(path), () => Number(cache.eval(usedMemory)));
   expect(cache.dbsize()).toBeLessThan(KEYS);
   expect(Math.max(...sizes)).toBeLessThan(1.2 * limit);
   using source = new Keyspace();
