@@ -23,13 +23,13 @@ export const PipelineState = {
 export interface PipelineFunctions {
   /** Runs the requests that the handle allows now, and returns their replies. */
   runPipeline(input: Buffer, state: Int32Array, client: string): Encoded;
-  /** Counts as a read for which each shard needs a read lease. Returns whether any shard has one now. */
-  asksForReadLease(): boolean;
+  /** Counts as a read for which each shard needs a lease. Returns whether every readable shard has one now. */
+  asksForLease(): boolean;
   /** Finds the reads of one shard at the start of the input, and runs none of them. */
   measureReads(input: Buffer, state: Int32Array): void;
   /**
-   * Returns requests for one shard as a request chunk. Unless the client has `pending` requests in the log, the first
-   * request is a write.
+   * Returns requests for one shard as a request chunk. Unless the client has `pending` requests that a read may follow
+   * into the log, the first request is a write.
    */
   encodePipeline(input: Buffer, state: Int32Array, pending: number): Encoded;
   /** Returns the present size of the values that a request reads completely. */

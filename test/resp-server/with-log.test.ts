@@ -9,6 +9,7 @@ import { RawClient, request } from './raw-client.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 const PATIENT = { timeout: 30_000 };
+const SLOW_SET = 'for _ = 1, 5e7 do end return redis.call("SET", KEYS[1], ARGV[1])';
 
 let store: Store;
 let redis: Redis;
@@ -35,6 +36,43 @@ test('the writes of in-process clients in one turn share a log entry', async () 
   // The leader may add a few entries of its own.
   expect((await applied()) - before).toBeLessThan(2.5 * rounds);
   await other.quit();
+});
+
+test('after a write, a client that always has a pending read returns to reading from memory', async () => {
+  const leasedReads = async () => (await store.metrics()).cluster?.shards[0]?.reads.leaderLease ?? Number.NaN;
+  let staleReads = 0;
+  const countLeasedReads = async () => {
+    const value = String(await redis.incr('attempts'));
+    const before = await leasedReads();
+    const written = redis.eval(SLOW_SET, 1, 'busy', value);
+    const reads: Promise<string | null>[] = [];
+    while (reads.length < 1_000) {
+      await new Promise(setImmediate);
+      reads.push(redis.get('busy'));
+    }
+    await written;
+    staleReads += (await Promise.all(reads)).filter((read) => read !== value).length;
+    return (await leasedReads()) - before;
+  };
+  // On a busy machine, the lease can lapse for a moment.
+  await expect.poll(countLeasedReads, PATIENT).toBe(1_000);
+  expect(staleReads).toBe(0);
+});
+
+test('reads and writes that arrive during a commit keep their order, and share the next entry', async () => {
+  const rounds = 50;
+  const applied = async () => (await store.status()).shards[0]?.applied ?? Number.NaN;
+  await redis.set('counter', 0);
+  const before = await applied();
+  const slow = redis.eval(SLOW_SET, 1, 'counter', 0);
+  const pairs: Promise<unknown>[] = [];
+  while (pairs.length < rounds) {
+    await new Promise(setImmediate);
+    pairs.push(Promise.all([redis.get('counter'), redis.incr('counter')]));
+  }
+  await slow;
+  expect(await Promise.all(pairs)).toEqual(pairs.map((_, round) => [String(round), round + 1]));
+  expect((await applied()) - before).toBeLessThan(rounds / 2);
 });
 
 test('a woken consumer finds what the application has pushed on another reply of the same entry', async () => {
@@ -74,6 +112,7 @@ test('SCRIPT KILL stops a read-only script, but no script of the log', async () 
 test('reads of large values after a write wait until the client reads its replies', async () => {
   const [count, bytes] = [100, 2 ** 20];
   await store.set('large', 'x'.repeat(bytes));
+  await redis.config('RESETSTAT');
   using client = await RawClient.connect(store.respAddress);
   client.socket.pause();
   client.send(request('SET', 'k', 'v') + request('GET', 'large').repeat(count) + request('SET', 'end', '1'));

@@ -24,6 +24,9 @@ interface PendingReply {
   argv: readonly Buffer[];
 }
 
+/** Input that is read behind a deferred request. With one more piece, it is still within the limit for every client. */
+const READ_AHEAD_BYTES = limits.respSmallInputBytes / 2;
+
 const sizeOf = (argv: readonly Buffer[]): number => argv.reduce((sum, { length }) => sum + length, 0);
 
 /** No limit counts the bytes of a request that has run, so a large one is not kept until its reply is sent. */
@@ -280,7 +283,9 @@ export class Connection implements ClientConnection {
   get #mayRead(): boolean {
     if (this.#ended || this.#dispatcher.awaitsClients) return true;
     if (this.#isOutputFull && this.#socket.writableLength > 0) return true;
-    return this.#deferred === undefined && this.#mayAccept;
+    // Requests that arrive behind a deferred one must start in the same turn as it. If they stayed in the socket, each
+    // piece with a read and a write would wait for the commit of the previous piece.
+    return this.#mayAccept && (this.#deferred === undefined || this.inputBytes < READ_AHEAD_BYTES);
   }
 
   /** As in Redis, this ends the wait of a blocked client. Its later requests do not run. */

@@ -81,8 +81,8 @@ export class Dispatcher {
    */
   protected logRequests = 0;
   protected barrierReads = 0;
-  /** Whether a read has begun to wait for a barrier in this turn. Further reads of the turn share that barrier. */
-  #hasNewBarrier = false;
+  /** Whether a request has become pending in this turn. Further reads of the turn share its barrier or log entry. */
+  #hasNewRequest = false;
   #blocked: Blocked | undefined;
   /** Whether a command of the server is running, alone or in a transaction. No other request runs meanwhile. */
   #exclusive = false;
@@ -150,12 +150,14 @@ export class Dispatcher {
 
   /** Starts the requests of the input that need no {@link dispatch}. Returns `undefined` if the first one does. */
   readonly startPipeline = (input: Buffer, start: number): Pipeline | undefined => {
-    const isWaiting = this.#blocked !== undefined || this.#exclusive || this.awaitsReadLease;
+    const isWaiting = this.#blocked !== undefined || this.#exclusive;
     if (isWaiting || this.#queue !== undefined || !this.#supervisor.isPlain) return undefined;
+    if (this.barrierReads > 0 && this.awaitsLease) return undefined;
     if (!GATES.every((gate) => gate.isInPipelines || gate.isOpen(this.client, this.server))) return undefined;
     const pipeline = this.#pipelines.start(input, start, {
       inLog: this.logRequests,
       atBarrier: this.barrierReads,
+      hasNewRequest: this.#hasNewRequest,
     });
     if (pipeline?.replies instanceof Promise) {
       const isLogged = !pipeline.awaitsBarrier;
@@ -205,7 +207,7 @@ export class Dispatcher {
 
   #dispatch(name: string, argv: readonly Buffer[]): Dispatched {
     const { subscriptions, tracking, protocol } = this.client;
-    if (this.#queue === undefined && this.#messageBarrier.defers(name)) return undefined;
+    if (this.#queue === undefined && this.#messageBarrier.defers(name, argv)) return undefined;
     // `tracking` has flushed the inboxes before it tracked the keys of this request. Another flush could send the
     // invalidation of such a key before the reply, and the client would cache a value that is no longer tracked.
     if (tracking === undefined) subscriptions?.inbox.flush();
@@ -447,7 +449,7 @@ export class Dispatcher {
 
   /**
    * Starts a request of the store so that it cannot overtake earlier ones. A write waits until no read waits for a barrier.
-   * After pending writes, a read goes through the log. After reads that wait for a barrier, it waits for one, too.
+   * Unless a read {@link awaitsLease}, it takes the same path as the pending requests: the log, or a barrier.
    * These rules order the requests of one shard, so `requests` also wait for the pending ones of other shards.
    */
   #run(
@@ -455,7 +457,7 @@ export class Dispatcher {
     writes: boolean,
     start: (strategy: ReadStrategy) => Encoded | Promise<Encoded>,
   ): Dispatched {
-    if (writes ? this.barrierReads > 0 : this.awaitsReadLease) return undefined;
+    if (writes ? this.barrierReads > 0 : this.awaitsLease) return undefined;
     if (!this.#order.admits(requests)) return undefined;
     const strategy = this.logRequests > 0 ? 'log' : this.barrierReads > 0 ? 'barrier' : 'quickest';
     const reply = start(strategy);
@@ -484,21 +486,24 @@ export class Dispatcher {
       this.budget.release();
       this.#order.release();
     }
-    if (isLogged || change < 0 || this.#hasNewBarrier) return;
-    this.#hasNewBarrier = true;
+    if (change < 0 || this.#hasNewRequest) return;
+    this.#hasNewRequest = true;
     void Promise.resolve().then(() => {
-      this.#hasNewBarrier = false;
+      this.#hasNewRequest = false;
     });
   }
 
   /**
-   * Whether the next read waits for the pending ones, so that it can use the read lease afterwards. Suppose that a busy
-   * client sends a read while each barrier is in flight. If each of these reads began another barrier, one would always
-   * be pending, and the client would never read from memory again.
+   * Whether the next read waits for the pending requests, so that it can use a lease afterwards. Suppose that a busy
+   * client sends a read while each barrier or log entry is in flight. If each of these reads began another one, a request
+   * would always be pending, and the client would never read from memory again.
+   *
+   * Reads do not wait while a readable shard has no lease. That shard may have lost its majority, and its pending
+   * requests would hold up those of the other shards until they time out.
    */
-  protected get awaitsReadLease(): boolean {
-    if (this.barrierReads === 0 || this.#hasNewBarrier) return false;
-    return this.#executor.handle.asksForReadLease();
+  protected get awaitsLease(): boolean {
+    if (this.logRequests + this.barrierReads === 0 || this.#hasNewRequest) return false;
+    return this.#executor.handle.asksForLease();
   }
 }
 

@@ -16,6 +16,8 @@ export class MessageBarrier {
   readonly #client: Client;
   readonly #server: ServerContext;
   #isPending = false;
+  /** The request that began the last barrier. Input that arrives meanwhile must not make it wait for another one. */
+  #request: readonly Buffer[] | undefined;
   /** The time of the last input before the last barrier began. That barrier serves all requests up to this input. */
   #coveredInputAtMs: number | undefined;
 
@@ -25,15 +27,16 @@ export class MessageBarrier {
   }
 
   /** Returns whether the command `name` has to wait. If so, the connection dispatches it again later. */
-  defers(name: string): boolean {
+  defers(name: string, request: readonly Buffer[]): boolean {
     const { subscriptions, lastCommandAtMs, connection } = this.#client;
     if (subscriptions === undefined || !CATALOG.get(name)?.dispatch.includes('endsSubscriptions'))
       return false;
-    if (this.#isPending || this.#coveredInputAtMs === lastCommandAtMs) return this.#isPending;
+    if (request === this.#request || this.#coveredInputAtMs === lastCommandAtMs) return this.#isPending;
     this.#coveredInputAtMs = lastCommandAtMs;
     const barrier = passesBarrier(this.#server, 'DBSIZE', 'quickest');
     if (typeof barrier === 'boolean') return false;
     this.#isPending = true;
+    this.#request = request;
     // The command also runs after a failed barrier, so that a client can leave a peer without a majority.
     void barrier.then(() => {
       this.#isPending = false;

@@ -31,6 +31,8 @@ export interface Pipeline {
 export interface PendingCounts {
   readonly inLog: number;
   readonly atBarrier: number;
+  /** Whether one of the requests has started in this turn. */
+  readonly hasNewRequest: boolean;
 }
 
 /** Returns whether requests for a shard may start now. Otherwise the dispatcher delays, redirects or refuses them. */
@@ -112,8 +114,9 @@ export class Pipelines {
   /**
    * Starts the requests from the position `start` on. Returns `undefined` if the first one needs the dispatcher.
    *
-   * No request overtakes a pending one. After requests in the log, reads go through the log, too. After reads that wait
-   * for a barrier, further reads wait for one, and writes are left to the dispatcher.
+   * No request overtakes a pending one. After requests in the log, reads of the same turn go through the log, too, and
+   * later ones are left to the dispatcher. After reads that wait for a barrier, further reads wait for one, and writes
+   * are left to the dispatcher.
    */
   start(input: Buffer, start: number, pending: PendingCounts): Pipeline | undefined {
     const { handle, blockedClients } = this.executor;
@@ -167,11 +170,11 @@ export class Pipelines {
   /** Called before a batch goes to the log of a shard. */
   protected noteWrite(_shard: number): void {}
 
-  /** Sends the requests as one batch. Unless others are pending in the log, the first one must be a write. */
+  /** Sends the requests as one batch. Unless others were sent to the log in this turn, the first one must be a write. */
   protected sendToLog(input: Buffer, state: Int32Array, pending: PendingCounts): Pipeline | undefined {
     const executor = this.executor;
     if (executor.batch === undefined || pending.atBarrier > 0) return undefined;
-    const requests = executor.handle.encodePipeline(input, state, pending.inLog);
+    const requests = executor.handle.encodePipeline(input, state, pending.hasNewRequest ? pending.inLog : 0);
     const count = state[PipelineState.count] ?? 0;
     const shard = state[PipelineState.shard] ?? 0;
     if (count === 0 || !this.mayStart(shard, false)) return undefined;

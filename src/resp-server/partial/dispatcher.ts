@@ -61,8 +61,8 @@ export class PartialModeDispatcher extends Dispatcher {
   }
 
   /** A lacked shard has no lease to wait for. */
-  protected override get awaitsReadLease(): boolean {
-    return !this.budget.hasGuessed && super.awaitsReadLease;
+  protected override get awaitsLease(): boolean {
+    return !this.budget.hasGuessed && super.awaitsLease;
   }
 
   #lacks(requests: readonly Request[]): boolean {

@@ -75,7 +75,7 @@ function connection() {
 }
 
 describe('requests take effect in their order', () => {
-  test('writes run together, and later reads go through the log', async () => {
+  test('writes run together, and later reads of the same turn go through the log', async () => {
     const { executor, ask } = connection();
     executor.leased = true;
     expect(ask('GET k')).toBe('+at once\r\n');
@@ -121,6 +121,17 @@ describe('requests take effect in their order', () => {
     for (const line of ['MULTI', 'GET k']) ask(line);
     expect(ask('EXEC')).toBeInstanceOf(Promise);
     expect(executor.started.slice(1)).toEqual(['transaction of 2: write', 'transaction of 1: log']);
+  });
+
+  test('a subscriber that keeps sending leaves after one barrier', async () => {
+    const { executor, client, dispatcher } = connection();
+    Object.assign(client, { subscriptions: { inbox: { flush() {} } }, connection: { resume() {} } });
+    const quit = [Buffer.from('QUIT')];
+    expect(dispatcher.dispatch(quit)).toBeUndefined();
+    client.lastCommandAtMs++;
+    expect(dispatcher.dispatch(quit)).toBeUndefined();
+    await executor.answer();
+    expect(dispatcher.dispatch(quit)).toBe('+OK\r\n');
   });
 
   test('what is about the connection waits for nothing', () => {

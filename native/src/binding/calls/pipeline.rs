@@ -348,7 +348,7 @@ fn observe_for_script(call: &Call<'_, 1>) -> Outcome {
 }
 
 /// Encodes requests with keys for the log of one shard, each after its length. The third argument is the number
-/// of the client's requests in the log. If there are none, the pipeline must begin with a write.
+/// of the client's requests that a read may follow into the log. If it is 0, the pipeline must begin with a write.
 fn encode_pipeline(call: &Call<'_, 3>) -> Outcome {
     let mut reader = Reader::new(call)?;
     let follows_write = number(call.env, call.args[2], "pending")? > 0.0;
@@ -394,13 +394,16 @@ fn encode_pipeline(call: &Call<'_, 3>) -> Outcome {
     bytes(call.env, &out)
 }
 
-/// Records a demand for a read lease in each shard, and returns whether any shard has one.
-fn asks_for_read_lease(call: &Call<'_, 0>) -> Outcome {
+/// Returns whether every readable shard has the leader's lease or a read lease. Followers ask for a read lease.
+fn asks_for_lease(call: &Call<'_, 0>) -> Outcome {
     let (shards, now_ns) = (call.handle.shards()?, boottime_ns());
-    let leased = shards
+    let all_leased = shards
         .iter()
-        .filter(|shard| shard.machine.ask_for_read_lease(now_ns));
-    js::boolean(call.env, leased.count() > 0)
+        .filter(|shard| shard.machine.is_ready())
+        .map(|shard| shard.machine.lease_valid(now_ns) || shard.machine.ask_for_read_lease(now_ns))
+        // Unlike `all`, this asks in every shard.
+        .reduce(|all, is_leased| all && is_leased);
+    js::boolean(call.env, all_leased == Some(true))
 }
 
 /// Finds the reads of one shard at the start of the input, without running them. They can share a read barrier.
@@ -451,7 +454,7 @@ pub fn add_all(env: napi_env, object: napi_value, handle: &Rc<Handle>) -> Result
     add_function(env, object, c"expectedBytes", expected_bytes, handle)?;
     add_function(env, object, c"observeForScript", observe_for_script, handle)?;
     add_function(env, object, c"runPipeline", run_pipeline, handle)?;
-    add_function(env, object, c"asksForReadLease", asks_for_read_lease, handle)?;
+    add_function(env, object, c"asksForLease", asks_for_lease, handle)?;
     add_function(env, object, c"measureReads", measure_reads, handle)?;
     add_function(env, object, c"encodePipeline", encode_pipeline, handle)?;
     add_function(env, object, c"recordPipeline", record_pipeline, handle)
