@@ -9,6 +9,7 @@ import { RawClient, request } from './raw-client.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 const PATIENT = { timeout: 30_000 };
+/** Keeps a write in flight for many turns of the event loop. */
 const SLOW_SET = 'for _ = 1, 5e7 do end return redis.call("SET", KEYS[1], ARGV[1])';
 
 let store: Store;
@@ -59,7 +60,7 @@ test('after a write, a client that always has a pending read returns to reading 
   expect(staleReads).toBe(0);
 });
 
-test('reads and writes that arrive during a commit keep their order, and share the next entry', async () => {
+test('reads and writes that arrive during a commit keep their order, and are batched', async () => {
   const rounds = 50;
   const applied = async () => (await store.status()).shards[0]?.applied ?? Number.NaN;
   await redis.set('counter', 0);
