@@ -61,7 +61,7 @@ export function optionsFromEnv(
       'the variables set the name and the secret of a peer, but no other peers; set HOLDFAST_PEERS, or call optionsFromEnv({ peers })',
     );
   }
-  return withoutUnusedParts(options);
+  return withoutUnusedParts(options, defaults);
 }
 
 /**
@@ -143,9 +143,11 @@ export function optionsWithSecrets(
  * `HOLDFAST_DIR` or `HOLDFAST_BACKUP_ARCHIVE` turns that option off. `HOLDFAST_RESP_HOST` also reaches a peer without Redis clients, and
  * `open()` would refuse a part of `resp` without its port or path.
  */
-export function withoutUnusedParts(given: OpenOptions): OpenOptions {
-  const { dir, backup, resp, ...others } = given;
-  const options = { ...others, ...(dir && { dir }), ...(backup && backup.archive !== '' && { backup }) };
+export function withoutUnusedParts(given: OpenOptions, defaults: OpenOptions = {}): OpenOptions {
+  const { resp, ...options } = given;
+  // An empty or undefined value from the application stays, so that `open()` can refuse it or warn of it.
+  if (options.dir === '' && defaults.dir !== '') delete options.dir;
+  if (options.backup?.archive === '' && defaults.backup?.archive !== '') delete options.backup;
   if (resp?.port !== undefined) return { ...options, resp };
   if (resp?.path === undefined) return options;
   const { host: _, ...local } = resp;

@@ -69,6 +69,10 @@ export type Row<T> = Fallback<T> & {
   readonly help: string;
   /** Further sentences that only the reference shows, as Markdown. Links are relative to `docs/reference`. */
   readonly details?: string;
+  /** For an option that protects data or access: what happens without it. An explicit `undefined` causes a warning. */
+  readonly ifMissing?: string;
+  /** The options of the same group that can take this one's place, and so make that warning unnecessary. */
+  readonly alternatives?: readonly string[];
 };
 
 /** What a row of an option of `open()` says about processes that share a directory (rule I7). */

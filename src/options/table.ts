@@ -67,6 +67,7 @@ export const TLS_OPTIONS = {
     flag: '--tls-ca',
     help: "CA certificates (PEM) used to verify the other side's certificate",
     details: 'A peer needs all three files. With `connect` or `redis`, the default is what Node.js trusts',
+    ifMissing: 'this client accepts a certificate from any CA that Node.js trusts',
   },
   peerName: {
     kind: kind.dnsName,
@@ -109,6 +110,7 @@ const RESP_TLS_OPTIONS = {
     defaultText: 'clients need no certificate',
     flag: '--resp-tls-ca',
     help: 'CA certificates (PEM) used to verify Redis clients, which must then present a certificate',
+    ifMissing: 'Redis clients need no certificate',
   },
 } satisfies RowsOf<RespTlsOptions>;
 
@@ -138,6 +140,7 @@ export const RESP_OPTIONS = {
     flag: false,
     help: 'makes `resp.port` accept only TLS',
     details: 'See [TLS for clients](../operations/security.md#tls-for-clients)',
+    ifMissing: 'the connections of Redis clients are not encrypted',
   },
   password: {
     kind: kind.text('file'),
@@ -148,6 +151,7 @@ export const RESP_OPTIONS = {
       help: 'file with the password that Redis clients need',
     },
     help: 'password of the user `default`, like `requirepass` in Redis',
+    ifMissing: 'Redis clients may be able to connect without a password',
   },
   users: {
     kind: kind.userRules,
@@ -155,12 +159,16 @@ export const RESP_OPTIONS = {
     flag: false,
     help: 'users with their `ACL SETUSER` rules',
     details: 'See [Users](../operations/security.md#users-and-passwords)',
+    ifMissing: 'every Redis client that can connect has all permissions',
+    alternatives: ['aclFile'],
   },
   aclFile: {
     kind: kind.path('file'),
     defaultText: 'none',
     flag: '--acl-file',
     help: 'file with RESP users and their permissions, in the Redis ACL format',
+    ifMissing: 'every Redis client that can connect has all permissions',
+    alternatives: ['users'],
   },
   announceHost: {
     kind: kind.reachableHost,
@@ -227,6 +235,8 @@ export const OPTIONS = {
     flag: '--peers',
     help: 'names and addresses of the peers that bootstrap the cluster, including this one; or a DNS name with the addresses of all processes',
     details: 'A function returns these addresses, and is called again every few seconds',
+    ifMissing: 'this store joins no cluster, and its data is not replicated',
+    alternatives: ['statefulSet'],
   },
   ...DISCOVERY_OPTIONS,
   statefulSet: {
@@ -238,6 +248,8 @@ export const OPTIONS = {
     flag: false,
     help: 'derives `name`, `peers`, `replica` and `listen` from a StatefulSet and the host name',
     details: 'See [Deployment reference](deployment.md#members-from-a-statefulset)',
+    ifMissing: 'this store joins no cluster, and its data is not replicated',
+    alternatives: ['peers'],
   },
   replica: {
     kind: kind.boolean,
@@ -256,6 +268,7 @@ export const OPTIONS = {
     scope: 'process',
     flag: '--dir',
     help: 'directory for the log and for snapshots; processes on one machine can share it',
+    ifMissing: 'this process keeps its data only in memory, and loses it on restart',
   },
   listen: {
     kind: kind.address,
@@ -324,6 +337,7 @@ export const OPTIONS = {
     help: `shared secret of the peers; it authenticates them and encrypts their connections; at least ${SECRET_LENGTH_MIN} characters beyond loopback`,
     details:
       'A list [rotates the secret](../operations/security.md#rotate-the-secret): a process dials with the first and accepts all',
+    ifMissing: 'no secret authenticates peers or encrypts their connections',
   },
   tls: {
     kind: kind.group(TLS_OPTIONS, TLS_WORDING),
@@ -334,6 +348,7 @@ export const OPTIONS = {
     help: 'encrypts the connections of this process',
     details:
       'Peers use [mutual TLS](../operations/security.md#tls-between-peers). With `connect` or `redis`, it is [TLS of this client](../operations/security.md#tls-for-clients)',
+    ifMissing: 'no certificate of yours protects the connections of this process',
   },
   insecure: {
     kind: kind.boolean,
@@ -364,6 +379,7 @@ export const OPTIONS = {
     flag: '--max-memory',
     help: 'memory limit for the keys and values of all shards; the same on every peer',
     details: 'See [Memory](../guides/memory.md#limit)',
+    ifMissing: 'the data can grow until the process runs out of memory',
   },
   maxMemoryPolicy: {
     kind: kind.choice('policy', [
@@ -416,6 +432,7 @@ export const OPTIONS = {
     flag: false,
     help: 'sends snapshots and the log to an archive, from which an empty cluster restores itself',
     details: 'See [Disaster recovery](../operations/recovery.md)',
+    ifMissing: 'the data is neither backed up nor restored',
   },
   timeoutMs: {
     kind: kind.milliseconds(1),
@@ -508,6 +525,8 @@ export const OPTIONS = {
     flag: false,
     help: 'connect to a peer at these addresses as a client, without a copy of the data',
     details: 'See [Light clients](../guides/light-clients.md)',
+    ifMissing: 'this process opens a private store in memory, and loses its data on restart',
+    alternatives: ['dir', 'peers', 'statefulSet'],
   },
   username: {
     kind: kind.text('name'),
@@ -525,6 +544,7 @@ export const OPTIONS = {
     scope: 'process',
     flag: false,
     help: 'the password of `username`',
+    ifMissing: 'this client does not authenticate',
   },
   redis: {
     kind: kind.redisAddresses,
@@ -534,6 +554,8 @@ export const OPTIONS = {
     flag: false,
     help: 'keep the data in Redis, Valkey or a Redis Cluster',
     details: 'See [On Redis](../guides/light-clients.md#a-store-on-redis)',
+    ifMissing: 'this process opens a private store in memory, and loses its data on restart',
+    alternatives: ['dir', 'peers', 'statefulSet'],
   },
   logger: {
     kind: kind.logger,

@@ -20,6 +20,7 @@ import {
   memoryLimitOf,
   type NotificationOptions,
 } from '../options/keyspace.js';
+import { warnOfMissingValues } from '../options/missing-values.js';
 import { checkValues, namesFor } from '../options/rows.js';
 import { OPTIONS } from '../options/table.js';
 import { Jobs, type SaveOptions, type SaveResult, saveFile } from '../rdb/index.js';
@@ -269,6 +270,7 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
 function create(options: KeyspaceOptions): number {
   checkNames('Keyspace', options, namesFor(OPTIONS, 'keyspace'));
   const checked = checkValues(OPTIONS, options, 'keyspace');
+  warnOfMissingValues(OPTIONS, options);
   const id = native.keyspaceCreate(memoryLimitOf(options, checked), checked.limits);
   native.setKeyspaceEvents(id, checked.notifyKeyspaceEvents);
   if (checked.clock !== undefined) KeyspaceClock.follow(id, checked.clock);

@@ -100,7 +100,7 @@ export class LoggedConsole {
     const { storedToken, TOKEN_FILE } = await import('../../console/token.js');
     const tokenDir = given === undefined ? (dir ?? this.#makeTemporaryDir()) : undefined;
     const token = tokenDir === undefined ? given : await storedToken(tokenDir);
-    this.#server = await startConsole(health, flags, { token, writable, user });
+    this.#server = await startConsole(health, flags, { token, writable, ...(user && { user }) });
     // A container with a terminal also logs what it prints. So a token that the operator has chosen is never printed.
     if (given === undefined && process.stderr.isTTY) warn(`open the console at ${this.#server.url}`);
     const tokenFile = tokenDir === undefined ? consoleTokenFile : resolve(tokenDir, TOKEN_FILE);

@@ -5,6 +5,7 @@ import { type Attempt, nextAttempt } from '../../cluster/members/repair.js';
 import { throwWithCaller } from '../../commands/call-error.js';
 import type { Engine } from '../../engine/engine.js';
 import { memoryEngine } from '../../engine/memory-engine.js';
+import { warnOfMissingValues } from '../../options/missing-values.js';
 import {
   type CheckedOptions,
   checkOpenOptions,
@@ -12,6 +13,7 @@ import {
   withKeptName,
   withSecretKeys,
 } from '../../options/open.js';
+import { OPTIONS } from '../../options/table.js';
 import type { StoreEvents } from '../../status/events.js';
 import { Health } from '../../status/health.js';
 import { StoreEmitter } from '../monitoring/emitter.js';
@@ -37,6 +39,7 @@ async function peerEngine(
 async function openRemote(options: OpenOptions): Promise<Store> {
   const { checkConnectOptions, LightEngine } = await import('../../engine/light-client/engine.js');
   const checked = checkConnectOptions(options);
+  warnOfMissingValues({ tls: OPTIONS.tls, password: OPTIONS.password }, options);
   checked.signal?.throwIfAborted();
   const events = new StoreEmitter(checked.name, checked);
   const engine =
@@ -91,7 +94,8 @@ export async function open(options: OpenOptions = {}): Promise<Store> {
   return Health.whileOpening(options, async () => {
     if (options?.connect !== undefined || options?.redis !== undefined) return openRemote(options);
     const checked = checkOpenOptions(options);
-    warnOfPrivateStore(options, checked);
+    warnOfMissingValues(OPTIONS, options);
+    warnOfPrivateStore(checked);
     warnOfRelativePaths(options, checked);
     const complete = await withSecretKeys(await withKeptName(checked));
     return openChecked(complete, { timeoutMs: checked.openTimeoutMs });

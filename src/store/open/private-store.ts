@@ -1,22 +1,15 @@
 /** Warns if each process of an application would silently get its own store. */
 import cluster from 'node:cluster';
-import type { CheckedOptions, OpenOptions } from '../../options/open.js';
+import type { CheckedOptions } from '../../options/open.js';
 
 let hasWarned = false;
 
 /** Warns once in a process if a store that was probably meant to be shared is private. */
-export function warnOfPrivateStore(given: OpenOptions, checked: CheckedOptions): void {
-  const message = hasWarned ? undefined : (ofLostPeers(given) ?? ofWorker(checked));
+export function warnOfPrivateStore(checked: CheckedOptions): void {
+  const message = hasWarned ? undefined : ofWorker(checked);
   if (message === undefined) return;
   hasWarned = true;
   process.emitWarning(message, { code: 'HOLDFAST_PRIVATE_STORE' });
-}
-
-/** `peers: process.env.PEERS` gives a store on a laptop, too. Only a secret shows that a cluster was meant. */
-function ofLostPeers(given: OpenOptions): string | undefined {
-  const isLost = 'peers' in given && (given.peers ?? given.statefulSet) === undefined;
-  if (!isLost || given.secret === undefined) return undefined;
-  return 'secret is set, but peers is undefined, so this store joins no cluster. Check where the value of peers comes from';
 }
 
 function ofWorker({ replicated, clock }: CheckedOptions): string | undefined {

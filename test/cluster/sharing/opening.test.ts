@@ -231,15 +231,6 @@ describe('a process that is opening', () => {
   });
 });
 
-test.each([
-  ["{ peers: undefined, secret: 'of the cluster' }", true],
-  ['{ peers: undefined, secret: undefined }', false],
-])('open(%s) warns of a private store: %s', async (options, warns) => {
-  const program = `const { open } = await import('${new URL('index.js', DIST)}'); await (await open(${options})).close()`;
-  const { stderr } = await run(process.execPath, ['--input-type=module', '-e', program]);
-  expect(/HOLDFAST_PRIVATE_STORE.*peers is undefined/.test(stderr)).toBe(warns);
-});
-
 test('a node:cluster worker warns once about a store that only it can see', async () => {
   using directory = temporaryDirectory();
   const script = join(directory.path, 'app.mjs');
