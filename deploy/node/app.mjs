@@ -4,6 +4,11 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { open, optionsFromEnv } from 'holdfast';
 
+// PM2 only logs an unhandled rejection, and would not restart a worker whose `open()` has failed.
+process.on('unhandledRejection', (error) => {
+  throw error;
+});
+
 // HOLDFAST_ variables override these options: HOLDFAST_DIR replaces `dir`.
 const store = await open(optionsFromEnv({ dir: 'data', logger: console }));
 
@@ -15,14 +20,12 @@ const server = createServer(async (_, response) => {
   // During shutdown, disable keep-alive so that a busy client cannot hold the server open.
   response.writeHead(status, server.listening ? {} : { connection: 'close' }).end(`${text}\n`);
 });
-// Stop on a signal, or if the store fails (a disk error, say), so that the worker is restarted.
 const stopping = new Promise((resolve) => {
-  for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => resolve(0));
-  store.on('fault', () => resolve(1));
+  for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, resolve);
 });
 await once(server.listen(Number(process.env.PORT ?? 3000), '127.0.0.1'), 'listening');
 
-process.exitCode = await stopping;
+await stopping;
 await once(server.close(), 'close');
 await store.close();
 // The primary (PM2) may have routed one last connection here. Disconnecting lets it pass that

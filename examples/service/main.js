@@ -11,6 +11,11 @@ const { PORT = '3000', DRAIN_SECONDS = '0' } = process.env;
 const REQUESTS_MS = 10_000;
 const OTHER_MEMBERS_MS = 30_000;
 
+// PM2 only logs an unhandled rejection, and would not restart a worker whose `open()` has failed.
+process.on('unhandledRejection', (error) => {
+  throw error;
+});
+
 const stopping = new AbortController();
 const stopped = once(stopping.signal, 'abort');
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => stopping.abort());
@@ -34,9 +39,6 @@ const store = await open({ ...options, shards: 1 }).catch((error) => {
   if (error === stopping.signal.reason) process.exit(0);
   throw error;
 });
-
-// PM2 has no liveness probe, and only replaces a worker that exits.
-if (cluster.isWorker) store.on('fault', () => process.exit(1));
 
 try {
   service = await createApp(store);

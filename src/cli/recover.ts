@@ -158,7 +158,8 @@ async function ofRdbFile(
       throw error;
     });
     printLine(`Loading ${path}`);
-    const store = await open({ name: peer.name, dir, shards, limits });
+    // A fault also rejects `load`, whose error is reported without a stack trace.
+    const store = await open({ name: peer.name, dir, shards, limits, on: { fault() {} } });
     const { keys, moduleData, unsupported, ...loaded } = await store
       .load(path, { skipUnsupported })
       .finally(() => store.close());

@@ -139,6 +139,10 @@ export interface Cluster {
   readonly hasQuorum: boolean;
   /** Whether this peer cannot write its log, and has therefore fallen behind the other members. */
   readonly isStalled: boolean;
+  /** Stops this peer, and emits the `fault` event. */
+  fault(error: HoldfastError): void;
+  /** After `fault`: whether the data directory was moved, deleted or replaced, and no other member has the data. */
+  hasLostOnlyDirectory(fault: HoldfastError): boolean;
   /** With partial replication: the other shards that have lost their majority. */
   readonly unavailableShards: readonly number[];
   /** The port to the shard worker, for the worker of the Redis clients. Undefined without the option `resp`. */

@@ -14,7 +14,7 @@ export interface StoreConnectionOptions {
   readonly Connector: new (
     options: unknown,
   ) => never;
-  /** Returns the milliseconds before a reconnect, or `null` if the store is closed or has failed to open. */
+  /** Returns the milliseconds before a reconnect, or `null` if the store is closed, is faulted or has failed to open. */
   readonly retryStrategy: (attempts: number) => number | null;
 }
 
@@ -28,7 +28,7 @@ export interface StoreConnectionOptions {
  *
  * @param store - A store, or the promise from `open()`, so that a module can export its client at import time. Commands
  * wait until the store is open. If `open()` fails, the client emits an error with that `cause`, rejects its commands
- * with it, and ends.
+ * with it, and ends. Unless the application handles the promise itself, the failure is also an uncaught exception.
  * @param options - Options of ioredis, such as `keyPrefix`. `host`, `port` and `path` are ignored.
  * @throws TypeError if `store` is neither a store nor a promise, or if `options` is not an object, for example a URL.
  * @example
@@ -48,7 +48,7 @@ export function createRedis(
 }
 
 /**
- * Delays the errors of a client and its duplicates after the store has closed. ioredis would reject in the same turn.
+ * Delays the errors of a client and its duplicates after the store has closed or faulted. ioredis would reject in the same turn.
  * A library that retries without a pause would then block the event loop forever.
  */
 function yieldAfterEnd(client: Redis, target: ClientTarget): Redis {
@@ -56,7 +56,7 @@ function yieldAfterEnd(client: Redis, target: ClientTarget): Redis {
   const { prototype } = Redis;
   client.sendCommand = (command, stream) => {
     const send = () => prototype.sendCommand.call(client, command, stream);
-    if (client.status !== 'end' || !target.isClosed) return send();
+    if (client.status !== 'end' || !target.hasEnded) return send();
     const { failure } = target;
     setTimeout(failure === undefined ? send : () => command.reject(failure), RETRY_STEP_MS);
     return command.promise;
@@ -89,7 +89,7 @@ function optionsFor(target: ClientTarget): StoreConnectionOptions {
   }
   return {
     Connector: Connector as StoreConnectionOptions['Connector'],
-    retryStrategy: (attempts) => (target.isClosed ? null : target.scheduleReconnect(attempts)),
+    retryStrategy: (attempts) => (target.hasEnded ? null : target.scheduleReconnect(attempts)),
   };
 }
 
@@ -144,7 +144,7 @@ class StoreConnector {
    * With automatic pipelining, commands wait for the next turn of the event loop.
    */
   readonly #deferErrors = (): void => {
-    if (this.#target.isClosed) this.#options.enableAutoPipelining = true;
+    if (this.#target.hasEnded) this.#options.enableAutoPipelining = true;
   };
 
   disconnect(): void {

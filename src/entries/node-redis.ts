@@ -52,7 +52,7 @@ export interface StoreSocketOptions {
  *
  * @param store - A store, or the promise from `open()`. `connect()` then waits until the store is open, regardless of
  * `connectTimeout`. If `open()` fails, the client emits an error with that `cause`, `connect()` rejects with it, and
- * there is no retry.
+ * there is no retry. Unless the application handles the promise itself, the failure is also an uncaught exception.
  * @throws TypeError if `store` is neither a store nor a promise.
  * @example
  * const socket = socketOptions(store); // for node-redis: createClient({ socket })
@@ -101,7 +101,7 @@ function connect(socket: Socket, target: ClientTarget): void {
 /**
  * Passes the bytes between the socket of a client and its connection to a store.
  *
- * When the store closes, the socket stays open, and each request receives an error reply. If it closed, the client would
+ * When the store closes or faults, the socket stays open, and each request receives an error reply. If it closed, the client would
  * emit `error`. Without a listener, that ends the process while `close()` still passes on the vote of this peer. A closed
  * client also rejects at once, so a library that retries without a pause would block the event loop forever.
  */
@@ -133,7 +133,7 @@ class Bridge {
     socket._read = () => void stream.resume();
     socket.once('end', () => socket.destroy()).once('close', () => stream.destroy());
     stream.on('data', (bytes) => this.#receive(bytes));
-    stream.on('error', (error) => this.#target.isClosed || socket.destroy(error));
+    stream.on('error', (error) => this.#target.hasEnded || socket.destroy(error));
     stream.once('close', () => this.#end()).resume();
     socket.emit('connect');
   }
@@ -172,7 +172,7 @@ class Bridge {
   /** The client first reads the replies that have arrived, such as that to `QUIT`. */
   #end(): void {
     if (this.#socket.destroyed) return;
-    this.#isRefusing = this.#target.isClosed;
+    this.#isRefusing = this.#target.hasEnded;
     this.#socket.push(this.#isRefusing ? CLOSED.repeat(this.#pending) : null);
   }
 

@@ -227,7 +227,10 @@ export interface StoreEvents {
    * Redis clients reports at most 10 per second.
    */
   clientDropped: [{ readonly client: string; readonly code: string; readonly message: string }];
-  /** An invariant was violated or the disk failed. All further calls reject with this error. */
+  /**
+   * An invariant was violated or the disk failed. All further calls reject with this error. Without a listener, an open store
+   * throws it as an uncaught exception, unless the store comes from `openShared` or `health.isLive` is still true.
+   */
   fault: [HoldfastError];
 }
 

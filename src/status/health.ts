@@ -5,7 +5,7 @@ import { object, trueOrFalse, unknownNames } from '../base/option-checks.js';
 import { stepText, type Work, withAmount } from './progress.js';
 
 /**
- * The store's health. Only `'ready'` passes the readiness probe, and only `'faulted'` fails the liveness probe.
+ * The store's health. Only `'ready'` passes the readiness probe, and only `'faulted'` can fail the liveness probe.
  *
  * - `'opening'`: `open()` has not resolved yet, or the `isStarted` option returns false.
  * - `'ready'`: the store serves calls. A member has the data and its vote, so a rollout may stop the next peer.
@@ -55,6 +55,7 @@ export interface HealthSource {
   readonly inside: unknown;
   /** Returns the fault error if the store has faulted. */
   fault(): unknown;
+  isRestartUnsafe(): boolean;
   isClosed(): boolean;
   hasQuorum(): boolean;
   isStalled(): boolean;
@@ -112,9 +113,12 @@ export class Health {
     return source.isStalled() ? 'stalled' : 'ready';
   }
 
-  /** False if the process should be restarted. It stays true without a quorum, because a restart would not help. */
+  /**
+   * False if the process should be restarted. It stays true without a quorum, because a restart would not help. It also stays
+   * true if the directory of a store without peers was moved, deleted or replaced: a restart would serve other data or none.
+   */
   get isLive(): boolean {
-    return this.state !== 'faulted';
+    return this.state !== 'faulted' || this.#source?.isRestartUnsafe() === true;
   }
 
   /** Whether a load balancer should send requests to this process. */

@@ -4,7 +4,7 @@ import { AsyncResource } from 'node:async_hooks';
 import { randomBytes } from 'node:crypto';
 import type { EventEmitter } from 'node:events';
 import type { Duplex } from 'node:stream';
-import { type HoldfastError, storeClosed } from '../base/errors.js';
+import { storeClosed } from '../base/errors.js';
 import { isMisuse } from '../base/kinds.js';
 import { unknownName } from '../base/option-checks.js';
 import { queueMicrotask } from '../base/timers.js';
@@ -40,6 +40,7 @@ import type { DiagnosedStatus, RemoteStatus } from '../status/problems.js';
 import type { CertificateStatus } from '../status/status.js';
 import { ownProblems } from './monitoring/diagnosis.js';
 import type { StoreEmitter } from './monitoring/emitter.js';
+import { FaultWatch } from './monitoring/fault-watch.js';
 import { healthSourceOf } from './monitoring/health-source.js';
 import { dataMetrics, type StoreMetrics } from './monitoring/metrics.js';
 import { watchStoppedScripts } from './monitoring/stopped-scripts.js';
@@ -92,8 +93,8 @@ export class Store extends ServerCommands implements AsyncDisposable {
   readonly #startedAtMs = native.boottimeMs();
   readonly #process = `${process.pid}-${randomBytes(2).toString('hex')}`;
   readonly #resp: RedisClients;
+  readonly #faults: FaultWatch;
   #tls: readonly TlsSource[] = [];
-  #fault: HoldfastError | undefined;
   /** Keeps the label `process` in the metrics. Without it, a slow reply or a reload would rename every series. */
   #wasShared = false;
   #closing: Promise<void> | undefined;
@@ -119,17 +120,22 @@ export class Store extends ServerCommands implements AsyncDisposable {
     );
     engine.cluster?.shareMetrics(() => this.#ownMetrics());
     this.upstream = new Upstream(name, engine.cluster, events, () => {
-      this.#checkNotFaulted();
+      this.#faults.check();
       return this.#parts.data('upstream');
     });
     const savedData = () => {
       if (this.isClosed) throw storeClosed();
-      this.#checkNotFaulted();
+      this.#faults.check();
       return this.#parts.data();
     };
     this.#saves = engine.newSaves?.(savedData) ?? new Saves(savedData);
+    this.#faults = new FaultWatch(engine, events, (fault) => {
+      // The application's listener may close the store, and the goodbye to light clients depends on this flag.
+      this.#resp.endpoint?.counters.set('isFaulted', 1);
+      this.#feeds.fail(fault);
+    });
     const inside = { store: this, engine, events, users: () => this.#resp.use((resp) => resp.users) };
-    this.health = health.watch(healthSourceOf(inside, () => this.#checkNotFaulted()));
+    this.health = health.watch(healthSourceOf(inside, this.#faults));
     this.#engine = engine;
     this.#events = events;
     this.#resp = new RedisClients({
@@ -138,18 +144,15 @@ export class Store extends ServerCommands implements AsyncDisposable {
       events,
       startedAtMs: this.#startedAtMs,
       data: () => this.#parts.data(),
-      isFaulted: () => this.#fault !== undefined,
+      isFaulted: () => this.#faults.error !== undefined,
     });
     this.#feeds = new Feeds(() => {
-      this.#checkNotFaulted();
+      this.#faults.check();
       return this.#parts.sources();
     });
     this.#timeoutMs = timeoutMs;
-    this.#unwatchScripts = engine.data && watchStoppedScripts(engine.data.keyspaces, events);
-    events.prependOnceListener('fault', (fault) => {
-      this.#fault = fault;
-      this.#feeds.fail(fault);
-    });
+    this.#unwatchScripts =
+      engine.data && watchStoppedScripts(engine.data.keyspaces, events, () => this.#faults.poll());
   }
 
   /**
@@ -280,12 +283,13 @@ export class Store extends ServerCommands implements AsyncDisposable {
 
   async #ownMetrics(): Promise<StoreMetrics> {
     const cluster = await this.#engine.cluster?.metrics();
+    const fault = this.#faults.error;
     const metrics = {
       name: this.name,
       process: this.#process,
       kind: this.#engine.kind,
       uptimeMs: native.boottimeMs() - this.#startedAtMs,
-      fault: this.#fault && { code: this.#fault.code, message: this.#fault.message },
+      fault: fault && { code: fault.code, message: fault.message },
       events: { ...this.#events.counts },
       ...dataMetrics(this.#engine, this, this[METER], this.#resp.endpoint?.counters),
       cluster,
@@ -414,6 +418,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   #close(): Promise<void> {
+    this.#faults.close();
     for (const source of this.#tls) source.close();
     for (const commands of [this, this.bytes]) commands[COMPUTATIONS].close(storeClosed());
     const others = [this.#resp.close(), this.#saves.close(storeClosed())];
@@ -422,18 +427,11 @@ export class Store extends ServerCommands implements AsyncDisposable {
     return this.#unwatchScripts?.(close) ?? close();
   }
 
-  /** Throws the error of a faulted store. Without a log, only the keyspace knows that a command has panicked. */
-  #checkNotFaulted(): void {
-    if (this.#fault !== undefined) throw this.#fault;
-    if (this.#engine.kind === 'memory')
-      for (const id of this.#parts.data().keyspaces) native.checkNotFaulted(id);
-  }
-
   /** Runs `ask`, or rejects with `CLOSED` or the error of a faulted store. Only misuse is thrown at once. */
   #unlessClosed<T>(ask: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     if (this.#closing !== undefined) return Promise.reject(storeClosed());
     try {
-      this.#checkNotFaulted();
+      this.#faults.check();
       return ask().catch((error) => throwWithCaller(error, signal));
     } catch (error) {
       if (isMisuse(error)) throw error;
@@ -446,10 +444,15 @@ export class Store extends ServerCommands implements AsyncDisposable {
     return this.#resp.listen(config, acl);
   }
 
+  /** @internal See {@link FaultWatch.opened}. */
+  opened(isShared: boolean): void {
+    this.#faults.opened(isShared);
+  }
+
   /** @internal Opens a connection for a Redis client of this thread. For `wantsGoodbye`, see `RemoteData.dial`. */
   async connectClient(wantsGoodbye = false): Promise<Duplex> {
     if (!this.#resp.acceptsConnections) throw storeClosed();
-    this.#checkNotFaulted();
+    this.#faults.check();
     return this.#engine.remote?.dial(wantsGoodbye) ?? trackConnect(this.#resp.connect());
   }
 

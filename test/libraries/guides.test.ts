@@ -47,7 +47,7 @@ test('a CommonJS module exports its client at import time', async () => {
   const run = (DATA_DIR: string) =>
     startProgram(process.execPath, ['-e', program], { cwd, env: { ...process.env, DATA_DIR } }).ended;
   expect(await run('data')).toMatchObject({ exitCode: 0, stdout: 'OK\n', stderr: '' });
-  expect(await run('redis.cjs')).toMatchObject({ exitCode: 0, stdout: 'IO\n', stderr: '' });
+  expect(await run('redis.cjs')).toMatchObject({ exitCode: 1, stdout: 'IO\n' });
 });
 
 test('NestJS finishes an active job before it closes the store', { timeout: 60_000 }, async () => {

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Queue, Worker } from 'bullmq';
-import { open, type Store } from 'holdfast';
+import { type OpenOptions, open, type Store } from 'holdfast';
 import { createRedis, redisOptions } from 'holdfast/ioredis';
 import { socketOptions } from 'holdfast/node-redis';
 import { Redis as Redis5 } from 'ioredis-5';
@@ -17,7 +17,13 @@ interface Client {
 }
 
 const CONNECT_MS = 200;
-const failingOpen = () => open({ dir: import.meta.filename });
+
+/** A failure that only the clients see would be an uncaught exception. */
+function failingOpen(options: OpenOptions = { dir: import.meta.filename }): Promise<Store> {
+  const opening = open(options);
+  opening.catch(() => {});
+  return opening;
+}
 
 const nodeRedis = (create: unknown) => (opening: Promise<Store>) => {
   const client = (create as typeof createClient)({
@@ -102,7 +108,7 @@ test('a client can disconnect while open() is pending', async () => {
 
 test('an abort reason that is not an error, and a promise of something else, become errors', async () => {
   const errorOf = async (opening: Promise<Store>) => (await once(createRedis(opening), 'error'))[0];
-  expect(await errorOf(open({ signal: AbortSignal.abort('SIGTERM') }))).toMatchObject({
+  expect(await errorOf(failingOpen({ signal: AbortSignal.abort('SIGTERM') }))).toMatchObject({
     code: 'ABORTED',
     cause: 'SIGTERM',
   });

@@ -1,6 +1,6 @@
 /** The real PM2, with a daemon of its own: the commands of `docs/deploy/one-machine.md`, and the example service. */
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
@@ -57,6 +57,20 @@ test('PM2 starts workers that share a store, which survives kills, and no reques
     () => visit(port),
     () => guide.run('pm2 reload app'),
   );
+});
+
+test.each([
+  ['app.mjs', 'deploy/one-machine.md'],
+  ['redis.cjs', 'guides/migration.md'],
+])('PM2 restarts %s until open() succeeds', { timeout: 120_000 }, async (name, page) => {
+  const { guide } = await withPm2();
+  const dir = join(guide.cwd, 'data');
+  writeFileSync(join(guide.cwd, name), filesOf(page).get(name) ?? '');
+  writeFileSync(dir, 'not a directory');
+  await guide.run(`pm2 start ${name} --instances 1 --restart-delay 200`);
+  await expect.poll(() => guide.pm2Output('error'), WAIT).toContain(dir);
+  rmSync(dir);
+  await expect.poll(() => existsSync(join(dir, 'identity')), WAIT).toBe(true);
 });
 
 test('a client with only a URL stays connected to holdfast serve while the workers reload', {

@@ -76,7 +76,7 @@ test('a panic ends the feeds of its store', async () => {
 
 test('a panic disconnects the subscribers of the port', async () => {
   const created = vi.spyOn(native, 'keyspaceCreate');
-  await using store = await open({ resp: { port: 0 } });
+  await using store = await open({ resp: { port: 0 }, on: { fault() {} } });
   const client = await RawClient.connect(store.respAddress);
   client.command('SUBSCRIBE', 'news');
   await client.bytes(4);

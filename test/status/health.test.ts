@@ -100,15 +100,20 @@ test('a store that replaces a drained one is ready', async () => {
   expect(second.health.state).toBe('ready');
 });
 
-test('a faulted store is not alive, and the reply omits its path', LONG, async () => {
-  using dir = temporaryDirectory();
-  await using store = await open({ dir: dir.path });
-  const get = await serve(store.health);
-  rmSync(join(dir.path, 'shard-0'), { recursive: true });
-  await expect.poll(() => get('/healthz'), WAIT).toBe('503 faulted: IO');
-  await store.close();
-  expect(await get('/readyz')).toBe('503 faulted: IO');
-});
+test(
+  'a store that has lost its only directory must not be restarted, and the reply omits its path',
+  LONG,
+  async () => {
+    using dir = temporaryDirectory();
+    await using store = await open({ dir: dir.path });
+    const get = await serve(store.health);
+    rmSync(join(dir.path, 'shard-0'), { recursive: true });
+    await expect.poll(() => get('/readyz'), WAIT).toBe('503 faulted: IO');
+    expect(await get('/healthz')).toBe('200 ok');
+    await store.close();
+    expect(await get('/readyz')).toBe('503 faulted: IO');
+  },
+);
 
 test('a failed open() is a fault until the next one, and an aborted one is none', async () => {
   const health = new Health();

@@ -13,7 +13,9 @@ vi.hoisted(() => {
 
 /** Methods that work in each state: they close, observe, or are steps of `open()` and `close()`. */
 const ALWAYS = new Set(
-  'constructor close on off metrics staleness listen watchCertificates services inProcessClients'.split(' '),
+  'constructor close on off metrics staleness listen opened watchCertificates services inProcessClients'.split(
+    ' ',
+  ),
 );
 /** The properties that have methods of their own. */
 const PARTS = ['bytes', 'local', 'leased', 'members', 'upstream'];
@@ -126,7 +128,7 @@ describe('each method refuses after a fault and after close()', { timeout: 120_0
     using dir = temporaryDirectory();
     const path = join(dir.path, 'good.rdb');
     using previous = new Keyspace();
-    await using store = await open();
+    await using store = await open({ on: { fault() {} } });
     await store.save(path);
     await store.set('k', 'v');
     panic(previous.id + 1);

@@ -58,11 +58,13 @@ export async function runStore(phases: LifeCycle): Promise<void> {
 
 /** Always rejects, with the reason for the end. */
 async function runPhases(phases: LifeCycle, ending: AbortController): Promise<never> {
+  let store: Store | undefined;
   const on = {
-    fault: (error: HoldfastError) => ending.abort(error),
+    // A supervisor would restart this process, which must not happen while its only directory is missing.
+    fault: (error: HoldfastError) => store?.health.isLive || ending.abort(error),
     shutdown: ({ client }: { client: string }) => ending.abort(new Shutdown(`SHUTDOWN from ${client}`)),
   };
-  const store = await asUsage(() => phases.open({ signal: ending.signal, on }));
+  store = await asUsage(() => phases.open({ signal: ending.signal, on }));
   try {
     await phases.ready(store);
   } catch (error) {

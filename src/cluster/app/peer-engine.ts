@@ -232,6 +232,15 @@ export class PeerEngine implements Engine, Cluster {
     return this.quorum.hasQuorum;
   }
 
+  fault({ code, message }: HoldfastError): void {
+    this.peer.worker.tell('fault', { code, message });
+  }
+
+  hasLostOnlyDirectory(fault: HoldfastError): boolean {
+    const { directory, isAlone, state } = this.peer;
+    return isAlone && this.kind === 'member' && directory?.isLost(fault, state.standby?.member) === true;
+  }
+
   get isStalled(): boolean {
     const { peers, id, shards } = this.peer;
     return isLeftBehind(peers.find((peer) => peer.id === id)?.diskStall, shards.staleness(this.servedShards));

@@ -109,6 +109,11 @@ export class Peer {
     if (tls !== undefined) tls.onChange = (material) => this.worker.tell('setTls', material);
   }
 
+  /** Whether the cluster has only one member. */
+  get isAlone(): boolean {
+    return this.peers.filter(({ isMember }) => isMember).length <= 1;
+  }
+
   /** Starts the threads. Resolves once this peer has caught up and, if it is in line for a vote, has become a voter. */
   async start(): Promise<void> {
     this.worker.mailbox.listen((error) => this.#fault(error));
@@ -251,8 +256,7 @@ export class Peer {
    * no other members: nothing can repair the files, and a replica has no leader to follow.
    */
   #decline(standby: Standby, failure: Failure): void {
-    const isAlone = this.peers.filter(({ isMember }) => isMember).length <= 1;
-    if (FINAL_CODES.has(failure.code) || (LOST_CODES.has(failure.code) && isAlone)) {
+    if (FINAL_CODES.has(failure.code) || (LOST_CODES.has(failure.code) && this.isAlone)) {
       standby.directory.release();
       this.#fault(failure);
       return;

@@ -1,5 +1,5 @@
 import type { EventEmitter } from 'node:events';
-import { queueMicrotask } from '../../base/timers.js';
+import { throwUncaught } from '../../base/uncaught.js';
 import type { StoreEvents } from '../../status/events.js';
 
 /** The events that become a process warning if nobody listens. */
@@ -35,9 +35,7 @@ export class Reporter {
     try {
       (this.#events as EventEmitter).emit(event, ...args);
     } catch (error) {
-      queueMicrotask(() => {
-        throw error;
-      });
+      throwUncaught(error);
     }
   }
 }

@@ -2,13 +2,13 @@
  * The files through which the processes of a data directory coordinate: the lock, the presence files and the published
  * options (rules W1 to W7). They belong to the application's thread, which outlives every thread that uses the data.
  */
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { attempt } from '../../base/attempt.js';
 import { HoldfastError } from '../../base/errors.js';
 import { delay } from '../../base/wait.js';
 import { DirectoryLock, type Lock } from '../../disk/directory-lock.js';
-import { unlessCorrupt } from '../../disk/durable-file.js';
+import { isMovedError, unlessCorrupt } from '../../disk/durable-file.js';
 import {
   hasIdentity,
   readBootstrap,
@@ -134,9 +134,22 @@ export class DirectoryAccess {
 
   /** Throws `FOREIGN` if the directory has left the cluster of `joined`, as after `holdfast recover` (W6). */
   checkCluster(joined: StoredIdentity): void {
-    if (readBootstrap(this.#dir)?.clusterId === joined.bootstrap.clusterId) return;
+    if (this.#belongsTo(joined)) return;
     const text = `${this.#dir} no longer belongs to the cluster that this process has joined`;
     throw new HoldfastError('FOREIGN', `${text}; open the store again`);
+  }
+
+  #belongsTo(joined: StoredIdentity): boolean {
+    return readBootstrap(this.#dir)?.clusterId === joined.bootstrap.clusterId;
+  }
+
+  /**
+   * Whether the directory was moved, deleted or replaced. `fault` does not always say so, because a snapshot or a promotion
+   * can miss its files before the disk thread checks them. A standby passes the member that it has `joined`.
+   */
+  isLost(fault: HoldfastError, joined: StoredIdentity | undefined): boolean {
+    const hasNoLog = () => statSync(shardDirectory(this.#dir, 0), { throwIfNoEntry: false }) === undefined;
+    return isMovedError(fault) || attempt(() => hasNoLog() || (joined && !this.#belongsTo(joined))) === true;
   }
 
   /** Called when this process becomes the active one, whose options apply to all (rule I7). */

@@ -105,7 +105,7 @@ export class ShardWorker {
   #clockGapMs: number;
   readonly #platform: Platform;
 
-  /** @param onFault - Called once, after the application thread has been notified. */
+  /** @param onFault - Called once, before the application thread is notified, which may end the process. */
   constructor(
     setup: WorkerSetup,
     network: Network,
@@ -562,8 +562,8 @@ export class ShardWorker {
     this.alarm.stop();
     this.logDriver.stop();
     for (const { driver } of this.#shards.values()) driver.stop();
-    this.#post({ type: 'fault', failure });
     this.#onFault(failure);
+    this.#post({ type: 'fault', failure });
   }
 
   /** Adds context to a call's error: the affected shard, and how to restore the majority. */

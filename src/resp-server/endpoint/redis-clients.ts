@@ -38,8 +38,6 @@ export class RedisClients {
   constructor(deps: RedisClientsDeps) {
     this.#deps = deps;
     deps.events.on('disk', ({ isFull }) => this.endpoint?.counters.set('isDiskFull', Number(isFull)));
-    // The application's own listener may close the store, and the goodbye to light clients depends on this flag.
-    deps.events.prependListener('fault', () => this.endpoint?.counters.set('isFaulted', 1));
     deps.events.on('quorum', ({ isLost }) => isLost && this.endpoint?.endPortClients());
   }
 
@@ -50,8 +48,12 @@ export class RedisClients {
     this.#config = config;
     this.#acl = acl;
     const onFault = (fault: HoldfastError): void => {
-      void store.close();
-      events.emit('fault', fault);
+      // A closing store would not throw a fault that has no listener.
+      try {
+        events.emit('fault', fault);
+      } finally {
+        void store.close();
+      }
     };
     // A process that waits for the lock starts the worker as well, because its code may be missing during a promotion.
     const started = resp && this.use((endpoint) => endpoint.start(resp, onFault));

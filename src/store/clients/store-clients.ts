@@ -6,6 +6,7 @@ import type { Duplex } from 'node:stream';
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf, isMisuse, messageOf } from '../../base/kinds.js';
 import { MemorySocket } from '../../resp-server/endpoint/memory-socket.js';
+import type { OpenPromise } from '../open/open-promise.js';
 import type { Store } from '../store.js';
 import { relay } from './relay.js';
 
@@ -17,8 +18,7 @@ const RETRY_MS_MAX = 2_000;
 export class ClientTarget {
   /** Set while `open()` is pending. Never rejects, because the clients report the failure. */
   opening: PromiseLike<void> | undefined;
-  /** What the clients report if `open()` has failed. */
-  failure: Error | undefined;
+  #failure: Error | undefined;
   #store: Store | undefined;
 
   /** @throws TypeError if `source` is neither a store nor a promise. */
@@ -26,15 +26,25 @@ export class ClientTarget {
     if (isStore(source)) this.#opened(source);
     else if (typeof source?.then !== 'function') throw notAStore();
     else {
-      this.opening = source.then(
+      // `instanceof` would miss the promise from another copy of holdfast.
+      const observe = (source as Partial<OpenPromise>).observe ?? source.then<void, void>;
+      this.opening = observe.call(
+        source,
         (store) => (isStore(store) ? this.#opened(store) : this.#failed(notAStore())),
         (reason) => this.#failed(reason),
       );
     }
   }
 
-  /** Whether the store is closed, or has failed to open. */
-  get isClosed(): boolean {
+  /** What the clients report if `open()` has failed, or the store is faulted. */
+  get failure(): Error | undefined {
+    const fault = this.#store?.health.watched.fault;
+    if (fault !== undefined) this.#failure ??= refusalOf(fault);
+    return this.#failure;
+  }
+
+  /** Whether the store is closed, is faulted, or has failed to open. */
+  get hasEnded(): boolean {
     return this.failure !== undefined || this.#store?.isClosed === true;
   }
 
@@ -68,7 +78,7 @@ export class ClientTarget {
   /** Whether no further attempt to connect can succeed, after one has failed with `error`. */
   isFinalFailure(error: unknown): boolean {
     const hasFinalCode = ['CLOSED', 'NOT_SUPPORTED'].includes(codeOf(error) ?? '');
-    return this.isClosed || this.#store?.health.isLive === false || isMisuse(error) || hasFinalCode;
+    return this.hasEnded || isMisuse(error) || hasFinalCode;
   }
 
   #opened(store: Store): void {
@@ -80,7 +90,7 @@ export class ClientTarget {
 
   #failed(reason: unknown): void {
     this.opening = undefined;
-    this.failure = refusalOf(reason);
+    this.#failure = refusalOf(reason);
   }
 }
 

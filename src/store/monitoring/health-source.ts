@@ -3,6 +3,7 @@ import type { Engine } from '../../engine/engine.js';
 import type { Users } from '../../resp-server/users/users.js';
 import type { HealthSource } from '../../status/health.js';
 import type { StoreEmitter } from './emitter.js';
+import type { FaultWatch } from './fault-watch.js';
 import type { StoreMetrics } from './metrics.js';
 import { formatPrometheus } from './prometheus.js';
 
@@ -15,22 +16,23 @@ export interface StoreInside<Store> {
   users(): Promise<Users>;
 }
 
-/** @internal Returns the state of a store for its `Health`. `checkNotFaulted` throws the error of a faulted store. */
+/** @internal Returns the state of a store for its `Health`. */
 export function healthSourceOf(
   inside: StoreInside<{ readonly isClosed: boolean; metrics(): Promise<StoreMetrics> }>,
-  checkNotFaulted: () => void,
+  faults: FaultWatch,
 ): HealthSource {
   const { store, engine } = inside;
   return {
     inside,
     fault() {
       try {
-        checkNotFaulted();
+        faults.check();
         return undefined;
       } catch (error) {
         return error;
       }
     },
+    isRestartUnsafe: () => faults.isRestartUnsafe,
     isClosed: () => store.isClosed,
     // A light client reconnects by itself. A store on Redis may reconnect only for its next call. If its connections
     // counted, the load balancer would send no request that causes this call, and it would never be ready again.

@@ -9,11 +9,13 @@ const CHECK_EVERY_MS = 1_000;
  * Emits `scriptStopped` for each script that was stopped after a write. The event cannot be derived from the reply: the
  * caller has often timed out by then, and may be on another thread or peer.
  *
+ * @param onTick - Shares the timer, so that an idle process wakes up only once.
  * @returns A function that runs `close`, emits the remaining events, and stops watching.
  */
 export function watchStoppedScripts(
   keyspaces: readonly number[],
   events: StoreEmitter,
+  onTick: () => void,
 ): (close: () => Promise<void>) => Promise<void> {
   const check = (): void => {
     for (const [shard, id] of keyspaces.entries()) {
@@ -22,7 +24,10 @@ export function watchStoppedScripts(
         queueMicrotask(() => events.emit('scriptStopped', { shard, code: 'SCRIPT_LIMIT', message }));
     }
   };
-  const timer = setInterval(check, CHECK_EVERY_MS).unref();
+  const timer = setInterval(() => {
+    check();
+    onTick();
+  }, CHECK_EVERY_MS).unref();
   return async (close) => {
     // A script can still be stopped while the store closes. The handle keeps the keyspaces until the last check.
     const handle = attempt(() => native.attach(keyspaces, 'local', false));

@@ -18,6 +18,7 @@ import type { StoreEvents } from '../../status/events.js';
 import { Health } from '../../status/health.js';
 import { StoreEmitter } from '../monitoring/emitter.js';
 import { Store } from '../store.js';
+import { OpenPromise } from './open-promise.js';
 import { warnOfPrivateStore } from './private-store.js';
 import { warnOfRelativePaths } from './relative-paths.js';
 
@@ -70,7 +71,8 @@ async function openRemote(options: OpenOptions): Promise<Store> {
  * Any number of processes on one machine can open the same `dir`, each with all data in memory. The active process
  * holds the directory lock and writes the files; when it exits, a standby is promoted. See the `directory` event.
  *
- * Like a Redis client, a store with `dir` or `peers` keeps the process alive until `close()`.
+ * Like a Redis client, a store with `dir` or `peers` keeps the process alive until `close()`. If an open store fails
+ * permanently and has no `fault` listener, it throws an uncaught exception, so that a supervisor restarts the process.
  *
  * If a peer's directory is corrupt or is missing acknowledged writes, the peer resyncs from the other peers. See the
  * `repair` event.
@@ -90,7 +92,12 @@ async function openRemote(options: OpenOptions): Promise<Store> {
  *   dir: '/var/lib/shop',
  * });
  */
-export async function open(options: OpenOptions = {}): Promise<Store> {
+export function open(options: OpenOptions = {}): Promise<Store> {
+  return OpenPromise.of(openStore(options, false));
+}
+
+/** @internal Opens the store for {@link open}, or with `isShared` for `openShared`. */
+export async function openStore(options: OpenOptions, isShared: boolean): Promise<Store> {
   return Health.whileOpening(options, async () => {
     if (options?.connect !== undefined || options?.redis !== undefined) return openRemote(options);
     const checked = checkOpenOptions(options);
@@ -98,11 +105,11 @@ export async function open(options: OpenOptions = {}): Promise<Store> {
     warnOfPrivateStore(checked);
     warnOfRelativePaths(options, checked);
     const complete = await withSecretKeys(await withKeptName(checked));
-    return openChecked(complete, { timeoutMs: checked.openTimeoutMs });
+    return openChecked(complete, { timeoutMs: checked.openTimeoutMs }, isShared);
   }).catch((error) => throwWithCaller(error, options?.signal));
 }
 
-async function openChecked(checked: CheckedOptions, attempt: Attempt): Promise<Store> {
+async function openChecked(checked: CheckedOptions, attempt: Attempt, isShared: boolean): Promise<Store> {
   const acl =
     checked.resp && (await (await import('../../resp-server/users/setup.js')).setupOf(checked.resp.access));
   checked.signal?.throwIfAborted();
@@ -113,12 +120,13 @@ async function openChecked(checked: CheckedOptions, attempt: Attempt): Promise<S
     await store.watchCertificates(checked.tls, checked.resp?.tls);
     await engine.start();
     await store.listen(checked, acl);
+    store.opened(isShared);
   } catch (error) {
     await store.close();
     const hasLock = engine.cluster?.hasLock ?? true;
     const next = nextAttempt(checked, attempt, error, hasLock);
     if (next === undefined) throw error;
-    return openChecked(checked, next);
+    return openChecked(checked, next, isShared);
   }
   return store;
 }

@@ -8,7 +8,8 @@ import { testGlobal } from '../../base/test-global.js';
 import type { OpenOptions, StoreListeners } from '../../options/open.js';
 import { OPTIONS, OPTIONS_EXAMPLE } from '../../options/table.js';
 import type { Store } from '../store.js';
-import { open } from './open.js';
+import { openStore } from './open.js';
+import { OpenPromise } from './open-promise.js';
 
 /** Each evaluation of a module creates these options anew, and the store works as well with those of the first. */
 const UNCOMPARED: readonly string[] = ['on', 'logger', 'signal'] satisfies (keyof OpenOptions)[];
@@ -36,7 +37,7 @@ function sharedStores(): Map<string, Shared> {
 }
 
 /**
- * Like {@link open}, but all calls with the same `id` in this thread return the same store. Use it in modules that
+ * Like `open`, but all calls with the same `id` in this thread return the same store. Use it in modules that
  * `next dev`, Vite or another development server hot-reloads after an edit. A second `open()` there would find its
  * directory and its ports in use, or start without the data.
  *
@@ -51,7 +52,11 @@ function sharedStores(): Map<string, Shared> {
  * const getStore = () => openShared('app', { dir: process.env.DATA_DIR ?? 'data' });
  * await (await getStore()).incr('visits');
  */
-export async function openShared(id: string, options: OpenOptions = {}): Promise<Store> {
+export function openShared(id: string, options: OpenOptions = {}): Promise<Store> {
+  return OpenPromise.of(reuseOrOpen(id, options));
+}
+
+async function reuseOrOpen(id: string, options: OpenOptions): Promise<Store> {
   text(id, "the id of openShared, as in openShared('app', options),");
   object(options, 'options', OPTIONS_EXAMPLE);
   const stores = sharedStores();
@@ -63,7 +68,7 @@ export async function openShared(id: string, options: OpenOptions = {}): Promise
       if (isOwn && changed.length === 0) throw error;
       return undefined;
     });
-    if (isOwn && store !== undefined && !store.isClosed && store.health.isLive) {
+    if (isOwn && store !== undefined && !store.isClosed && store.health.state !== 'faulted') {
       if (changed.length > 0) throw otherOptions(id, changed);
       if (options.on !== undefined) replaceListeners(store, shared, options.on);
       return store;
@@ -80,7 +85,7 @@ async function openFirst(id: string, options: OpenOptions): Promise<Store> {
   const changedNames = (later: OpenOptions) => differences(first, settingsOf(later));
   const listeners = listenersOf(options.on);
   const shared: Shared = {
-    opening: detached(() => open(options)),
+    opening: detached(() => openStore(options, true)),
     changedNames,
     listeners,
     owner: new WeakRef(testGlobal()),

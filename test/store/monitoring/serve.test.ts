@@ -148,11 +148,14 @@ test('a command receives a fault before the process exits, and no shell interpre
   const peer = started(['serve', '--dir', dir, '--resp-port', '0', '--http-port', '0', '--notify', command]);
   await eventually(() => get(peer, '/readyz')).toBe('200 ok');
   rmSync(join(dir, 'shard-0'), { recursive: true });
+  // Without its only directory, the process must not make a supervisor restart it.
+  await eventually(() => get(peer, '/readyz')).toBe('503 faulted: IO');
+  expect(await get(peer, '/healthz')).toBe('200 ok');
+  peer.child.kill('SIGTERM');
   await eventually(peer.stdout).toContain('closed');
-  expect(await get(peer, '/healthz')).toBe('503 faulted: IO');
   expect(await get(peer, '/metrics')).toContain('holdfast_faulted{peer="main"} 1');
   writeFileSync(file('continue'), '');
-  expect((await peer.ended).exitCode).toBe(1);
+  expect((await peer.ended).exitCode).toBe(0);
   const input = JSON.parse(readFileSync(file('input'), 'utf8'));
   expect(input).toMatchObject({ event: 'fault', code: 'IO', message: expect.stringContaining(dir) });
   expect(readFileSync(file('arguments'), 'utf8')).toBe(`fault\n${input.text}\n`);

@@ -1,0 +1,8 @@
+import { queueMicrotask } from './timers.js';
+
+/** Raises `error` as an uncaught exception on this thread, without interrupting the caller. */
+export function throwUncaught(error: unknown): void {
+  queueMicrotask(() => {
+    throw error;
+  });
+}

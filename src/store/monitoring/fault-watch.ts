@@ -1,0 +1,82 @@
+import { HoldfastError } from '../../base/errors.js';
+import { messageOf } from '../../base/kinds.js';
+import { clearInterval, setInterval } from '../../base/timers.js';
+import { throwUncaught } from '../../base/uncaught.js';
+import type { Engine } from '../../engine/engine.js';
+import { native } from '../../native/addon.js';
+import type { StoreEmitter } from './emitter.js';
+
+const KEEP_ALIVE_EVERY_MS = 3_600_000;
+
+/**
+ * Records a store's fault, and decides what it means for the process. A supervisor only restarts a process that exits, so
+ * a fault that the application does not listen for is thrown, like an `error` event.
+ */
+export class FaultWatch {
+  error: HoldfastError | undefined;
+  /** Whether a restart would silently serve other data or none, because the only copy is no longer at its path. */
+  isRestartUnsafe = false;
+  readonly #engine: Engine;
+  readonly #events: StoreEmitter;
+  /** Set from the end of `open()` until `close()` is called. */
+  #open: { readonly isShared: boolean } | undefined;
+  #keepAlive: ReturnType<typeof setInterval> | undefined;
+
+  /** `onFault` runs before the application's listeners. Use it instead of a listener, which would count as one of them. */
+  constructor(engine: Engine, events: StoreEmitter, onFault: (error: HoldfastError) => void) {
+    this.#engine = engine;
+    this.#events = events;
+    events.prependOnceListener('fault', (error) => {
+      this.error = error;
+      onFault(error);
+      if (this.#open === undefined) return;
+      if (engine.cluster?.hasLostOnlyDirectory(error)) this.#preventRestart(error);
+      else if (!this.#open.isShared && events.listenerCount('fault') === 0) throwUncaught(error);
+    });
+  }
+
+  /**
+   * The last step of `open()`. Throws an earlier fault, which would otherwise reach neither the caller nor its listener.
+   *
+   * @param isShared - Whether the store comes from `openShared`, whose next call replaces a faulted store.
+   */
+  opened(isShared: boolean): void {
+    this.check();
+    this.#open = { isShared };
+  }
+
+  /** Throws the error of a faulted store. Without a log, only the keyspace knows that a command has panicked. */
+  check(): void {
+    if (this.error !== undefined) throw this.error;
+    if (this.#engine.kind === 'memory') this.#checkKeyspaces();
+  }
+
+  /** Faults the store after a panic on a calling thread. A shard worker, if there is one, would only notice at the next write. */
+  poll(): void {
+    if (this.#open === undefined || this.error !== undefined) return;
+    try {
+      this.#checkKeyspaces();
+    } catch (cause) {
+      const error = new HoldfastError('FAULTED', messageOf(cause));
+      if (this.#engine.cluster === undefined) this.#events.emit('fault', error);
+      else this.#engine.cluster.fault(error);
+    }
+  }
+
+  #checkKeyspaces(): void {
+    for (const id of this.#engine.data?.keyspaces ?? []) native.checkNotFaulted(id);
+  }
+
+  close(): void {
+    this.#open = undefined;
+    clearInterval(this.#keepAlive);
+  }
+
+  #preventRestart({ message }: HoldfastError): void {
+    this.isRestartUnsafe = true;
+    // The threads of a faulted store can stop. A queue worker would then run out of work, exit, and be restarted.
+    this.#keepAlive = setInterval(() => {}, KEEP_ALIVE_EVERY_MS);
+    const text = 'the store rejects all calls, but restarting it now would serve other data or none';
+    process.emitWarning(`${text}: ${message}`, { code: 'HOLDFAST_DIRECTORY_LOST' });
+  }
+}
