@@ -4,13 +4,11 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { open, optionsFromEnv } from 'holdfast';
 
-// PM2 only logs an unhandled rejection, and would not restart a worker whose `open()` has failed.
-process.on('unhandledRejection', (error) => {
-  throw error;
-});
-
 // HOLDFAST_ variables override these options: HOLDFAST_DIR replaces `dir`.
-const store = await open(optionsFromEnv({ dir: 'data', logger: console }));
+const store = await open(optionsFromEnv({ dir: 'data', logger: console })).catch((error) => {
+  console.error(error);
+  process.exit(1); // PM2 would only log the rejection, and not restart this worker
+});
 
 const server = createServer(async (_, response) => {
   const [status, text] = await store.incr('visits').then(

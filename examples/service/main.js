@@ -11,11 +11,6 @@ const { PORT = '3000', DRAIN_SECONDS = '0' } = process.env;
 const REQUESTS_MS = 10_000;
 const OTHER_MEMBERS_MS = 30_000;
 
-// PM2 only logs an unhandled rejection, and would not restart a worker whose `open()` has failed.
-process.on('unhandledRejection', (error) => {
-  throw error;
-});
-
 const stopping = new AbortController();
 const stopped = once(stopping.signal, 'abort');
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => stopping.abort());
@@ -37,7 +32,8 @@ const options = optionsFromEnv({ health, logger: console, signal: stopping.signa
 const store = await open({ ...options, shards: 1 }).catch((error) => {
   // Stopped while waiting for the other pods, so there are no requests to drain.
   if (error === stopping.signal.reason) process.exit(0);
-  throw error;
+  console.error(error);
+  process.exit(1); // PM2 would only log the rejection, and not restart this worker
 });
 
 try {

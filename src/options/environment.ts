@@ -6,6 +6,7 @@ import { messageOf } from '../base/kinds.js';
 import { object } from '../base/option-checks.js';
 import { testGlobal } from '../base/test-global.js';
 import { FLAGS, type Flag, optionsOf, variableOf } from './flags.js';
+import { warnOfEmptyVariable } from './missing-values.js';
 import type { OpenOptions } from './open.js';
 import { yesOrNo } from './syntax.js';
 
@@ -134,6 +135,8 @@ export function optionsWithSecrets(
     if (flag.secretVariable === undefined) continue;
     const noun = flag.option.slice(flag.option.lastIndexOf('.') + 1);
     values.set(flag, readSecret(given.get(flag) as string | undefined, env[flag.secretVariable], noun));
+    if (env[flag.secretVariable] === '' && values.get(flag) === undefined)
+      warnOfEmptyVariable(flag.secretVariable, flag.option);
   }
   return optionsOf(values, defaults);
 }

@@ -17,14 +17,23 @@ export function warnOfMissingValues(rows: Rows, given: object, prefix = ''): voi
   }
 }
 
-/** Warns once per option, however many stores a thread opens. */
+/** Warns if `given` has the property `name`, but its value is `undefined`. */
 export function warnIfMissing(given: object, name: string, consequence: string, prefix = ''): void {
-  const option = prefix + name;
-  if (!(name in given) || Reflect.get(given, name) !== undefined || warnedOf.has(option)) return;
-  warnedOf.add(option);
-  const problem = `the holdfast option ${option} is undefined, so ${consequence}`;
-  const remedy = `If that is intended, omit the property to silence this warning: { ...(${name} && { ${name} }) }`;
-  process.emitWarning(`${problem}. Check where its value comes from. ${remedy}`, {
+  if (!(name in given) || Reflect.get(given, name) !== undefined) return;
+  const problem = `the holdfast option ${prefix}${name} is undefined, so ${consequence}`;
+  warn(problem, `omit the property, as in { ...(${name} && { ${name} }) }`);
+}
+
+/** Compose and shells expand an unset `$PASSWORD` to an empty string. */
+export function warnOfEmptyVariable(variable: string, option: string): void {
+  warn(`${variable} is empty, so it does not set ${option}`, 'unset the variable');
+}
+
+/** Warns once, however many stores a thread opens. */
+function warn(problem: string, remedy: string): void {
+  if (warnedOf.has(problem)) return;
+  warnedOf.add(problem);
+  process.emitWarning(`${problem}. Check where its value comes from. To silence this warning, ${remedy}`, {
     code: 'HOLDFAST_UNDEFINED_OPTION',
   });
 }

@@ -83,7 +83,7 @@ test('a client with only a URL stays connected to holdfast serve while the worke
   const save = (name: string, text = '') => writeFileSync(join(guide.cwd, name), text, { mode: 0o755 });
   const [lightOpen = ''] =
     /open\(\{ connect: [^`]*/.exec(readFileSync(join(ROOT, 'docs', page), 'utf8')) ?? [];
-  save('app.mjs', files.get('app.mjs')?.replace(/open\(optionsFromEnv.*\)/, guide.localize(lightOpen)));
+  save('app.mjs', files.get('app.mjs')?.replace(/open\(optionsFromEnv.*?\)\)/, guide.localize(lightOpen)));
   save('store.config.cjs', guide.localize(files.get('store.config.cjs') ?? ''));
   mkdirSync(join(guide.cwd, 'node_modules/.bin'));
   save('node_modules/.bin/holdfast', '#!/bin/sh\nexec npx holdfast "$@"\n');

@@ -18,6 +18,7 @@ test.each([
     'resp.tls resp.password resp.users resp.aclFile',
   ],
   ["await openShared('app', optionsFromEnv(unset('dir backup')))", 'dir backup'],
+  ["optionsFromEnv({}, { HOLDFAST_RESP_PASSWORD: '' })", 'HOLDFAST_RESP_PASSWORD'],
   ["new Keyspace(unset('maxMemory'))", 'maxMemory'],
   ["consoleHandler(await open(), { authorize: Boolean, ...unset('user') })", 'user'],
   [
@@ -33,7 +34,7 @@ test.each([
   const args = ['--input-type=module', '--eval', source, dir.path];
   const { exitCode, stderr } = await startProgram(process.execPath, args, { env: {} }).ended;
   const warned = stderr.matchAll(
-    /HOLDFAST_UNDEFINED_OPTION.* option (\S+) is undefined, so .*omit the property/g,
+    /HOLDFAST_UNDEFINED_OPTION.* (\S+) is (?:undefined|empty), so .*To silence/g,
   );
   expect([exitCode, [...warned].map(([, name]) => name).join(' ')], stderr).toEqual([0, options]);
 });

@@ -127,13 +127,14 @@ describe('a failed open()', LONG, () => {
     `redisOptions(openShared('app', ${FAILING}))`,
     // PM2 adds such a listener.
     `process.on('unhandledRejection', () => {}); socketOptions(open(${FAILING}))`,
+    `process.on('unhandledRejection', () => {}); const opening = open(${FAILING}); redisOptions(opening); opening.then(Date)`,
     `open(${FAILING})`,
   ])('ends the process after %s', async (program) => {
     expect(await start(program).ended).toMatchObject(threw('IO'));
   });
 
   test.each([
-    'redisOptions(opening); opening.catch(() => {})',
+    'redisOptions(opening); opening.then(Date).catch(() => {})',
     'redisOptions(opening); try { await opening } catch {}',
     'redisOptions(opening); await Promise.allSettled([opening])',
     'redisOptions(opening.then((store) => store))',

@@ -116,10 +116,13 @@ test('only the listeners of the last call run, and a faulted store is replaced',
   await openShared('faulted', { dir, on: { fault: after } });
   await openShared('faulted', { dir });
   await expect(openShared('faulted', { dir, on: { typo: before } as never })).rejects.toThrow(TypeError);
-  renameSync(join(dir, 'shard-0'), join(dir, 'away'));
+  const away = join(directory(), 'away');
+  renameSync(dir, away);
   await expect.poll(() => after.mock.calls.length, { timeout: 30_000 }).toBe(1);
   expect(before).not.toHaveBeenCalled();
-  renameSync(join(dir, 'away'), join(dir, 'shard-0'));
+  // A new store would be empty.
+  expect(await openShared('faulted', { dir })).toBe(old);
+  renameSync(away, dir);
   const store = await shared('faulted', { dir });
   expect(store).not.toBe(old);
   expect(await store.incr('n')).toBe(1);

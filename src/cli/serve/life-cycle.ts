@@ -41,7 +41,10 @@ export interface LifeCycle {
   cleanUp(): Promise<void>;
 }
 
-/** Runs a store until a signal or `SHUTDOWN` ends it. Rejects after a fault. A second signal ends the process at once. */
+/**
+ * Runs a store until a signal or `SHUTDOWN` ends it. Rejects after a fault, unless a restart is unsafe. A second signal ends
+ * the process at once.
+ */
 export async function runStore(phases: LifeCycle): Promise<void> {
   const ending = new AbortController();
   const listening = abortOnInterrupt(ending);

@@ -1,13 +1,16 @@
 import { setImmediate } from '../../base/timers.js';
 import type { Store } from '../store.js';
 
+/** Some applications replace the global `Promise` with Bluebird, which cannot be subclassed. */
+const NativePromise = (async () => {})().constructor as PromiseConstructor;
+
 /**
- * The promise from `open()` or `openShared()`. It knows whether the application is waiting for it, because `await`,
+ * The promise from `open()` or `openShared()`. It knows whether the application handles a rejection, because `await`,
  * `catch` and `Promise.all` all call the `then` method of a subclass.
  */
-export class OpenPromise extends Promise<Store> {
-  /** Derived promises are ordinary ones. */
-  static override readonly [Symbol.species] = Promise;
+export class OpenPromise extends NativePromise<Store> {
+  /** The promise that `open()` has returned, from which this one may be derived. */
+  #root: OpenPromise = this;
   #isHandled = false;
 
   static of(opening: Promise<Store>): Promise<Store> {
@@ -19,16 +22,20 @@ export class OpenPromise extends Promise<Store> {
     onOpened?: ((store: Store) => A | PromiseLike<A>) | null,
     onFailed?: ((reason: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
-    this.#isHandled = true;
-    return super.then(onOpened, onFailed);
+    if (onFailed) this.#root.#isHandled = true;
+    // `opening.then(listen)` handles nothing, but a `catch` on its result does.
+    const derived = super.then(onOpened, onFailed);
+    (derived as unknown as OpenPromise).#root = this.#root;
+    return derived;
   }
 
   /**
    * Like `then`, for a Redis client, which does not handle a failure: it only rejects its commands forever. So unless the
-   * application waits too, the error is thrown. An unhandled rejection would not do, because PM2 and error trackers only
-   * log those, and keep the process running.
+   * application handles it, the error is thrown. An unhandled rejection would not do, because PM2 and error trackers only
+   * log those, and keep the process running. A derived promise is the application's own, like any other promise.
    */
   observe(onOpened: (store: Store) => void, onFailed: (reason: unknown) => void): Promise<void> {
+    if (this !== this.#root) return this.then(onOpened, onFailed);
     return super.then(onOpened, (error) => {
       onFailed(error);
       setImmediate(() => {

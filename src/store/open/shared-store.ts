@@ -3,8 +3,9 @@ import type { EventEmitter } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
 import { detached } from '../../base/async-context.js';
 import { isUrl } from '../../base/kinds.js';
-import { object, text } from '../../base/option-checks.js';
+import { directory, object, text } from '../../base/option-checks.js';
 import { testGlobal } from '../../base/test-global.js';
+import { hasIdentity } from '../../disk/identity.js';
 import type { OpenOptions, StoreListeners } from '../../options/open.js';
 import { OPTIONS, OPTIONS_EXAMPLE } from '../../options/table.js';
 import type { Store } from '../store.js';
@@ -41,7 +42,8 @@ function sharedStores(): Map<string, Shared> {
  * `next dev`, Vite or another development server hot-reloads after an edit. A second `open()` there would find its
  * directory and its ports in use, or start without the data.
  *
- * If the store has failed to open, is closed or is faulted, the next call opens a new one. The `on` option replaces the
+ * If the store has failed to open, is closed or is faulted, the next call opens a new one, but not while a store without
+ * peers is missing its directory. The `on` option replaces the
  * listeners of earlier calls. `logger` and `signal` come from the call that opens the store. No request owns a shared
  * store, so `on` and `logger` do not run in the caller's `AsyncLocalStorage` context.
  *
@@ -68,7 +70,7 @@ async function reuseOrOpen(id: string, options: OpenOptions): Promise<Store> {
       if (isOwn && changed.length === 0) throw error;
       return undefined;
     });
-    if (isOwn && store !== undefined && !store.isClosed && store.health.state !== 'faulted') {
+    if (isOwn && store !== undefined && !store.isClosed && !needsReopening(store, options)) {
       if (changed.length > 0) throw otherOptions(id, changed);
       if (options.on !== undefined) replaceListeners(store, shared, options.on);
       return store;
@@ -78,6 +80,12 @@ async function reuseOrOpen(id: string, options: OpenOptions): Promise<Store> {
     if (stores.get(id) === shared) stores.delete(id);
   }
   return openFirst(id, options);
+}
+
+/** A store that has lost its only directory stays faulted while the path has no store, because a new one would be empty. */
+function needsReopening({ health }: Store, { dir }: OpenOptions): boolean {
+  if (health.state !== 'faulted') return false;
+  return !health.isLive || dir === undefined || hasIdentity(directory(dir, 'dir'));
 }
 
 async function openFirst(id: string, options: OpenOptions): Promise<Store> {

@@ -232,6 +232,7 @@ describe('whole-cluster recovery with partial replication', { timeout: 180_000 }
 
       // The previous cluster works until it meets the new one.
       const returned = await Promise.all(['c', 'd', 'e'].map((name) => cluster.start(name)));
+      for (const store of returned) store.on('fault', () => {});
       expect(await valuesOf(cluster.store('c'))).toEqual(TAGS.map(() => 'lost'));
       await Promise.all([cluster.start('a'), cluster.start('b')]);
       // They have generations that a and b have never seen, so they must not join with their logs.

@@ -19,7 +19,7 @@ async function workersOf(primary: Terminal, count: number): Promise<number[]> {
 }
 
 test(
-  'the primary replaces a worker, keeps the data after Ctrl-C, and replaces both workers after a fault',
+  'the primary replaces a worker, keeps the data after Ctrl-C, and never restarts without the directory',
   LONG,
   async () => {
     await using guide = new Guide();
@@ -37,9 +37,10 @@ test(
     const faulted = await workersOf(second, 2);
     expect(await guide.run(VISIT)).toBe('3\n');
     rmSync(join(guide.cwd, 'data'), { recursive: true });
-    await workersOf(second, 4);
-    expect(faulted.filter(isAlive)).toEqual([]);
-    expect(await guide.run(VISIT)).toBe('1\n');
+    await expect.poll(() => second.output.match(/HOLDFAST_DIRECTORY_LOST/g), WAIT).toHaveLength(2);
+    expect((await fetch(`http://127.0.0.1:${guide.env.PORT}`)).status).toBe(503);
+    expect(faulted.filter(isAlive)).toEqual(faulted);
+    expect(await second.signal('SIGINT'), second.output).toBe(0);
   },
 );
 
