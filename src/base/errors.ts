@@ -32,6 +32,8 @@ type StoreErrorCode =
   | 'TIMEOUT'
   /** Too many calls are pending. The call was not sent. */
   | 'BUSY'
+  /** Full disks block all writes. The call was not sent. */
+  | 'DISK_FULL'
   /** Messages were dropped because a subscriber fell behind or its pattern is too slow to match. */
   | 'OVERFLOW'
   /** `changes`: the position is no longer in the change history. Re-read the keys. */

@@ -6,6 +6,9 @@ import { CallerId, type FromWorker, type ToShard } from './protocol.js';
 /** Posts a message to one calling thread. */
 export type Caller = (message: FromWorker) => void;
 
+/** The messages that both threads need. */
+const FOR_BOTH: ReadonlySet<FromWorker['type']> = new Set(['peers', 'fault', 'space']);
+
 /** The threads that send requests to the shard worker. `PartialModeCallers` extends this class for partial replication. */
 export class Callers {
   protected readonly application: Caller;
@@ -37,6 +40,6 @@ export class Callers {
       this.respWorker(message);
     else this.application(message);
     const isLeaderEvent = message.type === 'event' && message.event.event === 'leader';
-    if (isLeaderEvent || message.type === 'peers' || message.type === 'fault') this.respWorker(message);
+    if (isLeaderEvent || FOR_BOTH.has(message.type)) this.respWorker(message);
   }
 }

@@ -333,6 +333,8 @@ export type WorkerEvent =
 
 /** What the shard worker sends besides the replies to {@link WorkerCalls}. */
 export type FromWorker =
+  /** X7: full disks have begun to block a shard's commits, or no longer do. `fullDisk` describes one of them. */
+  | { readonly type: 'space'; readonly shard: ShardId; readonly fullDisk: string | undefined }
   | PartialModeNotice
   | {
       readonly type: 'abandoned';

@@ -163,10 +163,14 @@ export interface EncodedExecutor {
   };
   /** Set under partial replication. The keyspace of a shard in this process is then empty unless the process holds it. */
   readonly leaderReads?: LeaderReads | undefined;
+  /** With a log: the option `timeoutMs`. */
+  readonly timeoutMs?: number;
   /** Runs a command. Returns the reply without a promise if it is available at once. */
   execute(request: Request, encoding: ReplyEncoding, strategy: ReadStrategy): Encoded | Promise<Encoded>;
   /** With a log: sends requests, and resolves to their replies. Returns `undefined` if the shard refuses requests. */
   batch?(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined;
+  /** With a log: whether it would refuse this command or transaction now, because of full disks. */
+  refuses?(requests: readonly Request[]): boolean;
   /** With a log: calls `read` after a read barrier, with a reader that needs no lease. */
   afterBarrier?<R>(shard: number, read: (reader: PipelineReader) => R | Promise<R>): Promise<R>;
   /** Runs the commands atomically. The reply is an array with their replies. */

@@ -12,7 +12,7 @@ const STORE_TIMEOUT_MS = 25_000;
 /** After this silence, the client asks the sentinels for the primary again. */
 const SENTINEL_TIMEOUT_MS = 2_000;
 /** The errors of a server that has not executed the command. */
-const REFUSALS = /^(READONLY|NOREPLICAS|LOADING|MASTERDOWN|EXECABORT) /;
+const REFUSALS = /^(READONLY|NOREPLICAS|LOADING|MASTERDOWN|MISCONF|EXECABORT) /;
 
 /** Returns the replies of a pipeline or transaction of ioredis, or throws its first error. */
 async function repliesOf(batch) {

@@ -21,6 +21,10 @@ export class VirtualMailbox extends Mailbox {
     return this.#process.now;
   }
 
+  override after(delayMs: number, work: () => void): void {
+    this.#process.clock.after(delayMs, work);
+  }
+
   override defer(work: () => void): void {
     this.#process.clock.defer(work);
   }

@@ -266,6 +266,10 @@ async function settle(world: World, healthy: readonly Peer[]): Promise<void> {
   );
   check(call() === undefined, 'liveness', () => `${call()}, which does not end`);
   check(lagging() === undefined, 'liveness', () => `${lagging()?.id} does not catch up`);
+  const refusing = () =>
+    healthy.find(({ process }) => process?.clients.some((client) => client.isOutOfSpace));
+  await runUntil(world, scheduler.now + TIMEOUT_MS, () => refusing() === undefined);
+  check(refusing() === undefined, 'liveness', () => `${refusing()?.id} still refuses writes`);
   // A restarted peer that stays in trouble cannot learn that its configuration is committed.
   const isSettled = () => world.isSettledAmong(healthy);
   await runUntil(world, scheduler.now + TIMEOUT_MS, isSettled);

@@ -25,6 +25,12 @@ const PART_BYTES_MAX = 120 * 1024;
 /** The internal command that carries one part of a large request. See `native/src/state_machine/request.rs`. */
 const PART = 'HOLDFAST.PART';
 
+/**
+ * How long a write waits for its refusal on a full disk. Some callers, such as BullMQ workers, retry without a pause, and
+ * would otherwise keep the thread busy. The delays of concurrent writes overlap.
+ */
+const REFUSAL_DELAY_MS = 10;
+
 const RESOLVED = Promise.resolve();
 
 /** Decodes the reply between `start` and `end`. The result must not alias `replies`, because that buffer is reused. */
@@ -85,6 +91,7 @@ export interface Channel {
   now(): Milliseconds;
   /** Runs `work` after the I/O phase of the current event loop iteration. */
   defer(work: () => void): void;
+  after(delayMs: Milliseconds, work: () => void): void;
 }
 
 /** The requests of the application to one shard. */
@@ -108,6 +115,8 @@ export class ShardClient {
   #cancelled: number[] = [];
   readonly #barriers: ReadBarriers;
   #refusal: HoldfastError | undefined;
+  /** Set while full disks block the shard's commits. Names one of them, and the remedy. */
+  #fullDisk: string | undefined;
 
   constructor(shard: ShardId, channel: Channel) {
     this.shard = shard;
@@ -123,6 +132,11 @@ export class ShardClient {
   /** Number of requests in flight. */
   get pending(): number {
     return this.#pending.size;
+  }
+
+  /** Whether new requests for the log are refused with `DISK_FULL` (rule X7). */
+  get isOutOfSpace(): boolean {
+    return this.#fullDisk !== undefined;
   }
 
   /** Runs a command through the log. `decode` converts its reply. */
@@ -141,14 +155,14 @@ export class ShardClient {
   }
 
   /**
-   * Runs a batch of already encoded requests. Returns `undefined` without sending anything if the client is closed or
-   * at its limit of pending requests, where requests have to be rejected individually.
+   * Runs a batch of already encoded requests. Returns `undefined` without sending anything if the client is closed, out
+   * of space or at its limit of pending requests, where requests have to be rejected individually.
    */
   batch(batch: RequestBatch, decode: Decode<Encoded>): Promise<Encoded[]> | undefined {
     const { requests, count } = batch;
     const isFull =
       this.#pending.size + count > limits.pendingCallsMax || this.#pendingBytes >= limits.pendingBytesMax;
-    if (isFull || this.#refusal !== undefined) return undefined;
+    if (isFull || this.isOutOfSpace || this.#refusal !== undefined) return undefined;
     this.writer.writeChunk(requests, count);
     return new Promise((resolve) => {
       const pending = new PendingBatch(batch, decode, resolve);
@@ -170,6 +184,7 @@ export class ShardClient {
   /** Handles a message from the shard worker. Returns true if it was a reply, which needs no further handling. */
   receive(message: FromWorker): boolean {
     if (message.type === 'abandoned') this.abandoned(message.abandoned);
+    else if (message.type === 'space') this.#fullDisk = message.fullDisk;
     else if (message.type === 'barriers') {
       const { count, failure } = message;
       this.#barriers.ended(count, failure && new HoldfastError(failure.code, failure.message));
@@ -221,6 +236,7 @@ export class ShardClient {
 
   #enqueue<T>(decode: Decode<T>, write: () => void, attempt?: Attempt): Promise<T> {
     if (this.#refusal !== undefined) return Promise.reject(copyError(this.#refusal));
+    if (this.isOutOfSpace) return this.#rejectForSpace();
     if (this.#pending.size >= limits.pendingCallsMax) {
       const text = `${limits.pendingCallsMax} requests are already pending; this one was not sent`;
       return Promise.reject(new HoldfastError('BUSY', text));
@@ -245,6 +261,13 @@ export class ShardClient {
     });
     this.#written();
     return promise;
+  }
+
+  #rejectForSpace(): Promise<never> {
+    const text = `writes are refused; the request will not take effect. ${this.#fullDisk}`;
+    return new Promise((_, reject) =>
+      this.channel.after(REFUSAL_DELAY_MS, () => reject(new HoldfastError('DISK_FULL', text))),
+    );
   }
 
   #written(): void {

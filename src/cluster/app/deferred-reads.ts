@@ -19,7 +19,7 @@ const TIMED_OUT = 'the read took longer than timeoutMs, because it is slow or wa
 export class DeferredReads {
   readonly #keyspaces: readonly number[];
   readonly #mailbox: Mailbox;
-  readonly #timeoutMs: number;
+  readonly timeoutMs: number;
   /** A read stays here after its timeout until native code has replied, so the limits also bound the native queue. */
   readonly #pending = new Map<number, { readonly read: Pending; readonly timer: NodeJS.Timeout }>();
   readonly #idle = new Waiters();
@@ -30,13 +30,13 @@ export class DeferredReads {
   constructor(keyspaces: readonly number[], mailbox: Mailbox, timeoutMs: number) {
     this.#keyspaces = keyspaces;
     this.#mailbox = mailbox;
-    this.#timeoutMs = timeoutMs;
+    this.timeoutMs = timeoutMs;
     mailbox.deferredReads = this;
   }
 
   /** Returns a handle whose deferred reads reply to this object. */
   attach(mode: 'linearizable' | 'afterBarrier', bytes: boolean): AsyncHandle {
-    return native.attachAsync(this.#keyspaces, mode, bytes, this.#mailbox.caller, this.#timeoutMs);
+    return native.attachAsync(this.#keyspaces, mode, bytes, this.#mailbox.caller, this.timeoutMs);
   }
 
   /**
@@ -57,7 +57,7 @@ export class DeferredReads {
     if (!defer(id)) return undefined;
     this.#pendingBytes += sizeBytes;
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => this.#timeOut(id), this.#timeoutMs);
+      const timer = setTimeout(() => this.#timeOut(id), this.timeoutMs);
       this.#pending.set(id, { read: new PendingRequest(sizeBytes, decode, resolve, reject), timer });
     });
   }

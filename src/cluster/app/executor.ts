@@ -4,6 +4,7 @@
  * lease, and otherwise after a read barrier. A read that would block this thread is deferred to another (rule G10).
  */
 
+import { attempt } from '../../base/attempt.js';
 import { copyError, HoldfastError } from '../../base/errors.js';
 import { stopwatchMs } from '../../base/histogram.js';
 import type { BlockedClients } from '../../commands/blocking/blocked-clients.js';
@@ -116,10 +117,16 @@ function run<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrat
   return writes ? sendToLog(deps, operation, true) : deps.readPath.read(deps, operation, strategy);
 }
 
+const isOutOfSpace = (client: ShardClient): boolean => client.isOutOfSpace;
+
 export function sendToLog<R>(deps: ExecutorDeps, operation: Operation<R>, writes: boolean): Promise<R> {
   const { requests, route } = operation;
+  const clients = clientsOf(deps, route, requests[0]?.shards);
+  // A refusal promises that the request has no effect, so no other shard may run it.
+  const refusing = clients.find(isOutOfSpace);
+  if (refusing !== undefined) return operation.send(refusing);
   if (deps.clients.length > 1) loadOnOtherShards(deps.clients, requests, route);
-  const replies = clientsOf(deps, route, requests[0]?.shards).map((client) => operation.send(client));
+  const replies = clients.map((client) => operation.send(client));
   if (writes) deps.blockedClients.follow(requests);
   const [first] = replies;
   if (first === undefined) throw new RangeError(`there is no shard ${route}`);
@@ -289,6 +296,18 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
 
   get handle(): NativeHandle {
     return this.#deps.linearizable;
+  }
+
+  get timeoutMs(): number {
+    return this.#deps.deferredReads.timeoutMs;
+  }
+
+  refuses(requests: readonly Request[]): boolean {
+    const { clients } = this.#deps;
+    if (!clients.some(isOutOfSpace)) return false;
+    // This throws for a command on all shards, and for requests that fail with `CROSSSLOT` anyway.
+    const route = attempt(() => routeOfAll(requests, clients.length)) ?? 'all';
+    return clientsOf(this.#deps, route).every(isOutOfSpace);
   }
 
   batch(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined {

@@ -5,7 +5,7 @@
  */
 
 import type { HoldfastError } from '../../base/errors.js';
-import { setImmediate } from '../../base/timers.js';
+import { setImmediate, setTimeout } from '../../base/timers.js';
 import { wordAt } from '../../disk/byte-cursor.js';
 import type { ShardId } from '../../engine/router.js';
 import { native } from '../../native/addon.js';
@@ -102,6 +102,10 @@ export class Mailbox implements Channel {
 
   defer(work: () => void): void {
     setImmediate(work);
+  }
+
+  after(delayMs: Milliseconds, work: () => void): void {
+    setTimeout(work, delayMs);
   }
 
   /**

@@ -12,10 +12,10 @@ import type { MemberReply, MemberRequest } from '../../engine/member-requests.js
 import type { ShardId } from '../../engine/router.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeSnapshotOffer } from '../../net/codec/snapshot-codec.js';
-import { type Configuration, electorateOf, quorumOf } from '../../raft/configuration.js';
+import { type Configuration, electorateOf } from '../../raft/configuration.js';
 import { InvariantError } from '../../raft/invariant.js';
 import type { MemberId, Message } from '../../raft/types.js';
-import { type DiskWait, describeDiskWait, diskStallOf, diskWaitOf } from '../../status/disk-stall.js';
+import { diskStallOf } from '../../status/disk-stall.js';
 import type { Work } from '../../status/progress.js';
 import { Backups } from '../backup/backups.js';
 import { decodeDigestReport } from '../comparison.js';
@@ -45,6 +45,7 @@ import type { KeptShard } from '../sharing/promotion.js';
 import { LogBudget } from '../snapshot/log-budget.js';
 import type { Network } from '../transport.js';
 import { diskOptionsOf } from './disk-options.js';
+import { DiskWaits } from './disk-waits.js';
 import { LogDriver } from './log-driver.js';
 import { type OpenedShard, openShard } from './open-shard.js';
 import { replayOf, shardStatusOf, storedOf, syncsFirst } from './shard-status.js';
@@ -99,8 +100,7 @@ export class ShardWorker {
   #starting: Promise<void> = Promise.resolve();
   #stopping = false;
   #faulted = false;
-  /** What this process's log writes were waiting for in the last maintenance pass. */
-  #diskWait: DiskWait | undefined;
+  readonly #diskWaits: DiskWaits;
   /** `Clock.now` minus `Clock.awake`, as of the last tick. An increase means that the system was suspended. */
   #clockGapMs: number;
   readonly #platform: Platform;
@@ -131,6 +131,7 @@ export class ShardWorker {
       fail: (error) => this.fault(failureOf(error)),
     });
     this.disk = platform.disk(diskOptionsOf(setup, post));
+    this.#diskWaits = new DiskWaits({ dir, disk: this.disk, network, post });
     this.backups = new Backups({
       ...platform,
       settings: setup.settings,
@@ -397,7 +398,7 @@ export class ShardWorker {
     return {
       ...status,
       version: versions.status(),
-      diskWait: this.#diskWait,
+      diskWait: this.#diskWaits.own,
       matches: this.#leaderReport(status)?.matches ?? own,
       backup: this.backups.uploads?.statusOf(status.shard),
       ...driver.hooks.status(),
@@ -508,6 +509,7 @@ export class ShardWorker {
     // This also ends a running `drain`, which would wait forever for calls that are moving to the next worker.
     this.#stopping = true;
     this.alarm.stop();
+    this.#diskWaits.endRefusals();
     const kept = shards.map(({ driver, replicated }) => ({
       replicated,
       term: driver.raft.term,
@@ -576,7 +578,7 @@ export class ShardWorker {
     const { reason, remedy } = hasNoPeers
       ? diagnoseSilentActive(joined.dir, this.promotionFailure)
       : { reason: undefined, remedy: members?.remedy() };
-    const stall = driver && this.#describeDisks(driver);
+    const stall = driver && this.#diskWaits.describe(driver);
     const context = { where: driver?.hooks.describe(), reason, remedy, stall };
     if (message.type === 'abandoned')
       return { ...message, abandoned: message.abandoned.map((one) => ({ ...one, ...context })) };
@@ -587,32 +589,12 @@ export class ShardWorker {
       : message;
   }
 
-  /** Names the disk that holds up a call: this process's own, or that of a voter without which nothing commits. */
-  #describeDisks(driver: ShardDriver): string | undefined {
-    const voters = electorateOf(driver.raft.members.configuration);
-    const own = this.disk.shortage ?? this.#diskWait;
-    if (own)
-      return describeDiskWait(own, `in ${this.#setup.settings.dir}`, voters.length === 1 && driver.leads);
-    if (!this.#waitsForDisks(driver)) return undefined;
-    const peer = voters.map((id) => this.#network.connected.get(id)).find((voter) => voter?.report?.diskWait);
-    const wait = peer?.report?.diskWait;
-    return wait && describeDiskWait(wait, `of ${peer.name}`, voters.length === 1);
-  }
-
-  /** Whether every quorum of a shard includes a voter that is waiting for its disk (rule E10). */
-  #waitsForDisks({ raft }: ShardDriver): boolean {
-    const [self, { connected }] = [raft.status().id, this.#network];
-    const waitOf = (id: MemberId) => (id === self ? this.#diskWait : connected.get(id)?.report?.diskWait);
-    return quorumOf(raft.members.configuration, (id) => Number(waitOf(id) === undefined)) === 0;
-  }
-
   #finishMaintenance(now: number): void {
     this.driver(0)?.hooks.maintained();
     if (this.#budget.takeFastGrowth()) this.alarm.resetBackoff();
-    const before = this.#diskWait;
     this.disk.recordSyncs();
-    this.#diskWait = diskWaitOf(this.disk.shortage, this.disk.checkProgress(now));
-    if (this.#diskWait !== before) this.#network.changed?.();
+    this.#diskWaits.checkOwn(now);
+    for (const { driver } of this.#shards.values()) this.#diskWaits.checkSpace(driver);
   }
 
   #tick(maintains: boolean): void {
@@ -624,7 +606,7 @@ export class ShardWorker {
       if (maintains) for (const part of [upkeep, snapshots, members, versions]) part.tick();
       if (maintains && driver.isSettling) this.alarm.resetBackoff();
       const { wakeAt } = driver;
-      if (maintains || now >= wakeAt) driver.tick(driver.leads && this.#waitsForDisks(driver));
+      if (maintains || now >= wakeAt) driver.tick(driver.leads && this.#diskWaits.blockQuorum(driver));
       else this.alarm.set(wakeAt);
     }
     if (maintains) this.#finishMaintenance(now);

@@ -5,6 +5,7 @@
 
 import type { Duplex } from 'node:stream';
 import type { HoldfastError } from '../../base/errors.js';
+import { stopwatchMs } from '../../base/histogram.js';
 import { limits } from '../../base/limits.js';
 import { clearTimeout, setImmediate, setTimeout } from '../../base/timers.js';
 import { firstEvent } from '../../base/wait.js';
@@ -231,6 +232,7 @@ export class Connection implements ClientConnection {
     if (this.#ended) return;
     this.#events.onInput(piece.length);
     this.#parser.push(piece);
+    this.#dispatcher.stall.received(piece.length);
     this.#advance();
     if (this.inputBytes > 0) this.#events.checkInput();
   }
@@ -285,7 +287,8 @@ export class Connection implements ClientConnection {
     if (this.#isOutputFull && this.#socket.writableLength > 0) return true;
     // Requests that arrive behind a deferred one must start in the same turn as it. If they stayed in the socket, each
     // piece with a read and a write would wait for the commit of the previous piece.
-    return this.#mayAccept && (this.#deferred === undefined || this.inputBytes < READ_AHEAD_BYTES);
+    if (this.#mayAccept && (this.#deferred === undefined || this.inputBytes < READ_AHEAD_BYTES)) return true;
+    return this.#dispatcher.readsBacklog;
   }
 
   /** As in Redis, this ends the wait of a blocked client. Its later requests do not run. */
@@ -375,8 +378,10 @@ export class Connection implements ClientConnection {
     this.#replies.push(pending);
     this.#pendingCount += count;
     this.#requestBytes += requestBytes;
+    const startedAtMs = stopwatchMs();
     promise.then((value) => {
       pending.replies = Array.isArray(value) ? value : [value];
+      this.#dispatcher.stall.settled(pending.replies.at(-1) ?? '', startedAtMs);
       for (const reply of pending.replies) this.#waitingBytes += reply.length;
       this.#requestBytes -= requestBytes;
       pending.argv = unlessLarge(argv);

@@ -28,12 +28,15 @@ import { MessageBarrier } from './message-barrier.js';
 import { type MayStart, type Pipeline, Pipelines } from './pipeline.js';
 import { ReplyBudget } from './reply-budget.js';
 import { ShardOrder } from './shard-order.js';
+import { StallWatch } from './stall-watch.js';
 import { Supervisor } from './supervisor.js';
 import { TransactionQueue } from './transaction-queue.js';
 import { Waits } from './waits.js';
 import { WatchedKeys } from './watched-keys.js';
 
 const QUOTED_CHARACTERS_MAX = 128;
+/** The share of `resp.maxInputBytes` that a stalled connection reads ahead. The limit itself would disconnect it. */
+const BACKLOG_SHARE = 1 / 8;
 
 /** The gates, in the order of their checks. */
 const GATES: readonly Gate[] = [ACL_GATE, REDIRECT_GATE, DEBUGGER_GATE];
@@ -66,6 +69,7 @@ interface Parts {
 export class Dispatcher {
   /** Blocking commands that do not block the connection. */
   readonly waits = new Waits();
+  readonly stall: StallWatch;
   readonly #supervisor: Supervisor;
   readonly #pipelines: Pipelines;
   readonly #executor: EncodedExecutor;
@@ -90,6 +94,7 @@ export class Dispatcher {
 
   constructor(executor: EncodedExecutor, client: Client, server: ServerContext, parts?: Parts) {
     this.#executor = executor;
+    this.stall = new StallWatch(executor);
     this.#watched = new WatchedKeys(executor);
     this.#messageBarrier = new MessageBarrier(client, server);
     this.client = client;
@@ -129,6 +134,20 @@ export class Dispatcher {
     return this.#blocked !== undefined || this.client.blocking.isPaused;
   }
 
+  /** Whether the connection reads requests that cannot start yet, so that {@link stall} can fail them in time. */
+  get readsBacklog(): boolean {
+    if (!this.stall.isStalled || this.isAnonymous) return false;
+    return this.client.connection.inputBytes < BACKLOG_SHARE * this.server.clientSettings.get().maxInputBytes;
+  }
+
+  /**
+   * The error reply if the current request has waited too long to use the store. Commands such as `SELECT` and `MULTI`
+   * still run, because later requests depend on them.
+   */
+  get #overdueReply(): string | undefined {
+    return this.stall.replyIfOverdue(this.client.connection);
+  }
+
   /** Ends the waits and watches of a client that has disconnected. */
   leave(): void {
     this.client.stopListening();
@@ -152,7 +171,7 @@ export class Dispatcher {
   readonly startPipeline = (input: Buffer, start: number): Pipeline | undefined => {
     const isWaiting = this.#blocked !== undefined || this.#exclusive;
     if (isWaiting || this.#queue !== undefined || !this.#supervisor.isPlain) return undefined;
-    if (this.barrierReads > 0 && this.awaitsLease) return undefined;
+    if (this.#overdueReply !== undefined || (this.barrierReads > 0 && this.awaitsLease)) return undefined;
     if (!GATES.every((gate) => gate.isInPipelines || gate.isOpen(this.client, this.server))) return undefined;
     const pipeline = this.#pipelines.start(input, start, {
       inLog: this.logRequests,
@@ -243,6 +262,8 @@ export class Dispatcher {
       return this.#enqueue(this.#queue, argv, run);
     }
     if (!dispatch.includes('ordered')) return run(this.client, this.server);
+    // Commands such as `CONFIG SET` use the log.
+    if (this.#overdueReply !== undefined && flags.includes('admin')) return this.#overdueReply;
     if (this.logRequests > 0 || this.barrierReads > 0) return undefined;
     if (dispatch.includes('waits')) {
       return this.#waitFor(blockedCommand((signal) => run(this.client, this.server, signal)));
@@ -268,10 +289,7 @@ export class Dispatcher {
         this.#setQueue(undefined);
         return encode.OK;
       case 'WATCH':
-        if (this.#queue !== undefined) return encode.error('ERR WATCH inside MULTI is not allowed');
-        return this.#run([watchRequest('0', argv.slice(1))], true, () =>
-          this.#watched.add(argv.slice(1), this.client.database),
-        );
+        return this.#watch(argv.slice(1));
       case 'HOLDFAST.BLOCK':
         return this.#startWait(argv);
       case 'HOLDFAST.DB':
@@ -290,6 +308,14 @@ export class Dispatcher {
         if (this.client.user !== TRUSTED) this.client.user = undefined;
         return encode.status('RESET');
     }
+  }
+
+  #watch(keys: readonly Buffer[]): Dispatched {
+    if (this.#queue !== undefined) return encode.error('ERR WATCH inside MULTI is not allowed');
+    if (this.#overdueReply === undefined)
+      return this.#run([watchRequest('0', keys)], true, () => this.#watched.add(keys, this.client.database));
+    this.#watched.fail();
+    return this.#overdueReply;
   }
 
   #setQueue(queue: TransactionQueue | undefined): void {
@@ -330,6 +356,7 @@ export class Dispatcher {
       this.#setQueue(undefined);
       return encode.error('EXECABORT Transaction discarded because of previous errors.');
     }
+    if (this.#overdueReply !== undefined) return this.#refuseCommand('EXEC', this.#overdueReply);
     const writes = queue.writes || this.#watched.any;
     const requests = queue.requests.map((request) => this.#withCaller(request, writes));
     if (writes) this.noteWrites(requests);
@@ -364,6 +391,7 @@ export class Dispatcher {
   }
 
   #execute(argv: readonly Buffer[], command: CommandFact, database = this.client.database): Dispatched {
+    if (this.#overdueReply !== undefined) return this.#overdueReply;
     const { protocol } = this.client;
     if (command.write) this.noteWrites([{ argv, command }]);
     const wait = parseBlocking({ argv, command });
@@ -457,6 +485,11 @@ export class Dispatcher {
     writes: boolean,
     start: (strategy: ReadStrategy) => Encoded | Promise<Encoded>,
   ): Dispatched {
+    if (this.#executor.refuses?.(requests)) {
+      // A refused write has no effect, so it needs no place in the order. The log would refuse a read, too.
+      if (writes) return Promise.resolve(start('log')).catch(encode.failure);
+      if (this.logRequests > 0) return undefined;
+    }
     if (writes ? this.barrierReads > 0 : this.awaitsLease) return undefined;
     if (!this.#order.admits(requests)) return undefined;
     const strategy = this.logRequests > 0 ? 'log' : this.barrierReads > 0 ? 'barrier' : 'quickest';

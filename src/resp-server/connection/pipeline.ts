@@ -174,6 +174,8 @@ export class Pipelines {
   protected sendToLog(input: Buffer, state: Int32Array, pending: PendingCounts): Pipeline | undefined {
     const executor = this.executor;
     if (executor.batch === undefined || pending.atBarrier > 0) return undefined;
+    // The dispatcher refuses writes one by one. Encoding the rest of the input each time would take quadratic time.
+    if (executor.refuses?.([])) return undefined;
     const requests = executor.handle.encodePipeline(input, state, pending.hasNewRequest ? pending.inLog : 0);
     const count = state[PipelineState.count] ?? 0;
     const shard = state[PipelineState.shard] ?? 0;

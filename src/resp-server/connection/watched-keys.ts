@@ -51,6 +51,12 @@ export class WatchedKeys {
     });
   }
 
+  /** Records a `WATCH` that was refused without running. */
+  fail(): void {
+    this.#watcher ??= new Watcher();
+    this.#hasFailed = true;
+  }
+
   /** Ends all watches. */
   clear(): void {
     this.#watcher?.release((request) => this.#execute(request));

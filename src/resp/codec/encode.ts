@@ -91,7 +91,7 @@ export function verbatim(text: string, protocol: ReplyEncoding): string {
 
 /**
  * The codes that Redis clients receive instead of ours. Our code follows, so that {@link thrownBy} can restore it for a light
- * client. Redis clients repeat a request after each of these codes except `ERR`. If a write may still take effect, they must
+ * client. Redis clients may repeat a request after each of these codes except `ERR`. If a write may still take effect, they must
  * not repeat it, so they receive the original code instead, which they do not know.
  */
 const CODES: Readonly<Record<string, string>> = {
@@ -101,6 +101,7 @@ const CODES: Readonly<Record<string, string>> = {
   SESSION_EXPIRED: 'TRYAGAIN',
   TIMEOUT: 'TRYAGAIN',
   BUSY: 'TRYAGAIN',
+  DISK_FULL: 'MISCONF',
   NOT_FOUND: 'ERR',
   NOT_ALLOWED: 'ERR',
   INTERNAL: 'ERR',

@@ -22,7 +22,13 @@ export const BATCH_BYTES = 256 * 1024;
 /** Size of a key or a transaction. Its batch must fit into one argument. */
 export const REQUEST_BYTES_MAX = 480 * 1024 * 1024;
 const RETRY_MS = 100;
-const TEMPORARY: ReadonlySet<string> = new Set(['NO_QUORUM', 'TIMEOUT', 'BUSY', 'SESSION_EXPIRED']);
+const TEMPORARY: ReadonlySet<string> = new Set([
+  'NO_QUORUM',
+  'TIMEOUT',
+  'BUSY',
+  'SESSION_EXPIRED',
+  'DISK_FULL',
+]);
 
 /** The parts of a store that following needs. */
 export type ShardAccess = Pick<LocalData, 'keyspaces' | 'writeShard'>;

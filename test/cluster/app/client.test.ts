@@ -17,6 +17,7 @@ const open = () => {
     submit: (shard, _, chunk) =>
       posted.push({ type: 'requests', shard, count: chunk.count, requests: chunk.take() }),
     defer: setImmediate,
+    after: (delayMs, work) => setTimeout(work, delayMs),
     now: () => 0,
     // This process holds no read lease.
     waitAsLeaseholder: (_, id) => settle(client, [encodeOutcome('gone', id)]),
@@ -36,6 +37,17 @@ const encoded = (...argv: string[]): Uint8Array => {
 };
 
 describe('a client', () => {
+  it('sends nothing on a full disk, and paces a caller that retries without a pause', async () => {
+    const { client, posted } = open();
+    client.receive({ type: 'space', shard: 0, fullDisk: 'the disk is full' });
+    const errors: unknown[] = [];
+    for (const endMs = performance.now() + 200; performance.now() < endMs; )
+      await client.request(['DEL', 'k'], decodeText).catch((error) => errors.push(error));
+    expect(errors[0]).toMatchObject({ code: 'DISK_FULL', mayTakeEffect: false });
+    expect(errors.length).toBeLessThan(40);
+    expect(posted).toEqual([]);
+  });
+
   it('removes all bytes of a request that cannot be encoded', async () => {
     const { client, posted } = open();
     const noText = {

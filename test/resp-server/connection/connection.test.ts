@@ -6,6 +6,7 @@ import type { Encoded } from '../../../src/native/addon.js';
 import type { Dispatched } from '../../../src/resp-server/command.js';
 import { Connection } from '../../../src/resp-server/connection/connection.js';
 import type { Dispatcher } from '../../../src/resp-server/connection/dispatcher.js';
+import { StallWatch } from '../../../src/resp-server/connection/stall-watch.js';
 import { Waits } from '../../../src/resp-server/connection/waits.js';
 
 const KB = 1_000;
@@ -23,7 +24,13 @@ function setUp(...replies: readonly Dispatched[]) {
   });
   let taken = 0;
   const dispatch = () => replies[Math.min(taken++, replies.length - 1)];
-  const dispatcher = { dispatch, startPipeline() {}, leave() {}, waits: new Waits() };
+  const dispatcher = {
+    dispatch,
+    startPipeline() {},
+    leave() {},
+    waits: new Waits(),
+    stall: new StallWatch({}),
+  };
   const events = { onInput() {}, onOutput() {}, checkInput() {}, checkPush() {}, onClosed() {} };
   const connection = new Connection(socket, dispatcher as unknown as Dispatcher, events);
   return {

@@ -1,4 +1,4 @@
-/** Scenarios with full and hung disks (rules C20 and E10). */
+/** Scenarios with full and hung disks (rules C20, E10 and X7). */
 import { TIMERS } from '../../../src/raft/limits.js';
 import { STORED_WITHIN_MS } from '../checkers/stops.js';
 import { check } from '../checkers/violation.js';
@@ -63,8 +63,34 @@ function noWritableQuorum(processes: number, victimsOf: (byRole: Peer[]) => Peer
   });
 }
 
+/** Checks whether every process refuses a write, once the disks have met one and the reports have arrived. */
+async function checkRefusals(script: Script, peers: readonly Peer[], isExpected: boolean): Promise<void> {
+  await script.write(peers[0] as Peer, 1);
+  await script.wait(3_000);
+  for (const { id, process } of peers) {
+    const refuses = process?.clients[0]?.isOutOfSpace;
+    check(refuses === isExpected, 'refusals without space', () => `${id} refuses writes: ${refuses}`);
+  }
+}
+
+/** X7: the followers' disks fill one after the other, and then one of them has space again. */
+function fullMajority(): Partial<Swarm> {
+  return withDisks(3, async (script) => {
+    const peers = script.byRole;
+    const [, first, second] = peers as [Peer, Peer, Peer];
+    first.disk.trouble = 'full';
+    await checkRefusals(script, peers, false);
+    second.disk.trouble = 'full';
+    await checkRefusals(script, peers, true);
+    first.disk.trouble = undefined;
+    await checkRefusals(script, peers, false);
+    second.disk.trouble = undefined;
+  });
+}
+
 export const DISK_SCENARIOS = {
   fullFollower: oneBadDisk(1, 'full'),
+  fullMajority: fullMajority(),
   hungFollower: oneBadDisk(1, 'hung'),
   hungLeader: oneBadDisk(0, 'hung'),
   hungSoleVoter: noWritableQuorum(1, (all) => all),

@@ -1,19 +1,21 @@
 import { statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import type { StoreStatus } from 'holdfast';
-import { describe, expect, test } from 'vitest';
-import { limits } from '../../../src/base/limits.js';
+import { open, type StoreStatus } from 'holdfast';
+import { describe, expect, test, vi } from 'vitest';
+import { limits } from '../../../dist/base/limits.js';
+import { repliesOf } from '../../resp-server/raw-client.js';
 import { freePeers, temporaryDirectory } from '../../support/cluster.js';
 import { variants } from '../../support/effort.js';
 import { PeerProcess } from '../../support/processes.js';
 import { canMount, SmallDisk } from '../../support/small-disk.js';
 
+const PATIENT = { timeout: 20_000 };
 const value = 'x'.repeat(100_000);
 /** The unit in which a file system assigns space. */
 const BLOCK_BYTES = 4_096;
 
 describe.skipIf(!canMount)('a full disk (needs unshare)', { timeout: 60_000 }, () => {
-  test('delays writes but not reads in a store without peers', async () => {
+  test('refuses new writes, keeps the sent ones, and serves reads in a store without peers', async () => {
     await using disk = await SmallDisk.create();
     const { peer, dir } = disk;
     await peer.ask('open', { dir, timeoutMs: 4_000 });
@@ -25,11 +27,37 @@ describe.skipIf(!canMount)('a full disk (needs unshare)', { timeout: 60_000 }, (
     });
     expect(await peer.ask('leased', 'GET', 'k')).toBe('v');
     expect(await peer.ask('diskEvents')).toEqual([{ isFull: true, shortage: 'space' }]);
-    await peer.ask('begin', 'last', 'set', 'last', value);
+    await expect(peer.ask('call', 'SET', 'k', 'refused')).rejects.toMatchObject({ code: 'DISK_FULL' });
     disk.free();
-    await peer.ask('outcome', 'last');
+    await vi.waitFor(() => peer.ask('call', 'SET', 'last', value), PATIENT);
     expect(await peer.ask('call', 'MGET', 'k', 'late', 'last')).toEqual(['v', value, value]);
     expect(await peer.ask('diskEvents')).toEqual([{ isFull: true, shortage: 'space' }, { isFull: false }]);
+  });
+
+  test('lets Redis clients and standbys read between their refused writes', async () => {
+    await using disk = await SmallDisk.create();
+    const standby = disk.startPeer();
+    await using _ = { [Symbol.asyncDispose]: () => standby.kill() };
+    for (const peer of [disk.peer, standby])
+      await peer.ask('open', { dir: disk.dir, resp: { port: 0 }, timeoutMs: 2_000 });
+    const port = await disk.peer.ask<number>('respPort');
+    await using light = await open({ connect: `127.0.0.1:${port}` });
+    await light.set('k', 'v');
+    disk.fill();
+    await expect(standby.ask('call', 'SET', 'late', value)).rejects.toMatchObject({ code: 'TIMEOUT' });
+    await expect(standby.ask('call', 'DEL', 'k')).rejects.toMatchObject({ code: 'DISK_FULL' });
+
+    const refused = expect.stringMatching(/^-MISCONF .* the disk is full/);
+    const replies = await repliesOf(port, 'DEL k; EXISTS k; MULTI; DEL k; EXEC; EVAL return 0; EXISTS k');
+    expect(replies).toEqual([refused, ':1', '+OK', '+QUEUED', refused, refused, ':1', '+OK', '']);
+    expect(await Promise.allSettled([light.del('k'), light.get('k')])).toMatchObject([
+      { reason: { code: 'DISK_FULL', mayTakeEffect: false } },
+      { value: 'v' },
+    ]);
+
+    disk.free();
+    await vi.waitFor(() => Promise.all([light.incr('n'), standby.ask('call', 'INCR', 'n')]), PATIENT);
+    expect(await light.get('k')).toBe('v');
   });
 
   test.each(variants(['always'], ['everysec']))(

@@ -1,0 +1,48 @@
+/** Requests that wait for their turn while the store commits nothing. */
+import { createRedis } from 'holdfast/ioredis';
+import { Redis } from 'ioredis';
+import { expect, test, vi } from 'vitest';
+import { TestCluster } from '../../support/cluster.js';
+
+const TIMEOUT_MS = 1_500;
+const ROUNDS = 15;
+/** A few rounds exceed what a healthy connection reads ahead. */
+const VALUE = 'x'.repeat(60_000);
+
+/** Sends requests that have to wait for each other. Returns the error of each one. */
+async function sendBacklog(redis: Redis): Promise<string[]> {
+  const rounds = Array.from({ length: ROUNDS }, (_, round) => [
+    redis.set(`k${round}`, VALUE),
+    redis.dbsize(),
+    redis.eval('return 1', 0),
+    redis.config('SET', 'notify-keyspace-events', ''),
+    redis.get('k'),
+    redis.multi().incr('n').exec(),
+  ]);
+  const errors = rounds.flat().map((reply) => reply.then(String, ({ message }) => message));
+  await Promise.allSettled([redis.select(1), redis.watch('n')]);
+  return Promise.all(errors);
+}
+
+test('without a majority, a backlog fails after two timeouts, and never runs', {
+  timeout: 60_000,
+}, async () => {
+  const options = { durable: true, resp: { port: 0 }, timeoutMs: TIMEOUT_MS, closeTimeoutMs: 100 };
+  await using cluster = await TestCluster.open({ ...options, names: ['a', 'b'] });
+  const store = cluster.store('a');
+  const clients = [createRedis(store), new Redis(cluster.respAddress('a'))] as const;
+  using _ = { [Symbol.dispose]: () => clients[1].disconnect() };
+  await Promise.all(clients.map((redis) => redis.ping()));
+  await cluster.stop('b');
+
+  const [inProcess = [], onPort = []] = await Promise.all(clients.map(sendBacklog));
+  // The peer disconnects the port's client after 2 s without a leader, and the first resent request may start, too.
+  for (const error of [...inProcess.slice(2), ...onPort.slice(3)])
+    expect(error).toMatch(/^CLUSTERDOWN NO_QUORUM: earlier requests .* will not take effect$/);
+
+  await cluster.start('b');
+  await vi.waitFor(() => store.set('k', 'in database 0'), { timeout: 30_000 });
+  await expect(clients[0].multi().incr('n').exec()).rejects.toThrow('WATCH has failed');
+  for (const redis of clients) expect(await redis.get('k')).toBeNull();
+  expect(await store.exists(['n', 'k1', `k${ROUNDS - 1}`])).toBe(0);
+});
