@@ -101,6 +101,8 @@ export interface WorkerCalls {
    * otherwise to the reason why it is not.
    */
   leave(timeoutMs: number): Promise<UnsafeClose | undefined>;
+  /** Polled on close: samples the replacement of damaged files (rule S9). Empty once each has succeeded or failed. */
+  replaceDamage(isFirst: boolean): readonly Work[];
   /** Uploads the last writes to the archive on close (rule B8). Resolves to the reason if the upload is incomplete. */
   flush(timeoutMs: number, isLastCopy: boolean): Promise<string | undefined>;
   /** Faults the store because another thread has failed. */
@@ -326,6 +328,10 @@ export type WorkerEvent =
   | { readonly event: 'archiveWait'; readonly wait: ArchiveWait | undefined }
   /** During `open()`: the work of this process, followed by that of the processes that it may be waiting for. */
   | { readonly event: 'work'; readonly work: readonly Work[] }
+  /** A step that `open()` may be waiting for has failed, and will be retried. */
+  | { readonly event: 'retry'; readonly reason: string }
+  /** Why the active process cannot listen for its standbys, or undefined once it does. */
+  | { readonly event: 'socket'; readonly failure: string | undefined }
   /** `close()` has started waiting for a process that can take over the last copy of the data (rule C19). */
   | { readonly event: 'awaitsSuccessor' }
   /** The archive has newer data than the cluster. An open store then faults, while a pending `open()` retries. */
@@ -356,8 +362,8 @@ export type FromWorker =
   | { readonly type: 'ready'; readonly shard: ShardId }
   | { readonly type: 'event'; readonly event: WorkerEvent }
   | { readonly type: 'fault'; readonly failure: Failure }
-  /** The worker no longer uses the directory or the keyspaces, and is about to exit. */
-  | { readonly type: 'stopped' };
+  /** The worker no longer uses the directory or the keyspaces, and is about to exit. `damage` may prevent the next start. */
+  | { readonly type: 'stopped'; readonly damage?: string | undefined };
 
 /** Posts a message from a shard to the calling threads. */
 export type PostFromShard = (message: FromWorker) => void;

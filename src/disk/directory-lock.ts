@@ -26,8 +26,11 @@ const fileName = 'lock';
 /** The last line of the lock file. `openShared` helps only if the same thread has the lock. */
 const THREAD_NOTE = `thread ${threadId}\n`;
 
-/** Prefix of a lock file line: why the active process is waiting for the archive, its options (rule I7), or its RESP address. */
-const TOPICS = ['wait', 'options', 'resp'] as const;
+/**
+ * Prefix of a lock file line: why the active process is waiting for the archive, its options (rule I7), its RESP address, or
+ * why it cannot listen for standbys.
+ */
+const TOPICS = ['wait', 'options', 'resp', 'socket'] as const;
 type Topic = (typeof TOPICS)[number];
 
 /**

@@ -1,7 +1,9 @@
 import { randomUUID } from 'node:crypto';
-import { readdirSync } from 'node:fs';
+import { closeSync, existsSync, readdirSync, readSync, type Stats, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { removeLeftover } from '../platform/files.js';
+import { attempt } from '../base/attempt.js';
+import { isSameFile, removeLeftover } from '../platform/files.js';
+import { openPrivateSync } from '../platform/private-files.js';
 import type { EntryId } from '../raft/types.js';
 import { fileError, makeDirectory } from './durable-file.js';
 
@@ -14,6 +16,11 @@ export interface SnapshotFile {
 const published = /^snapshot-([0-9]{1,16})-([0-9]{1,16})\.rdb$/;
 /** A draft, or the temporary file that replaces it once it is complete. */
 const leftOver = /^snapshot-[0-9]{1,16}-[0-9]{1,16}\.rdb\.[0-9]+\.tmp(\.[0-9a-zA-Z-]{36}\.tmp)?$/;
+
+/** Exists while the snapshot may be damaged, to tell the next active process. It is empty, so it fits on a full disk. */
+const SUSPECT_FILE = 'snapshot-suspect';
+/** An RDB file ends with this opcode and a checksum of eight bytes. */
+const TRAILER = { opcode: 0xff, bytes: 9 } as const;
 
 /** Returns the path of the published snapshot with this entry id, in the directory of a shard. */
 export function snapshotPath(dir: string, { index, term }: EntryId): string {
@@ -42,16 +49,31 @@ function describe(dir: string, name: string): SnapshotFile[] {
   return [{ path: join(dir, name), entryId: { index: Number(index), term: Number(term) } }];
 }
 
+function hasTrailer(path: string, size: number): boolean {
+  if (size < TRAILER.bytes) return false;
+  const [fd, byte] = [openPrivateSync(path, 'r'), Buffer.alloc(1)];
+  try {
+    readSync(fd, byte, 0, 1, size - TRAILER.bytes);
+    return byte[0] === TRAILER.opcode;
+  } finally {
+    closeSync(fd);
+  }
+}
+
 /**
  * The names of the snapshot files of one shard (rule S2). `SnapshotStore` writes a snapshot to a draft, and renames it when
  * it is durable, so a crash never damages the newest snapshot.
  */
 export class SnapshotFiles {
   readonly #dir: string;
+  readonly #dirStats: Stats;
   #drafts = 0;
+  /** The snapshot file as it was when this process wrote, verified or first saw it. */
+  #known: { readonly path: string; readonly stats: Stats } | undefined;
 
   private constructor(dir: string) {
     this.#dir = dir;
+    this.#dirStats = statSync(dir);
   }
 
   /**
@@ -62,10 +84,10 @@ export class SnapshotFiles {
     makeDirectory(dir);
     try {
       for (const name of readdirSync(dir)) if (leftOver.test(name)) removeLeftover(join(dir, name));
+      return new SnapshotFiles(dir);
     } catch (error) {
       throw fileError('open', dir, error);
     }
-    return new SnapshotFiles(dir);
   }
 
   /** Returns all snapshots, the newest first. */
@@ -85,5 +107,36 @@ export class SnapshotFiles {
   /** Returns the path of the published snapshot with this entry id. */
   path(entryId: EntryId): string {
     return snapshotPath(this.#dir, entryId);
+  }
+
+  /** False if the directory was moved, deleted or replaced. A repair could then overwrite another store's files. */
+  get isInPlace(): boolean {
+    return attempt(() => isSameFile(statSync(this.#dir), this.#dirStats)) === true;
+  }
+
+  /** Returns why a snapshot may be damaged, without reading its keys. A failed lookup proves nothing (rule S9). */
+  signOfDamage(entryId: EntryId): { reason: string; isCertain: boolean } | undefined {
+    const path = this.path(entryId);
+    const sign = (text: string, isCertain: boolean) => ({ reason: `${path} ${text}`, isCertain });
+    return attempt(() => {
+      const stats = statSync(path, { throwIfNoEntry: false });
+      if (stats === undefined) return sign('is missing', true);
+      if (this.#known?.path !== path) this.#known = { path, stats };
+      const { size, mtimeMs } = this.#known.stats;
+      if (stats.size < size || !hasTrailer(path, stats.size)) return sign('is truncated', true);
+      if (stats.size !== size || stats.mtimeMs !== mtimeMs) return sign('was modified', false);
+      return existsSync(join(this.#dir, SUSPECT_FILE)) ? sign('is marked as suspect', false) : undefined;
+    });
+  }
+
+  markSuspect(): void {
+    attempt(() => closeSync(openPrivateSync(join(this.#dir, SUSPECT_FILE), 'w')));
+  }
+
+  /** Called when the snapshot that the log refers to has just been written or verified. */
+  markIntact(entryId: EntryId): void {
+    const path = this.path(entryId);
+    this.#known = attempt(() => ({ path, stats: statSync(path) }));
+    attempt(() => removeLeftover(join(this.#dir, SUSPECT_FILE)));
   }
 }

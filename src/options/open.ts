@@ -200,7 +200,8 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   /**
    * Milliseconds that `close` may spend handing off this peer's vote before it emits `unsafeClose` and closes anyway.
    * With unnamed peers and no `dir`, the last voter also waits this long for a successor to copy the data; with
-   * `backup` or on a loopback address, it waits only if you set this option explicitly. Default: 10,000.
+   * `backup` or on a loopback address, it waits only if you set this option explicitly. Replacing a damaged file
+   * may take longer, as long as that makes progress. Default: 10,000.
    */
   closeTimeoutMs?: Duration | undefined;
   /**

@@ -65,7 +65,7 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
   },
   snapshotFailed: ({ shard, code, message }) =>
     code === 'CORRUPT'
-      ? `A log file of shard ${shard} cannot be read: ${message}`
+      ? `A file of shard ${shard} cannot be read: ${message}`
       : `A snapshot of shard ${shard} has failed: ${message}`,
   scriptStopped: ({ message }) => message,
   slowEntry: ({ shard, index }) => `Writes to shard ${shard} are waiting for the slow log entry ${index}`,

@@ -87,8 +87,8 @@ export interface StoreEvents {
   voters: [{ readonly voters: readonly string[]; readonly members: readonly string[] }];
   /**
    * `close()` could not hand off this peer's vote (so the cluster may have no majority), discarded the last copy of the
-   * data in a cluster of unnamed peers, or could not upload the final writes to the archive. If there is no listener or
-   * `logger`, this becomes a `HOLDFAST_UNSAFE_CLOSE` process warning.
+   * data in a cluster of unnamed peers, could not upload the final writes to the archive, or could not replace a damaged
+   * file. If there is no listener or `logger`, this becomes a `HOLDFAST_UNSAFE_CLOSE` process warning.
    */
   unsafeClose: [{ readonly message: string }];
   /**
@@ -201,8 +201,9 @@ export interface StoreEvents {
     },
   ];
   /**
-   * A shard snapshot could not be written, for example because the disk is full. The store continues with a longer log,
-   * and retries after 10 s. With the code `CORRUPT`, a log file could not be read back, and a snapshot is replacing it.
+   * A shard snapshot could not be written or received, for example because the disk is full. The store continues, and
+   * retries. With the code `CORRUPT`, a snapshot or log file is damaged, and a new snapshot is replacing it. If there is no
+   * listener or `logger`, that becomes a `HOLDFAST_DAMAGED_FILE` process warning.
    */
   snapshotFailed: [{ readonly shard: number; readonly code: string; readonly message: string }];
   /**

@@ -158,6 +158,12 @@ export const PROBLEMS = {
   SnapshotFailed: {
     severity: 'warning',
     *find(facts) {
+      const remedy =
+        'Keep the store running until a new snapshot has replaced the file, or it may not open again. If this persists, free disk space, or copy the data elsewhere with store.save().';
+      for (const { name, shards } of statusesOf(facts)) {
+        const damage = shards.flatMap((one) => one.damage ?? []).join('; ');
+        if (damage !== '') yield [`A file of ${name} is damaged`, `${remedy} Reason: ${damage}.`];
+      }
       const failing = statusesOf(facts).filter(({ shards }) => shards.some((one) => one.snapshots?.failures));
       const detail = 'The log grows until a snapshot succeeds. The snapshotFailed event has the reason.';
       if (failing.length > 0) yield [`Snapshots are failing on ${namesOf(failing)}`, detail];

@@ -5,6 +5,7 @@ export const STEPS = {
   read: { text: 'reading the log', isBytes: true },
   load: { text: 'loading the snapshot', isBytes: true },
   restore: { text: 'restoring the archive', isBytes: true },
+  verify: { text: 'verifying the snapshot', isBytes: true },
   save: { text: 'preparing a snapshot', isBytes: false },
   copy: { text: 'copying the data', isBytes: true },
   replay: { text: 'replaying the log', isBytes: false },

@@ -76,6 +76,8 @@ export interface ShardStatus extends ShardPlacement {
   readonly isCompacting?: boolean;
   /** The snapshots that this peer has taken. Absent in a store without a log. */
   readonly snapshots?: SnapshotCounts | undefined;
+  /** What is wrong with a snapshot or log file of this shard, until a new snapshot has replaced it. */
+  readonly damage?: string | undefined;
   /**
    * Index of the last entry that each follower has stored, by name. The leader reports it to the other peers twice a
    * second. Absent in a store without a log.

@@ -100,6 +100,10 @@ const CASES: Record<string, () => [Change, ...Change[]]> = {
       view: { shards: [{ shard: 0, leader: undefined, term: 2, peers: [] }] },
     },
   ],
+  'SnapshotFailed: A file of b is damaged': () => [
+    reportedByB(({ shards }) => ({ shards: shards.map((shard) => ({ ...shard, damage: 'it is missing' })) })),
+    snapshots(0),
+  ],
   'SnapshotFailed: Snapshots are failing on b': () => [snapshots(1), snapshots(0)],
   'BackupFailing: Uploads to the archive are failing on b': () => [
     uploads({ code: 'IO', message: 'away' }),

@@ -52,6 +52,10 @@ export class Disk {
   trouble: DiskTrouble | undefined;
   /** The number of writes so far. */
   writes = 0;
+  /** How often a snapshot file was verified. */
+  checks = 0;
+  /** Whether a test has damaged a file, so that reports of damage are expected. */
+  isDamaged = false;
   /** How many extra seconds it takes to load or save a snapshot file. */
   snapshotSeconds = 0;
   /** Called with each snapshot file just before it is loaded. */

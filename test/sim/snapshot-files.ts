@@ -1,6 +1,18 @@
-import { closeSync, fstatSync, fsyncSync, openSync, readSync, renameSync, rmSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  fstatSync,
+  fsyncSync,
+  openSync,
+  readFileSync,
+  readSync,
+  renameSync,
+  rmSync,
+  writeSync,
+} from 'node:fs';
+import { dirname } from 'node:path';
 import type { OpenFile, SnapshotIo } from '../../src/cluster/shard/platform.js';
 import { type NativeJob, type NativeSnapshot, native } from '../../src/native/addon.js';
+import { step } from '../../src/rdb/corrupt.js';
 import type { saveSnapshot, Watched } from '../../src/rdb/index.js';
 import type { SnapshotToSave } from '../../src/rdb/save.js';
 import type { LoadStream, SaveStream } from '../../src/rdb/streams.js';
@@ -74,6 +86,14 @@ export class VirtualSnapshotFiles implements SnapshotIo {
       return resultOf(native.loadJob(keyspace, path), path);
     });
   }
+
+  readonly check = (path: string): Promise<void> => {
+    return this.#work(0, () => {
+      this.#disk.checks++;
+      const tool = new native.RdbCheck(dirname(path));
+      step(path, tool, () => [tool.push(readFileSync(path)), tool.finish()]);
+    });
+  };
 
   async #crawl(onProgress: Watched['onProgress']): Promise<void> {
     const { snapshotSeconds } = this.#disk;

@@ -1,8 +1,10 @@
-/** Starts that take much longer than `openTimeoutMs`, and what they load (rules S4, S7 and S8). */
-import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
+/** Starts that take much longer than `openTimeoutMs`, and what they load (rules S4, and S7 to S9). */
+import { readFileSync, rmSync, truncateSync, utimesSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Attempt } from '../../src/cluster/members/repair.js';
 import { openingPids } from '../../src/cluster/sharing/presence.js';
+import { shardDirectory } from '../../src/disk/identity.js';
+import { listSnapshots } from '../../src/disk/snapshot-files.js';
 import type { Done, MemberRequest } from '../../src/engine/member-requests.js';
 import { recoverOn } from '../../src/engine/members.js';
 import { ProgressWatch } from '../../src/status/progress.js';
@@ -53,7 +55,16 @@ async function cluster(swarm: Partial<Swarm> = {}) {
     return world.peer(2);
   };
   const standbyOf = (peer: Peer) => (world.sharing as Sharing).startStandby(peer);
-  return { world, stage, a, kill, restart, finish, outdated, standbyOf };
+  /** Resolves to the warning of `close()`. */
+  const close = async ({ process }: Peer) => {
+    let warning: string | undefined = 'pending';
+    void process?.close().then((text) => {
+      warning = text;
+    });
+    await stage.wait(60_000, () => warning !== 'pending');
+    return warning;
+  };
+  return { world, stage, a, close, kill, restart, finish, outdated, standbyOf };
 }
 
 const openedAfter = (reason: RegExp) => ({ outcome: 'open', reasons: expect.stringMatching(reason) });
@@ -144,7 +155,9 @@ describe('a returning peer', UNTIMED, () => {
       };
       const first = restart(b);
       expect((await finish(first)).outcome).toBe('abandoned');
-      expect((await finish(restart(b, first.nextAttempt))).outcome).toBe('open');
+      const second = restart(b, first.nextAttempt);
+      expect(second.engine.reasonOfWaiting()).toContain('Last failure: ');
+      expect((await finish(second)).outcome).toBe('open');
       expect([hadKeys, lengthIn(b.process)]).toEqual([[false, true], 60]);
     },
   );
@@ -168,6 +181,156 @@ describe('a returning peer', UNTIMED, () => {
     const { world } = await cluster({ ...COPIES, partialMode: { ...COPIES.partialMode, copies: 2 } });
     const unready = world.peers.map((peer) => peer.driver(1)?.hooks).filter((hooks) => !hooks?.isReady);
     expect(unready.map((hooks) => hooks?.mayDropStaleKeys)).toEqual([false]);
+  });
+});
+
+const flip = (path: string) => writeFileSync(path, readFileSync(path).fill('!', 700, 706));
+const DAMAGES = { flip, truncate: (path: string) => truncateSync(path, 20), remove: rmSync };
+const statusOf = ({ process }: Peer, shard = 0) => process?.worker.openedStatus([])?.shards[shard];
+const snapshotOf = ({ disk }: Peer) => listSnapshots(shardDirectory(disk.dir, 0))[0]?.path as string;
+
+/** Applies `how` to the snapshot of `peer`. Returns the reports of damage that follow. */
+function damage(peer: Peer, how: (path: string) => void): string[] {
+  const reports: string[] = [];
+  peer.disk.isDamaged = true;
+  peer.process?.store.on(
+    'snapshotFailed',
+    ({ code, message }) => code === 'CORRUPT' && reports.push(message),
+  );
+  how(snapshotOf(peer));
+  return reports;
+}
+
+/** Makes the snapshot of `peer` cover its whole log. */
+async function compact(stage: Stage, { process }: Peer): Promise<void> {
+  process?.enter('io', () => process.worker.application({ type: 'compact', shard: 0 }));
+  await stage.wait(500);
+}
+
+describe('a damaged snapshot', UNTIMED, () => {
+  it.each(Object.entries(DAMAGES))('is replaced when an idle store closes (%s)', async (_, how) => {
+    const { stage, a, close, restart, finish } = await cluster({ peers: 1 });
+    await compact(stage, a);
+    const [path, reports] = [snapshotOf(a), damage(a, how)];
+    expect([await close(a), reports, snapshotOf(a)]).toEqual([
+      undefined,
+      [expect.stringContaining(path)],
+      path,
+    ]);
+    expect([(await finish(restart(a))).outcome, lengthIn(a.process)]).toEqual(['open', 30]);
+  });
+
+  it('keeps close() waiting while its replacement makes progress', async () => {
+    const { a, close } = await cluster({ peers: 1 });
+    damage(a, rmSync);
+    a.disk.snapshotSeconds = 40;
+    expect([await close(a), typeof snapshotOf(a)]).toEqual([undefined, 'string']);
+  });
+
+  it.each([{}, COPIES])('is replaced when only a returning peer can tell (%#)', async (swarm) => {
+    const { stage, a, restart, finish, outdated } = await cluster(swarm);
+    const b = await outdated();
+    // The leader gets to know the file with this modification time, which the damage keeps.
+    const backdate = () => utimesSync(snapshotOf(a), 1, 1);
+    backdate();
+    a.run(0, () => a.process?.worker.replaceDamage(true));
+    await stage.wait(11_000);
+    const reports = damage(a, flip);
+    backdate();
+    const { outcome } = await finish(restart(b, { timeoutMs: 3_000, keepsStaleKeys: true }));
+    expect([outcome, reports.length, lengthIn(b.process)]).toEqual(['open', 1, 60]);
+  });
+
+  it('is replaced by a follower whose standby cannot load it', async () => {
+    const { world, stage, finish, standbyOf } = await cluster(SHARED);
+    const b = world.peer(2);
+    await compact(stage, b);
+    const reports = damage(b, flip);
+    await finish(standbyOf(b));
+    await stage.wait(500);
+    expect([reports.length, statusOf(b)?.damage]).toEqual([1, undefined]);
+  });
+
+  it.each([DAMAGES.truncate, DAMAGES.remove])('is replaced after a promotion (%#)', async (how) => {
+    const { stage, a, kill, restart, finish, standbyOf } = await cluster({ peers: 1, ...SHARED });
+    await finish(standbyOf(a));
+    damage(a, how);
+    kill(a);
+    await stage.wait(2_000);
+    expect([(await finish(restart(a))).outcome, lengthIn(a.process)]).toEqual(['open', 30]);
+  });
+
+  it('on a full disk is named by the status, a start and close(), and replaced by the next process', async () => {
+    const { world, stage, a, close, kill, restart, finish, standbyOf } = await cluster({
+      peers: 1,
+      ...SHARED,
+    });
+    await finish(standbyOf(a));
+    damage(a, flip);
+    a.disk.trouble = 'full';
+    const late = restart(world.join('new'));
+    await finish(late);
+    await expect(late.opened).rejects.toThrow(/Last failure: .*cannot take a snapshot \(no space/);
+    expect(statusOf(a)?.damage).toContain(snapshotOf(a));
+    expect(await close(a)).toMatch(/may not open again: .*snapshot-.*no space/);
+    a.disk.trouble = undefined;
+    kill(a);
+    await stage.wait(2_000);
+    expect([(await finish(restart(a))).outcome, lengthIn(a.process)]).toEqual(['open', 30]);
+  });
+});
+
+it('close() finishes replacing a damaged log file', UNTIMED, async () => {
+  const { world, stage, a, close, restart, finish } = await cluster({
+    peers: 1,
+    snapshotLogBytes: 1e9,
+    limits: { memoryBytesMax: 1_000 },
+  });
+  const reports = damage(a, () => flip(`${shardDirectory(a.disk.dir, 0)}/0000000000000001.log`));
+  a.disk.snapshotSeconds = 5;
+  restart(world.join('new'));
+  await stage.wait(3_000, () => reports.length > 0);
+  expect([reports.length, await close(a), (await finish(restart(a))).outcome]).toEqual([
+    1,
+    undefined,
+    'open',
+  ]);
+});
+
+describe('a receiver with its own trouble', UNTIMED, () => {
+  it('gives the reason, and makes the leader verify rarely and rewrite nothing', async () => {
+    const { world, stage, a, restart, finish } = await cluster({ peers: 1 });
+    world.openTimeoutMs = 20_000;
+    const [before, added] = [statusOf(a)?.snapshots?.count, world.join('new')];
+    const process = restart(added);
+    added.disk.onLoad = () => expect.fail('no memory');
+    await stage.wait(2_000);
+    const reply = a.process?.engine.changeMembers({ action: 'promote', name: 'new' });
+    expect((await finish(process)).reasons).toMatch(/Last failure: .*no memory/);
+    await expect(process.opened).rejects.toThrow('no memory');
+    expect(await reply).toHaveProperty('reason', expect.stringContaining('no memory'));
+    expect([statusOf(a)?.snapshots?.count, a.disk.checks]).toEqual([before, expect.toBeOneOf([2, 3])]);
+  });
+
+  it('gets no fresh snapshot for each attempt to copy a shard that it has dropped', async () => {
+    const { world, stage } = await cluster({
+      ...COPIES,
+      snapshotLogBytes: 1e9,
+      partialMode: { ...COPIES.partialMode, copies: 2 },
+    });
+    const nonHost = world.peers.find((peer) => !peer.votes(1)) as Peer;
+    const borrow = (change: 1 | -1) =>
+      nonHost.process?.engine.peer.worker.post({ type: 'borrow', shard: 1, change });
+    borrow(1);
+    await stage.wait(1_000);
+    borrow(-1);
+    await stage.wait(60_000, () => Boolean(statusOf(nonHost, 1)?.snapshotIndex));
+    let loads = 0;
+    nonHost.disk.onLoad = () => expect.fail(`load ${++loads} fails`);
+    borrow(1);
+    const leader = world.leader(1) as Peer;
+    await stage.write(leader, 150, 1, 1);
+    expect([loads > 2, statusOf(leader, 1)?.snapshots?.count]).toEqual([true, 1]);
   });
 });
 
@@ -265,10 +428,9 @@ describe('a standby', UNTIMED, () => {
   it("of a follower loads that one's file if it is newer than the leader's", async () => {
     const { world, stage, a, finish, standbyOf } = await cluster(SHARED);
     const b = world.peer(2);
-    for (const { process } of [a, b]) {
+    for (const peer of [a, b]) {
       await stage.write(a, 1);
-      process?.enter('io', () => process.worker.application({ type: 'compact', shard: 0 }));
-      await stage.wait(500);
+      await compact(stage, peer);
     }
     let loads = 0;
     b.disk.onLoad = () => loads++;

@@ -408,7 +408,7 @@ export class World {
   event(peer: Peer, event: WorkerEvent): void {
     if (event.event !== 'role' && this.archive === undefined)
       this.trace(() => `${peer.id} reports ${JSON.stringify(event)}`);
-    if (event.event === 'snapshotFailed')
+    if (event.event === 'snapshotFailed' && !peer.disk.isDamaged)
       check(event.code !== 'CORRUPT', 'readable log', () => event.message);
     if (peer.isNeighbour) return;
     this.archive?.event(peer, event);

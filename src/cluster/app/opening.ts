@@ -1,6 +1,7 @@
 import { HoldfastError } from '../../base/errors.js';
 import { deferred, untilAborted } from '../../base/wait.js';
 import type { CheckedOptions } from '../../options/open.js';
+import { describeEvent } from '../../status/event-texts.js';
 import type { StoreEvents } from '../../status/events.js';
 import { reasonOfWaiting } from '../../status/opening.js';
 import type { AwaitedShard } from '../../status/partial.js';
@@ -22,6 +23,13 @@ const WAITING_EVERY_MS = 5_000;
 /** How often to check whether an opening process has lost all voters. Two positive checks in a row restart `open()`. */
 const ORPHANED_MS = 2_000;
 
+/** Returns the reason if `event` reports a failure that is being retried. */
+function retriedFailureOf(event: WorkerEvent): string | undefined {
+  if (event.event === 'retry') return event.reason;
+  if (event.event === 'snapshotFailed' || event.event === 'directoryFailed') return event.message;
+  return event.event === 'disk' && event.isFull ? describeEvent('disk', event) : undefined;
+}
+
 /**
  * One attempt by `open()` to start a {@link Peer}. Enforces the timeout, reports what `open()` is waiting for, and
  * decides when to abandon the attempt.
@@ -42,6 +50,8 @@ export class Opening {
   #refusal: StoreEvents['refused'][0] | undefined;
   /** The work of this process, followed by that of the processes that it may be waiting for. */
   #allWork: readonly Work[] = [];
+  /** Why the last step that had to be retried has failed, in this attempt or the previous one. */
+  #lastFailure: string | undefined;
   #listWait: ListWait | undefined;
   #archiveWait: ArchiveWait | undefined;
   /** The final `restore` event of each shard that this process has restored. */
@@ -60,6 +70,7 @@ export class Opening {
   ) {
     this.#options = options;
     this.#attempt = attempt;
+    this.#lastFailure = attempt.lastFailure;
     this.peer = peer;
     this.#quorum = quorum;
     this.#reporter = reporter;
@@ -83,7 +94,8 @@ export class Opening {
     // reconnect.
     let wasOrphaned = false;
     const stopWatching = repeat(clock, ORPHANED_MS, () => {
-      if (wasOrphaned && this.#isOrphaned) this.abandon();
+      if (wasOrphaned && this.#isOrphaned)
+        this.abandon('all voters disconnected before this peer had the data');
       wasOrphaned = this.#isOrphaned;
     });
     this.peer
@@ -120,17 +132,18 @@ export class Opening {
   }
 
   /** Abandons this attempt, so that `open()` retries with the remaining time. Has no effect once the store is open. */
-  abandon(): void {
-    if (this.#timer !== undefined) this.#outcome.reject(new OrphanedError(this.#timer.leftMs));
+  abandon(reason: string): void {
+    if (this.#timer !== undefined) this.#outcome.reject(new OrphanedError(reason, this.#timer.leftMs));
   }
 
   /** Updates the reasons for waiting from an event of the worker. */
   observe(event: WorkerEvent): void {
+    this.#lastFailure = retriedFailureOf(event) ?? this.#lastFailure;
     if (event.event === 'refused') this.#refusal = { ...event, message: `${event.code}: ${event.message}` };
     else if (event.event === 'restore' && event.isDone) this.#restored.push(event);
     else if (event.event === 'outdated') {
       this.isOutdated = true;
-      this.abandon();
+      this.abandon('the archive had newer data than the cluster');
     } else if (event.event === 'listWait') this.#listWait = event.wait;
     else if (event.event === 'archiveWait') this.#archiveWait = event.wait;
     else if (event.event === 'work') this.#allWork = event.work;
@@ -178,6 +191,11 @@ export class Opening {
   }
 
   reasonOfWaiting(): string {
+    const reason = this.#currentReason();
+    return this.#lastFailure === undefined ? reason : `${reason}. Last failure: ${this.#lastFailure}`;
+  }
+
+  #currentReason(): string {
     if (this.peer.reasonOfWaiting !== undefined) return this.peer.reasonOfWaiting;
     const { work } = this;
     if (this.#archiveWait !== undefined) {

@@ -89,7 +89,8 @@ export class PeerEngine implements Engine, Cluster {
           message: `${text}. A restore would miss them`,
         });
       },
-      onAbandoned: () => this.opening.abandon(),
+      onDamageLeft: (damage) => this.#warnOfDamage(damage),
+      onAbandoned: (reason) => this.opening.abandon(reason),
       onFault: (error) => {
         this.quorum.stop();
         this.#blockedClients.refuse(error);
@@ -329,6 +330,13 @@ export class PeerEngine implements Engine, Cluster {
     else this.reporter.deliver('unsafeClose', { message });
   }
 
+  #warnOfDamage(damage: string): void {
+    const remedy =
+      'Keep any standby or other peer running, because it has the data. Otherwise you may need a backup';
+    const message = `peer ${this.options.self.name} has closed, but ${this.dir} may not open again: ${damage}. ${remedy}`;
+    this.reporter.warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', { message });
+  }
+
   #describeUnsafeClose({ reason, isLastCopy }: UnsafeClose): string {
     if (isLastCopy) {
       const { isDiscovered, closeTimeoutMs } = this.options;
@@ -371,6 +379,8 @@ export class PeerEngine implements Engine, Cluster {
         });
         break;
       case 'work':
+      case 'retry':
+      case 'socket':
       case 'listWait':
       case 'archiveWait':
       case 'outdated':

@@ -12,6 +12,7 @@ import type { StoredIdentity } from '../../disk/identity.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import { type CheckedOptions, workerSettingsOf } from '../../options/open.js';
 import type { MemberId } from '../../raft/types.js';
+import { ProgressWatch } from '../../status/progress.js';
 import type { StoreStatus } from '../../status/status.js';
 import type { Clock } from '../clock.js';
 import { serveListPeers } from '../discovery/function-reader.js';
@@ -61,8 +62,10 @@ export interface PeerDeps {
   readonly onUnsafeClose: (unsafe: UnsafeClose) => void;
   /** Called if `close()` could not upload the last writes to the archive. */
   readonly onNotUploaded: (reason: string) => void;
+  /** Called if `close()` leaves a damaged file in the directory. */
+  readonly onDamageLeft: (damage: string) => void;
   /** Restarts `open()`: another process has held the directory lock, so this attempt's view of the files is stale. */
-  readonly onAbandoned: () => void;
+  readonly onAbandoned: (reason: string) => void;
   /** The store is faulted, and all pending calls are rejected. */
   readonly onFault: (error: HoldfastError) => void;
 }
@@ -145,7 +148,8 @@ export class Peer {
         return { name: 'active' };
       }
       // The active process may repair the files. Restart `open()` to check again, or this process could later discard them.
-      if (this.#deps.lostData) return void this.#deps.onAbandoned();
+      if (this.#deps.lostData)
+        return void this.#deps.onAbandoned('another process took the directory before its repair');
       const found = directory.findActive(activeWait);
       if (typeof found !== 'string') return { name: 'joining', standby: this.#newStandby(directory, found) };
       this.state.setRole({ name: 'entering', reason: found });
@@ -216,7 +220,7 @@ export class Peer {
         // The lock became free before this process had the data. It must start again, and load the directory itself.
         this.#become({ name: 'withdrawn', standby });
         standby.directory.release();
-        this.#deps.onAbandoned();
+        this.#deps.onAbandoned('the active process stopped before this one had the data');
       }
     } catch (error) {
       standby.directory.release();
@@ -261,7 +265,7 @@ export class Peer {
       this.#fault(failure);
       return;
     }
-    const isNews = standby.decline(failure.code);
+    const isNews = standby.decline(failure);
     this.#become({ name: 'standby', standby });
     if (isNews) this.#event({ event: 'directoryFailed', ...failure });
   }
@@ -327,6 +331,7 @@ export class Peer {
     const drained = this.worker.call('drain').then(() => this.worker.deferredReads.drain());
     await within(drained, limits.closeDrainMs, { clock: this.clock }).catch(() => {});
     const notPromoted = await this.#settleRole();
+    await this.#replaceDamage();
     const deadlineMs = this.clock.now() + this.#options.closeTimeoutMs;
     const unsafe = this.isStandby ? notPromoted : await this.#leave();
     const { isLastCopy = false } = unsafe ?? {};
@@ -353,7 +358,27 @@ export class Peer {
     await state.switching;
     this.#withdraw();
     const reason = `it is the last process in ${this.#options.dir}, but could not become the active process`;
-    return hasFailed ? { reason } : undefined;
+    const cause = state.standby?.declinedWith;
+    return hasFailed ? { reason: cause ? `${reason} (${cause.message})` : reason } : undefined;
+  }
+
+  /**
+   * Waits until damaged files are replaced (rule S9). Memory may hold the only good copy, so `closeTimeoutMs` limits only the
+   * time without progress.
+   */
+  async #replaceDamage(): Promise<void> {
+    if (!this.directory?.isLocked || this.id === 0) return;
+    const [{ clock }, { closeTimeoutMs }, watch] = [this, this.#options, new ProgressWatch()];
+    for (
+      let isFirst = true, sinceMs = clock.now();
+      clock.now() - sinceMs <= closeTimeoutMs;
+      isFirst = false
+    ) {
+      const work = await this.threads.unlessHung(this.worker.call('replaceDamage', isFirst), 0);
+      if (typeof work !== 'object' || work.length === 0) return;
+      if (watch.advancing(work).length > 0) sinceMs = clock.now();
+      await delay(clock, POLL_MS);
+    }
   }
 
   #withdraw(): void {
@@ -430,6 +455,7 @@ export class Peer {
     if (notice.type === 'bootstrapped') this.id = notice.self;
     else if (notice.type === 'event') this.#event(notice.event);
     else if (notice.type === 'fault') this.#fault(notice.failure);
+    else if (notice.type === 'stopped' && notice.damage) this.#deps.onDamageLeft(notice.damage);
     else if (notice.type === 'ready') {
       this.shards.ready.add(notice.shard);
       if (this.shards.isReady) this.#caughtUp.resolve();
@@ -442,6 +468,7 @@ export class Peer {
     if (event.event === 'disk') this.#isDiskFull = event.isFull;
     if (event.event === 'disk' && event.isFull) this.#limitSwitch();
     if (event.event === 'archiveWait') this.directory?.tellWait(event.wait);
+    if (event.event === 'socket') this.directory?.tellSocketFailure(event.failure);
     if (event.event === 'peer' && !event.isConnected) {
       this.state.standby?.alert();
       this.#pollLock();

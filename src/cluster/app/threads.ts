@@ -45,7 +45,7 @@ export class Threads {
     const fault = (message: string) => onNotice({ type: 'fault', failure: { code: 'FAULTED', message } });
     this.#link.connect(worker, (notice) => {
       if (notice.type === 'stopped') this.#stopped.resolve();
-      else onNotice(notice);
+      onNotice(notice);
     });
     worker.on('error', (cause: Error) => fault(`a worker failed: ${cause.message}`));
     worker.on('exit', () => {

@@ -5,7 +5,7 @@
  */
 
 import type { HoldfastError } from '../../base/errors.js';
-import { codeOf } from '../../base/kinds.js';
+import { codeOf, messageOf } from '../../base/kinds.js';
 import type { CheckedOptions } from '../../options/open.js';
 import { KEYS_DROPPED } from '../protocol.js';
 
@@ -20,6 +20,8 @@ export interface Attempt {
   readonly lost?: HoldfastError;
   /** Set after an attempt has freed its keys for a snapshot that it could not load. The next one may be just as bad. */
   readonly keepsStaleKeys?: boolean | undefined;
+  /** Why the previous attempt has failed, unless `lost` says so. */
+  readonly lastFailure?: string;
 }
 
 /**
@@ -30,8 +32,8 @@ export class OrphanedError extends Error {
   /** What remains of `openTimeoutMs`. Only the time since the last progress counts against it. */
   readonly leftMs: number;
 
-  constructor(leftMs: number) {
-    super();
+  constructor(reason: string, leftMs: number) {
+    super(reason);
     this.leftMs = leftMs;
   }
 }
@@ -47,12 +49,13 @@ export function nextAttempt(
   error: unknown,
   hasLock: boolean,
 ): Attempt | undefined {
-  if (codeOf(error) === KEYS_DROPPED) return { timeoutMs, keepsStaleKeys: true };
+  const lastFailure = messageOf(error);
+  if (codeOf(error) === KEYS_DROPPED) return { timeoutMs, keepsStaleKeys: true, lastFailure };
   const { keepsStaleKeys } = failed;
   // The process or cluster that we were copying from has gone, so retry. With a directory, drop the earlier data-loss
   // error (`failed.lost`): another process was using the directory, and may have repaired the files.
   if (error instanceof OrphanedError)
-    return { ...(dir === undefined && failed), keepsStaleKeys, timeoutMs: error.leftMs };
+    return { ...(dir === undefined && failed), keepsStaleKeys, lastFailure, timeoutMs: error.leftMs };
   // A repair needs other peers to copy from, and is tried only once in each call of `open()`.
   const hasOthers = isDiscovered || peers.some(({ name }) => name !== self.name);
   const isLost = LOST_CODES.has(codeOf(error)) && hasOthers && hasLock;

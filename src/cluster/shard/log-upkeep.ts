@@ -27,11 +27,19 @@ export class LogUpkeep {
   readonly #deps: LogUpkeepDeps;
   /** The end of the damage that was reported last. */
   #reportedUntil: LogIndex = 0;
+  /** The end of the damage whose file has been removed. */
+  #removedUntil: LogIndex = -1;
 
   constructor(deps: LogUpkeepDeps) {
     this.#deps = deps;
     // The last run may have retained entries behind its snapshot, but a recovered log begins at the snapshot.
     if (deps.log.base.index > 0) deps.log.compact(deps.log.base.index);
+  }
+
+  /** What is wrong with a log file that has not been replaced yet. */
+  get damage(): string | undefined {
+    const damage = this.#deps.replicated.native.damage();
+    return damage !== null && damage.until > this.#removedUntil ? damage.message : undefined;
   }
 
   tick(): void {
@@ -60,6 +68,7 @@ export class LogUpkeep {
     if (isNew) failed({ code: 'CORRUPT', message: `${message}. A snapshot replaces it; check the disk` });
     replicated.compact(Math.min(log.base.index, damage.until));
     if (log.base.index >= damage.until) {
+      this.#removedUntil = damage.until;
       log.compact(damage.until);
       if (damage.until === log.base.index) log.compact(Number.POSITIVE_INFINITY);
     } else if (isNew || replicated.applied >= damage.until) {

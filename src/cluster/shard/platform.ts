@@ -1,4 +1,5 @@
 import { availableParallelism } from 'node:os';
+import { dirname } from 'node:path';
 import { addDuration, type Durations } from '../../base/histogram.js';
 import { codeOf } from '../../base/kinds.js';
 import { DiskThread, type DiskThreadOptions } from '../../disk/disk-thread.js';
@@ -12,7 +13,7 @@ import { openPrivate } from '../../platform/private-files.js';
 import { directoryId } from '../../platform/system.js';
 import { Rules } from '../../raft/rules.js';
 import type { Limits } from '../../raft/types.js';
-import { loadFile, saveSnapshot, type Watched } from '../../rdb/index.js';
+import { checkRdb, loadFile, saveSnapshot, type Watched } from '../../rdb/index.js';
 import { translated } from '../../rdb/native-jobs.js';
 import { loadStream, saveStream } from '../../rdb/streams.js';
 import { openArchive } from '../archive/thread.js';
@@ -49,6 +50,8 @@ export interface SnapshotIo {
     keyspace: number,
     watched?: Watched,
   ): Promise<{ readonly aux: readonly (readonly [string, string])[] }>;
+  /** Reads a whole file in constant memory, and rejects if it is damaged. */
+  check(path: string, watched: Watched): Promise<unknown>;
   /** Streaming variants of `save` and `load`, which need no file. */
   readonly saveStream: typeof saveStream;
   readonly loadStream: typeof loadStream;
@@ -105,6 +108,7 @@ export const systemIo: SnapshotIo = {
   syncDirectory: fsyncDirectory,
   save: saveSnapshot,
   load: loadFile,
+  check: (path, watched) => checkRdb(path, { ...watched, tmpDir: dirname(path) }),
   saveStream,
   loadStream,
   isSaving: (keyspace) => translated(() => native.snapshotBusy([keyspace])),

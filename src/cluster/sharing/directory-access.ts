@@ -114,6 +114,9 @@ export class DirectoryAccess {
     const member = this.readIdentity() ?? joined;
     if (peers.some(({ id, isConnected }) => isConnected && id === member.id)) return undefined;
     const error = peers.find(({ name, isConnected }) => !isConnected && name === member.name)?.error;
+    const failure = this.#lock?.message('socket');
+    if (failure !== undefined)
+      return `${this.#inUse()}, which cannot listen on its socket (${failure}). ${SOCKET_ADVICE}`;
     return `${this.#inUse()}, which does not reply on its socket (${error ?? 'no answer yet'}). ${SOCKET_ADVICE}`;
   }
 
@@ -172,6 +175,11 @@ export class DirectoryAccess {
   /** If this process holds the lock, tells the entering processes why it waits for the archive. */
   tellWait(wait: ArchiveWait | undefined): void {
     this.#lock?.setMessage('wait', wait && messageOfWait(wait));
+  }
+
+  /** Tells the standbys why they cannot connect to this process. */
+  tellSocketFailure(failure: string | undefined): void {
+    this.#lock?.setMessage('socket', failure?.replaceAll('\n', ' '));
   }
 
   /** The address on which the active process's RESP server listens. Undefined until that process has published it. */

@@ -6,6 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, rmSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
 import { HoldfastError } from '../../base/errors.js';
+import { messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
 import { readIdentity, type StoredIdentity } from '../../disk/identity.js';
 import { firstProposal } from '../../disk/kept-name.js';
@@ -25,8 +26,8 @@ export interface DirectorySocket {
   readonly secret: string | undefined;
   /** Returns the processes to connect to, given the members that have an address. */
   route(targets: readonly LinkTarget[]): readonly LinkTarget[];
-  /** Called at startup and then periodically. `accept` receives incoming connections. */
-  maintain(accept: (socket: Socket) => void): void;
+  /** Called at startup and then periodically. `accept` receives incoming connections, and `onListen` each outcome. */
+  maintain(accept: (socket: Socket) => void, onListen: (failure?: string) => void): void;
   close(): void;
 }
 
@@ -77,24 +78,26 @@ class SocketListener implements DirectorySocket {
     return targets;
   }
 
-  maintain(accept: (socket: Socket) => void): void {
+  maintain(accept: (socket: Socket) => void, onListen: (failure?: string) => void): void {
     const isListening = this.#listening?.server.listening && this.#listening.socket.isInFolder();
     if (!isListening) {
       this.close();
       if (!existsSync(processesFolder(this.#dir)) || presenceFiles(this.#dir).length === 0) return;
     }
     // After an error, such as running out of file descriptors, the next call finds no socket and retries. Meanwhile the
-    // other processes report that they cannot connect.
+    // other processes report why they cannot connect.
     try {
       protectProcessesFolder(this.#dir);
       if (isListening) return;
       const socket = socketOf(this.#dir);
-      const server = createServer({ pauseOnConnect: true }, accept).on('error', () => {});
+      const server = createServer({ pauseOnConnect: true }, accept);
+      server.on('error', (error) => onListen(error.message));
       this.#listening = { server, socket };
       // This process holds the lock, so any existing socket file was left by a killed process.
       if (socketsAreFiles) rmSync(socket.path, { force: true });
-      server.listen({ path: socket.path, exclusive: true });
-    } catch {
+      server.listen({ path: socket.path, exclusive: true }, onListen);
+    } catch (error) {
+      onListen(messageOf(error));
       this.close();
     }
   }

@@ -1,7 +1,7 @@
 import { backoffMs } from '../../base/backoff.js';
 import type { StoredIdentity } from '../../disk/identity.js';
 import type { Clock } from '../clock.js';
-import type { PeerInfo } from '../protocol.js';
+import type { Failure, PeerInfo } from '../protocol.js';
 import type { DirectoryAccess } from './directory-access.js';
 
 /**
@@ -35,7 +35,7 @@ export class Standby {
   #passedOnAtMs = Number.NEGATIVE_INFINITY;
   #passes = 0;
   /** What this process has done with the lock since it last saw another process hold it. */
-  #vacancy: { isHandedOver?: true; declined?: { count: number; code: string; retryAtMs: number } } = {};
+  #vacancy: { isHandedOver?: true; declined?: { count: number; failure: Failure; retryAtMs: number } } = {};
 
   constructor(directory: DirectoryAccess, member: StoredIdentity, name: string, clock: Clock) {
     this.directory = directory;
@@ -53,6 +53,11 @@ export class Standby {
     const calmMs = isTaken ? TRY_EVERY_MS.connected : TRY_EVERY_MS.unconnected;
     const everyMs = nowMs - this.#alertedAtMs < ALERT_MS ? TRY_EVERY_MS.alert : calmMs;
     return Math.max(everyMs, (this.#vacancy.declined?.retryAtMs ?? 0) - nowMs);
+  }
+
+  /** Why the last promotion has failed. */
+  get declinedWith(): Failure | undefined {
+    return this.#vacancy.declined?.failure;
   }
 
   get hasDeclined(): boolean {
@@ -110,11 +115,11 @@ export class Standby {
   }
 
   /** Releases the lock after a failed promotion. Returns false if the previous attempt failed with the same `code`. */
-  decline(code: string): boolean {
-    const { count = 0, code: before } = this.#vacancy.declined ?? {};
+  decline(failure: Failure): boolean {
+    const { count = 0, failure: before } = this.#vacancy.declined ?? {};
     const retryAtMs = this.#clock.now() + backoffMs(count, RETRY_PAUSES);
-    this.#vacancy.declined = { count: count + 1, code, retryAtMs };
+    this.#vacancy.declined = { count: count + 1, failure, retryAtMs };
     this.directory.unlock();
-    return code !== before;
+    return failure.code !== before?.code;
   }
 }

@@ -18,6 +18,8 @@ export class OutgoingTransfer {
   #closed = false;
   /** The size of the snapshot, when it is known. */
   totalBytes: number | undefined;
+  /** The follower's first refusal, which has the real reason. Later ones answer chunks that were already in flight. */
+  refusal: SnapshotAck | undefined;
 
   constructor(transfer: number, to: MemberId, clock: Clock) {
     this.transfer = transfer;
@@ -30,7 +32,10 @@ export class OutgoingTransfer {
     if (ack.transfer !== this.transfer) return;
     this.#ack = ack;
     // Latch the refusal: the follower may still acknowledge an in-flight write afterwards, which must not undo it.
-    if (ack.state === 'refused') this.#closed = true;
+    if (ack.state === 'refused' || ack.state === 'failed') {
+      this.refusal ??= ack;
+      this.#closed = true;
+    }
     this.#change.wake();
   }
 

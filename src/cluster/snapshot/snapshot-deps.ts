@@ -71,6 +71,8 @@ export interface SnapshotsDeps {
   readonly fullVolume?: FullVolume | undefined;
   /** In a standby: the directory in which the active process keeps this shard's snapshots. */
   readonly sharedDir?: string | undefined;
+  /** In a standby: the member id of the active process. */
+  readonly activeId?: MemberId | undefined;
   /** Frees the keys before a received snapshot is loaded. Returns undefined if rule S8 does not allow that now. */
   readonly dropStaleKeys?: () => Promise<void> | undefined;
   /** Whether the cluster version has risen since `entryId`. Later releases may not support older entries. */
@@ -82,7 +84,9 @@ export interface SnapshotsDeps {
   /** Returns the index after which the archive still needs the log, if it does. */
   readonly archivedIndex?: () => LogIndex | undefined;
   readonly fault: (failure: Failure) => void;
-  /** Reports that a snapshot could not be written. The log is still complete, so the snapshot is retried later. */
+  /** Tells a pending `open()` why a transfer to this process has to be retried. */
+  readonly retrying?: (reason: string) => void;
+  /** Reports a damaged snapshot, or one that could not be written or received. The store continues, and retries. */
   readonly failed: (failure: Failure) => void;
   /** Runs a callback. An exception faults the store. */
   readonly guard: (work: () => void) => void;

@@ -4,11 +4,13 @@
  */
 
 import { codeOf, messageOf } from '../../base/kinds.js';
-import { SHORTAGE_RETRY_MS } from '../../base/shortage.js';
+import { SHORTAGE_RETRY_MS, shortageOf } from '../../base/shortage.js';
 import { delay } from '../../base/wait.js';
 import type { SnapshotFile } from '../../disk/snapshot-files.js';
 import {
   encodeSnapshotAck,
+  encodeSnapshotRefusal,
+  NO_TRANSFER,
   type SnapshotAck,
   type SnapshotChunk,
   type SnapshotOffer,
@@ -34,6 +36,8 @@ interface IncomingTransfer {
   readonly from: MemberId;
   readonly offer: SnapshotOffer;
   readonly draft: Draft;
+  /** The process whose file is being loaded: the leader, or the active process of this standby's directory. */
+  readonly owner: MemberId;
   /** Number of bytes received, and number of bytes written. */
   received: number;
   written: number;
@@ -64,7 +68,7 @@ export interface ReceiverDeps extends SnapshotsDeps {
   /** Aborted when the shard closes. */
   readonly signal: AbortSignal;
   readonly onBegun: () => void;
-  readonly onFailed: (reason: string) => void;
+  readonly onFailed: (reason: string, state: SnapshotAck['state']) => void;
 }
 
 /** The receiving side of the transfers of one shard. It handles one transfer at a time. */
@@ -73,6 +77,8 @@ export class SnapshotReceiver {
   #incoming: IncomingTransfer | undefined;
   /** The newest reply to each peer that could not be sent because its connection was full. */
   readonly #unsentReplies = new Map<MemberId, Uint8Array>();
+  /** A standby can find a file unreadable before it has connected to the active process, which owns that file. */
+  #unsentReport: [owner: MemberId, frame: Uint8Array] | undefined;
   /** The last file of the active process that was tried. If it was unreadable, the next transfer must use chunks. */
   #triedPath: string | undefined;
 
@@ -98,6 +104,7 @@ export class SnapshotReceiver {
   /** Aborts a stale transfer, keeps a progressing one alive, and resends replies that a full connection had blocked. */
   tick(): void {
     this.#endStaleTransfer();
+    this.#sendReport();
     const incoming = this.#incoming;
     if (incoming?.isComplete && this.#isProgressing(incoming)) this.#acknowledge(incoming, 'loading');
     for (const [to, frame] of this.#unsentReplies) this.#reply(to, frame);
@@ -112,7 +119,9 @@ export class SnapshotReceiver {
   /** Aborts the transfer from a disconnected peer, unless the snapshot is already being installed. */
   peerDown(peer: MemberId): void {
     const incoming = this.#incoming;
-    if (incoming?.from === peer && !incoming.installing) this.#abandon(incoming);
+    if (incoming?.from !== peer || incoming.installing) return;
+    this.#deps.onFailed('the connection to the leader was closed', 'refused');
+    this.#abandon(incoming);
   }
 
   /** Ends the transfer. The removal of the partly received snapshot is passed to {@link ReceiverDeps.track}. */
@@ -147,14 +156,15 @@ export class SnapshotReceiver {
     } catch (error) {
       // Without a directory, receiving needs a loader thread, which may fail to start. The leader will send another
       // offer.
-      this.#deps.onFailed(messageOf(error));
-      this.#refuse(from, offer.transfer, messageOf(error));
+      this.#deps.onFailed(messageOf(error), 'failed');
+      this.#refuse(from, offer.transfer, messageOf(error), 'failed');
       return;
     }
     const incoming: IncomingTransfer = {
       from,
       offer: { ...offer, entryId: (file ?? offer).entryId },
       draft,
+      owner: (file && this.#deps.activeId) ?? from,
       received: 0,
       written: 0,
       ring: Buffer.allocUnsafeSlow(file ? 0 : CREDIT_BYTES),
@@ -206,7 +216,7 @@ export class SnapshotReceiver {
     const silent = this.#deps.clock.now() - incoming.heardAtMs > ACK_TIMEOUT_MS;
     const isDeposed = incoming.offer.term < this.#deps.driver.raft.status().term;
     if (!silent && !isDeposed && this.#deps.driver.hooks.lacksEntry(incoming.offer.entryId.index)) return;
-    this.#reject(incoming, 'the transfer is stale');
+    this.#reject(incoming, silent ? 'the leader has stopped sending' : 'the transfer is stale');
   }
 
   /** Handles the next bytes of a transfer. */
@@ -244,7 +254,7 @@ export class SnapshotReceiver {
   #enqueue(incoming: IncomingTransfer, step: () => Promise<void>): void {
     incoming.work = incoming.work.then(step);
     this.#deps.track(incoming.work);
-    incoming.work.catch((error) => this.#reject(incoming, String(error)));
+    incoming.work.catch((error) => this.#reject(incoming, messageOf(error), 'failed'));
   }
 
   /** Writes all buffered chunks up to the end of the ring in one call, because each write costs an event loop turn. */
@@ -255,6 +265,7 @@ export class SnapshotReceiver {
       await incoming.draft.write(data);
       incoming.written += data.length;
     } catch (error) {
+      if (!this.#deps.store.isDurable) this.#reportUnreadable(incoming, error);
       // Without a directory, chunks are parsed on arrival, so a version error surfaces here. A retry would fail too.
       if (!incoming.ended && codeOf(error) === 'VERSION')
         this.#deps.fault({ code: 'VERSION', message: messageOf(error) });
@@ -340,6 +351,8 @@ export class SnapshotReceiver {
       return await incoming.draft.load(onReplaced, { onProgress, signal });
     } catch (error) {
       const message = messageOf(error);
+      // Report first, because a fault closes the connections.
+      this.#reportUnreadable(incoming, error);
       if (codeOf(error) === 'VERSION') fault({ code: 'VERSION', message });
       else if (isReplaced) fault({ code: 'FAULTED', message: `a wrong snapshot was loaded: ${message}` });
       else if (dropping !== undefined && !signal.aborted) {
@@ -366,11 +379,24 @@ export class SnapshotReceiver {
     return start !== undefined && start.term !== appliedTerm;
   }
 
+  /** Damage can cause almost any error, so the owner of the file decides by verifying it (rule S9). */
+  #reportUnreadable({ owner, ended }: IncomingTransfer, error: unknown): void {
+    if (ended || shortageOf(error) !== undefined) return;
+    const report = { transfer: NO_TRANSFER, state: 'unreadable', reason: messageOf(error) } as const;
+    this.#unsentReport = [owner, encodeSnapshotRefusal(this.#deps.shard, report)];
+    this.#sendReport();
+  }
+
+  #sendReport(): void {
+    if (this.#unsentReport && this.#deps.transport.snapshot(...this.#unsentReport))
+      this.#unsentReport = undefined;
+  }
+
   /** Ends a transfer and informs the sender. */
-  #reject(incoming: IncomingTransfer, reason: string): void {
-    if (!incoming.ended) this.#deps.onFailed(reason);
+  #reject(incoming: IncomingTransfer, reason: string, state: SnapshotAck['state'] = 'refused'): void {
+    if (!incoming.ended) this.#deps.onFailed(reason, state);
     this.#abandon(incoming);
-    this.#refuse(incoming.from, incoming.offer.transfer, reason);
+    this.#refuse(incoming.from, incoming.offer.transfer, reason, state);
   }
 
   /** Ends a transfer, and removes the partly received snapshot after the writes that are in progress. */
@@ -389,9 +415,8 @@ export class SnapshotReceiver {
     this.#reply(from, encodeSnapshotAck(this.#deps.shard, ack));
   }
 
-  #refuse(to: MemberId, transfer: number, reason: string): void {
-    const ack = { transfer, offset: 0, creditBytes: 0, state: 'refused' as const, reason };
-    this.#reply(to, encodeSnapshotAck(this.#deps.shard, ack));
+  #refuse(to: MemberId, transfer: number, reason: string, state: SnapshotAck['state'] = 'refused'): void {
+    this.#reply(to, encodeSnapshotRefusal(this.#deps.shard, { transfer, state, reason }));
   }
 
   /**

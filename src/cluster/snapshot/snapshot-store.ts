@@ -73,7 +73,7 @@ export class SnapshotStore {
   readonly #owner: SnapshotOwner;
   readonly #dir: string | undefined;
   /** Undefined without a directory. */
-  readonly #files: SnapshotFiles | undefined;
+  readonly files?: SnapshotFiles | undefined;
   readonly io: SnapshotIo;
   /** How often locked keys have prevented a snapshot since the last one was taken. */
   #refusals = 0;
@@ -83,17 +83,17 @@ export class SnapshotStore {
     this.#owner = owner;
     this.io = io;
     this.#dir = dir;
-    this.#files = dir === undefined ? undefined : SnapshotFiles.open(dir);
+    this.files = dir === undefined ? undefined : SnapshotFiles.open(dir);
   }
 
   /** Whether snapshots survive a restart. */
   get isDurable(): boolean {
-    return this.#files !== undefined;
+    return this.files !== undefined;
   }
 
   get #durableFiles(): SnapshotFiles {
-    if (this.#files === undefined) throw new TypeError('a peer without a directory has no snapshot files');
-    return this.#files;
+    if (this.files === undefined) throw new TypeError('a peer without a directory has no snapshot files');
+    return this.files;
   }
 
   /** Returns the free space for snapshot files. Without a directory, there is no limit. */
@@ -103,7 +103,7 @@ export class SnapshotStore {
 
   /** Returns the path of the snapshot at `entryId`, or undefined. */
   pathOf(entryId: EntryId): string | undefined {
-    return this.#files
+    return this.files
       ?.list()
       .find((file) => file.entryId.index === entryId.index && file.entryId.term === entryId.term)?.path;
   }
@@ -269,10 +269,11 @@ export class SnapshotStore {
     return path;
   }
 
-  /** Removes all snapshots except the one at `entryId`. */
+  /** Removes all snapshots except the one at `entryId`, which has just been written or loaded. */
   async keepOnly(entryId: EntryId): Promise<void> {
+    this.files?.markIntact(entryId);
     const kept = this.pathOf(entryId);
-    for (const { path } of this.#files?.list() ?? []) if (path !== kept) await this.io.remove(path);
+    for (const { path } of this.files?.list() ?? []) if (path !== kept) await this.io.remove(path);
   }
 
   /** Removes a temporary snapshot file. */

@@ -1,11 +1,12 @@
 /**
  * Takes, sends and receives the snapshots of one shard. A snapshot is taken when the log has grown, and sent to
  * followers that need entries which the log no longer contains. It is an RDB file with its last index and term, clocks
- * and sessions in AUX fields (rules S1 to S6, X5).
+ * and sessions in AUX fields (rules S1 to S9, X5).
  */
 
 import { storeClosed } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
+import { shortageOf } from '../../base/shortage.js';
 import { delay, within } from '../../base/wait.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import {
@@ -14,6 +15,8 @@ import {
   decodeSnapshotOffer,
   encodeSnapshotChunk,
   encodeSnapshotOffer,
+  encodeSnapshotRefusal,
+  NO_TRANSFER,
   type SnapshotAck,
 } from '../../net/codec/snapshot-codec.js';
 import type { EntryId, LogIndex, MemberId, Term } from '../../raft/types.js';
@@ -26,6 +29,7 @@ import type { LogUsage } from './log-budget.js';
 import { ACK_TIMEOUT_MS, LOAD_BYTES_PER_MS, OutgoingTransfer } from './outgoing-transfer.js';
 import { indexBeforeWork, loadMs } from './replay-cost.js';
 import { describeApplied, isEnding, logExceedsData, type SnapshotsDeps } from './snapshot-deps.js';
+import { SnapshotHealth } from './snapshot-health.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
 import { openFileSource, type SnapshotSource } from './snapshot-source.js';
 import { SnapshotStatistics } from './snapshot-statistics.js';
@@ -49,6 +53,9 @@ const KEEP_ALIVE_MS = 5_000;
 /** The snapshots of one shard. With the option `copies`, `PartialModeSnapshots` extends them. */
 export class Snapshots {
   readonly statistics: SnapshotStatistics;
+  readonly health: SnapshotHealth;
+  /** Why the last transfer to a follower has failed, while that follower still needs a snapshot. */
+  readonly refusals = new Map<MemberId, Pick<SnapshotAck, 'state' | 'reason'>>();
   readonly #deps: SnapshotsDeps;
   readonly #streams: StreamQueue;
   protected readonly receiver: SnapshotReceiver;
@@ -62,6 +69,10 @@ export class Snapshots {
   /** For each connected replica, the last term in which this leader has begun to retain the log for it. */
   readonly #replicaTerms = new Map<MemberId, Term>();
   #retryAtMs = 0;
+  /** Why the last snapshot has failed, and the followers that have been told. */
+  #failure = { reason: '', informed: new Set<MemberId>() };
+  /** A failed transfer to this peer is retried several times a second, but not reported again before this time. */
+  #quietUntilMs = 0;
   #limitedAtMs = 0;
   readonly #usage: LogUsage;
   /** The applied index at which `LogUsage.dataBytes` was last updated, and when the next update may happen. */
@@ -104,8 +115,11 @@ export class Snapshots {
       saving: () => this.#taking && this.#saving,
       signal: this.#closing.signal,
       onBegun: () => this.receiving(),
-      onFailed: (reason) => this.notReceived(reason),
+      onFailed: (reason, state) => this.notReceived(reason, state),
     });
+    this.health = new SnapshotHealth(deps, this.#closing.signal);
+    // A promoted process has not loaded the file.
+    this.inspect();
     this.#dueFraction = this.#randomDueFraction();
   }
 
@@ -128,9 +142,10 @@ export class Snapshots {
       driver.preferSnapshots(driver.leads && driver.raft.base.index === 0 && logExceedsData(this.#deps, 0));
     }
     this.#measure(now);
+    void this.health.verify();
     this.#usage.coverableBytes = this.#usage.coverableMs = 0;
     if (this.#taking !== undefined || this.receiver.isReceiving || now < this.#retryAtMs) return;
-    const isDue = this.isDue();
+    const isDue = this.isDue() || (this.health.damage !== undefined && budget.mayBeginSave);
     // A snapshot that has failed may need the space of files that were retained for a follower that has since caught up.
     const mayTrim = this.#trimmedAt !== budget.compactions || (isDue && this.#retryAtMs > 0);
     if (mayTrim && driver.raft.base.index < log.base.index) this.#trim(log.base);
@@ -141,6 +156,24 @@ export class Snapshots {
     // A peer without a directory reads nothing after a restart, so its log is compacted without a snapshot.
     if (store.isDurable) this.runReporting(this.#take().then(() => {}));
     else this.runReporting(this.#compact({ index: machine.applied, term: machine.appliedTerm }));
+  }
+
+  /** Looks for signs of damage in the snapshot file, unless a snapshot at the same index may be replacing it right now. */
+  inspect(): void {
+    const { machine, log } = this.#deps;
+    if (this.#taking === undefined || machine.applied > log.base.index) this.health.inspect();
+  }
+
+  /** Called when the store closes, which is the last chance to replace a damaged file. Ends the backoffs. */
+  hurry(): void {
+    this.inspect();
+    this.health.resetBackoff();
+    this.#retryAtMs = Math.min(this.#retryAtMs, this.#deps.clock.now());
+  }
+
+  /** Why the last snapshot has failed, until the next attempt is due. */
+  get failure(): string | undefined {
+    return this.#deps.clock.now() < this.#retryAtMs ? this.#failure.reason : undefined;
   }
 
   /** A replica's lag counts towards the retained log, but must not throttle writes, even in another shard (rule C9). */
@@ -197,12 +230,15 @@ export class Snapshots {
     }
   }
 
-  /** Stops retaining the log for replicas that have caught up (C9). */
+  /** Stops retaining the log for replicas that have caught up (C9), and forgets outdated refusals. */
   protected forgetFollowers(): void {
     const { transport, driver } = this.#deps;
     for (const id of this.sent.keys())
       if (transport.isReplica(id) && !this.outgoing.has(id) && isCloseBehind(driver.raft, id))
         this.sent.delete(id);
+    for (const id of this.refusals.keys())
+      if (!driver.raft.followers().some((one) => one.id === id && one.state !== 'replicate'))
+        this.refusals.delete(id);
   }
 
   /** Returns whether this shard should take a snapshot now, and records how much of its log that would cover. */
@@ -255,12 +291,14 @@ export class Snapshots {
 
   /**
    * Whether an archive upload must yield, because a keyspace supports only one snapshot at a time (rule S4). True if a
-   * follower is waiting for a snapshot, this peer is receiving one, or the logs are far over budget while a local
-   * snapshot waits.
+   * follower is waiting for a snapshot, this peer is receiving one, or a local snapshot waits while the logs are far
+   * over budget or the previous one is damaged.
    */
   get needsKeyspace(): boolean {
     const { budget } = this.#deps;
-    const isOverdue = this.#taking !== undefined && budget.total('bytes') > OVERDUE_BYTES + budget.bytesMax;
+    const isUrgent = () =>
+      this.health.damage !== undefined || budget.total('bytes') > OVERDUE_BYTES + budget.bytesMax;
+    const isOverdue = this.#taking !== undefined && isUrgent();
     return this.#isAwaited || isOverdue || this.receiver.isReceiving;
   }
 
@@ -271,7 +309,12 @@ export class Snapshots {
 
   /** The snapshot that this peer is receiving, or that a follower or a recovery is waiting for. */
   get work(): Work | undefined {
-    return this.receiver.work ?? (this.#isAwaited || this.#isRunningAlone ? this.#saving : undefined);
+    return this.#isAwaited || this.#isRunningAlone ? this.progress : this.receiver.work;
+  }
+
+  /** How far this peer has come in getting a usable snapshot. */
+  get progress(): Work {
+    return this.receiver.work ?? this.health.work ?? this.#saving;
   }
 
   /**
@@ -293,8 +336,8 @@ export class Snapshots {
     // A transfer in flight covers this request too. When it ends, the Raft core probes the follower and decides again.
     if (this.#closed || this.outgoing.has(to)) return;
     // A snapshot has just failed, probably on a full disk. Followers must not trigger a retry during the backoff.
-    if (this.#deps.clock.now() < this.#retryAtMs && !isEnding(this.#deps)) {
-      this.refuse(to);
+    if (this.failure !== undefined && !isEnding(this.#deps)) {
+      this.#refuse(to);
       return;
     }
     if (!this.#isAwaited) this.#wantedAtMs = this.#deps.clock.now();
@@ -304,27 +347,41 @@ export class Snapshots {
     this.runReporting(this.#send(outgoing));
   }
 
-  /** Declines to send a snapshot now. The Raft core asks again. */
-  protected refuse(to: MemberId): void {
+  /** Declines to send a snapshot now, and tells the follower why. The Raft core asks again. */
+  #refuse(to: MemberId): void {
+    const { shard, transport } = this.#deps;
+    const reason = `the leader cannot take a snapshot (${this.#failure.reason})`;
+    const refusal = { transfer: NO_TRANSFER, state: 'refused', reason } as const;
+    this.refusals.set(to, refusal);
+    // Notify once per failure. Raft asks several times a second, and a process that copies the shard for a save gives up
+    // after a few refusals (H1).
+    if (!this.#failure.informed.has(to)) transport.snapshot(to, encodeSnapshotRefusal(shard, refusal));
+    this.#failure.informed.add(to);
     this.#guard(() => this.#failed(to));
   }
 
   /** Handles a frame of a transfer. */
   frame(from: MemberId, kind: FrameKind, body: Buffer): void {
     if (this.#closed) return;
-    if (kind === FrameKind.snapshotAck) this.onAck(from, decodeSnapshotAck(body));
+    if (kind === FrameKind.snapshotAck) this.#onAck(from, decodeSnapshotAck(body));
     else if (kind === FrameKind.snapshotOffer) this.receiver.onOffer(from, decodeSnapshotOffer(body));
     else if (kind === FrameKind.snapshotChunk) this.receiver.onChunk(from, decodeSnapshotChunk(body));
   }
 
-  protected onAck(from: MemberId, ack: SnapshotAck): void {
-    this.outgoing.get(from)?.onAck(ack);
+  #onAck(from: MemberId, ack: SnapshotAck): void {
+    if (ack.state === 'unreadable')
+      this.health.suspect(`another process cannot load the snapshot (${ack.reason})`);
+    else if (ack.transfer === NO_TRANSFER) {
+      this.receiving();
+      this.notReceived(ack.reason, ack.state);
+    } else this.outgoing.get(from)?.onAck(ack);
   }
 
   /** Aborts the transfers to and from a disconnected peer. */
   peerDown(peer: MemberId): void {
     this.sent.delete(peer);
     this.#replicaTerms.delete(peer);
+    this.#failure.informed.delete(peer);
     this.outgoing.get(peer)?.end();
     this.receiver.peerDown(peer);
   }
@@ -336,6 +393,8 @@ export class Snapshots {
     for (const outgoing of this.outgoing.values()) outgoing.end();
     this.receiver.close();
     while (this.#pendingWork.size > 0) await Promise.allSettled(this.#pendingWork);
+    await this.health.close();
+    this.inspect();
   }
 
   /** {@link Snapshots.close} waits for this work. */
@@ -429,10 +488,13 @@ export class Snapshots {
     let sent: EntryId | undefined;
     try {
       const source = await this.#open(outgoing);
-      const isSent = source !== undefined && (await this.#stream(outgoing, source).finally(source.close));
+      const isSent =
+        source !== undefined && (await this.#reading(this.#stream(outgoing, source)).finally(source.close));
       if (isSent && (await outgoing.waitUntilDurable())) sent = source.entryId;
     } finally {
       this.outgoing.delete(outgoing.to);
+      if (outgoing.refusal !== undefined) this.refusals.set(outgoing.to, outgoing.refusal);
+      if (sent !== undefined) this.health.resetBackoff();
       this.#guard(() => {
         if (sent !== undefined) driver.raft.snapshotSent(clock.now(), outgoing.to, sent);
         else this.#failed(outgoing.to);
@@ -451,9 +513,18 @@ export class Snapshots {
       this.runReporting(refreshed);
       await refreshed.catch(() => {});
     }
-    let path = log.base.index >= indexMin ? store.pathOf(log.base) : undefined;
+    this.inspect();
+    await this.health.verify();
+    let path =
+      log.base.index >= indexMin && this.health.damage === undefined ? store.pathOf(log.base) : undefined;
     while (path === undefined) path = await this.#take();
-    return openFileSource(store.io, path, log.base);
+    return this.#reading(openFileSource(store.io, path, log.base));
+  }
+
+  /** Returns `work`, which reads the snapshot file, and suspects that file if it fails. */
+  #reading<T>(work: Promise<T>): Promise<T> {
+    work.catch((error) => shortageOf(error) ?? this.health.suspect(messageOf(error)));
+    return work;
   }
 
   /** Returns the lowest index of a snapshot that the follower accepts. */
@@ -544,17 +615,24 @@ export class Snapshots {
       if (code === 'FAULTED') this.#deps.fault({ code, message });
       else {
         this.#retryAtMs = this.#deps.clock.now() + RETRY_MS;
-        this.failedWith(error);
+        this.#failure = { reason: messageOf(error), informed: new Set() };
         this.#deps.failed({ code: 'IO', message: `${message}; the next attempt is in ${RETRY_MS / 1000} s` });
       }
     });
   }
 
-  /** Hook: called when a snapshot has failed and the backoff starts. */
-  protected failedWith(_error: unknown): void {}
-  /** Hooks: called when this peer starts receiving a snapshot, and when receiving it fails. */
+  /** Hook: called for each attempt to send this peer a snapshot. */
   protected receiving(): void {}
-  protected notReceived(_reason: string): void {}
+
+  /** Reports why such an attempt has failed. */
+  protected notReceived(reason: string, state: SnapshotAck['state']): void {
+    const { shard, clock, retrying, failed } = this.#deps;
+    const message = `the snapshot of shard ${shard} was not received: ${reason}`;
+    retrying?.(message);
+    if (state !== 'failed' || clock.now() < this.#quietUntilMs) return;
+    this.#quietUntilMs = clock.now() + RETRY_MS;
+    failed({ code: 'IO', message });
+  }
 
   #guard(work: () => void): void {
     if (!this.#closed) this.#deps.guard(work);

@@ -148,6 +148,8 @@ function withDriver(
         : new FullVolume(shardDirectory(settings.dir, shard), bootstrap.shards, () => own.machine.keyBytes),
     isOutdated: (base) => versions.hasRisenSince(base.index),
     sharedDir: joined && shardDirectory(joined.dir, shard),
+    activeId: joined?.identity.id,
+    retrying: (reason) => post({ type: 'event', event: { event: 'retry', reason } }),
     dropStaleKeys: () =>
       dropsStaleKeys && store.isDurable && driver.hooks.mayDropStaleKeys && driver.applied > 0
         ? own.machine.dropAndFree()

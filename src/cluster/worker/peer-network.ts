@@ -25,6 +25,11 @@ import { Sockets } from './sockets.js';
 /** How often peers exchange reports, such as how many members they can reach, and rebalance leadership. */
 const MAINTENANCE_EVERY_MS = 500;
 
+/** Returns the name of the process that may have to copy the data before a request can complete. */
+function awaitedName(request: MemberRequest): string | false {
+  return request.action === 'replace' ? request.by : 'name' in request && request.name;
+}
+
 /** The table of connected processes, and the components that work from it. */
 export class PeerNetwork implements Network {
   readonly connected = new Map<MemberId, ConnectedPeer>();
@@ -62,7 +67,7 @@ export class PeerNetwork implements Network {
       needsSuccessor: isDiscovered && dir === undefined,
       leader: () => this.#leader(),
       status: () => run.worker.status(),
-      change: (request) => this.#withWork(request, run.worker.change(request)),
+      change: (request) => this.#withWork(request, this.#change(request)),
       recover: run.recover,
       peers: () => this.roster.list(),
       clock: platform.clock,
@@ -235,6 +240,18 @@ export class PeerNetwork implements Network {
     return this.#withWork(request, await this.service.request(request));
   }
 
+  /** Executes a request on the leader. If it waits for a process whose transfers fail, the reply says why. */
+  #change(request: MemberRequest): MemberReply {
+    const reply = this.run.worker.change(request);
+    // Moves carry their own failures.
+    if (reply.done || reply.moves !== undefined) return reply;
+    const peer = [...this.connected.values()].find(({ name }) => name === awaitedName(request));
+    const failure = peer && this.run.worker.transferFailure(peer.id);
+    return failure
+      ? { ...reply, reason: `${reply.reason} (the last transfer has failed: ${failure})` }
+      : reply;
+  }
+
   /**
    * Adds the work that a request is waiting for, so that its caller keeps waiting while that is progressing (rule S7). A new
    * member needs a copy of the data, and a recovery needs all survivors to load and save theirs.
@@ -246,7 +263,7 @@ export class PeerNetwork implements Network {
     if (reply.done || reply.work !== undefined || request.action === 'stop') return reply;
     const isRecovery = request.action === 'recover' || request.action === 'recoverShards';
     if (!isRecovery && !('name' in request)) return reply;
-    const name = request.action === 'replace' ? request.by : 'name' in request && request.name;
+    const name = awaitedName(request);
     const isAwaited = ({ peer, step }: Work) => isRecovery || peer === name || step === 'save';
     const own = this.work.map((work) => ({ ...work, peer: this.run.self.name }));
     const work = [...own, ...[...this.connected.values()].flatMap(workOf).filter(isAwaited)];

@@ -88,6 +88,7 @@ export class PeerWorker {
       void this.#drain();
       return this.#drained.promise;
     },
+    replaceDamage: (isFirst) => this.run.worker.replaceDamage(isFirst),
     leave: (timeoutMs) => this.leave(timeoutMs),
     flush: (timeoutMs, isLastCopy) => this.run.worker.backups.flush(timeoutMs, isLastCopy),
     fault: (failure) => this.run.worker.fault(failure),
@@ -236,7 +237,7 @@ export class PeerWorker {
   async #stop(): Promise<void> {
     closePreloadedArchive();
     await this.run.stop();
-    this.#callers.post({ type: 'stopped' });
+    this.#callers.post({ type: 'stopped', damage: this.run.worker.damage });
     for (const port of this.#ports) port?.close();
     this.stopped.resolve();
   }

@@ -8,7 +8,7 @@ import type { OpenedShard } from './open-shard.js';
 
 /** Builds the public status of a shard. `synced` is the last index that each process has fsynced, for `WAITAOF`. */
 export function shardStatusOf(
-  { snapshots }: OpenedShard,
+  { snapshots, upkeep }: OpenedShard,
   state: DriverStatus,
   synced: DriverStatus['matches'],
   peers: readonly PeerInfo[],
@@ -23,6 +23,7 @@ export function shardStatusOf(
       }),
     );
   const { isHosted, copies: voters, connectedVoters, usedBytes } = state;
+  const damage = snapshots.health.damage ?? upkeep.damage;
   return {
     shard: state.shard,
     role: state.role,
@@ -39,12 +40,21 @@ export function shardStatusOf(
     snapshotIndex: state.snapshotIndex,
     isCompacting: snapshots.isCompacting,
     snapshots: snapshots.statistics.counts,
+    ...(damage !== undefined && { damage }),
     followers: byName(state.matches),
     synced: byName(synced),
     version: state.version.current,
     ...(state.backup && { archivedIndex: state.backup.archived.index }),
     ...(isHosted !== undefined && { isHosted, voters, connectedVoters, usedBytes }),
   };
+}
+
+/** Returns why the next start may refuse the files of a shard, and why they could not be replaced (rule S9). */
+export function damageOf({ snapshots, upkeep }: OpenedShard): string | undefined {
+  const damage = snapshots.health.suspicion?.reason ?? upkeep.damage;
+  return damage && snapshots.failure
+    ? `${damage}, and a new snapshot has failed (${snapshots.failure})`
+    : damage;
 }
 
 /** After a peer has caught up, only a command that runs this long counts as progress. Shorter ones may never stop coming. */

@@ -48,7 +48,7 @@ import { diskOptionsOf } from './disk-options.js';
 import { DiskWaits } from './disk-waits.js';
 import { LogDriver } from './log-driver.js';
 import { type OpenedShard, openShard } from './open-shard.js';
-import { replayOf, shardStatusOf, storedOf, syncsFirst } from './shard-status.js';
+import { damageOf, replayOf, shardStatusOf, storedOf, syncsFirst } from './shard-status.js';
 
 /**
  * If `Clock.now` gains this much between two ticks on `Clock.awake`, which stops during sleep, the system was
@@ -457,6 +457,27 @@ export class ShardWorker {
       for (const driver of drivers) this.#transferLeadership(driver);
       await delay(this.#platform.clock, DRAIN_POLL_MS);
     }
+  }
+
+  /** See `WorkerCalls.replaceDamage`. */
+  replaceDamage(isFirst: boolean): Work[] {
+    const shards = [...this.#shards.values()];
+    if (isFirst) for (const { snapshots } of shards) snapshots.hurry();
+    const pending = shards.filter((one) => damageOf(one) && one.snapshots.failure === undefined);
+    if (pending.length > 0) this.alarm.changed();
+    return pending.map(({ snapshots }) => snapshots.progress);
+  }
+
+  /** Why the next start may refuse the directory. A fault has reported its own reason. */
+  get damage(): string | undefined {
+    return this.#faulted ? undefined : [...this.#shards.values()].map(damageOf).find(Boolean);
+  }
+
+  /** Returns why the last snapshot transfer to a process has failed, if it still needs one. */
+  transferFailure(to: MemberId): string | undefined {
+    return [...this.#shards.values()]
+      .map(({ snapshots }) => snapshots.refusals.get(to)?.reason)
+      .find(Boolean);
   }
 
   /** Transfers the leadership of each shard that another member can lead. Gives up after `timeoutMs`. */

@@ -63,13 +63,14 @@ export class Sockets {
    * link only for them.
    */
   maintainDirectory(): void {
+    const onListen = (failure?: string) => this.#run.emit({ event: 'socket', failure });
     this.#directory?.maintain((socket) => {
       if (this.link === undefined) {
         this.link = this.#newLink();
         this.link.start().catch((error) => this.#run.fail(error));
       }
       this.link.admitLocal(socket);
-    });
+    }, onListen);
   }
 
   /** Set while this process waits for its directory's lock: the process that has the lock. */

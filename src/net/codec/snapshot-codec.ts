@@ -40,12 +40,17 @@ export interface SnapshotAck {
   /**
    * `going`: the transfer continues. `done`: the snapshot is complete and durable. `refused`: the leader
    * stops sending. `loading`: the follower needs no more chunks, and repeats this while it makes progress.
+   * `failed`: like `refused`, but after an error, so the follower still needs this snapshot. `unreadable`, with
+   * {@link NO_TRANSFER}: the recipient's snapshot could not be loaded, and its file may be damaged (rule S9).
    */
   readonly state: (typeof ackStates)[number];
   readonly reason: string;
 }
 
-const ackStates = ['going', 'done', 'refused', 'loading'] as const;
+const ackStates = ['going', 'done', 'refused', 'loading', 'failed', 'unreadable'] as const;
+
+/** The transfer id of `unreadable`, and of a leader's `refused` if it cannot offer a snapshot. Real ids start at 1. */
+export const NO_TRANSFER = 0;
 
 /** Encodes a frame with an offer. */
 export function encodeSnapshotOffer(shard: number, offer: SnapshotOffer): Buffer {
@@ -99,6 +104,14 @@ export function encodeSnapshotAck(shard: number, ack: SnapshotAck): Buffer {
     .u8(ackStates.indexOf(ack.state))
     .bytes(reason);
   return endFrame(writer);
+}
+
+/** Encodes an acknowledgement that only carries a reason. */
+export function encodeSnapshotRefusal(
+  shard: number,
+  ack: Omit<SnapshotAck, 'offset' | 'creditBytes'>,
+): Buffer {
+  return encodeSnapshotAck(shard, { ...ack, offset: 0, creditBytes: 0 });
 }
 
 /** @throws HoldfastError `PROTOCOL` */

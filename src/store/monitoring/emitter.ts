@@ -76,6 +76,8 @@ export class StoreEmitter extends EventEmitter<StoreEvents> {
 /** Turns an event that nobody hears into a process warning, if no failing call is certain to reveal the problem. */
 function warnOf({ event, detail }: EventMessage): void {
   if (event === 'directoryFailed') process.emitWarning(detail.message, { code: 'HOLDFAST_PROMOTION_FAILED' });
+  if (event === 'snapshotFailed' && detail.code === 'CORRUPT')
+    process.emitWarning(detail.message, { code: 'HOLDFAST_DAMAGED_FILE' });
   if (event === 'scriptStopped') process.emitWarning(detail.message, { code: 'HOLDFAST_SCRIPT_STOPPED' });
 }
 

@@ -144,7 +144,9 @@ describe('a process that is opening', () => {
       open({ ...cluster.options, name: 'a', dir: a.dir, openTimeoutMs: 3_000 }),
     ).rejects.toMatchObject({
       code: 'IO',
-      message: expect.stringMatching(`in use by process ${first.pid} .* does not reply on its socket`),
+      message: expect.stringMatching(
+        `in use by process ${first.pid} .* cannot listen on its socket .*directory`,
+      ),
     });
   });
 

@@ -253,7 +253,7 @@ test('a damaged byte changes no key, and the next transfer succeeds', async () =
   follower.keyspace.set('old', '1');
   follower.damage = (body) => body.length > 30_000 && body.writeUInt8(body.readUInt8(30_000) ^ 1, 30_000);
   leader.snapshots.send(2);
-  await expect.poll(() => follower.events).toEqual(['abandoned']);
+  await expect.poll(() => follower.events).toEqual(['abandoned', expect.stringContaining('checksum')]);
   expect([follower.keyspace.keys('*'), follower.applied]).toEqual([['old'], 0]);
   follower.damage = () => {};
   // The Raft core asks again until the previous transfer has ended.

@@ -295,7 +295,7 @@ describe('a follower without free descriptors', () => {
     };
     const { offer, acks } = setUp({ store: { draftPath } });
     offer(1, 9, 3);
-    expect(acks()).toMatchObject([{ state: 'refused', reason: 'too many open files' }]);
+    expect(acks()).toMatchObject([{ state: 'failed', reason: 'too many open files' }]);
   });
 
   it('waits until it can persist a loaded snapshot', async () => {

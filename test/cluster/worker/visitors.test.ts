@@ -22,6 +22,7 @@ const peer = new Peer({
   onEvent: (event) => event.event === 'refused' && problems.push(event.code),
   onUnsafeClose: () => {},
   onNotUploaded: () => {},
+  onDamageLeft: () => {},
   onAbandoned: () => {},
   onFault: ({ message }) => problems.push(message),
 });

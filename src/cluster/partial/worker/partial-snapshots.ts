@@ -1,5 +1,4 @@
-import { messageOf } from '../../../base/kinds.js';
-import { encodeSnapshotAck, type SnapshotAck } from '../../../net/codec/snapshot-codec.js';
+import type { SnapshotAck } from '../../../net/codec/snapshot-codec.js';
 import { hostingOf } from '../../../raft/partial/partial-hosting.js';
 import type { EntryId, LogIndex, MemberId } from '../../../raft/types.js';
 import type { Copying, TransferAttempts } from '../../partial-protocol.js';
@@ -7,9 +6,6 @@ import type { ShardDriver } from '../../shard/shard-driver.js';
 import type { StateMachine } from '../../shard/state-machine.js';
 import type { SnapshotsDeps } from '../../snapshot/snapshot-deps.js';
 import { Snapshots } from '../../snapshot/snapshots.js';
-
-/** The transfer id with which a leader reports that it cannot offer a snapshot. Real transfer ids start at 1. */
-const NO_TRANSFER = 0;
 
 type Deps = SnapshotsDeps & { readonly driver: ShardDriver; readonly machine: StateMachine };
 
@@ -22,12 +18,6 @@ export class PartialModeSnapshots extends Snapshots {
   postponedUntilMs = 0;
   attempts: TransferAttempts = { count: 0, refusal: undefined };
   readonly #deps: Deps;
-  /** Why the last snapshot has failed. */
-  #failure = '';
-  /** The followers that have been told about `#failure`. */
-  readonly #informed = new Set<MemberId>();
-  /** Why the last transfer to a follower has failed, while that follower still needs a snapshot. */
-  readonly #refusals = new Map<MemberId, string>();
   /** Whether the log and snapshot files still contain the data that {@link drop} has freed from memory. */
   #isDropUnsaved = false;
 
@@ -58,7 +48,7 @@ export class PartialModeSnapshots extends Snapshots {
 
   /** Returns a follower's progress in copying the shard: bytes sent during a snapshot transfer, otherwise `lag`. */
   copyingOf(id: MemberId, lag: number): Copying {
-    const [outgoing, failure] = [this.outgoing.get(id), this.#refusals.get(id)];
+    const [outgoing, failure] = [this.outgoing.get(id), this.refusals.get(id)?.reason];
     if (outgoing === undefined) return { id, lag, failure };
     const { transfer, sentBytes, totalBytes } = outgoing;
     return { id, transfer, sentBytes, totalBytes, failure };
@@ -72,13 +62,9 @@ export class PartialModeSnapshots extends Snapshots {
     this.attempts = { ...this.attempts, count: this.attempts.count + 1 };
   }
 
-  protected override notReceived(refusal: string): void {
+  protected override notReceived(refusal: string, state: SnapshotAck['state']): void {
+    super.notReceived(refusal, state);
     this.attempts = { ...this.attempts, refusal };
-  }
-
-  override peerDown(peer: MemberId): void {
-    this.#informed.delete(peer);
-    super.peerDown(peer);
   }
 
   protected override isDue(): boolean {
@@ -100,6 +86,8 @@ export class PartialModeSnapshots extends Snapshots {
   /** A follower that dropped the shard rejects snapshots older than its commit index, so it needs a fresh one (H7). */
   protected override oldestIndexFor(to: MemberId): LogIndex {
     const { driver, machine } = this.#deps;
+    // The follower accepted the last offer, and then failed, as on a full disk. A fresh snapshot per retry would not help.
+    if (this.#deps.store.isDurable && this.refusals.get(to)?.state === 'failed') return 0;
     return driver.raft.followers().some(({ id, lacksData }) => id === to && lacksData) ? machine.applied : 0;
   }
 
@@ -115,40 +103,5 @@ export class PartialModeSnapshots extends Snapshots {
       this.outgoing.get(id)?.end();
     }
     super.forgetFollowers();
-    for (const id of this.#refusals.keys())
-      if ((followerOf(id)?.state ?? 'replicate') === 'replicate') this.#refusals.delete(id);
-  }
-
-  protected override failedWith(error: unknown): void {
-    this.#failure = messageOf(error);
-    this.#informed.clear();
-  }
-
-  /**
-   * Also tells the follower why. A process that is copying the shard temporarily, as for a save, would otherwise wait
-   * forever for an offer (H1).
-   */
-  protected override refuse(to: MemberId): void {
-    if (this.#hosting.isOnRequest) this.#inform(to, `the leader cannot take a snapshot (${this.#failure})`);
-    super.refuse(to);
-  }
-
-  #inform(to: MemberId, reason: string): void {
-    this.#refusals.set(to, reason);
-    // Notify once per failure. Raft asks several times a second, and the follower gives up after a few refusals, so one
-    // failure must not count repeatedly.
-    if (this.#informed.has(to)) return;
-    this.#informed.add(to);
-    const refusal = { transfer: NO_TRANSFER, offset: 0, creditBytes: 0, state: 'refused', reason } as const;
-    this.#deps.transport.snapshot(to, encodeSnapshotAck(this.#deps.shard, refusal));
-  }
-
-  protected override onAck(from: MemberId, ack: SnapshotAck): void {
-    const outgoing = this.outgoing.get(from);
-    // Only the first refusal has the real reason. Later ones answer chunks that were already in flight.
-    const isFirst = outgoing?.transfer === ack.transfer && !outgoing.hasEnded;
-    if (ack.state === 'refused' && isFirst && this.#hosting.isOnRequest) this.#refusals.set(from, ack.reason);
-    if (ack.transfer === NO_TRANSFER) this.attempts = { count: this.attempts.count + 1, refusal: ack.reason };
-    else super.onAck(from, ack);
   }
 }
