@@ -25,7 +25,7 @@ const FAST = [
   'test/net/{frame,handshake,message-codec}.test.ts',
   'test/rdb/{own-fixtures,reading}.test.ts',
   'test/release/versions/golden.test.ts',
-  // No acknowledged write is lost, in the simulator or when real processes are killed.
+  // No acknowledged write is lost, in the simulator (including a standby's promotion) or when real processes are killed.
   'test/sim/known-seeds.test.ts',
   'test/system/failover/kill.test.ts',
   // Import layers and documentation links, which any change can break.

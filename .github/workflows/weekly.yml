@@ -20,6 +20,17 @@ jobs:
       - run: .ci/install ~/.cache/holdfast-ci && echo ~/.cache/holdfast-ci/bin >>"$GITHUB_PATH"
       - run: npm ci && npx tsx test/support/required-tools.ts
       - run: npm run test:long
+  sim:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: actions/setup-node@48b55a011bda9f5d6aeb4c2d9c7362e8dae4041e # v6.4.0
+        with:
+          node-version: 20
+      - run: npm ci
+      # Each run starts at a random seed. A failure prints the command that replays it on this commit.
+      - run: npm run sim -- --seconds 3600
   fuzz:
     runs-on: ubuntu-latest
     timeout-minutes: 120

@@ -6,9 +6,10 @@ import type { Raft } from '../../src/raft/raft.js';
 import { Rules } from '../../src/raft/rules.js';
 import type { Milliseconds } from '../../src/raft/types.js';
 import { type FullMessage, packMessage, unpackMessage } from '../support/log-messages.js';
+import type { Flavour } from './flavours.js';
 import { Process } from './process.js';
 import type { Scenario } from './stage.js';
-import type { Flavour, Swarm } from './swarm.js';
+import type { Swarm } from './swarm.js';
 
 /** A defect that is built in on purpose. The simulator must find it. */
 export interface Defect {
@@ -22,7 +23,7 @@ export interface Defect {
   readonly install?: () => () => void;
   /** Takes the place of the random faults, if these find the defect too rarely. */
   readonly scenario?: Scenario;
-  /** The kind of schedule that finds it most often. */
+  /** The kind of schedule that finds it most often. Default: `ordinary`. */
   readonly flavour?: Flavour;
   /** Narrows the flavour down to the schedules that find it soon. */
   readonly swarm?: Partial<Swarm>;

@@ -1,17 +1,18 @@
 /** Schedules with default timers in which no fault justifies an election. */
 import { TIMERS } from '../../src/raft/limits.js';
 import { check } from './checkers/violation.js';
-import { Random } from './random.js';
-import { type Report, reportOf } from './schedule.js';
+import type { Random } from './random.js';
 import type { Swarm } from './swarm.js';
-import { World, type WorldOptions } from './world.js';
+import type { World } from './world.js';
 
 const FAULTS = 20;
 /** With the time since the last heartbeat and the drift of clocks, this is just below the election timeout. */
 const PAUSE_MS_MAX = TIMERS.electionTimeoutMs - 2 * TIMERS.heartbeatMs;
 
-function drawSwarm(random: Random): Partial<Swarm> {
+/** Draws a schedule of this flavour. */
+export function harmless(random: Random): Partial<Swarm> {
   return {
+    isHarmless: true,
     peers: random.pick([3, 3, 5]),
     shards: 1,
     timers: TIMERS,
@@ -55,14 +56,11 @@ async function disturb(world: World): Promise<void> {
 }
 
 /** Runs one cluster. Each election after its start is a failure. */
-export function runHarmless(seed: number, options: WorldOptions = {}): Promise<Report> {
-  const world = new World(seed, { ...options, swarm: drawSwarm(new Random(~seed)) });
+export async function runHarmless(world: World): Promise<void> {
   const term = () => world.leader(0)?.driver(0)?.raft.status().term ?? Number.NaN;
-  return reportOf(seed, world, async () => {
-    for (const peer of world.peers) world.start(peer);
-    await world.run(5_000);
-    const first = term();
-    for (let i = 0; i < FAULTS; i++) await disturb(world);
-    check(term() === first, 'needless elections', () => `the term rose from ${first} to ${term()}`);
-  });
+  for (const peer of world.peers) world.start(peer);
+  await world.run(5_000);
+  const first = term();
+  for (let i = 0; i < FAULTS; i++) await disturb(world);
+  check(term() === first, 'needless elections', () => `the term rose from ${first} to ${term()}`);
 }

@@ -1,10 +1,42 @@
 /** The short simulation in `npm test`: random faults, with every invariant checked. */
 import { describe, expect, it } from 'vitest';
 import { repetitions } from '../support/effort.js';
-import { explain, search, UNTIMED } from './search.js';
+import { FLAVOUR_NAMES, type Flavour, flavourOf } from './flavours.js';
+import { runSchedule } from './schedule.js';
+import { explain, UNTIMED } from './search.js';
+
+/** The flavours of the known seeds that are not `ordinary`. Pinned, so that new weights leave their schedules alone. */
+const PINNED: Readonly<Record<number, Flavour>> = {
+  5: 'usurpers',
+  7: 'fixedList',
+  13: 'duels',
+  15: 'discovery',
+  20: 'stragglers',
+  21: 'duels',
+  23: 'rollouts',
+};
 
 describe('simulated clusters', UNTIMED, () => {
   it('keep every promise in schedules with known seeds', async () => {
-    expect(explain(await search(1, repetitions(2, 30)))).toBe('nothing');
+    for (let seed = 1; seed <= repetitions(2, 30); seed++)
+      expect(explain(await runSchedule(seed, { flavour: PINNED[seed] ?? 'ordinary' }))).toBe('nothing');
+  });
+
+  it('lose nothing when waiting processes take over their directories (W3 to W5)', async () => {
+    let promotions = 0;
+    let handOvers = 0;
+    for (let seed = 1; seed <= repetitions(2, 30); seed++) {
+      const report = await runSchedule(seed, { flavour: 'sharing', faultsMsMax: repetitions(1_500, 3_000) });
+      expect(report.failure).toBeUndefined();
+      promotions += report.promotions;
+      handOvers += report.handOvers;
+    }
+    expect(promotions).toBeGreaterThan(0);
+    expect(handOvers).toBeGreaterThan(0);
+  });
+
+  it('are drawn from every flavour by default', () => {
+    const drawn = Array.from({ length: 3_000 }, (_, seed) => flavourOf(seed));
+    expect(new Set(drawn)).toEqual(new Set(FLAVOUR_NAMES));
   });
 });

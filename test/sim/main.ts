@@ -1,8 +1,8 @@
 import { Command, InvalidArgumentError } from 'commander';
 import { BREAKS, type Break, isBreak } from './breaks.js';
-import { runHarmless } from './harmless.js';
+import { FLAVOUR_NAMES, type Flavour, isFlavour } from './flavours.js';
 import { type Report, runSchedule } from './schedule.js';
-import { FLAVOUR_NAMES, type Flavour, isFlavour } from './swarm.js';
+import { replayOf } from './search.js';
 
 function whole(text: string): number {
   const value = Number(text);
@@ -27,7 +27,6 @@ interface Options {
   readonly seed?: number;
   readonly break?: Break;
   readonly flavour?: Flavour;
-  readonly harmless?: true;
   readonly trace?: true;
 }
 
@@ -38,13 +37,16 @@ const options = new Command('sim')
   .option('--moves <n>', 'stop after this number of moves; use it with --flavour moves', whole)
   .option('--seed <n>', 'the first seed (default: random)', whole)
   .option('--break <name>', `break one rule on purpose: ${Object.keys(BREAKS).join(', ')}`, breakName)
-  .option('--flavour <name>', `run only schedules of one kind: ${FLAVOUR_NAMES.join(', ')}`, flavourName)
-  .option('--harmless', 'only short pauses and cut-off followers: fails at a needless election')
+  .option(
+    '--flavour <name>',
+    `run only schedules of one kind (default: all, by weight): ${FLAVOUR_NAMES.join(', ')}`,
+    flavourName,
+  )
   .option('--trace', 'print every step; meant for one schedule')
   .parse()
   .opts<Options>();
 
-const { flavour } = options;
+const { flavour, break: broken } = options;
 const first = options.seed ?? Math.floor(Math.random() * 2 ** 31);
 const schedulesMax = options.schedules ?? Number.POSITIVE_INFINITY;
 const secondsMax =
@@ -58,14 +60,18 @@ const total = {
   calls: 0,
   leaseReads: 0,
   replaced: 0,
+  promotions: 0,
   moves: 0,
   rollCalls: 0,
   restores: 0,
   recoveries: 0,
 };
+/** A search of all flavours also lists those that it has not reached. */
+const counts = new Map((flavour ?? broken) ? [] : FLAVOUR_NAMES.map((name) => [name, 0]));
 let saidAt = began;
 
 function add(report: Report): void {
+  counts.set(report.flavour, (counts.get(report.flavour) ?? 0) + 1);
   total.schedules++;
   total.ms += report.simulatedMs;
   total.events += report.events;
@@ -75,6 +81,7 @@ function add(report: Report): void {
   total.rollCalls += report.rollCalls;
   total.restores += report.restores;
   total.recoveries += report.recoveries;
+  total.promotions += report.promotions;
   total.moves += report.moves;
   total.replaced += report.replaced;
 }
@@ -92,6 +99,7 @@ function status(): string {
     `${total.calls} calls`,
     `${total.leaseReads} reads under a read lease`,
     `${total.replaced} replaced peers`,
+    `${total.promotions} promotions`,
     `${total.moves} moves`,
     `${total.rollCalls} roll calls`,
     `${total.restores} restores`,
@@ -99,6 +107,11 @@ function status(): string {
     `${seconds.toFixed(1)} s`,
     `${(hours / coreHours).toFixed(0)} simulated hours a core-hour`,
   ].join(', ');
+}
+
+function summary(): string {
+  const flavours = [...counts].map(([name, count]) => `${name} ${count}`);
+  return `${status()}\nsim: schedules per flavour: ${flavours.join(', ')}`;
 }
 
 console.log(
@@ -112,20 +125,13 @@ while (
 ) {
   const seed = first + total.schedules;
   const trace = options.trace === undefined ? undefined : (line: string) => console.log(line);
-  const report = await (options.harmless ? runHarmless : runSchedule)(seed, {
-    broken: options.break,
-    flavour,
-    trace,
-  });
+  const report = await runSchedule(seed, { broken, flavour, trace });
   add(report);
   if (report.failure !== undefined) {
-    const broken = options.break === undefined ? '' : ` --break ${options.break}`;
-    const only = flavour === undefined ? '' : ` --flavour ${flavour}`;
-    const harmless = options.harmless ? ' --harmless' : '';
     console.log(`seed ${seed}: ${report.failure.name}: ${report.failure.message}`);
     if (report.failure.name !== 'Violation') console.log(report.failure.stack);
-    console.log(`replay: npm run sim -- --seed ${seed} --schedules 1${broken}${only}${harmless} --trace`);
-    console.log(`sim: failed after ${status()}`);
+    console.log(`replay: ${replayOf(report, { broken, flavour })}`);
+    console.log(`sim: failed after ${summary()}`);
     process.exit(1);
   }
   if (performance.now() - saidAt > 10_000) {
@@ -133,4 +139,4 @@ while (
     console.log(`sim: ${status()}`);
   }
 }
-console.log(`sim: nothing found in ${status()}`);
+console.log(`sim: nothing found in ${summary()}`);

@@ -7,7 +7,7 @@ import { check } from './checkers/violation.js';
 import type { Peer } from './peer.js';
 import type { Process } from './process.js';
 import type { Random } from './random.js';
-import type { Swarm } from './swarm.js';
+import { brisk, type Swarm } from './swarm.js';
 import type { World } from './world.js';
 
 /** Why a leader passes a shard on: it leads too many (G5), its process closes, or its member is removed (C6). */
@@ -20,9 +20,10 @@ const WAIT_MS_MAX = 1_000;
 const PATIENCE_MS = 30_000;
 const STEP_MS = 50;
 
-/** Draws the fields of a schedule that concern this flavour. */
+/** Draws a schedule of this flavour. */
 export function replays(random: Random): Partial<Swarm> {
   return {
+    ...brisk(random),
     replayDuring: random.pick(HAND_OVERS),
     timers: TIMERS,
     // A few writes exceed this limit.

@@ -4,6 +4,8 @@ import type { MemberId } from '../../src/raft/types.js';
 import { runArchived } from './archive/run.js';
 import { check } from './checkers/violation.js';
 import { Faults } from './faults.js';
+import type { Flavour } from './flavours.js';
+import { runHarmless } from './harmless.js';
 import { LifeCycles, type Storage } from './life-cycles.js';
 import type { Deployment } from './lists/deployment.js';
 import { runDeployment } from './lists/run.js';
@@ -20,6 +22,7 @@ const SUBSCRIBE_MS = 1_500;
 /** What one schedule did, and what it found. */
 export interface Report {
   readonly seed: number;
+  readonly flavour: Flavour;
   readonly simulatedMs: number;
   readonly events: number;
   readonly elections: number;
@@ -50,6 +53,7 @@ export interface Report {
 /** Runs one cluster from its first start, through faults, to the state that it must reach after them. */
 export function runSchedule(seed: number, options: WorldOptions = {}): Promise<Report> {
   const world = new World(seed, options);
+  if (world.swarm.isHarmless) return reportOf(seed, world, () => runHarmless(world));
   if (world.swarm.roundTripMs !== undefined)
     return reportOf(seed, world, async () => checkLists(world, await requireProgress(world)));
   const { storage, replayDuring, scenario } = world.swarm;
@@ -169,6 +173,7 @@ export async function reportOf(seed: number, world: World, schedule: () => Promi
   await new Promise((resolve) => setImmediate(resolve));
   return {
     seed,
+    flavour: world.flavour,
     simulatedMs: world.scheduler.now,
     events: world.scheduler.events,
     elections: world.truths.reduce((sum, { elections }) => sum + elections.count, 0),

@@ -1,6 +1,5 @@
 /** What the tests of the simulator share. */
 import { type Report, runSchedule } from './schedule.js';
-import type { Flavour } from './swarm.js';
 import type { WorldOptions } from './world.js';
 
 /**
@@ -22,9 +21,15 @@ export async function search(
   return undefined;
 }
 
-/** Describes what a search has found, and how to repeat it. */
-export function explain(report: Report | undefined, flavour?: Flavour): string {
-  if (report === undefined) return 'nothing';
-  const only = flavour === undefined ? '' : ` --flavour ${flavour}`;
-  return `${report.failure?.message}; replay: npm run sim -- --seed ${report.seed} --schedules 1${only} --trace`;
+/** Returns the command that repeats a schedule, which was run with `options`. */
+export function replayOf(report: Report, { broken, flavour }: WorldOptions = {}): string {
+  // With `--break`, a flavour would replace the defect's own scenario. Otherwise, it keeps the command valid if weights change.
+  const pinned = broken === undefined ? report.flavour : flavour;
+  const flags = [broken && `--break ${broken}`, pinned && `--flavour ${pinned}`].filter(Boolean).join(' ');
+  return `npm run sim -- --seed ${report.seed} --schedules 1 ${flags} --trace`;
+}
+
+/** Describes what a schedule or a search has found, and how to repeat it. */
+export function explain(report: Report | undefined): string {
+  return report?.failure === undefined ? 'nothing' : `${report.failure.message}; replay: ${replayOf(report)}`;
 }

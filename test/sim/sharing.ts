@@ -7,7 +7,7 @@ import type { Death } from './disk.js';
 import { Peer } from './peer.js';
 import type { Process } from './process.js';
 import type { Random } from './random.js';
-import type { FaultKind, Swarm } from './swarm.js';
+import { brisk, only, type Swarm } from './swarm.js';
 import type { World } from './world.js';
 
 /** How the directories of a schedule are shared. */
@@ -20,11 +20,9 @@ export interface SharingSwarm {
   readonly rarity?: number;
 }
 
-/** Returns the flavour `sharing`. `only` creates the weights of the faults. */
-export function sharing(
-  random: Random,
-  only: (chosen: Partial<Record<FaultKind, number>>) => Swarm['weights'],
-): Partial<Swarm> {
+/** Workers on one directory, alone or on each of three peers, are killed and reloaded. */
+export function sharing(random: Random): Partial<Swarm> {
+  const swarm = brisk(random);
   const isGentle = random.chance(0.3);
   const harsh = {
     powerFailure: 0.3,
@@ -37,6 +35,7 @@ export function sharing(
     transfer: 0.3,
   };
   return {
+    ...swarm,
     peers: random.pick([1, 1, 3, 3, 3]),
     shards: random.pick([1, 1, 2]),
     limits: random.chance(0.5) ? { joinReplayBytesMin: 200 } : {},
@@ -53,9 +52,10 @@ export function sharing(
   };
 }
 
-/** Turns the flavour `sharing` into `rests`: calls and faults are so rare that many of them meet a resting leader (rule E16). */
+/** Like `sharing`, but calls and faults are so rare that many of them meet a resting leader (rule E16). */
 export function rests(random: Random): Partial<Swarm> {
   return {
+    ...sharing(random),
     peers: 1,
     thinkMs: random.pick([8_000, 20_000]),
     readers: { thinkMs: 40_000, writeShare: 0.3 },

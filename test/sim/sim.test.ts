@@ -1,7 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { TIMERS } from '../../src/raft/limits.js';
 import { IS_LONG, repetitions, variants } from '../support/effort.js';
-import { runHarmless } from './harmless.js';
 import type { Peer } from './peer.js';
 import { TIMEOUT_MS } from './process.js';
 import { HAND_OVERS } from './replays.js';
@@ -87,11 +86,9 @@ describe('simulated clusters', UNTIMED, () => {
   });
 
   it('lose nothing while their members change', async () => {
-    expect(explain(await search(1, repetitions(2, 5), { flavour: 'memberChanges' }), 'memberChanges')).toBe(
-      'nothing',
-    );
+    expect(explain(await search(1, repetitions(2, 5), { flavour: 'memberChanges' }))).toBe('nothing');
     const swarm = { faultsMs: 3_000 };
-    expect(explain(await search(1, 1, { flavour: 'replacements', swarm }), 'replacements')).toBe('nothing');
+    expect(explain(await search(1, 1, { flavour: 'replacements', swarm }))).toBe('nothing');
   });
 
   it('load snapshots while they arrive, without directories (S3, S4)', async () => {
@@ -107,13 +104,11 @@ describe('simulated clusters', UNTIMED, () => {
 
   it('let a sole voter gain followers and other voters (E14)', async () => {
     const options = { flavour: 'lifeCycles', swarm: { peers: 1 } } as const;
-    expect(explain(await search(1, repetitions(1, 6), options), 'lifeCycles')).toBe('nothing');
+    expect(explain(await search(1, repetitions(1, 6), options))).toBe('nothing');
   });
 
   it('keep working while processes open and close in any timing (C12 to C14)', async () => {
-    expect(explain(await search(1, repetitions(1, 6), { flavour: 'lifeCycles' }), 'lifeCycles')).toBe(
-      'nothing',
-    );
+    expect(explain(await search(1, repetitions(1, 6), { flavour: 'lifeCycles' }))).toBe('nothing');
   });
 
   it.each(['leaseholders', 'returningLeaseholders', 'bypassedLeaseholders'] as const)(
@@ -121,12 +116,7 @@ describe('simulated clusters', UNTIMED, () => {
     async (flavour) => {
       const reports = [await runSchedule(1, { flavour })];
       if (IS_LONG) reports.push(await runSchedule(2, { flavour }));
-      expect(
-        explain(
-          reports.find(({ failure }) => failure !== undefined),
-          flavour,
-        ),
-      ).toBe('nothing');
+      expect(explain(reports.find(({ failure }) => failure !== undefined))).toBe('nothing');
       for (const { leaseReads } of reports) expect(leaseReads).toBeGreaterThan(100);
     },
   );
@@ -164,19 +154,6 @@ describe('simulated clusters', UNTIMED, () => {
     ).toBeUndefined();
   });
 
-  it('lose nothing when waiting processes take over their directories (W3 to W5)', async () => {
-    let promotions = 0;
-    let handOvers = 0;
-    for (let seed = 1; seed <= repetitions(2, 30); seed++) {
-      const report = await runSchedule(seed, { flavour: 'sharing', faultsMsMax: repetitions(1_500, 3_000) });
-      expect(report.failure).toBeUndefined();
-      promotions += report.promotions;
-      handOvers += report.handOvers;
-    }
-    expect(promotions).toBeGreaterThan(0);
-    expect(handOvers).toBeGreaterThan(0);
-  });
-
   it('continue a shard that has lost its majority (H11)', async () => {
     const { failure, recoveries } = await runSchedule(1, { flavour: 'shardRecoveries' });
     expect(failure).toBeUndefined();
@@ -200,13 +177,11 @@ describe('simulated clusters', UNTIMED, () => {
   });
 
   it('lose nothing while two releases alternate (V4)', async () => {
-    expect(explain(await search(1, repetitions(1, 3), { flavour: 'deployments' }), 'deployments')).toBe(
-      'nothing',
-    );
+    expect(explain(await search(1, repetitions(1, 3), { flavour: 'deployments' }))).toBe('nothing');
   });
 
   it('keep their leader through short pauses and cut-off followers', async () => {
-    for (const seed of variants([1], [2, 3])) expect((await runHarmless(seed)).failure).toBeUndefined();
+    expect(explain(await search(1, repetitions(1, 3), { flavour: 'harmless' }))).toBe('nothing');
   });
 
   it.each(repetitions<readonly number[]>([140, 1_300], ROUND_TRIPS_MS))(
@@ -217,9 +192,11 @@ describe('simulated clusters', UNTIMED, () => {
     },
   );
 
-  it('replay exactly', async () => {
-    for (const seed of repetitions([3], [3, 14, 15]))
-      expect(await runSchedule(seed)).toEqual(await runSchedule(seed));
+  it('replay exactly, also with the flavour that the seed has selected', async () => {
+    for (const seed of repetitions([3], [3, 14, 15])) {
+      const report = await runSchedule(seed);
+      expect(await runSchedule(seed, { flavour: report.flavour })).toEqual(report);
+    }
   });
 });
 

@@ -1,16 +1,14 @@
 import type { FsyncMode } from '../../src/disk/log-content.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import type { Limits, Timers } from '../../src/raft/types.js';
-import { type ArchiveSwarm, archive } from './archive/swarm.js';
+import type { ArchiveSwarm } from './archive/swarm.js';
 import type { Storage } from './life-cycles.js';
-import { LIST_FLAVOURS, type ListSwarm } from './lists/swarm.js';
+import type { ListSwarm } from './lists/swarm.js';
 import type { PartialModeSwarm } from './partial.js';
-import { partialModeFlavours } from './partial-swarm.js';
 import type { Random } from './random.js';
 import type { Readers } from './reader.js';
-import { type HandOver, replays } from './replays.js';
-import { rests, type SharingSwarm, sharing } from './sharing.js';
-import { slowNetwork } from './slow-network.js';
+import type { HandOver } from './replays.js';
+import type { SharingSwarm } from './sharing.js';
 import type { Scenario } from './stage.js';
 
 /** In schedules with this `snapshotLogBytes`, entries also count as work, so either cost can trigger a snapshot. */
@@ -70,6 +68,8 @@ export interface Swarm {
   readonly roundTripMs?: number;
   /** If it is set, the only trouble is that one follower applies nothing during this event. See `replays.ts`. */
   readonly replayDuring?: HandOver;
+  /** If it is set, no fault justifies an election. See `harmless.ts`. */
+  readonly isHarmless?: true;
   /** If it is set, it causes all faults. See `scenarios.ts`. */
   readonly scenario?: Scenario;
   /** Chance that a peer has no directory. Its process must not restart, so it can only be replaced. */
@@ -224,7 +224,7 @@ export function only(chosen: Partial<Record<FaultKind, number>>): Record<FaultKi
 }
 
 /** Links and disks on which a campaign takes a few milliseconds. */
-function brisk(random: Random) {
+export function brisk(random: Random) {
   const resets = random.chance(0.5);
   const delayMs = random.pick([0.3, 1, 3]);
   return {
@@ -254,7 +254,8 @@ const NARROW = {
   limits: { appendBytesMax: 64, inflightBytesMax: 200, inflightMessagesMax: 1 },
 } as const;
 
-const usurpers = (random: Random) => ({
+/** While a leader believes in its lease, others elect another one; clocks are at their bound. */
+export const usurpers = (random: Random) => ({
   ...brisk(random),
   timers: TIMERS,
   faultsMs: random.pick([1_000, 1_000, 4_000]),
@@ -264,166 +265,167 @@ const usurpers = (random: Random) => ({
   weights: only({ usurp: 2, heal: 2 }),
 });
 
-/** Ways to lie in wait for interleavings that undirected faults hardly meet. */
-const FLAVOURS = {
-  /** Elections faster than logs converge, and hardly a leader that lasts. */
-  storm: (random: Random): Partial<Swarm> => ({
-    ...brisk(random),
-    ...NARROW,
-    faultEveryMs: random.pick([10, 20, 50]),
-    weights: { ...weights(random), isolate: 0.5, campaign: 2, heal: 2, kill: random.pick([0, 0.5]), tug: 1 },
-  }),
-  /** Two leaders in turn, on slow disks and with short promises: entries of old terms meet new ones in the making. */
-  tugOfWar: (random: Random): Partial<Swarm> => ({
-    ...brisk(random),
-    ...NARROW,
-    peers: 5,
-    timers: {
-      heartbeatMs: 10,
-      leaseMs: 30,
-      electionTimeoutMs: random.pick([60, 200]),
-      stepDownMs: 100,
-      drift: 0.1,
-    },
-    disk: { syncMs: random.pick([2, 5, 10, 30]), bytesPerMs: 100_000 },
-    faultsMs: 5_000,
-    faultEveryMs: 300,
-    weights: only({ tug: 1 }),
-  }),
-  /** While a leader believes in its lease, others elect another one; clocks are at their bound. */
-  usurpers,
-  /** The same with replies that arrive late, or wait while the leader is paused. */
-  lateUsurpers: (random: Random): Partial<Swarm> => {
-    const swarm = usurpers(random);
-    const weights = only({ usurp: 1, pause: 3, heal: 2 });
-    return { ...swarm, weights, network: { ...swarm.network, delayMs: 60 } };
-  },
-  /** Leadership is handed over all the time, and the old leader often hears nothing of what comes of it. */
-  handOvers: (random: Random): Partial<Swarm> => ({
-    ...brisk(random),
-    timers: TIMERS,
-    faultEveryMs: 300,
-    weights: only({ transfer: 2, heal: 2 }),
-  }),
-  /** Peers miss more than the others keep of their logs, so that they need snapshots. */
-  stragglers: (random: Random): Partial<Swarm> => ({
-    ...brisk(random),
-    limits: {},
-    disk: { syncMs: random.pick([0.5, 5, 30]), bytesPerMs: 100_000 },
-    pendingMax: 50,
-    snapshotLogBytes: random.pick([1_000, 3_000]),
-    faultEveryMs: random.pick([100, 300]),
-    weights: only({ isolate: 2, tug: 1, heal: 2, kill: 0.5, slowDisk: 0.2 }),
-  }),
-  /** Candidates of one term, and voters that restart between two requests. */
-  duels: (random: Random): Partial<Swarm> => ({
-    ...brisk(random),
-    faultEveryMs: random.pick([30, 100]),
-    weights: only({ duel: 3, heal: 1, isolate: 0.3 }),
-  }),
-} as const;
+/** Elections faster than logs converge, and hardly a leader that lasts. */
+export const storm = (random: Random): Partial<Swarm> => ({
+  ...brisk(random),
+  ...NARROW,
+  faultEveryMs: random.pick([10, 20, 50]),
+  weights: { ...weights(random), isolate: 0.5, campaign: 2, heal: 2, kill: random.pick([0, 0.5]), tug: 1 },
+});
 
-/** Changes of the members. Drawn only if they are requested, because these schedules are long. */
-const MEMBER_FLAVOURS = {
-  /** Peers lose their data and are replaced again and again, also during other changes of the members. */
-  replacements: (random: Random): Partial<Swarm> => ({
-    ...brisk(random),
-    timers: { heartbeatMs: 30, leaseMs: 90, electionTimeoutMs: 120, stepDownMs: 120, drift: 0.1 },
+/** Two leaders in turn, on slow disks and with short promises: entries of old terms meet new ones in the making. */
+export const tugOfWar = (random: Random): Partial<Swarm> => ({
+  ...brisk(random),
+  ...NARROW,
+  peers: 5,
+  timers: {
+    heartbeatMs: 10,
+    leaseMs: 30,
+    electionTimeoutMs: random.pick([60, 200]),
+    stepDownMs: 100,
+    drift: 0.1,
+  },
+  disk: { syncMs: random.pick([2, 5, 10, 30]), bytesPerMs: 100_000 },
+  faultsMs: 5_000,
+  faultEveryMs: 300,
+  weights: only({ tug: 1 }),
+});
+
+/** The same with replies that arrive late, or wait while the leader is paused. */
+export const lateUsurpers = (random: Random): Partial<Swarm> => {
+  const swarm = usurpers(random);
+  const weights = only({ usurp: 1, pause: 3, heal: 2 });
+  return { ...swarm, weights, network: { ...swarm.network, delayMs: 60 } };
+};
+
+/** Leadership is handed over all the time, and the old leader often hears nothing of what comes of it. */
+export const handOvers = (random: Random): Partial<Swarm> => ({
+  ...brisk(random),
+  timers: TIMERS,
+  faultEveryMs: 300,
+  weights: only({ transfer: 2, heal: 2 }),
+});
+
+/** Peers miss more than the others keep of their logs, so that they need snapshots. */
+export const stragglers = (random: Random): Partial<Swarm> => ({
+  ...brisk(random),
+  limits: {},
+  disk: { syncMs: random.pick([0.5, 5, 30]), bytesPerMs: 100_000 },
+  pendingMax: 50,
+  snapshotLogBytes: random.pick([1_000, 3_000]),
+  faultEveryMs: random.pick([100, 300]),
+  weights: only({ isolate: 2, tug: 1, heal: 2, kill: 0.5, slowDisk: 0.2 }),
+});
+
+/** Candidates of one term, and voters that restart between two requests. */
+export const duels = (random: Random): Partial<Swarm> => ({
+  ...brisk(random),
+  faultEveryMs: random.pick([30, 100]),
+  weights: only({ duel: 3, heal: 1, isolate: 0.3 }),
+});
+
+/** Peers lose their data and are replaced again and again, also during other changes of the members. */
+export const replacements = (random: Random): Partial<Swarm> => ({
+  ...brisk(random),
+  timers: { heartbeatMs: 30, leaseMs: 90, electionTimeoutMs: 120, stepDownMs: 120, drift: 0.1 },
+  limits: {},
+  shards: random.pick([1, 1, 2]),
+  snapshotLogBytes: random.pick([3_000, 10_000, 1e9]),
+  clients: 1,
+  thinkMs: random.pick([50, 200]),
+  peers: random.pick([3, 5, 5, 7]),
+  faultsMs: 20_000,
+  faultEveryMs: random.pick([10, 20]),
+  buggify: 0.1,
+  weights: only({
+    replace: 10,
+    add: 0.2,
+    remove: 0.2,
+    transfer: 0.3,
+    heal: 4,
+    kill: 0.05,
+    powerFailure: 0.03,
+    isolate: 0.1,
+    cutPair: 0.2,
+    oneWay: 0.1,
+    pause: 0.05,
+  }),
+});
+
+/** Peers without directories lag or are replaced, so that snapshots are loaded while they are encoded (S4). */
+export const streams = (random: Random): Partial<Swarm> => ({
+  ...stragglers(random),
+  timers: { heartbeatMs: 30, leaseMs: 90, electionTimeoutMs: 120, stepDownMs: 120, drift: 0.1 },
+  disk: { syncMs: random.pick([0.1, 0.5, 3]), bytesPerMs: 100_000 },
+  withoutDirectory: random.pick([1, 1, 0.6]),
+  faultsMs: 3_000,
+  faultEveryMs: random.pick([30, 100]),
+  buggify: 0,
+  weights: only({ isolate: 2, cutPair: 1, heal: 3, transfer: 1, pause: 0.3, replace: 1, add: 0.3 }),
+});
+
+/** No faults, but processes open and close and the members change, all at once. */
+export const lifeCycles = (random: Random): Partial<Swarm> => {
+  const swarm = brisk(random);
+  const peers = random.pick([1, 2, 2, 3, 3, 3, 5]);
+  return {
+    ...swarm,
+    network: {
+      ...swarm.network,
+      resets: true,
+      delayMs: random.pick([0.3, 3, 15]),
+      reconnectMs: random.pick([1, 30]),
+    },
+    storage: random.pick(['memory', 'memory', 'keptDirectories', 'newDirectories']),
+    peers,
+    timers: TIMERS,
     limits: {},
-    shards: random.pick([1, 1, 2]),
-    snapshotLogBytes: random.pick([3_000, 10_000, 1e9]),
+    shards: random.pick([1, 2, 3]),
+    snapshotLogBytes: random.pick([3_000, 1e9]),
     clients: 1,
     thinkMs: random.pick([50, 200]),
-    peers: random.pick([3, 5, 5, 7]),
-    faultsMs: 20_000,
-    faultEveryMs: random.pick([10, 20]),
-    buggify: 0.1,
-    weights: only({
-      replace: 10,
-      add: 0.2,
-      remove: 0.2,
-      transfer: 0.3,
-      heal: 4,
-      kill: 0.05,
-      powerFailure: 0.03,
-      isolate: 0.1,
-      cutPair: 0.2,
-      oneWay: 0.1,
-      pause: 0.05,
-    }),
-  }),
-  /** Peers without directories lag or are replaced, so that snapshots are loaded while they are encoded (S4). */
-  streams: (random: Random): Partial<Swarm> => ({
-    ...FLAVOURS.stragglers(random),
-    timers: { heartbeatMs: 30, leaseMs: 90, electionTimeoutMs: 120, stepDownMs: 120, drift: 0.1 },
-    disk: { syncMs: random.pick([0.1, 0.5, 3]), bytesPerMs: 100_000 },
-    withoutDirectory: random.pick([1, 1, 0.6]),
-    faultsMs: 3_000,
-    faultEveryMs: random.pick([30, 100]),
-    buggify: 0,
-    weights: only({ isolate: 2, cutPair: 1, heal: 3, transfer: 1, pause: 0.3, replace: 1, add: 0.3 }),
-  }),
-  /** No faults, but processes open and close and the members change, all at once. */
-  lifeCycles: (random: Random): Partial<Swarm> => {
-    const swarm = brisk(random);
-    const peers = random.pick([1, 2, 2, 3, 3, 3, 5]);
-    return {
-      ...swarm,
-      network: {
-        ...swarm.network,
-        resets: true,
-        delayMs: random.pick([0.3, 3, 15]),
-        reconnectMs: random.pick([1, 30]),
-      },
-      storage: random.pick(['memory', 'memory', 'keptDirectories', 'newDirectories']),
-      peers,
-      timers: TIMERS,
-      limits: {},
-      shards: random.pick([1, 2, 3]),
-      snapshotLogBytes: random.pick([3_000, 1e9]),
-      clients: 1,
-      thinkMs: random.pick([50, 200]),
-      faultsMs: 4_000,
-      faultEveryMs: random.pick([20, 100, 300]),
-    };
-  },
-  /** Peers restart with the next release, and return to the previous one until the cluster version rises. */
-  deployments: (random: Random): Partial<Swarm> => ({
-    ...brisk(random),
-    timers: { heartbeatMs: 30, leaseMs: 90, electionTimeoutMs: 120, stepDownMs: 120, drift: 0.1 },
-    limits: {},
-    peers: random.pick([3, 3, 5]),
-    clients: 1,
-    thinkMs: random.pick([50, 500]),
     faultsMs: 4_000,
-    faultEveryMs: 120,
-    buggify: 0.1,
-    rollbackWindowMs: random.pick([0, 200, 800]),
-    weights: only({ kill: 3, powerFailure: 1, endAll: 0.2, replace: 1, transfer: 1, isolate: 0.5, heal: 3 }),
-  }),
-  /** The members change while connections fail, which the processes notice late. */
-  memberChanges: (random: Random): Partial<Swarm> => {
-    const swarm = brisk(random);
-    return {
-      ...swarm,
-      timers: { heartbeatMs: 30, leaseMs: 90, electionTimeoutMs: 120, stepDownMs: 300, drift: 0.1 },
-      limits: {},
-      shards: 1,
-      peers: random.pick([3, 3, 5]),
-      network: { ...swarm.network, noticeMs: random.pick([20, 1_000]) },
-      snapshotLogBytes: random.pick([3_000, 1e9]),
-      clients: 1,
-      thinkMs: 50,
-      faultsMs: 1_000,
-      faultEveryMs: random.pick([20, 100]),
-      buggify: 0,
-      weights: only({ remove: 1, add: 1, replace: 1, isolate: 1, heal: 0.5 }),
-    };
-  },
-} as const;
+    faultEveryMs: random.pick([20, 100, 300]),
+  };
+};
+
+/** Peers restart with the next release, and return to the previous one until the cluster version rises. */
+export const deployments = (random: Random): Partial<Swarm> => ({
+  ...brisk(random),
+  timers: { heartbeatMs: 30, leaseMs: 90, electionTimeoutMs: 120, stepDownMs: 120, drift: 0.1 },
+  limits: {},
+  peers: random.pick([3, 3, 5]),
+  clients: 1,
+  thinkMs: random.pick([50, 500]),
+  faultsMs: 4_000,
+  faultEveryMs: 120,
+  buggify: 0.1,
+  rollbackWindowMs: random.pick([0, 200, 800]),
+  weights: only({ kill: 3, powerFailure: 1, endAll: 0.2, replace: 1, transfer: 1, isolate: 0.5, heal: 3 }),
+});
+
+/** The members change while connections fail, which the processes notice late. */
+export const memberChanges = (random: Random): Partial<Swarm> => {
+  const swarm = brisk(random);
+  return {
+    ...swarm,
+    timers: { heartbeatMs: 30, leaseMs: 90, electionTimeoutMs: 120, stepDownMs: 300, drift: 0.1 },
+    limits: {},
+    shards: 1,
+    peers: random.pick([3, 3, 5]),
+    network: { ...swarm.network, noticeMs: random.pick([20, 1_000]) },
+    snapshotLogBytes: random.pick([3_000, 1e9]),
+    clients: 1,
+    thinkMs: 50,
+    faultsMs: 1_000,
+    faultEveryMs: random.pick([20, 100]),
+    buggify: 0,
+    weights: only({ remove: 1, add: 1, replace: 1, isolate: 1, heal: 0.5 }),
+  };
+};
 
 /** Like `usurpers`, but the callers of a deposed leader and its followers keep reading while their writes wait. */
-const busyUsurpers = (random: Random): Partial<Swarm> => ({
+export const busyUsurpers = (random: Random): Partial<Swarm> => ({
   ...usurpers(random),
   peers: 5,
   shards: 1,
@@ -435,7 +437,7 @@ const busyUsurpers = (random: Random): Partial<Swarm> => ({
   buggify: 0,
 });
 
-const leaseholders = (random: Random) => ({
+const readLeases = (random: Random) => ({
   ...brisk(random),
   timers: TIMERS,
   limits: {},
@@ -451,81 +453,43 @@ const leaseholders = (random: Random) => ({
   readers: { thinkMs: 15, writeShare: 0.5 },
 });
 
-/** Followers with read leases. */
-const LEASEHOLDER_FLAVOURS = {
-  /** Leaseholders lose their connections, lag, and return their leases, while entries are applied slowly. */
-  leaseholders: (random: Random): Partial<Swarm> => {
-    const swarm = leaseholders(random);
-    const network = {
-      ...swarm.network,
-      delayMs: random.pick([1, 3, 8]),
-      reorder: random.chance(0.5),
-      noticeMs: 5,
-    };
-    return {
-      ...swarm,
-      network,
-      faultEveryMs: random.pick([50, 200]),
-      apply: { slowChance: random.pick([0, 0.3]), slowMs: 10 },
-      snapshotLogBytes: random.pick([3_000, 1e9]),
-      weights: only({ oneWay: 1, cutPair: 1, pause: 1, slowDisk: 0.2, returnLease: 4, kill: 0.2, heal: 3 }),
-    };
-  },
-  /** Leaseholders return their leases all the time, while returns, grants and entries overtake each other or are lost. */
-  returningLeaseholders: (random: Random): Partial<Swarm> => {
-    const swarm = leaseholders(random);
-    const network = { ...swarm.network, delayMs: 8, reorder: true, loss: 0.03, duplication: 0.3 };
-    return { ...swarm, network, peers: 3, faultEveryMs: 20, buggify: 0, weights: only({ returnLease: 1 }) };
-  },
-  /** The leader changes while leaseholders hear nothing of it. Few writes keep the logs of the candidates up to date. */
-  bypassedLeaseholders: (random: Random): Partial<Swarm> => ({
-    ...leaseholders(random),
-    faultEveryMs: 400,
-    thinkMs: 2_000,
-    readers: { thinkMs: 30, writeShare: 0.02 },
-    weights: only({ bypass: 2, transferPast: 2, transfer: 1, cutPair: 1, usurp: 1, heal: 3 }),
-  }),
-} as const;
-
-const ALL_FLAVOURS = {
-  ...FLAVOURS,
-  ...MEMBER_FLAVOURS,
-  ...LEASEHOLDER_FLAVOURS,
-  ...LIST_FLAVOURS,
-  ...partialModeFlavours({
-    brisk,
-    only,
-    lifeCycles: MEMBER_FLAVOURS.lifeCycles,
-    anyFaults: (random): Swarm => addHostFaults(drawOrdinary(random), random),
-  }),
-  archive,
-  busyUsurpers,
-  sharing: (random: Random): Partial<Swarm> => ({ ...brisk(random), ...sharing(random, only) }),
-  rests: (random: Random): Partial<Swarm> => ({
-    ...brisk(random),
-    ...sharing(random, only),
-    ...rests(random),
-  }),
-  slowNetwork,
-  replays: (random: Random): Partial<Swarm> => ({ ...brisk(random), ...replays(random) }),
+/** Leaseholders lose their connections, lag, and return their leases, while entries are applied slowly. */
+export const leaseholders = (random: Random): Partial<Swarm> => {
+  const swarm = readLeases(random);
+  const network = {
+    ...swarm.network,
+    delayMs: random.pick([1, 3, 8]),
+    reorder: random.chance(0.5),
+    noticeMs: 5,
+  };
+  return {
+    ...swarm,
+    network,
+    faultEveryMs: random.pick([50, 200]),
+    apply: { slowChance: random.pick([0, 0.3]), slowMs: 10 },
+    snapshotLogBytes: random.pick([3_000, 1e9]),
+    weights: only({ oneWay: 1, cutPair: 1, pause: 1, slowDisk: 0.2, returnLease: 4, kill: 0.2, heal: 3 }),
+  };
 };
-export type Flavour = keyof typeof ALL_FLAVOURS;
 
-export function isFlavour(name: string): name is Flavour {
-  return Object.hasOwn(ALL_FLAVOURS, name);
-}
+/** Leaseholders return their leases all the time, while returns, grants and entries overtake each other or are lost. */
+export const returningLeaseholders = (random: Random): Partial<Swarm> => {
+  const swarm = readLeases(random);
+  const network = { ...swarm.network, delayMs: 8, reorder: true, loss: 0.03, duplication: 0.3 };
+  return { ...swarm, network, peers: 3, faultEveryMs: 20, buggify: 0, weights: only({ returnLease: 1 }) };
+};
 
-export const FLAVOUR_NAMES: readonly string[] = Object.keys(ALL_FLAVOURS);
+/** The leader changes while leaseholders hear nothing of it. Few writes keep the logs of the candidates up to date. */
+export const bypassedLeaseholders = (random: Random): Partial<Swarm> => ({
+  ...readLeases(random),
+  faultEveryMs: 400,
+  thinkMs: 2_000,
+  readers: { thinkMs: 30, writeShare: 0.02 },
+  weights: only({ bypass: 2, transferPast: 2, transfer: 1, cutPair: 1, usurp: 1, heal: 3 }),
+});
 
-/** Draws a schedule, of the flavour `wanted` if that is given. */
-export function drawSwarm(random: Random, wanted?: Flavour): Swarm {
-  const drawn = drawOrdinary(random);
-  const flavour = random.chance(0.2) ? random.pick(Object.keys(FLAVOURS) as Flavour[]) : undefined;
-  const chosen = wanted ?? flavour;
-  return chosen === undefined ? drawn : { ...drawn, ...ALL_FLAVOURS[chosen](random) };
-}
-
-function drawOrdinary(random: Random): Swarm {
+/** Any cluster of peers with directories, under undirected faults. Each flavour overrides some of its fields. */
+export function drawOrdinary(random: Random): Swarm {
   const calm = random.chance(0.2);
   return {
     peers: random.pick([1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5, 5, 7]),

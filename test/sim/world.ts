@@ -26,9 +26,9 @@ import { NewestState } from './checkers/states.js';
 import { check, Violation } from './checkers/violation.js';
 import { Client } from './client.js';
 import { Messages } from './events/messages.js';
+import { drawSwarm, type Flavour, flavourOf, vary } from './flavours.js';
 import { Deployment } from './lists/deployment.js';
 import { Neighbour } from './lists/neighbour.js';
-import { listFlavourOf } from './lists/swarm.js';
 import { Network } from './network.js';
 import { PartialMode } from './partial.js';
 import { NEIGHBOUR_IDS, Peer } from './peer.js';
@@ -41,7 +41,7 @@ import { Scheduler } from './scheduler.js';
 import { Sharing } from './sharing.js';
 import { swarmOf } from './stage.js';
 import type { VirtualStateMachine } from './state-machine.js';
-import { addHostFaults, drawSwarm, type Flavour, type Swarm, withReaders, withSmallMemory } from './swarm.js';
+import type { Swarm } from './swarm.js';
 
 /** Files in memory cost a tenth of the time. */
 const FILES = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
@@ -57,7 +57,7 @@ export interface WorldOptions {
   readonly broken?: Break | undefined;
   /** Draws the same schedule as `broken` does, but leaves the protocol intact. */
   readonly isIntact?: boolean;
-  /** The only kind of schedules that is drawn. */
+  /** By default the seed selects it. With `broken` or `swarm`, the default is that of the defect, or `ordinary`. */
   readonly flavour?: Flavour | undefined;
   readonly trace?: ((line: string) => void) | undefined;
   readonly swarm?: Partial<Swarm>;
@@ -68,6 +68,7 @@ export interface WorldOptions {
 /** Everything of one schedule: the peers, the network between them, and the checkers. */
 export class World {
   readonly random: Random;
+  readonly flavour: Flavour;
   readonly swarm: Swarm;
   readonly rules: Rules;
   readonly releases = new Releases(this);
@@ -116,21 +117,17 @@ export class World {
     const { broken, isIntact, flavour, trace, swarm, faultsMsMax = Number.POSITIVE_INFINITY } = options;
     this.random = new Random(seed);
     const defect = broken && BREAKS[broken];
-    // Deliberate defects are found sooner without them, and the tests choose exactly what happens.
-    const isPlain = broken !== undefined || flavour !== undefined || swarm !== undefined;
-    const drawn = drawSwarm(this.random, isPlain ? (flavour ?? defect?.flavour) : listFlavourOf(seed));
-    const varied = isPlain || drawn.lists !== undefined ? drawn : addHostFaults(drawn, new Random(~seed));
-    const mayAddReaders =
-      broken === undefined && swarm === undefined && !drawn.partialMode?.losesMajority && !drawn.lists;
+    // Deliberate defects are found sooner without variations, and a test with `swarm` chooses exactly what happens.
+    const isDirected = broken !== undefined || swarm !== undefined;
+    this.flavour = flavour ?? defect?.flavour ?? (isDirected ? 'ordinary' : flavourOf(seed));
+    const drawn = drawSwarm(this.random, this.flavour);
     const whole = {
-      failFast: !isPlain && seed % 4 === 0,
-      ...(mayAddReaders ? withReaders(varied, new Random(seed ^ 0x5bd1e995)) : varied),
+      failFast: false,
+      ...(isDirected ? drawn : vary(drawn, this.flavour, seed)),
       ...(flavour === undefined && (defect?.scenario ? swarmOf(defect.scenario) : defect?.swarm)),
       ...swarm,
     };
-    const isSmall = broken === undefined && swarm === undefined && seed % 3 !== 0;
-    const sized = isSmall ? withSmallMemory(whole, new Random(seed ^ 0x2545f491)) : whole;
-    this.swarm = { ...sized, faultsMs: Math.min(whole.faultsMs, faultsMsMax) };
+    this.swarm = { ...whole, faultsMs: Math.min(whole.faultsMs, faultsMsMax) };
     const installed = isIntact ? undefined : defect;
     this.rules = installed?.rules ?? new Rules();
     this.#restore = installed?.install?.();

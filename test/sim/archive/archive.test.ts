@@ -9,7 +9,7 @@ describe('simulated clusters with an archive', UNTIMED, () => {
   it('restore only histories that have existed', async () => {
     for (let seed = 1; seed <= repetitions(2, 40); seed++) {
       const report = await runSchedule(seed, { flavour });
-      expect(explain(report.failure && report, flavour)).toBe('nothing');
+      expect(explain(report)).toBe('nothing');
       expect(report.restores).toBeGreaterThan(0);
     }
   });

@@ -1,52 +1,47 @@
 /** The kinds of schedules in which processes publish and subscribe (rule H9). */
-import type { Random } from '../random.js';
-import type { FaultKind, Swarm } from '../swarm.js';
 
-/** Returns the flavours by their names. They build on the flavour `moves`. */
-export function eventFlavours(
-  moves: (random: Random) => Partial<Swarm>,
-  only: (chosen: Partial<Record<FaultKind, number>>) => Swarm['weights'],
-) {
-  const events = (random: Random) => {
-    const swarm = moves(random) as Pick<Swarm, 'network' | 'weights'>;
-    return {
-      ...swarm,
-      network: { ...swarm.network, queueBytesMax: random.pick([1e7, 1e7, 300]) },
-      partialMode: { copies: random.pick([1, 2, 2, 3]), zones: 0, membersMax: 5, hasEvents: true },
-      peers: 4,
-      shards: random.pick([2, 2, 3]),
-      thinkMs: 500,
-      faultsMs: 3_000,
-      faultEveryMs: 70,
-      weights: { ...swarm.weights, reshard: 1, borrow: 1.5, transfer: 2, cutPair: 0.5 },
-    };
-  };
+import { moves } from '../partial-swarm.js';
+import type { Random } from '../random.js';
+import { only, type Swarm } from '../swarm.js';
+
+/** Leaders change, and shards move and are dropped, while processes crash and are cut off. */
+export const events = (random: Random) => {
+  const swarm = moves(random) as Pick<Swarm, 'network' | 'weights'>;
   return {
-    /** Leaders change, and shards move and are dropped, while processes crash and are cut off. */
-    events,
-    /** Non-hosts gain a shard without a move, and lose it again. */
-    borrowedEvents: (random: Random): Partial<Swarm> => ({
-      ...events(random),
-      partialMode: { copies: 1, zones: 0, membersMax: 0, hasEvents: true },
-      shards: 3,
-      faultsMs: 1_500,
-      buggify: 0,
-      weights: only({ borrow: 1 }),
-    }),
-    /** Streams break all the time, and new leaders have applied fewer entries than their non-hosts have received. */
-    unrulyEvents: (random: Random): Partial<Swarm> => {
-      const swarm = events(random);
-      return {
-        ...swarm,
-        network: { ...swarm.network, delayMs: 4, reorder: true, noticeMs: 1_000 },
-        apply: { slowChance: 0.15, slowMs: 50 },
-        partialMode: { copies: 2, zones: 0, membersMax: 0, hasEvents: true },
-        shards: 2,
-        faultsMs: 2_000,
-        faultEveryMs: 20,
-        buggify: 0,
-        weights: only({ transfer: 4, oneWay: 0.5, heal: 1 }),
-      };
-    },
+    ...swarm,
+    network: { ...swarm.network, queueBytesMax: random.pick([1e7, 1e7, 300]) },
+    partialMode: { copies: random.pick([1, 2, 2, 3]), zones: 0, membersMax: 5, hasEvents: true },
+    peers: 4,
+    shards: random.pick([2, 2, 3]),
+    thinkMs: 500,
+    faultsMs: 3_000,
+    faultEveryMs: 70,
+    weights: { ...swarm.weights, reshard: 1, borrow: 1.5, transfer: 2, cutPair: 0.5 },
   };
-}
+};
+
+/** Non-hosts gain a shard without a move, and lose it again. */
+export const borrowedEvents = (random: Random): Partial<Swarm> => ({
+  ...events(random),
+  partialMode: { copies: 1, zones: 0, membersMax: 0, hasEvents: true },
+  shards: 3,
+  faultsMs: 1_500,
+  buggify: 0,
+  weights: only({ borrow: 1 }),
+});
+
+/** Streams break all the time, and new leaders have applied fewer entries than their non-hosts have received. */
+export const unrulyEvents = (random: Random): Partial<Swarm> => {
+  const swarm = events(random);
+  return {
+    ...swarm,
+    network: { ...swarm.network, delayMs: 4, reorder: true, noticeMs: 1_000 },
+    apply: { slowChance: 0.15, slowMs: 50 },
+    partialMode: { copies: 2, zones: 0, membersMax: 0, hasEvents: true },
+    shards: 2,
+    faultsMs: 2_000,
+    faultEveryMs: 20,
+    buggify: 0,
+    weights: only({ transfer: 4, oneWay: 0.5, heal: 1 }),
+  };
+};

@@ -12,7 +12,7 @@ describe('simulated deployments with a list of peers', UNTIMED, () => {
     let rollCalls = 0;
     for (let seed = 1; seed <= repetitions(2, 30) || rollCalls === 0; seed++) {
       const report = await runSchedule(seed, { flavour });
-      expect(explain(report.failure && report, flavour)).toBe('nothing');
+      expect(explain(report)).toBe('nothing');
       rollCalls += report.rollCalls;
       expect(rollCalls > 0 || seed < 20, 'one of the first schedules has a roll call').toBe(true);
     }
@@ -20,15 +20,15 @@ describe('simulated deployments with a list of peers', UNTIMED, () => {
 
   it('lose nothing with dir, while their addresses change', async () => {
     const flavour = 'discoveredDirectories';
-    expect(explain(await search(1, repetitions(1, 15), { flavour }), flavour)).toBe('nothing');
+    expect(explain(await search(1, repetitions(1, 15), { flavour }))).toBe('nothing');
   });
 
   it.each(['neighbours', 'clones'] as const)('keep their identity: %s', async (flavour) => {
-    expect(explain(await search(1, repetitions(1, 15), { flavour }), flavour)).toBe('nothing');
+    expect(explain(await search(1, repetitions(1, 15), { flavour }))).toBe('nothing');
   });
 
   it('fail no call in a rollout', async () => {
-    expect(explain(await search(1, repetitions(2, 15), { flavour: 'rollouts' }), 'rollouts')).toBe('nothing');
+    expect(explain(await search(1, repetitions(2, 15), { flavour: 'rollouts' }))).toBe('nothing');
   });
 
   it.each(

@@ -1,7 +1,7 @@
 /** The flavours in which processes start without a bootstrap record, and find each other by a list of peers. */
 import { TIMERS } from '../../../src/raft/limits.js';
 import type { Random } from '../random.js';
-import type { Flavour, Swarm } from '../swarm.js';
+import type { Swarm } from '../swarm.js';
 import { ROLLOUTS, restartInTurn } from './rollouts.js';
 import type { Play } from './script.js';
 import { TROUBLES, type Trouble } from './troubles.js';
@@ -120,64 +120,52 @@ function drawHostNames(random: Random): ListSwarm['hostNames'] {
   return { ttlMs: random.pick([500, 2_500, 6_000]), hasNat: random.chance(0.3) };
 }
 
-export const LIST_FLAVOURS = {
-  /** Named processes without directories crash, and start again at their addresses or under their host names. */
-  fixedList: (random: Random): Partial<Swarm> => {
-    const drawn = platform(random, ['failDns', 'grow', 'shrink', 'destroy']);
-    const processes = Math.max(2, drawn.voters);
-    const hostNames = random.chance(0.5) ? drawHostNames(random) : undefined;
-    return cluster(random, { ...drawn, isFixed: true, processes, voters: processes, lagMs: 0, hostNames });
-  },
-  /** Processes without names and directories crash, and others start anywhere. The DNS is late. */
-  discovery: (random: Random): Partial<Swarm> => cluster(random, platform(random, ['destroy'])),
-  /** The same with directories, which return at other addresses. A few are lost. */
-  discoveredDirectories: (random: Random): Partial<Swarm> => {
-    const lists = { ...platform(random, ['shrink']), voters: 3, processes: 3 };
-    return { ...cluster(random, lists), withoutDirectory: 0, faultsMs: 8_000 };
-  },
-  /** Two applications share a secret, and each gets addresses that the list of the other one still contains. */
-  neighbours: (random: Random): Partial<Swarm> => {
-    const shared = { reuse: 1, lagMs: random.pick([500, 2_500]) };
-    const neighbour = { ...platform(random, []), ...shared, dnsName: 'blog' };
-    return cluster(random, { ...platform(random, ['destroy']), ...shared, dnsName: 'shop', neighbour });
-  },
-  /** The processes of the second application start from copies of one directory, with or without names. */
-  clones: (random: Random): Partial<Swarm> => {
-    const copies = { processes: random.int(2, 4), replicas: 0, voters: 1, isFixed: random.chance(0.5) };
-    const neighbour = { ...platform(random, []), ...copies, dnsName: 'blog', isCloned: true as const };
-    return cluster(random, { ...platform(random, ['destroy']), dnsName: 'shop', neighbour });
-  },
-  /** Two orderly deployments in a row, with or without directories, of discovered processes or of a StatefulSet. */
-  rollouts: (random: Random): Partial<Swarm> => {
-    const isFixed = random.chance(0.3);
-    const voters = isFixed ? random.pick([3, 3, 5]) : random.pick([1, 2, 3, 3, 3]);
-    const plays = [1, 2].map(() => (isFixed ? restartInTurn : random.pick<Play>(Object.values(ROLLOUTS))));
-    const named = isFixed && {
-      isFixed,
-      processes: voters,
-      replicas: 0,
-      lagMs: 0,
-      hostNames: drawHostNames(random),
-    };
-    const play: Play = async (script) => {
-      for (const one of plays) await one(script);
-    };
-    const lists = { ...platform(random, []), voters, processes: 3, ...named, play, isFaultless: true };
-    return { ...cluster(random, lists), timers: TIMERS, withoutDirectory: random.pick([0, 1]) };
-  },
-} as const;
+/** Named processes without directories crash, and start again at their addresses or under their host names. */
+export const fixedList = (random: Random): Partial<Swarm> => {
+  const drawn = platform(random, ['failDns', 'grow', 'shrink', 'destroy']);
+  const processes = Math.max(2, drawn.voters);
+  const hostNames = random.chance(0.5) ? drawHostNames(random) : undefined;
+  return cluster(random, { ...drawn, isFixed: true, processes, voters: processes, lagMs: 0, hostNames });
+};
 
-/** Returns the flavour that a seed has in a search without a given flavour. Each eighth seed has one with a list. */
-export function listFlavourOf(seed: number): Flavour | undefined {
-  const all = [
-    'fixedList',
-    'discovery',
-    'rollouts',
-    'discovery',
-    'discoveredDirectories',
-    'archive',
-    'neighbours',
-    'clones',
-  ] as const;
-  return seed % 8 === 7 ? all[Math.floor(seed / 8) % all.length] : undefined;
-}
+/** Processes without names and directories crash, and others start anywhere. The DNS is late. */
+export const discovery = (random: Random): Partial<Swarm> => cluster(random, platform(random, ['destroy']));
+
+/** The same with directories, which return at other addresses. A few are lost. */
+export const discoveredDirectories = (random: Random): Partial<Swarm> => {
+  const lists = { ...platform(random, ['shrink']), voters: 3, processes: 3 };
+  return { ...cluster(random, lists), withoutDirectory: 0, faultsMs: 8_000 };
+};
+
+/** Two applications share a secret, and each gets addresses that the list of the other one still contains. */
+export const neighbours = (random: Random): Partial<Swarm> => {
+  const shared = { reuse: 1, lagMs: random.pick([500, 2_500]) };
+  const neighbour = { ...platform(random, []), ...shared, dnsName: 'blog' };
+  return cluster(random, { ...platform(random, ['destroy']), ...shared, dnsName: 'shop', neighbour });
+};
+
+/** The processes of the second application start from copies of one directory, with or without names. */
+export const clones = (random: Random): Partial<Swarm> => {
+  const copies = { processes: random.int(2, 4), replicas: 0, voters: 1, isFixed: random.chance(0.5) };
+  const neighbour = { ...platform(random, []), ...copies, dnsName: 'blog', isCloned: true as const };
+  return cluster(random, { ...platform(random, ['destroy']), dnsName: 'shop', neighbour });
+};
+
+/** Two orderly deployments in a row, with or without directories, of discovered processes or of a StatefulSet. */
+export const rollouts = (random: Random): Partial<Swarm> => {
+  const isFixed = random.chance(0.3);
+  const voters = isFixed ? random.pick([3, 3, 5]) : random.pick([1, 2, 3, 3, 3]);
+  const plays = [1, 2].map(() => (isFixed ? restartInTurn : random.pick<Play>(Object.values(ROLLOUTS))));
+  const named = isFixed && {
+    isFixed,
+    processes: voters,
+    replicas: 0,
+    lagMs: 0,
+    hostNames: drawHostNames(random),
+  };
+  const play: Play = async (script) => {
+    for (const one of plays) await one(script);
+  };
+  const lists = { ...platform(random, []), voters, processes: 3, ...named, play, isFaultless: true };
+  return { ...cluster(random, lists), timers: TIMERS, withoutDirectory: random.pick([0, 1]) };
+};
