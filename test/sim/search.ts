@@ -33,3 +33,11 @@ export function replayOf(report: Report, { broken, flavour }: WorldOptions = {})
 export function explain(report: Report | undefined): string {
   return report?.failure === undefined ? 'nothing' : `${report.failure.message}; replay: ${replayOf(report)}`;
 }
+
+/**
+ * Returns the part of a report that follows from its seed. A leaseholder can refuse to read a hash until the addon's cron
+ * thread has removed an expired field, and that thread runs in real time.
+ */
+export function repeatable({ leaseReads: _, ...rest }: Report): Omit<Report, 'leaseReads'> {
+  return rest;
+}

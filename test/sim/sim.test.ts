@@ -5,7 +5,7 @@ import type { Peer } from './peer.js';
 import { TIMEOUT_MS } from './process.js';
 import { HAND_OVERS } from './replays.js';
 import { checkLists, runSchedule } from './schedule.js';
-import { explain, search, UNTIMED } from './search.js';
+import { explain, repeatable, search, UNTIMED } from './search.js';
 import { ROUND_TRIPS_MS } from './slow-network.js';
 import { VirtualSnapshotFiles } from './snapshot-files.js';
 import { FAULTLESS, LIGHT } from './stage.js';
@@ -99,7 +99,7 @@ describe('simulated clusters', UNTIMED, () => {
     expect((await search(2, 3, options))?.failure).toBeUndefined();
     expect(loads.mock.calls.length).toBeGreaterThan(10);
     loads.mockRestore();
-    expect(await runSchedule(1, options)).toEqual(first);
+    expect(repeatable(await runSchedule(1, options))).toEqual(repeatable(first));
   });
 
   it('let a sole voter gain followers and other voters (E14)', async () => {
@@ -195,7 +195,7 @@ describe('simulated clusters', UNTIMED, () => {
   it('replay exactly, also with the flavour that the seed has selected', async () => {
     for (const seed of repetitions([3], [3, 14, 15])) {
       const report = await runSchedule(seed);
-      expect(await runSchedule(seed, { flavour: report.flavour })).toEqual(report);
+      expect(repeatable(await runSchedule(seed, { flavour: report.flavour }))).toEqual(repeatable(report));
     }
   });
 });

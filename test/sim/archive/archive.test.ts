@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { repetitions } from '../../support/effort.js';
 import { runSchedule } from '../schedule.js';
-import { explain, UNTIMED } from '../search.js';
+import { explain, repeatable, UNTIMED } from '../search.js';
 
 const flavour = 'archive';
 
@@ -16,6 +16,6 @@ describe('simulated clusters with an archive', UNTIMED, () => {
 
   it('repeat exactly with the same seed', async () => {
     const run = () => runSchedule(1, { flavour, faultsMsMax: 2_000 });
-    expect(await run()).toEqual(await run());
+    expect(repeatable(await run())).toEqual(repeatable(await run()));
   });
 });

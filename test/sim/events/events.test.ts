@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { variants } from '../../support/effort.js';
 import type { Peer } from '../peer.js';
 import { finishMessages, reportOf, runSchedule } from '../schedule.js';
-import { UNTIMED } from '../search.js';
+import { repeatable, UNTIMED } from '../search.js';
 import { World } from '../world.js';
 
 it.each(variants(['unrulyEvents'], ['events', 'borrowedEvents']))(
@@ -20,7 +20,7 @@ it('replays a schedule with events exactly', UNTIMED, async () => {
   const run = () => runSchedule(2, { flavour: 'events', swarm: { faultsMs: 1_000 } });
   const first = await run();
   expect(first.failure).toBeUndefined();
-  expect(await run()).toEqual(first);
+  expect(repeatable(await run())).toEqual(repeatable(first));
 });
 
 /** Three processes without faults, after a second of messages. Two of them hold shard 1. */

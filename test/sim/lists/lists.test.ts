@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { repetitions } from '../../support/effort.js';
 import { runSchedule } from '../schedule.js';
-import { explain, search, UNTIMED } from '../search.js';
+import { explain, repeatable, search, UNTIMED } from '../search.js';
 import { DISK_SCENARIOS } from './bad-disks.js';
 import { IDENTITY_SCENARIOS } from './identity.js';
 import { LIST_SCENARIOS } from './scenarios.js';
@@ -39,6 +39,6 @@ describe('simulated deployments with a list of peers', UNTIMED, () => {
 
   it('repeat exactly with the same seed', async () => {
     const run = () => runSchedule(1, { flavour: 'discovery', faultsMsMax: 2_000 });
-    expect(await run()).toEqual(await run());
+    expect(repeatable(await run())).toEqual(repeatable(await run()));
   });
 });
