@@ -129,15 +129,27 @@ export class Archive {
     this.#newId = newId;
   }
 
-  /** Reads the archive's id. Initializes an empty location with a new id, unless `mustExist` or `readOnly` is set. */
-  async open(): Promise<Objects> {
+  /**
+   * Reads the archive's id. Initializes an empty location with a new id, unless `mustExist` or `readOnly` is set.
+   *
+   * @param isServing - Whether the caller's store is running, and can upload all its data again. Only then may a new id
+   * replace a lost one, because that makes the remaining backups unreadable (rule B11).
+   */
+  async open(isServing = false): Promise<Objects> {
     const { archive } = this.#options;
     const root = this.#objects('');
     const read = () =>
       root.findIdentity().catch((error) => {
         throw withRemedy(error, PUT_ID_BACK);
       });
-    const found = (await read()) ?? (await this.#create(root).then(read));
+    let found = await read();
+    if (found === undefined) {
+      const lost = isServing ? undefined : await root.lostTimeline(0);
+      if (lost === undefined) await this.#create(root);
+      // Another process may have stored its id first, and even uploaded backups, since the first read.
+      found = await read();
+      if (found === undefined && lost !== undefined) throw root.lostTimelineError(lost, 0);
+    }
     if (found === undefined) throw new HoldfastError('IO', `${archive}/${names.archive} has disappeared`);
     if (found.format === FORMAT) return this.#objects(found.id);
     throw newerFormat(archive, found.format);
@@ -160,10 +172,10 @@ export class Archive {
 
   /**
    * Reads which process holds the archive's write lease, and whether `holdfast backups take-over` was run for
-   * `clusterId`. Writes nothing to an existing archive.
+   * `clusterId`. Writes nothing to an existing archive. See {@link open} for `isServing`.
    */
-  async readState(clusterId?: string): Promise<ArchiveState> {
-    const objects = await this.open();
+  async readState(clusterId?: string, isServing = false): Promise<ArchiveState> {
+    const objects = await this.open(isServing);
     const found = await objects.newestTimeline();
     if (found === undefined) return { archiveId: objects.id, newest: undefined, isGranted: false };
     const { timeline: newest, storedAtMs } = found;
@@ -341,7 +353,7 @@ export class Archive {
       return 'foreign';
     // If another archive has replaced ours at this location, its manifest looks damaged. Compare the ids to rule that
     // out.
-    if (previous === undefined && (await this.open()).id !== objects.id) return 'foreign';
+    if (previous === undefined && (await this.open(true)).id !== objects.id) return 'foreign';
     const number = ((previous ?? (await listed()).at(-1))?.number ?? 0) + 1;
     if (!(await objects.putJson(names.manifest(timeline, number), next(previous)))) return 'overtaken';
     const all = await listed();

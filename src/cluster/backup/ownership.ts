@@ -221,7 +221,7 @@ export class Ownership {
     const beganAtMs = clock.now();
     const { target, manifestNumber: before = 0 } = this;
     const { manifestNumber: seenByPeer = 0 } = peers.aheadOf(target, this.manifestNumber) ?? {};
-    const state = await archive.readState(clusterId).catch((error) => {
+    const state = await archive.readState(clusterId, this.#deps.shards()?.haveBeenLed).catch((error) => {
       this.watch.interrupt();
       throw error;
     });

@@ -1,5 +1,5 @@
 /** A store that starts without data restores from its archive, or explains why it cannot. */
-import { appendFileSync, copyFileSync, existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { appendFileSync, copyFileSync, cpSync, existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { open, type Store } from 'holdfast';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -181,6 +181,21 @@ describe('an archive that cannot be restored', () => {
       message: expect.stringMatching(message),
     });
     expect(archive.content()).toEqual(content);
+  });
+
+  test('gets no new id, so that putting its lost record back repairs it', async () => {
+    using archive = new TestArchive();
+    const digest = await fill(archive);
+    using intact = archive.copy();
+    for (const name of ['archive-id', 'timelines']) rmSync(join(archive.path, name), { recursive: true });
+    const left = archive.names();
+    const advice = /timelines\/00000001 is missing.*Put it back/;
+    await expect(archive.open()).rejects.toThrow(advice);
+    expect(archive.names()).toEqual(left);
+    await expect(archive.open({}, { readOnly: true })).rejects.toThrow(advice);
+    cpSync(join(intact.path, 'timelines/00000001'), join(archive.path, 'timelines/00000001'));
+    await using store = await archive.open();
+    expect(await store.digest()).toBe(digest);
   });
 
   test('is refused if the shard count or limits differ', async () => {
