@@ -77,10 +77,10 @@ groups:
           runbook: docs/operations/monitoring.md#holdfastmovesstuck
 
       - alert: HoldfastFrequentElections
-        expr: max by (job, shard) (increase(holdfast_shard_elections_total[15m])) > 5
+        expr: max by (job, shard) (increase(holdfast_shard_unplanned_failovers_total[15m])) > 5
         labels: { severity: warning }
         annotations:
-          summary: Shard {{ $labels.shard }} has had more than 5 elections in 15 minutes.
+          summary: Shard {{ $labels.shard }} has had more than 5 unplanned failovers in 15 minutes.
           runbook: docs/operations/monitoring.md#holdfastfrequentelections
 
       - alert: HoldfastReplicationLag

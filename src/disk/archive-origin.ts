@@ -1,5 +1,5 @@
 /** What a bootstrap record says about the archive from which its cluster has started (rules B1 to B11). */
-import { count, listOf, objectOf, optional } from '../base/json-shape.js';
+import { boolean, count, listOf, objectOf, optional } from '../base/json-shape.js';
 import type { EntryId, LogIndex, Term } from '../raft/types.js';
 import { ENTRY_ID } from './entry-id-shape.js';
 
@@ -20,6 +20,8 @@ export interface RestoredStart {
   readonly term: Term;
   /** The newest timeline, if the points are in an earlier one because it never had its first snapshots (rule B6). */
   readonly skippedTimeline?: number | undefined;
+  /** Set if the previous cluster closed cleanly, and the points include its last writes (rule B8). */
+  readonly isComplete?: boolean | undefined;
 }
 
 /** The shape of a {@link RestoredStart}, in a bootstrap record or in a timeline. */
@@ -27,6 +29,7 @@ export const RESTORED_START = objectOf<RestoredStart>({
   points: listOf(objectOf<RestorePoint>({ timeline: count, end: ENTRY_ID, index: count })),
   term: count,
   skippedTimeline: optional(count),
+  isComplete: optional(boolean),
 });
 
 /** The archive's state when the cluster was bootstrapped. */

@@ -186,6 +186,9 @@ export interface StoreEvents {
    * With `isDone`, `lastEntryAt` is the ISO 8601 timestamp of the shard's last restored entry, if any. If there is no
    * listener or `logger`, a single `HOLDFAST_RESTORED` process warning reports that time.
    *
+   * `isComplete` is true if the backup ends with a clean `close()`, and has every write before it. A store without `dir`
+   * then prints no warning.
+   *
    * `skippedTimeline` is set if the newest timeline was skipped because its store was lost after a `recover` or
    * `take-over`, before uploading an initial snapshot of every shard. That store's writes are lost.
    */
@@ -196,6 +199,7 @@ export interface StoreEvents {
       readonly doneBytes: number;
       readonly totalBytes: number;
       readonly isDone: boolean;
+      readonly isComplete: boolean;
       readonly lastEntryAt?: string;
       readonly skippedTimeline?: number;
     },

@@ -34,6 +34,8 @@ export interface KeyspaceMetrics {
 export interface ShardMetrics extends ShardStatus {
   /** Number of successful elections this peer has seen since its first leader, including leadership transfers. */
   readonly elections: number;
+  /** Number of `failover` events without `isPlanned`: the leader was lost, and did not hand over or close. */
+  readonly unplannedFailovers: number;
   /** This process's linearizable read counts. Only `barrier` reads had to wait for the network. */
   readonly reads: ReadCounts;
   /** On the leader: how many log entries each follower is behind, by name. Otherwise empty. */

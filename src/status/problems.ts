@@ -38,7 +38,7 @@ export interface ProcessFacts {
   /** The peers as it sees them. */
   readonly peers: readonly PeerStatus[];
   readonly nowMs: number;
-  /** The recent failovers, with their Unix time. */
+  /** The recent unplanned failovers, with their Unix time. */
   readonly failovers: readonly { readonly shard: number; readonly atMs: number }[];
   readonly metrics?: ProcessMetrics | undefined;
 }

@@ -18,6 +18,7 @@ export class PeerMetrics {
   readonly #peer: Peer;
   readonly #elections = new Map<ShardId, { readonly term: number; readonly count: number }>();
   readonly #failovers = newDurations();
+  readonly #unplannedFailovers = new Map<ShardId, number>();
   #isDiskFull = false;
   /**
    * The status query in progress. Callers share it, so that scrapes do not pile up queries for a blocked
@@ -32,8 +33,11 @@ export class PeerMetrics {
   /** Counts an event of the worker. */
   observe(event: WorkerEvent): void {
     if (event.event === 'disk') this.#isDiskFull = event.isFull;
-    else if (event.event === 'failover') addDuration(this.#failovers, event.unavailableMs);
-    else if (event.event === 'leader' && event.leader !== 0) {
+    else if (event.event === 'failover') {
+      addDuration(this.#failovers, event.unavailableMs);
+      const count = this.#unplannedFailovers.get(event.shard) ?? 0;
+      if (!event.isPlanned) this.#unplannedFailovers.set(event.shard, count + 1);
+    } else if (event.event === 'leader' && event.leader !== 0) {
       // The first leader that this process sees may have been elected before its start, so the count begins
       // at -1.
       const { term = 0, count = -1 } = this.#elections.get(event.shard) ?? {};
@@ -86,6 +90,7 @@ export class PeerMetrics {
     return {
       ...status,
       elections: this.#elections.get(shard)?.count ?? 0,
+      unplannedFailovers: this.#unplannedFailovers.get(shard) ?? 0,
       reads: this.#readsOf(shard),
       lag: Object.fromEntries(stored.map(([name, index]) => [name, lastIndex - index])),
       ...(includesData && status.isHosted && { data: this.#dataOf(shard) }),

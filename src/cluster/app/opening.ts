@@ -120,11 +120,15 @@ export class Opening {
   #warnIfRestored(): void {
     const [first] = this.#restored;
     if (first === undefined || !this.#reporter.isUnheard('restore')) return;
+    // Without `dir`, this is an ordinary restart. With `dir`, the directory was lost or is not mounted, which is worth a warning.
+    if (first.isComplete && this.#options.dir === undefined) return;
     const times = this.#restored.flatMap(({ lastEntryAt }) => lastEntryAt ?? []).sort();
     const until = times.length === 0 ? 'which has no writes' : `with the writes until ${times.at(-1)}`;
     const text = `the store was restored from timeline ${first.timeline} of ${this.#options.backup?.archive}, ${until}`;
-    const advice =
-      "Writes that had not been uploaded are lost. Listen to the event 'restore' to silence this warning";
+    const outcome = first.isComplete
+      ? `That backup ends with a clean close, and ${this.#options.dir} had no data`
+      : 'Writes that had not been uploaded are lost';
+    const advice = `${outcome}. Listen to the event 'restore' to silence this warning`;
     const skipped = first.skippedTimeline
       ? `. Timeline ${first.skippedTimeline} was skipped, because its store was lost before it had uploaded its first snapshots`
       : '';

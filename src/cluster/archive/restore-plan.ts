@@ -6,6 +6,7 @@ import {
   compareEntryIds,
   firstTermOf,
   type Manifest,
+  NO_ENTRY,
   names,
   newestEntryId,
   type Place,
@@ -39,7 +40,13 @@ export async function newestState(
   const source = await sourceOf(objects, present, manifest);
   const points = await completeTips(objects, source.timeline, source.manifest);
   const start = startAt(points, source.manifest, source.skippedTerm);
-  return source.timeline === present ? start : { ...start, skippedTimeline: present.number };
+  if (source.timeline !== present) return { ...start, skippedTimeline: present.number };
+  const isComplete =
+    manifest?.isClosed &&
+    manifest.shards.every(
+      ({ applied }, shard) => compareEntryIds(applied, points[shard]?.end ?? NO_ENTRY) <= 0,
+    );
+  return isComplete ? { ...start, isComplete } : start;
 }
 
 /** B7: returns the cluster version of the state at `points`. The cluster may have upgraded since `timeline` began. */

@@ -157,7 +157,8 @@ export class Restore {
     }
   }
 
-  async #load(empty: EmptyShard, { points, skippedTimeline }: RestoredStart): Promise<MachineState> {
+  async #load(empty: EmptyShard, start: RestoredStart): Promise<MachineState> {
+    const { points, skippedTimeline, isComplete = false } = start;
     const { shard, bootstrap, machine, store } = empty;
     const { archive, clock, signal } = this.#deps;
     const [point, archiveId] = [points[shard], bootstrap.origin?.archiveId ?? ''];
@@ -168,7 +169,12 @@ export class Restore {
       (await this.#persist(empty, () => archive.calls.stepsTo(archiveId, shard, point)));
     this.#totalBytes += bytesOf(steps);
     const get = (name: string) => this.#persist(empty, () => archive.calls.get(archiveId, name));
-    const source = { shard, timeline: point.timeline, ...(skippedTimeline && { skippedTimeline }) };
+    const source = {
+      shard,
+      timeline: point.timeline,
+      isComplete,
+      ...(skippedTimeline && { skippedTimeline }),
+    };
     const onProgress = (bytes: number) => {
       signal.throwIfAborted();
       this.#doneBytes += bytes;
@@ -225,7 +231,7 @@ export class Restore {
   }
 
   #report(
-    source: Pick<RestoreEvent, 'shard' | 'timeline' | 'skippedTimeline'>,
+    source: Pick<RestoreEvent, 'shard' | 'timeline' | 'isComplete' | 'skippedTimeline'>,
     isDone: boolean,
     wallMs = 0,
   ): void {

@@ -74,7 +74,7 @@ export class OwnCalls {
     const { raft, timeoutMs } = this.#deps;
     if (now >= this.deadlineMs) {
       const code = raft.leader === 0 || silentMs > timeoutMs / 2 ? 'NO_QUORUM' : 'TIMEOUT';
-      this.#expire(now, code, `no leader confirmed the read within ${timeoutMs} ms`);
+      this.#expire(now, code, this.#whyReadIsLate(code));
     }
     if (!raft.leads) this.#repeatBarrier(now);
     this.#requestBarrier();
@@ -107,6 +107,18 @@ export class OwnCalls {
     replicated.native.expire(untilMs, code === 'TIMEOUT');
     const count = this.barriers.takeExpired(untilMs);
     if (count > 0) post({ type: 'barriers', shard, count, failure: { code, message } });
+  }
+
+  /**
+   * Reads that queue behind a confirmed one are only confirmed once it has expired, so they can time out without an index
+   * although the leader replies. Committed entries that are still unapplied reveal that case.
+   */
+  #whyReadIsLate(code: 'NO_QUORUM' | 'TIMEOUT'): string {
+    const { machine, replicated, timeoutMs } = this.#deps;
+    const isBehind = this.barriers.hasIndex || machine.applied < replicated.get(Field.commit);
+    return code === 'TIMEOUT' && isBehind
+      ? `the read waited ${timeoutMs} ms for this process to apply earlier writes, such as a slow command or script`
+      : `no leader confirmed the read within ${timeoutMs} ms`;
   }
 
   #requestBarrier(): void {

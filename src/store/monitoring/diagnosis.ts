@@ -33,7 +33,9 @@ export function processFactsOf(
     peers: observed?.peers ?? [],
     nowMs: native.wallMs(),
     failovers: (events?.recent ?? []).flatMap((past) =>
-      past.event === 'failover' ? { shard: past.detail.shard, atMs: past.atMs } : [],
+      past.event === 'failover' && !past.detail.isPlanned
+        ? { shard: past.detail.shard, atMs: past.atMs }
+        : [],
     ),
     metrics: observed?.metrics,
   };

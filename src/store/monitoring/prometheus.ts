@@ -206,6 +206,7 @@ function addShard(shard: ShardMetrics, add: Add): void {
   add('shard_leader', 'Whether this peer leads the shard.', shard.role === 'leader');
   add('shard_term', 'The current Raft term.', shard.term);
   add('shard_elections_total', 'Elections with a winner, including transfers.', shard.elections);
+  add('shard_unplanned_failovers_total', 'Leader changes without a handover.', shard.unplannedFailovers);
   const { leaderLease, readLease, barrier } = shard.reads;
   for (const [by, reads] of Object.entries({ leader_lease: leaderLease, read_lease: readLease, barrier }))
     add('shard_reads_total', 'Linearizable reads. Only barrier reads contact another peer.', reads, {

@@ -1,7 +1,7 @@
 /** A store that starts without data restores from its archive, or explains why it cannot. */
 import { appendFileSync, copyFileSync, cpSync, existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { open, type Store } from 'holdfast';
+import { type OpenOptions, open, type Store } from 'holdfast';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { logSizeOf } from '../../../dist/cluster/archive/layout.js';
 import { run } from '../../cli/run-cli.js';
@@ -132,6 +132,27 @@ describe('a restore', () => {
     await archived(store);
   });
 
+  test('warns of lost writes after a crash, but not after a clean close', async () => {
+    using archive = new TestArchive();
+    using dir = temporaryDirectory();
+    using warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+    const warningsOf = async (options: OpenOptions = {}) => {
+      warn.mockClear();
+      await using _ = await archive.open({ ...options, on: {} }, { readOnly: true });
+      return warn.mock.calls.filter(([text]) => String(text).includes('restored'));
+    };
+    const only = (text: RegExp) => [[expect.stringMatching(text), { code: 'HOLDFAST_RESTORED' }]];
+    await using cluster = await TestCluster.open(archive.options());
+    const leader = await cluster.leader();
+    await leader.set('k', 'v');
+    await archived(leader);
+    // The archive of a running cluster is what a crash would leave.
+    expect(await warningsOf()).toEqual(only(/restored from timeline 1 .* until 20\S+Z.* are lost/));
+    await Promise.all(cluster.stores.map((store) => store.close()));
+    expect(await warningsOf()).toEqual([]);
+    expect(await warningsOf({ dir: dir.path })).toEqual(only(/Z\. That backup ends with a clean close/));
+  });
+
   test('never reissues a lock token, and starts a new generation of terms', async () => {
     using archive = new TestArchive();
     await fill(archive);
@@ -140,13 +161,7 @@ describe('a restore', () => {
     const { token } = await lost.lock('lock', { ttlMs: 60_000 });
     const lostTerm = (await lost.status()).shards[0]?.term ?? 0;
     await lost.close();
-    // An application without a listener learns of the restore from a warning.
-    const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
-    onTestFinished(() => warn.mockRestore());
-    await using store = await before.open({ on: {} });
-    expect(warn).toHaveBeenCalledWith(expect.stringMatching(/restored from timeline 1 .* until 20\S+Z/), {
-      code: 'HOLDFAST_RESTORED',
-    });
+    await using store = await before.open();
     expect((await store.lock('lock', { ttlMs: 60_000 })).token).toBeGreaterThan(token);
     await using next = await archive.open();
     expect((await next.status()).shards[0]?.term).toBeGreaterThan(lostTerm + 1_000_000);

@@ -94,6 +94,19 @@ describe('a shard driver', () => {
     expect(barriers(peer.posted)).toEqual([{ type: 'barriers', shard: 0, count: 1, failure: undefined }]);
   });
 
+  it.each([
+    ['no leader confirmed the read', false],
+    ['to apply earlier writes', true],
+  ])('names what a late read has waited for: %s', async (reason, isConfirmed) => {
+    const peer = await TestPeer.follower();
+    peer.driver.barrier();
+    const id = questions(peer)[0]?.id ?? 0;
+    if (isConfirmed) peer.message({ type: 'readIndexReply', ...ENVELOPE, id, index: 10 });
+    pass(peer, 10_000);
+    const failure = { code: 'TIMEOUT', message: expect.stringContaining(reason) };
+    expect(barriers(peer.posted)).toMatchObject([{ failure }]);
+  });
+
   it('times out each read separately, even if an earlier read is still waiting', async () => {
     const peer = await TestPeer.follower();
     const { driver, posted } = peer;

@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { formatPrometheus, open, type Store, type StoreEvents } from 'holdfast';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { THRESHOLDS } from '../../../dist/status/problems.js';
 import { Authority } from '../../support/certificates.js';
 import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
 import { ROOT } from '../../support/markdown.js';
@@ -12,6 +13,22 @@ const LONG = { timeout: 60_000 };
 const clusterOf = async (store: Store) => (await store.metrics()).cluster;
 const nextQuorum = (store: Store) =>
   new Promise<StoreEvents['quorum'][0]>((resolve) => store.on('quorum', resolve));
+
+test('planned handovers are not reported as frequent elections', LONG, async () => {
+  await using cluster = await TestCluster.open({ timers: { electionTimeoutMs: 1_000 } });
+  const store = await cluster.leader();
+  while ((await store.metrics()).events.failover <= THRESHOLDS.failovers) {
+    const leader = await cluster.leader();
+    await leader.transfer(
+      0,
+      cluster.names.find((name) => name !== leader.name),
+    );
+    await store.incr('handovers');
+  }
+  const metrics = await store.metrics();
+  expect(metrics.problems.map(({ name }) => name)).not.toContain('FrequentElections');
+  expect(metrics.cluster?.shards[0]?.unplannedFailovers).toBeLessThan(THRESHOLDS.failovers);
+});
 
 test('metrics follow a failover, a lost majority and its return', LONG, async () => {
   await using cluster = await TestCluster.open({ durable: true, snapshotLogBytes: 4096 });

@@ -47,6 +47,7 @@ test.each([
     const failover = new Promise((resolve) => store.on('failover', resolve));
     await workers.end(active, how);
     await failover;
+    expect((await store.metrics()).cluster?.shards[0]?.unplannedFailovers).toBe(how === 'kill' ? 1 : 0);
     const output = streams[stream].read();
     expect(output).toMatch(/^(\[main\] holdfast: .*\n)+$/);
     expect(output).toMatch(/peer: main \w+ disconnected.*failover: main became the leader/s);
