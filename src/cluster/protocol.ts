@@ -3,6 +3,7 @@
 import type { MessagePort } from 'node:worker_threads';
 import type { Durations } from '../base/histogram.js';
 import type { BootstrapRecord, SettledTerms, StoredIdentity } from '../disk/identity.js';
+import type { SiblingRequest } from '../engine/engine.js';
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
 import type { ShardId } from '../engine/router.js';
 import type { NativeAbandoned } from '../native/addon-log.js';
@@ -61,8 +62,8 @@ export type ToShard =
 export interface WorkerCalls {
   /** Returns the status and the size of the send queues. Throws `NOT_READY` until the shards are open. */
   status(): OpenedStatus & { readonly sendQueueBytes: number };
-  /** Returns the metrics of the other processes that share this data directory (rule W8). */
-  siblingMetrics(): Promise<readonly unknown[]>;
+  /** Returns the answers of the other processes that share this data directory (rule W8). */
+  askSiblings(request: SiblingRequest): Promise<readonly unknown[]>;
   /** Returns the role and voting status of this process in each open shard. */
   voteStates(): readonly ShardVoteState[];
   /** Asks the leader of shard 0 for a membership change. */
@@ -120,8 +121,8 @@ export interface UnsafeClose {
 
 /** The functions of the application's thread, which the shard worker calls. */
 export interface ApplicationCalls {
-  /** Returns the metrics of this process only. */
-  metrics(): unknown;
+  /** Answers another process that shares the directory. */
+  answerSibling(request: SiblingRequest): unknown;
 }
 
 /** Announces that this peer has bootstrapped or joined a cluster, or is restarting in one. */

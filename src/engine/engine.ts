@@ -125,6 +125,12 @@ export interface SharedRespAddress {
   publishRespAddress(address: Address): void;
 }
 
+/** A request to the other processes that share a directory. A process ignores a topic for which it has no handler. */
+export interface SiblingRequest {
+  readonly topic: string;
+  readonly value?: unknown;
+}
+
 /** The part that this process has in a log. A store with only `dir` is a cluster of one peer. */
 export interface Cluster {
   /** The data directory, or `undefined` if the log is only in memory. */
@@ -157,10 +163,10 @@ export interface Cluster {
   readonly work: Work | undefined;
   /** Never rejects. Given a `status`, it never waits either: it skips the worker query and each shard's `data`. */
   metrics(status?: StoreStatus): Promise<ClusterMetrics>;
-  /** Sets the function that returns the metrics of this process to the others that share its directory. */
-  shareMetrics(read: () => Promise<unknown>): void;
-  /** Returns the metrics of those processes, as far as they reply in time. Never rejects. */
-  siblingMetrics(): Promise<readonly unknown[]>;
+  /** Sets the function that answers the other processes of the directory on one topic. */
+  answerSiblings(topic: string, answer: (value: unknown) => Promise<unknown>): void;
+  /** Returns the answers of those processes, as far as they reply in time. Never rejects. */
+  askSiblings(request: SiblingRequest): Promise<readonly unknown[]>;
   /** Advertises the RESP server's address to the other peers. `undefined` withdraws it. */
   announceResp(resp: RespPort | undefined): void;
   /** Starts a snapshot of each shard, which shortens the log. */

@@ -19,6 +19,7 @@ import type { SharedValue } from './shared/shared-value.js';
 import type { Subscriptions } from './subscriptions.js';
 import type { Tracking } from './tracking.js';
 import type { User } from './users/rules.js';
+import type { UsersChange } from './users/shared-users.js';
 import type { Users } from './users/users.js';
 
 /** How `CLIENT UNBLOCK` ends a wait: like a timeout, or with an error. */
@@ -300,6 +301,8 @@ export interface ServerContext {
   readonly clientSettings: SharedValue<ClientSettings>;
   readonly clientLimits: ClientLimits;
   readonly users: Users;
+  /** Sends a change of users to the other processes that share the directory, if any. */
+  readonly shareUsers?: ((change: UsersChange) => Promise<void>) | undefined;
   /** Runs a task of `onEveryThread` on the other thread, if the store runs a RESP server. */
   readonly otherThread?: ((name: string, args: readonly unknown[]) => Promise<unknown>) | undefined;
   /** The clients of this thread. */

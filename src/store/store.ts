@@ -118,7 +118,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
       name,
       (member) => engine.cluster?.hasMember(member) === true,
     );
-    engine.cluster?.shareMetrics(() => this.#ownMetrics());
+    engine.cluster?.answerSiblings('metrics', () => this.#ownMetrics());
     this.upstream = new Upstream(name, engine.cluster, events, () => {
       this.#faults.check();
       return this.#parts.data('upstream');
@@ -275,7 +275,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
   async metrics(): Promise<StoreMetrics> {
     const [own, others = []] = await Promise.all([
       this.#ownMetrics(),
-      this.#engine.cluster?.siblingMetrics(),
+      this.#engine.cluster?.askSiblings({ topic: 'metrics' }),
     ]);
     this.#wasShared ||= others.length > 0;
     return this.#wasShared ? { ...own, otherProcesses: others as StoreMetrics[] } : own;

@@ -11,7 +11,7 @@ import type { ShardTimings } from '../timings.js';
 import type { Peer } from './peer.js';
 
 /** How long a scrape waits for the shard worker: half of Prometheus's default scrape timeout. */
-const STATUS_MS = 5_000;
+export const STATUS_MS = 5_000;
 
 /** Collects the metrics of a peer on the application's thread. */
 export class PeerMetrics {
@@ -64,16 +64,6 @@ export class PeerMetrics {
       snapshotSave: total('save'),
       snapshotLoad: total('load'),
     };
-  }
-
-  /**
-   * Returns the metrics of the other processes that share the directory. Never rejects. Skips the call to the worker if
-   * the directory is not shared.
-   */
-  async ofSiblings(): Promise<readonly unknown[]> {
-    const { worker, peers, id, isStandby } = this.#peer;
-    if (!isStandby && !peers.some((peer) => peer.id === id && peer.processes)) return [];
-    return (await within(worker.call('siblingMetrics'), STATUS_MS).catch(() => [])) ?? [];
   }
 
   #ask(): Promise<StoreStatus | undefined> {

@@ -1,10 +1,18 @@
 import type { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
 import { HoldfastError, storeClosed } from '../../base/errors.js';
+import { within } from '../../base/wait.js';
 import { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import type { Executor } from '../../commands/executor.js';
 import type { Bulk } from '../../commands/variants.js';
-import { type Cluster, type Engine, type LocalData, StoreReads, type Why } from '../../engine/engine.js';
+import {
+  type Cluster,
+  type Engine,
+  type LocalData,
+  type SiblingRequest,
+  StoreReads,
+  type Why,
+} from '../../engine/engine.js';
 import { loadKeys } from '../../engine/load.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import { shardOfSlot } from '../../engine/router.js';
@@ -27,7 +35,7 @@ import {
   ReplicatedEncodedExecutor,
   ReplicatedExecutor,
 } from './executor.js';
-import { PeerMetrics } from './metrics.js';
+import { PeerMetrics, STATUS_MS } from './metrics.js';
 import { Opening } from './opening.js';
 import { Peer } from './peer.js';
 import { processPeerPlatform } from './platform.js';
@@ -268,12 +276,14 @@ export class PeerEngine implements Engine, Cluster {
     };
   }
 
-  shareMetrics(read: () => Promise<unknown>): void {
-    this.peer.worker.ownMetrics = read;
+  answerSiblings(topic: string, answer: (value: unknown) => Promise<unknown>): void {
+    this.peer.worker.siblingHandlers.set(topic, answer);
   }
 
-  siblingMetrics(): Promise<readonly unknown[]> {
-    return this.#metrics.ofSiblings();
+  async askSiblings(request: SiblingRequest): Promise<readonly unknown[]> {
+    const { worker, peers, id, isStandby } = this.peer;
+    if (!isStandby && !peers.some((peer) => peer.id === id && peer.processes)) return [];
+    return (await within(worker.call('askSiblings', request), STATUS_MS).catch(() => [])) ?? [];
   }
 
   announceResp(resp: RespPort | undefined): void {

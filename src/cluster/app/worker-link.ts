@@ -10,8 +10,8 @@ import { Mailbox } from './mailbox.js';
 
 /** The calling side of the link, in the application thread or in the RESP worker. */
 export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
-  /** Answers metrics requests from the other processes that share the directory. Set by the store. */
-  ownMetrics: ApplicationCalls['metrics'] = () => undefined;
+  /** Answers the other processes that share the directory, by topic. Set by the store. */
+  readonly siblingHandlers = new Map<string, (value: unknown) => unknown>();
   readonly mailbox: Mailbox;
   readonly deferredReads: DeferredReads;
   /** The members and the connected replicas, as the worker has last reported them. */
@@ -29,7 +29,7 @@ export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
     // Each pending `WAITAOF` requests the status, so allow as many pending calls here as the application may have.
     super(
       (message, transfer) => this.post(message, transfer),
-      { metrics: () => this.ownMetrics() },
+      { answerSibling: ({ topic, value }) => this.siblingHandlers.get(topic)?.(value) },
       limits.pendingCallsMax,
     );
     this.mailbox = newMailbox(keyspaces, caller, this.post.bind(this), Client);

@@ -80,7 +80,7 @@ export class PeerNetwork implements Network {
       network: this,
       clock: platform.clock,
       active: () => this.sockets.active,
-      ownMetrics: run.lasting.metrics,
+      answer: run.lasting.answerSibling,
     });
     this.sockets = new Sockets(this);
   }

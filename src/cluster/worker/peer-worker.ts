@@ -53,7 +53,7 @@ export class PeerWorker {
     this.#lasting = {
       layout,
       post: (message) => this.#callers.post(message),
-      metrics: () => application.call('metrics'),
+      answerSibling: (request) => application.call('answerSibling', request),
       hasJoined: false,
       optionDifferences: [],
     };
@@ -69,7 +69,7 @@ export class PeerWorker {
       if (opened === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
       return { ...opened, sendQueueBytes: this.run.network.sockets.link?.queuedBytes ?? 0 };
     },
-    siblingMetrics: () => this.run.network.siblings.metrics(),
+    askSiblings: (request) => this.run.network.siblings.ask(request),
     voteStates: () => this.run.worker.status(),
     changeMembers: (request) => this.#changeMembers(request),
     transfer: (shard, to) => this.run.worker.transfer(shard, to),

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { digestOf } from '../../base/digest.js';
 import { queueMicrotask } from '../../base/timers.js';
 import { type BootstrapRecord, Identity } from '../../disk/identity.js';
+import type { SiblingRequest } from '../../engine/engine.js';
 import type { LeaderlessRequest, MemberReply } from '../../engine/member-requests.js';
 import { native } from '../../native/addon.js';
 import { retryWhileInUse } from '../../net/address-in-use.js';
@@ -45,8 +46,8 @@ const BOOTSTRAP_AFTER_MS = { alone: 1_000, withPeers: 200 } as const;
 export interface Lasting {
   readonly layout: Layout;
   readonly post: PostFromShard;
-  /** Asks the application's thread for the metrics of this process. */
-  readonly metrics: () => Promise<unknown>;
+  /** Asks the application's thread to answer another process that shares the directory. */
+  readonly answerSibling: (request: SiblingRequest) => Promise<unknown>;
   /** C13: whether `open()` has finished waiting for the cluster. */
   hasJoined: boolean;
   optionDifferences: readonly string[];

@@ -190,7 +190,7 @@ export class Sockets {
       case FrameKind.memberReply:
         this.#network.service.replied(frame.body);
         break;
-      case FrameKind.metrics:
+      case FrameKind.siblings:
         this.#network.siblings.received(from, frame.body);
         break;
       case FrameKind.message:

@@ -136,7 +136,7 @@ class Collector<Item> {
   }
 
   /** `check` runs before each line with items, and can end the stream. */
-  async *lines(signal: AbortSignal, check?: () => Promise<void>): AsyncIterable<Batch<Item>> {
+  async *lines(signal: AbortSignal, check?: () => Promise<unknown>): AsyncIterable<Batch<Item>> {
     yield { type: 'batch', items: [], dropped: 0 };
     for (let quiet = 1; this.#failure === undefined; quiet++) {
       await sleep(BATCH.everyMs, { signal });
@@ -205,5 +205,5 @@ export async function* liveMessages(
       message: excerptOf(bufferOf(message), MESSAGE_BYTES_MAX),
     }));
   });
-  yield* collector.lines(signal);
+  yield* collector.lines(signal, () => access.permissions());
 }

@@ -175,6 +175,8 @@ export class Terminals {
   /** Returns the next message of the stream that `argv` has started, if the user may still see it. */
   async #nextMessage({ connection }: Terminal, argv: Buffer[], signal: AbortSignal): Promise<ReplyValue> {
     const [message = null] = await connection.read();
+    // A connection stays logged in after its user is disabled or gets a new password, but a console must not.
+    await this.#access.permissions();
     // On another server, the check sends requests. Each of them would cause a further line of `MONITOR`.
     if (this.#access.opened().engine.data !== undefined) await this.#access.requireAll(argv, signal);
     return message;

@@ -72,8 +72,8 @@ export const FrameKind = {
   /** Asks the leader of a shard for a step of a save of all shards. */
   saveRequest: 34,
   saveReply: 35,
-  /** A request for the metrics of the processes that share a directory, or its reply. */
-  metrics: 36,
+  /** A request to the processes that share a directory, or its reply. */
+  siblings: 36,
 } as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 

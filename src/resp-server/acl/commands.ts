@@ -1,4 +1,5 @@
 /** The subcommands of `ACL`. */
+
 import { randomBytes, randomUUID } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
@@ -29,7 +30,8 @@ import {
   SEPARATOR,
   type User,
 } from '../users/rules.js';
-import { describeDenial, disconnectDenied } from './gate.js';
+import { readUsers } from '../users/setup.js';
+import { describeDenial, disconnectDenied, shareUsers } from './gate.js';
 import { showLog } from './log.js';
 
 const PASSWORD_BITS_MAX = 4096;
@@ -55,6 +57,7 @@ async function setUser(argv: readonly Buffer[], client: Client, server: ServerCo
     return error(`ERR Error in ACL SETUSER modifier '${shown}': ${thrown.message}`);
   }
   await disconnectDenied(server, client.id);
+  await shareUsers(server, 'set');
   return OK;
 }
 
@@ -68,6 +71,7 @@ async function deleteUsers(argv: readonly Buffer[], client: Client, server: Serv
     return remaining;
   });
   await disconnectDenied(server, client.id);
+  await shareUsers(server, 'set');
   return integer(count);
 }
 
@@ -114,9 +118,12 @@ function generatePassword(argv: readonly Buffer[]): string {
 }
 
 async function load(_: readonly Buffer[], client: Client, server: ServerContext): Promise<string> {
-  if (server.users.setup.file === undefined) return NO_FILE;
-  await server.users.load();
+  const { file, passwordHash } = server.users.setup;
+  if (file === undefined) return NO_FILE;
+  const loaded = await readUsers(file, passwordHash);
+  server.users.replace(() => loaded);
   await disconnectDenied(server, client.id);
+  await shareUsers(server, 'load');
   return OK;
 }
 
@@ -131,6 +138,7 @@ async function save(_: readonly Buffer[], __: Client, server: ServerContext): Pr
   try {
     await writePrivate(temporary, Buffer.from(text, 'latin1'));
     await rename(temporary, file);
+    await shareUsers(server, 'save');
     return OK;
   } finally {
     await rm(temporary, { force: true });

@@ -1,5 +1,7 @@
 /** Logs clients in, and refuses the requests that their users may not run. */
+
 import { REDACTED } from '../../base/errors.js';
+import { within } from '../../base/wait.js';
 import type { Denial } from '../../native/addon-activity.js';
 import * as encode from '../../resp/codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
@@ -8,8 +10,12 @@ import type { Gate } from '../gate.js';
 import { descriptionOf } from '../reference/requests.js';
 import { onEveryThread } from '../threads.js';
 import type { Permissions } from '../users/permissions.js';
+import type { UsersChange } from '../users/shared-users.js';
 import { TRUSTED } from '../users/users.js';
 import { logDenial } from './log.js';
+
+/** How long a busy application can delay the reply to a change of users. It shares the change afterwards. */
+const SHARE_MS = 2_000;
 
 const NO_AUTH = encode.error('NOAUTH Authentication required.');
 /** The reply to a client beyond loopback in protected mode. */
@@ -170,3 +176,14 @@ function mayStay(client: Client, { users }: ServerContext): boolean {
 export const disconnectDenied = onEveryThread('disconnectDenied', (server, caller: number) => {
   for (const client of server.clients.values()) if (!mayStay(client, server)) client.kill(caller);
 });
+
+const shareOnApplicationThread = onEveryThread(
+  'shareUsers',
+  (server, change: UsersChange) => server.shareUsers?.(change),
+  (server) => server.shareUsers === undefined && Boolean(server.settings.get('dir')),
+);
+
+/** Sends a change of users to the other processes that share the directory. */
+export async function shareUsers(server: ServerContext, change: UsersChange): Promise<void> {
+  await within(shareOnApplicationThread(server, change), SHARE_MS);
+}

@@ -1,4 +1,4 @@
-/** The settings of `CONFIG` that belong to users. They apply to this process. */
+/** The settings of `CONFIG` that belong to users. They are not replicated. */
 import { REDACTED } from '../../base/errors.js';
 import type { Users } from '../users/users.js';
 

@@ -10,6 +10,7 @@ import type { SlowThresholds } from '../../native/addon-activity.js';
 import { greatestLimit } from '../../native/collection-limits.js';
 import type { CheckedRespOptions } from '../../options/resp.js';
 import * as encode from '../../resp/codec/encode.js';
+import { shareUsers } from '../acl/gate.js';
 import { ACL_SETTINGS } from '../acl/settings.js';
 import type { Client, ServerContext, Settings } from '../client.js';
 import { CLIENT_SETTINGS, checkedInteger, withChanges } from '../client-settings.js';
@@ -212,6 +213,7 @@ export async function applySettings(changes: Settings, server: ServerContext): P
   for (const [name, local] of LOCAL_SETTINGS) {
     if (changes.has(name)) local.set(id, Number(changes.get(name)));
   }
+  if (changes.has('requirepass')) await shareUsers(server, 'set');
   return encode.OK;
 }
 

@@ -2,6 +2,7 @@
  * The Redis clients of a store, as seen by the application's thread. This thread serves the in-process clients. A
  * worker serves the sockets, so that they and the application do not delay each other.
  */
+
 import type { Duplex } from 'node:stream';
 import type { Worker } from 'node:worker_threads';
 import { HoldfastError, storeClosed } from '../../base/errors.js';
@@ -18,6 +19,7 @@ import type { StoreServices } from '../client.js';
 import { sharedClientSettings } from '../client-settings.js';
 import { SharedCounters } from '../shared/shared-counters.js';
 import type { ValueMemory } from '../shared/shared-value.js';
+import { SharedUsers } from '../users/shared-users.js';
 import type { Users } from '../users/users.js';
 import { MemorySocket, sharedImmediate } from './memory-socket.js';
 import { RespServer, type SharedSetup } from './server.js';
@@ -62,6 +64,8 @@ const LISTEN_RETRY_MS = 500;
 export class Endpoint {
   /** The TCP address, if the server has one. */
   address: RespAddress | undefined;
+  /** Undefined without `dir` or `resp`. */
+  readonly sharedUsers: SharedUsers | undefined;
   readonly #cluster: Cluster | undefined;
   readonly #store: StoreServices;
   readonly #shared: SharedSetup;
@@ -90,7 +94,12 @@ export class Endpoint {
       executor: data.encodedExecutor(),
       status: () => store.status(),
       otherThread: async (name, args) => this.#link?.call('task', name, args),
+      shareUsers: async (change) => this.sharedUsers?.changed(change),
     });
+    if (cluster?.directory !== undefined && shared.acl !== undefined)
+      this.sharedUsers = new SharedUsers(this.users, cluster, () =>
+        disconnectDenied(this.#server.context(), 0),
+      );
   }
 
   /** Starts the worker, which has no address until {@link listen}. `onFault` is called if the worker fails. */
@@ -129,7 +138,7 @@ export class Endpoint {
     const { tls } = addresses;
     // The call fails if the worker has ended, which `onFault` reports.
     if (tls !== undefined) tls.onChange = (material) => void link.call('setTls', material).catch(() => {});
-    await link.call('loaded');
+    await Promise.all([link.call('loaded'), this.sharedUsers?.send({ isJoining: true })]);
   }
 
   /**
@@ -141,7 +150,7 @@ export class Endpoint {
    * @throws HoldfastError `IO` if an address cannot be used, for example because the port is in use.
    */
   async listen(addresses: CheckedRespOptions, onUnusable?: (error: HoldfastError) => void): Promise<void> {
-    this.#mustLoadUsers = this.#cluster?.directory !== undefined && this.users.setup.file !== undefined;
+    this.#mustLoadUsers = this.sharedUsers !== undefined;
     try {
       await this.#openAddresses(addresses, onUnusable !== undefined);
     } catch (error) {
@@ -158,17 +167,16 @@ export class Endpoint {
   }
 
   /**
-   * `ACL LOAD` and `ACL SAVE` reach only the process that has the port. A promoted standby must therefore read the ACL
-   * file again before it listens, or it would accept every password that was revoked since its start. That
+   * An operator may edit the ACL file and restart the active process instead of sending `ACL LOAD`. A promoted standby
+   * must therefore read the file again before it listens, or it would accept the revoked passwords. That
    * includes a standby that is promoted before its `open()` resolves.
    */
   async #loadUsers(): Promise<void> {
-    await this.users.load().catch((cause) => {
+    await this.sharedUsers?.loadEdits().catch((cause) => {
       const text = `the RESP server cannot start until resp.aclFile is fixed: ${messageOf(cause)}`;
       throw new HoldfastError('IO', text, { cause });
     });
     this.#mustLoadUsers = false;
-    await disconnectDenied(this.#server.context(), 0);
     if (this.#isClosed) throw storeClosed();
   }
 

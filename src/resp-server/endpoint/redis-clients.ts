@@ -39,6 +39,8 @@ export class RedisClients {
     this.#deps = deps;
     deps.events.on('disk', ({ isFull }) => this.endpoint?.counters.set('isDiskFull', Number(isFull)));
     deps.events.on('quorum', ({ isLost }) => isLost && this.endpoint?.endPortClients());
+    // A process of the directory may have missed changes while it was disconnected.
+    deps.events.on('peer', ({ isConnected }) => isConnected && void this.endpoint?.sharedUsers?.send());
   }
 
   /** Opens the addresses of the option `resp`. Of the processes that share a directory, only the one with the lock has them (rule W3). */

@@ -47,6 +47,7 @@ export interface RespDependencies extends SharedSetup {
   readonly counters: SharedCounters;
   readonly clientSettings: ServerContext['clientSettings'];
   readonly otherThread: ServerContext['otherThread'];
+  readonly shareUsers?: ServerContext['shareUsers'];
   readonly recentTopology?: ServerContext['recentTopology'];
 }
 

@@ -1,6 +1,7 @@
 /** Creates the users from the options of a store and from an ACL file. */
 import { HoldfastError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
+import { native } from '../../native/addon.js';
 import type { CheckedRespOptions } from '../../options/resp.js';
 import { readConfigFile } from '../../platform/files.js';
 import { type ValueMemory, valueMemory } from '../shared/shared-value.js';
@@ -23,6 +24,8 @@ export interface AclState {
 export interface AclSetup {
   readonly initial: AclState;
   readonly file: string | undefined;
+  /** When `initial` was read from `file`, on the lease clock. */
+  readonly readAtMs?: number;
   /** The digest of `resp.password`. */
   readonly passwordHash: string | undefined;
   readonly stateMemory: ValueMemory;
@@ -97,6 +100,7 @@ export function setupWith({ password, users }: Pick<Access, 'password' | 'users'
 export async function setupOf(options: Access): Promise<AclSetup> {
   const { aclFile: file, protectedMode } = options;
   const setup = setupWith(options, 'resp.users');
+  const readAtMs = native.boottimeMs();
   const users = file === undefined ? setup.initial.users : await readUsers(file, setup.passwordHash);
-  return { ...setup, file, initial: { ...setup.initial, users, protectedMode } };
+  return { ...setup, file, readAtMs, initial: { ...setup.initial, users, protectedMode } };
 }

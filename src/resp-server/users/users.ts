@@ -4,7 +4,7 @@ import type { Request } from '../../commands/executor.js';
 import { SharedValue } from '../shared/shared-value.js';
 import { Permissions } from './permissions.js';
 import { hashOf, newUser, type User, withRules } from './rules.js';
-import { type AclSetup, type AclState, openSetup, readUsers } from './setup.js';
+import { type AclSetup, type AclState, openSetup } from './setup.js';
 
 /** The user of in-process clients until they send `AUTH`. No command can change it. */
 export const TRUSTED: User = withRules(newUser('default'), ['on', '~*', '&*', '+@all']);
@@ -80,15 +80,11 @@ export class Users {
     this.state.update((state) => ({ ...state, users: change(state.users) }));
   }
 
-  /** Replaces the users by those in the ACL file, if there is one. Rejects like {@link readUsers}. */
-  async load(): Promise<void> {
-    const { file, passwordHash } = this.setup;
-    if (file === undefined) return;
-    const loaded = await readUsers(file, passwordHash);
-    // The clients of the remaining users stay logged in.
+  /** Like {@link update}, for users from a file or another process. The clients of the remaining users stay logged in. */
+  replace(change: (users: readonly User[]) => readonly User[]): void {
     this.update((users) => {
       const ids = new Map(users.map(({ name, id }) => [name, id]));
-      return loaded.map((user) => ({ ...user, id: ids.get(user.name) ?? user.id }));
+      return change(users).map((user) => ({ ...user, id: ids.get(user.name) ?? user.id }));
     });
   }
 

@@ -121,7 +121,7 @@ test.each([
   ['bootstrap', () => sentByPeer(FrameKind.bootstrap)],
   ['memberRequest', () => ({ id: 1, request: leave })],
   ['memberReply', () => ({ id: 1, reply: { done: false, reason: 'none', moves: { left: 1 } } })],
-  ['metrics', () => ({ id: 1, metrics: [{}] })],
+  ['siblings', () => ({ id: 1, request: { topic: 'metrics' }, answers: [{}] })],
   ['rollCall', () => ({ type: 'vote', subject: 0, term: 1 })],
 ] as const)(
   'a wrong JSON type anywhere in a frame only closes its connection: %s',

@@ -14,11 +14,12 @@ export const JSON_FORMATS: Readonly<Record<string, Source>> = {
   memberRequest: ['cluster/reports/member-service.ts', 'REQUEST'],
   memberReply: ['cluster/reports/member-service.ts', 'REPLY'],
   rollCall: ['cluster/roll-call/messages.ts', 'MESSAGE'],
-  metrics: ['cluster/sharing/siblings.ts', 'BODY'],
-  // The values in `statusReply` and `metrics`. Light clients receive `status` too.
+  siblings: ['cluster/sharing/siblings.ts', 'BODY'],
+  // The values in `statusReply` and `siblings`. Light clients receive `status` too.
   status: ['status/problems.ts', 'RemoteStatus'],
   adminReply: ['cluster/reports/member-shapes.ts', 'MEMBER_REPLY'],
   processMetrics: ['store/monitoring/metrics.ts', 'StoreMetrics'],
+  processUsers: ['resp-server/users/shared-users.ts', 'UsersMessage'],
   // The data directory.
   identity: ['disk/identity.ts', 'IdentityRecord'],
   storeOptions: ['cluster/sharing/option-watch.ts', 'OptionRecord'],
