@@ -6,9 +6,10 @@ import { messageOf } from '../base/kinds.js';
 import { object } from '../base/option-checks.js';
 import { testGlobal } from '../base/test-global.js';
 import { FLAGS, type Flag, optionsOf, variableOf } from './flags.js';
-import { warnOfEmptyVariable } from './missing-values.js';
+import { warnIfEmpty } from './missing-values.js';
 import type { OpenOptions } from './open.js';
 import { yesOrNo } from './syntax.js';
+import { OPTIONS } from './table.js';
 
 /** Environment variables by name, like `process.env`. */
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -135,10 +136,16 @@ export function optionsWithSecrets(
     if (flag.secretVariable === undefined) continue;
     const noun = flag.option.slice(flag.option.lastIndexOf('.') + 1);
     values.set(flag, readSecret(given.get(flag) as string | undefined, env[flag.secretVariable], noun));
-    if (env[flag.secretVariable] === '' && values.get(flag) === undefined)
-      warnOfEmptyVariable(flag.secretVariable, flag.option);
+    if (values.get(flag) === undefined) warnIfEmpty(env, flag.secretVariable, `it sets no ${noun}`);
   }
-  return optionsOf(values, defaults);
+  const options = optionsOf(values, defaults);
+  // A cluster without disks or backups empties these variables on purpose, to override its image or its manifest.
+  const isAlone = (options.peers ?? options.statefulSet) === undefined;
+  if (options.dir === '' && (isAlone || defaults?.dir))
+    warnIfEmpty(env, 'HOLDFAST_DIR', OPTIONS.dir.ifMissing);
+  if (options.backup?.archive === '' && (isAlone || defaults?.backup))
+    warnIfEmpty(env, 'HOLDFAST_BACKUP_ARCHIVE', OPTIONS.backup.ifMissing);
+  return options;
 }
 
 /**

@@ -25,15 +25,18 @@ export function warnIfMissing(given: object, name: string, consequence: string, 
 }
 
 /** Compose and shells expand an unset `$PASSWORD` to an empty string. */
-export function warnOfEmptyVariable(variable: string, option: string): void {
-  warn(`${variable} is empty, so it does not set ${option}`, 'unset the variable');
+export function warnIfEmpty(
+  env: Readonly<Record<string, unknown>>,
+  variable: string,
+  consequence: string,
+): void {
+  if (env[variable] === '') warn(`${variable} is empty, so ${consequence}`, 'unset the variable');
 }
 
 /** Warns once, however many stores a thread opens. */
 function warn(problem: string, remedy: string): void {
   if (warnedOf.has(problem)) return;
   warnedOf.add(problem);
-  process.emitWarning(`${problem}. Check where its value comes from. To silence this warning, ${remedy}`, {
-    code: 'HOLDFAST_UNDEFINED_OPTION',
-  });
+  const advice = `Check where its value comes from. If this is intended, silence the warning: ${remedy}`;
+  process.emitWarning(`${problem}. ${advice}`, { code: 'HOLDFAST_UNDEFINED_OPTION' });
 }

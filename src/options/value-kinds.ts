@@ -115,7 +115,11 @@ export function choice<const T extends string>(placeholder: string, choices: rea
 
 /** A string that is not empty. `placeholder` stands for it in `--help`. */
 export function text(placeholder: string): Kind<string> {
-  return { description: 'string', check: checks.text, syntax: syntax.verbatim(placeholder) };
+  return {
+    description: 'string',
+    check: (value, name) => checks.text(value, name),
+    syntax: syntax.verbatim(placeholder),
+  };
 }
 
 /** The path of a directory or a file. The checked value is absolute. */

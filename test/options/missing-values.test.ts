@@ -18,7 +18,10 @@ test.each([
     'resp.tls resp.password resp.users resp.aclFile',
   ],
   ["await openShared('app', optionsFromEnv(unset('dir backup')))", 'dir backup'],
-  ["optionsFromEnv({}, { HOLDFAST_RESP_PASSWORD: '' })", 'HOLDFAST_RESP_PASSWORD'],
+  [
+    "optionsFromEnv({ dir }, { HOLDFAST_SECRET: '', HOLDFAST_DIR: '', HOLDFAST_BACKUP_ARCHIVE: '' })",
+    'HOLDFAST_SECRET HOLDFAST_DIR HOLDFAST_BACKUP_ARCHIVE',
+  ],
   ["new Keyspace(unset('maxMemory'))", 'maxMemory'],
   ["consoleHandler(await open(), { authorize: Boolean, ...unset('user') })", 'user'],
   [
@@ -27,14 +30,14 @@ test.each([
     'tls password',
   ],
   ["await open(optionsFromEnv(unset('dir connect name logger timeoutMs'), { HOLDFAST_DIR: dir }))", ''],
-  ["await open(optionsFromEnv({ dir }, { HOLDFAST_DIR: '', HOLDFAST_RESP_PORT: '0' }))", ''],
+  ["optionsFromEnv({ peers: 'shop:7600' }, { HOLDFAST_DIR: '', HOLDFAST_BACKUP_ARCHIVE: '' })", ''],
 ])('%s warns of "%s"', async (program, options) => {
   using dir = temporaryDirectory();
   const source = `${PRELUDE}\n${program};\nsetImmediate(process.exit);`;
   const args = ['--input-type=module', '--eval', source, dir.path];
   const { exitCode, stderr } = await startProgram(process.execPath, args, { env: {} }).ended;
   const warned = stderr.matchAll(
-    /HOLDFAST_UNDEFINED_OPTION.* (\S+) is (?:undefined|empty), so .*To silence/g,
+    /HOLDFAST_UNDEFINED_OPTION.* (\S+) is (?:undefined|empty), so .*silence the warning/g,
   );
   expect([exitCode, [...warned].map(([, name]) => name).join(' ')], stderr).toEqual([0, options]);
 });

@@ -12,11 +12,11 @@ import type { Swarm } from './swarm.js';
 import * as core from './swarm.js';
 
 interface Row {
-  /** Its relative share of the schedules, at least 1. What most people deploy weighs most. */
+  /** The flavour's relative share of the schedules, at least 1. What most people deploy weighs most. */
   readonly weight: number;
   /** Draws the differences from an ordinary schedule. */
   readonly draw: (random: Random) => Partial<Swarm>;
-  /** Whether it also gets host faults, and sometimes `failFast`. */
+  /** Whether its schedules also get host faults, and sometimes `failFast`. */
   readonly hasHostFaults?: true;
 }
 
@@ -40,7 +40,7 @@ const FLAVOURS = {
   streams: { weight: 2, draw: core.streams },
   neighbours: { weight: 1, draw: lists.neighbours },
   clones: { weight: 1, draw: lists.clones },
-  // Interleavings that undirected faults hardly meet.
+  // Interleavings that undirected faults rarely hit.
   storm: { weight: 2, draw: core.storm, hasHostFaults: true },
   tugOfWar: { weight: 2, draw: core.tugOfWar, hasHostFaults: true },
   usurpers: { weight: 2, draw: core.usurpers, hasHostFaults: true },

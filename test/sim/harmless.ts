@@ -9,7 +9,6 @@ const FAULTS = 20;
 /** With the time since the last heartbeat and the drift of clocks, this is just below the election timeout. */
 const PAUSE_MS_MAX = TIMERS.electionTimeoutMs - 2 * TIMERS.heartbeatMs;
 
-/** Draws a schedule of this flavour. */
 export function harmless(random: Random): Partial<Swarm> {
   return {
     isHarmless: true,

@@ -22,7 +22,7 @@ describe('simulated clusters', UNTIMED, () => {
       expect(explain(await runSchedule(seed, { flavour: PINNED[seed] ?? 'ordinary' }))).toBe('nothing');
   });
 
-  it('lose nothing when waiting processes take over their directories (W3 to W5)', async () => {
+  it('lose nothing when standbys take over their directories (W3 to W5)', async () => {
     let promotions = 0;
     let handOvers = 0;
     for (let seed = 1; seed <= repetitions(2, 30); seed++) {

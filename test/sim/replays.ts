@@ -20,7 +20,6 @@ const WAIT_MS_MAX = 1_000;
 const PATIENCE_MS = 30_000;
 const STEP_MS = 50;
 
-/** Draws a schedule of this flavour. */
 export function replays(random: Random): Partial<Swarm> {
   return {
     ...brisk(random),

@@ -21,7 +21,7 @@ export async function search(
   return undefined;
 }
 
-/** Returns the command that repeats a schedule, which was run with `options`. */
+/** Returns the command that replays a schedule, which was run with `options`. */
 export function replayOf(report: Report, { broken, flavour }: WorldOptions = {}): string {
   // With `--break`, a flavour would replace the defect's own scenario. Otherwise, it keeps the command valid if weights change.
   const pinned = broken === undefined ? report.flavour : flavour;
@@ -29,7 +29,7 @@ export function replayOf(report: Report, { broken, flavour }: WorldOptions = {})
   return `npm run sim -- --seed ${report.seed} --schedules 1 ${flags} --trace`;
 }
 
-/** Describes what a schedule or a search has found, and how to repeat it. */
+/** Describes what a schedule or a search has found, and how to replay it. */
 export function explain(report: Report | undefined): string {
   return report?.failure === undefined ? 'nothing' : `${report.failure.message}; replay: ${replayOf(report)}`;
 }

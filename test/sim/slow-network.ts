@@ -18,7 +18,6 @@ import type { World } from './world.js';
 export const ROUND_TRIPS_MS = [60, 140, 350, 650, 800, 1_300] as const;
 const SNAPSHOT_LOG_BYTES = 20_000;
 
-/** Draws a schedule of this flavour. */
 export function slowNetwork(random: Random): Partial<Swarm> {
   const roundTripMs = random.pick(ROUND_TRIPS_MS);
   return {

@@ -127,7 +127,7 @@ describe('a failed open()', LONG, () => {
     `redisOptions(openShared('app', ${FAILING}))`,
     // PM2 adds such a listener.
     `process.on('unhandledRejection', () => {}); socketOptions(open(${FAILING}))`,
-    `process.on('unhandledRejection', () => {}); const opening = open(${FAILING}); redisOptions(opening); opening.then(Date)`,
+    `process.on('unhandledRejection', () => {}); const opening = open(${FAILING}); redisOptions(opening); opening.then(Date).finally(Date)`,
     `open(${FAILING})`,
   ])('ends the process after %s', async (program) => {
     expect(await start(program).ended).toMatchObject(threw('IO'));

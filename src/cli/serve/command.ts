@@ -5,6 +5,7 @@ import type { Flag } from '../../options/flags.js';
 import { checkOpenOptions, type OpenOptions, withKeptName } from '../../options/open.js';
 import { expandStatefulSet } from '../../options/stateful-set.js';
 import { DEFAULT_NAME, OPTIONS } from '../../options/table.js';
+import type { Health } from '../../status/health.js';
 import { incompletePeerTls } from '../common/credentials.js';
 import { asFileUse, asUsage, UsageError } from '../common/failure.js';
 import { warn } from '../common/output.js';
@@ -33,7 +34,7 @@ export async function serveCommand(
       const http = await monitoring.listen();
       log('opening', { name, address, dir, shards, http, pid: process.pid });
       await monitoring.openConsole(dir);
-      const on = { ...ending.on, directory: explainClosedPort(options) };
+      const on = { ...ending.on, directory: explainClosedPort(options, monitoring.health) };
       return monitoring.open({ ...options, ...ending, on });
     },
     ready: ({ respAddress: resp }) =>
@@ -45,9 +46,13 @@ export async function serveCommand(
 }
 
 /** Returns a listener for the event `directory`. Without it, `ready` would be followed by refused connections. */
-function explainClosedPort({ dir, resp }: OpenOptions): (event: { hasLock: boolean }) => void {
+function explainClosedPort(
+  { dir, resp }: OpenOptions,
+  health: Health,
+): (event: { hasLock: boolean }) => void {
   return ({ hasLock }) => {
-    if (hasLock || resp === undefined) return;
+    // A faulted store also gives up the lock.
+    if (hasLock || resp === undefined || health.state === 'faulted') return;
     warn(`${dir} is locked by another process. Redis clients can connect here only after that process exits`);
   };
 }

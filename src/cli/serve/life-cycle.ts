@@ -43,7 +43,7 @@ export interface LifeCycle {
 
 /**
  * Runs a store until a signal or `SHUTDOWN` ends it. Rejects after a fault, unless a restart is unsafe. A second signal ends
- * the process at once.
+ * the process immediately.
  */
 export async function runStore(phases: LifeCycle): Promise<void> {
   const ending = new AbortController();

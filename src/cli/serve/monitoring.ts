@@ -30,8 +30,8 @@ export class Monitoring {
   /** Prints an event, and passes it to `--notify`. */
   readonly log: Log;
   readonly #options: MonitoringOptions;
-  readonly #health = new Health({ metrics: true });
-  readonly #http = createServer(this.#health.handler);
+  readonly health = new Health({ metrics: true });
+  readonly #http = createServer(this.health.handler);
   readonly #console = new LoggedConsole();
   readonly #notifier: Notifier | undefined;
 
@@ -68,13 +68,13 @@ export class Monitoring {
   /** Opens the console, if there is one. It shows the cluster while `open` waits. `dir` is the data directory. */
   async openConsole(dir: string | undefined): Promise<void> {
     if (this.#options.console === undefined) return;
-    this.log('console', await this.#console.open(this.#health, this.#options, dir));
+    this.log('console', await this.#console.open(this.health, this.#options, dir));
   }
 
   /** Opens the store. A start that fails is reported as a fault. */
   async open(options: OpenOptions): Promise<Store> {
     try {
-      const store = await openWithProgress({ ...options, logger: loggerOf(this.log), health: this.#health });
+      const store = await openWithProgress({ ...options, logger: loggerOf(this.log), health: this.health });
       await this.#console.checkUser(store.health);
       return store;
     } catch (error) {

@@ -30,7 +30,7 @@ export class FaultWatch {
       this.error = error;
       onFault(error);
       if (this.#open === undefined) return;
-      if (engine.cluster?.hasLostOnlyDirectory(error)) this.#preventRestart(error);
+      if (engine.cluster?.hasLostOnlyDirectory(error)) this.#preventRestart();
       else if (!this.#open.isShared && events.listenerCount('fault') === 0) throwUncaught(error);
     });
   }
@@ -72,11 +72,13 @@ export class FaultWatch {
     clearInterval(this.#keepAlive);
   }
 
-  #preventRestart({ message }: HoldfastError): void {
+  #preventRestart(): void {
     this.isRestartUnsafe = true;
     // The threads of a faulted store can stop. A queue worker would then run out of work, exit, and be restarted.
     this.#keepAlive = setInterval(() => {}, KEEP_ALIVE_EVERY_MS);
-    const text = 'the store rejects all calls, but restarting it now would serve other data or none';
-    process.emitWarning(`${text}: ${message}`, { code: 'HOLDFAST_DIRECTORY_LOST' });
+    const problem = `${this.#engine.cluster?.dir} was moved, deleted or replaced, so the store rejects all calls`;
+    const remedy =
+      'Bring the directory back before you restart, or the store will start with other data or none';
+    process.emitWarning(`${problem}. ${remedy}`, { code: 'HOLDFAST_DIRECTORY_LOST' });
   }
 }

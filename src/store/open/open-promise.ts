@@ -29,6 +29,14 @@ export class OpenPromise extends NativePromise<Store> {
     return derived;
   }
 
+  /** The inherited method passes a rejection handler to `then`, but that handler rethrows. */
+  override finally(onSettled?: (() => void) | null): Promise<Store> {
+    const wasHandled = this.#root.#isHandled;
+    const derived = super.finally(onSettled);
+    this.#root.#isHandled = wasHandled;
+    return derived;
+  }
+
   /**
    * Like `then`, for a Redis client, which does not handle a failure: it only rejects its commands forever. So unless the
    * application handles it, the error is thrown. An unhandled rejection would not do, because PM2 and error trackers only
