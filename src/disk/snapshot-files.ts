@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { closeSync, existsSync, readdirSync, readSync, type Stats, statSync } from 'node:fs';
+import { closeSync, existsSync, readdirSync, readSync, type Stats, statSync, utimesSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { attempt } from '../base/attempt.js';
 import { isSameFile, removeLeftover } from '../platform/files.js';
@@ -49,6 +49,20 @@ function describe(dir: string, name: string): SnapshotFile[] {
   return [{ path: join(dir, name), entryId: { index: Number(index), term: Number(term) } }];
 }
 
+const isStamped = ({ mtimeMs }: Stats): boolean => mtimeMs % 1_000 === 0;
+
+/**
+ * Rounds the modification time of an intact snapshot down to a whole second. A later write almost certainly leaves a
+ * fraction, so even a promoted standby, which has never seen the file, can tell that it was modified. A failure only
+ * costs that process a verification.
+ */
+export function stampAsIntact(path: string): void {
+  attempt(() => {
+    const stats = statSync(path);
+    if (!isStamped(stats)) utimesSync(path, stats.atime, Math.floor(stats.mtimeMs / 1_000));
+  });
+}
+
 function hasTrailer(path: string, size: number): boolean {
   if (size < TRAILER.bytes) return false;
   const [fd, byte] = [openPrivateSync(path, 'r'), Buffer.alloc(1)];
@@ -68,7 +82,7 @@ export class SnapshotFiles {
   readonly #dir: string;
   readonly #dirStats: Stats;
   #drafts = 0;
-  /** The snapshot file as it was when this process wrote, verified or first saw it. */
+  /** The snapshot file as it was when this process wrote, verified or first saw it stamped as intact. */
   #known: { readonly path: string; readonly stats: Stats } | undefined;
 
   private constructor(dir: string) {
@@ -121,8 +135,8 @@ export class SnapshotFiles {
     return attempt(() => {
       const stats = statSync(path, { throwIfNoEntry: false });
       if (stats === undefined) return sign('is missing', true);
-      if (this.#known?.path !== path) this.#known = { path, stats };
-      const { size, mtimeMs } = this.#known.stats;
+      if (this.#known?.path !== path) this.#known = isStamped(stats) ? { path, stats } : undefined;
+      const { size = 0, mtimeMs } = this.#known?.stats ?? {};
       if (stats.size < size || !hasTrailer(path, stats.size)) return sign('is truncated', true);
       if (stats.size !== size || stats.mtimeMs !== mtimeMs) return sign('was modified', false);
       return existsSync(join(this.#dir, SUSPECT_FILE)) ? sign('is marked as suspect', false) : undefined;
@@ -136,6 +150,7 @@ export class SnapshotFiles {
   /** Called when the snapshot that the log refers to has just been written or verified. */
   markIntact(entryId: EntryId): void {
     const path = this.path(entryId);
+    stampAsIntact(path);
     this.#known = attempt(() => ({ path, stats: statSync(path) }));
     attempt(() => removeLeftover(join(this.#dir, SUSPECT_FILE)));
   }

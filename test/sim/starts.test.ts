@@ -251,7 +251,7 @@ describe('a damaged snapshot', UNTIMED, () => {
     expect([reports.length, statusOf(b)?.damage]).toEqual([1, undefined]);
   });
 
-  it.each([DAMAGES.truncate, DAMAGES.remove])('is replaced after a promotion (%#)', async (how) => {
+  it.each(Object.entries(DAMAGES))('is replaced after a promotion (%s)', async (_, how) => {
     const { stage, a, kill, restart, finish, standbyOf } = await cluster({ peers: 1, ...SHARED });
     await finish(standbyOf(a));
     damage(a, how);
@@ -278,6 +278,14 @@ describe('a damaged snapshot', UNTIMED, () => {
     await stage.wait(2_000);
     expect([(await finish(restart(a))).outcome, lengthIn(a.process)]).toEqual(['open', 30]);
   });
+});
+
+it('neither a promotion nor a restart verifies an untouched snapshot', UNTIMED, async () => {
+  const { stage, a, kill, restart, finish, standbyOf } = await cluster({ peers: 1, ...SHARED });
+  await finish(standbyOf(a));
+  kill(a);
+  await stage.wait(2_000);
+  expect([(await finish(restart(a))).outcome, a.disk.checks]).toEqual(['open', 0]);
 });
 
 it('close() finishes replacing a damaged log file', UNTIMED, async () => {

@@ -5,7 +5,7 @@ import { boolean, count, listOf, number, objectOf, optional, type Shape } from '
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { retryDuringShortage } from '../../base/shortage.js';
 import { damaged, freeBytesOf } from '../../disk/durable-file.js';
-import { SnapshotFiles } from '../../disk/snapshot-files.js';
+import { SnapshotFiles, stampAsIntact } from '../../disk/snapshot-files.js';
 import type { NativeSnapshot } from '../../native/addon.js';
 import { inspect } from '../../native/inspection.js';
 import { decodeJson } from '../../net/codec/json-body.js';
@@ -264,6 +264,7 @@ export class SnapshotStore {
    */
   async publish(draft: string, entryId: EntryId, wait = async () => false): Promise<string> {
     const path = this.#durableFiles.path(entryId);
+    stampAsIntact(draft);
     await retryDuringShortage(() => this.io.rename(draft, path), wait);
     await retryDuringShortage(() => this.io.syncDirectory(dirname(path)), wait);
     return path;
