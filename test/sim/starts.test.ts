@@ -433,6 +433,18 @@ describe('a standby', UNTIMED, () => {
     expect([(await finish(standby)).outcome, loads, lengthIn(standby)]).toEqual(['open', 1, 30]);
   });
 
+  it('raises no alarm if a newer snapshot replaces the file before it is opened', async () => {
+    const { stage, a, finish, standbyOf } = await cluster({ peers: 1, ...SHARED });
+    await stage.write(a, 1);
+    a.disk.snapshotSeconds = 3;
+    const [standby, failures] = [standbyOf(a), [] as string[]];
+    standby.store.on('snapshotFailed', ({ message }) => failures.push(message));
+    await stage.wait(1_000);
+    a.disk.snapshotSeconds = 0;
+    await compact(stage, a);
+    expect([(await finish(standby)).outcome, failures, a.disk.checks]).toEqual(['open', [], 0]);
+  });
+
   it("of a follower loads that one's file if it is newer than the leader's", async () => {
     const { world, stage, a, finish, standbyOf } = await cluster(SHARED);
     const b = world.peer(2);

@@ -1,4 +1,5 @@
 /** Temporary storage for an incoming snapshot until the Raft core accepts it. */
+import { existsSync } from 'node:fs';
 import { attempt } from '../../base/attempt.js';
 import { within } from '../../base/wait.js';
 import { listSnapshots, type SnapshotFile } from '../../disk/snapshot-files.js';
@@ -29,6 +30,8 @@ export interface Draft {
   load(onReplaced: () => void, watched: Watched): Promise<SnapshotState>;
   /** Keeps the loaded snapshot for the next start, as `SnapshotStore.publish` does. */
   publish(wait: () => Promise<boolean>): Promise<unknown>;
+  /** Whether the active process has deleted the file, as it does after each newer snapshot. That is not a failure. */
+  isGone?(): boolean;
   /** Frees everything that was written. */
   remove(): Promise<void>;
 }
@@ -60,7 +63,8 @@ export function findSharedFile(
 export function sharedDraft({ store, machine }: DraftDeps, { path, entryId }: SnapshotFile): Draft {
   const nothing = async () => {};
   const load: Draft['load'] = (...how) => store.load(path, machine.id, entryId, ...how);
-  return { load, write: nothing, sync: nothing, publish: nothing, remove: nothing };
+  const isGone = () => !existsSync(path);
+  return { load, isGone, write: nothing, sync: nothing, publish: nothing, remove: nothing };
 }
 
 /** Receives a snapshot into a temporary file and loads it once complete. A durable peer needs that file anyway. */

@@ -254,7 +254,9 @@ export class SnapshotReceiver {
   #enqueue(incoming: IncomingTransfer, step: () => Promise<void>): void {
     incoming.work = incoming.work.then(step);
     this.#deps.track(incoming.work);
-    incoming.work.catch((error) => this.#reject(incoming, messageOf(error), 'failed'));
+    incoming.work.catch((error) =>
+      this.#reject(incoming, messageOf(error), incoming.draft.isGone?.() ? 'refused' : 'failed'),
+    );
   }
 
   /** Writes all buffered chunks up to the end of the ring in one call, because each write costs an event loop turn. */
@@ -380,8 +382,8 @@ export class SnapshotReceiver {
   }
 
   /** Damage can cause almost any error, so the owner of the file decides by verifying it (rule S9). */
-  #reportUnreadable({ owner, ended }: IncomingTransfer, error: unknown): void {
-    if (ended || shortageOf(error) !== undefined) return;
+  #reportUnreadable({ owner, ended, draft }: IncomingTransfer, error: unknown): void {
+    if (ended || draft.isGone?.() || shortageOf(error) !== undefined) return;
     const report = { transfer: NO_TRANSFER, state: 'unreadable', reason: messageOf(error) } as const;
     this.#unsentReport = [owner, encodeSnapshotRefusal(this.#deps.shard, report)];
     this.#sendReport();
