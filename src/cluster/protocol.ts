@@ -362,7 +362,7 @@ export type FromWorker =
   | Bootstrapped
   | { readonly type: 'ready'; readonly shard: ShardId }
   | { readonly type: 'event'; readonly event: WorkerEvent }
-  | { readonly type: 'fault'; readonly failure: Failure }
+  | { readonly type: 'fault'; readonly failure: Fault }
   /** The worker no longer uses the directory or the keyspaces, and is about to exit. `damage` may prevent the next start. */
   | { readonly type: 'stopped'; readonly damage?: string | undefined };
 
@@ -373,6 +373,12 @@ export type PostFromShard = (message: FromWorker) => void;
 export interface Failure {
   readonly code: string;
   readonly message: string;
+}
+
+/** A failure that may stop the store. */
+export interface Fault extends Failure {
+  /** Set if the directory or an open file is no longer at its path. */
+  readonly isMoved?: true;
 }
 
 /** The code of a {@link Failure} after which `open()` starts over from the files (rule S8). The application never sees it. */

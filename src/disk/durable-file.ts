@@ -157,19 +157,15 @@ export function isStillThere({ path, fd }: OpenFile): boolean {
   return current !== undefined && isSameFile(current, fstatSync(fd));
 }
 
-const MOVED = 'was removed, moved or replaced while the store was open';
-
-/** Recognizes a {@link movedError} from another thread, which passes on only the code and the message. */
-export function isMovedError({ message }: HoldfastError): boolean {
-  return message.includes(MOVED);
-}
+/** See {@link movedError}. */
+export class MovedError extends HoldfastError {}
 
 /** Creates the error for an open file that is no longer at `path`. Later writes would be lost when the file is closed. */
 export function movedError(path: string): HoldfastError {
   let lost = path;
   while (!existsSync(dirname(lost))) lost = dirname(lost);
-  const text = `${lost} ${MOVED}, so new writes would be lost`;
-  return new HoldfastError(
+  const text = `${lost} was removed, moved or replaced while the store was open, so new writes would be lost`;
+  return new MovedError(
     'IO',
     `${text}. Close the store, bring back the directory and open it again, or ${GO_ON}`,
   );

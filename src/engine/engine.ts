@@ -147,8 +147,8 @@ export interface Cluster {
   readonly isStalled: boolean;
   /** Stops this peer, and emits the `fault` event. */
   fault(error: HoldfastError): void;
-  /** After `fault`: whether the data directory was moved, deleted or replaced, and no other member has the data. */
-  hasLostOnlyDirectory(fault: HoldfastError): boolean;
+  /** After a fault: whether the data directory was moved, deleted or replaced, and no other member has the data. */
+  hasLostOnlyDirectory(): boolean;
   /** With partial replication: the other shards that have lost their majority. */
   readonly unavailableShards: readonly number[];
   /** The port to the shard worker, for the worker of the Redis clients. Undefined without the option `resp`. */

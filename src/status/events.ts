@@ -187,7 +187,7 @@ export interface StoreEvents {
    * listener or `logger`, a single `HOLDFAST_RESTORED` process warning reports that time.
    *
    * `isComplete` is true if the backup ends with a clean `close()`, and has every write before it. A store without `dir`
-   * then prints no warning.
+   * then prints no warning. One with `dir` may have run again since, without ever reaching the archive.
    *
    * `skippedTimeline` is set if the newest timeline was skipped because its store was lost after a `recover` or
    * `take-over`, before uploading an initial snapshot of every shard. That store's writes are lost.

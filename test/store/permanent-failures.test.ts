@@ -92,7 +92,7 @@ test.each([
   ['emptied', "for (const name of readdirSync(dir).reverse()) rmSync(dir + '/' + name, { recursive: true })"],
   [
     'replaced',
-    "renameSync(dir, dir + '.old'); cpSync(dir + '.old/shard-0', dir + '/shard-0', { recursive: true })",
+    "renameSync(dir, dir + '.old'); for (const name of ['/shard-0', '/identity']) cpSync(dir + '.old' + name, dir + name, { recursive: true })",
   ],
 ])('workers whose only directory is %s warn, and stay alive until close()', LONG, async (_, damage) => {
   const dir = newDirectory();

@@ -66,6 +66,8 @@ export class PeerEngine implements Engine, Cluster {
       lasting: [],
     };
   readonly #attempt: Attempt;
+  /** Whether the store has faulted because its files were no longer at their path. */
+  #isMoved = false;
   protected readonly opening: Opening;
 
   constructor(
@@ -99,7 +101,8 @@ export class PeerEngine implements Engine, Cluster {
       },
       onDamageLeft: (damage) => this.#warnOfDamage(damage),
       onAbandoned: (reason) => this.opening.abandon(reason),
-      onFault: (error) => {
+      onFault: (error, isMoved) => {
+        this.#isMoved = isMoved;
         this.quorum.stop();
         this.#blockedClients.refuse(error);
         const startsAgain =
@@ -245,9 +248,13 @@ export class PeerEngine implements Engine, Cluster {
     this.peer.worker.tell('fault', { code, message });
   }
 
-  hasLostOnlyDirectory(fault: HoldfastError): boolean {
+  hasLostOnlyDirectory(): boolean {
     const { directory, isAlone, state } = this.peer;
-    return isAlone && this.kind === 'member' && directory?.isLost(fault, state.standby?.member) === true;
+    return (
+      isAlone &&
+      this.kind === 'member' &&
+      (this.#isMoved || directory?.isLost(state.standby?.member) === true)
+    );
   }
 
   get isStalled(): boolean {

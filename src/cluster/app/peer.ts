@@ -16,12 +16,14 @@ import { ProgressWatch } from '../../status/progress.js';
 import type { StoreStatus } from '../../status/status.js';
 import type { Clock } from '../clock.js';
 import { serveListPeers } from '../discovery/function-reader.js';
+import { failureOf } from '../failure.js';
 import { newId } from '../members/bootstrap.js';
 import { hasSuccessor } from '../members/life-cycle.js';
 import { LOST_CODES } from '../members/repair.js';
 import {
   CallerId,
   type Failure,
+  type Fault,
   type FromWorker,
   type OpenedStatus,
   type PeerInfo,
@@ -67,7 +69,7 @@ export interface PeerDeps {
   /** Restarts `open()`: another process has held the directory lock, so this attempt's view of the files is stale. */
   readonly onAbandoned: (reason: string) => void;
   /** The store is faulted, and all pending calls are rejected. */
-  readonly onFault: (error: HoldfastError) => void;
+  readonly onFault: (error: HoldfastError, isMoved: boolean) => void;
 }
 
 /** One peer, from `open()` to `close()`. */
@@ -419,7 +421,7 @@ export class Peer {
     return this.#stopping;
   }
 
-  #fault({ code, message }: Failure): undefined {
+  #fault({ code, message, isMoved }: Fault): undefined {
     if (this.state.isIn('faulted', 'closed')) return;
     const error = new HoldfastError(code, message);
     this.state.setPhase('faulted');
@@ -428,7 +430,7 @@ export class Peer {
     // If another thread has failed, the worker must stop too.
     this.worker.tell('fault', { code, message });
     this.#refuse(error);
-    this.#deps.onFault(error);
+    this.#deps.onFault(error, isMoved === true);
     if (this.directory?.isLocked) this.#releaseWhenWanted(this.directory);
     // A standby may hold a part of the lock, which would block all other processes.
     else this.directory?.release();
@@ -530,6 +532,6 @@ export class Peer {
   }
 }
 
-function asFailure(error: unknown, code = 'IO'): Failure {
-  return { code: error instanceof HoldfastError ? error.code : code, message: messageOf(error) };
+function asFailure(error: unknown, code = 'IO'): Fault {
+  return error instanceof HoldfastError ? failureOf(error) : { code, message: messageOf(error) };
 }

@@ -8,7 +8,7 @@ import { attempt } from '../../base/attempt.js';
 import { HoldfastError } from '../../base/errors.js';
 import { delay } from '../../base/wait.js';
 import { DirectoryLock, type Lock } from '../../disk/directory-lock.js';
-import { isMovedError, unlessCorrupt } from '../../disk/durable-file.js';
+import { unlessCorrupt } from '../../disk/durable-file.js';
 import {
   hasIdentity,
   readBootstrap,
@@ -147,12 +147,12 @@ export class DirectoryAccess {
   }
 
   /**
-   * Whether the directory was moved, deleted or replaced. `fault` does not always say so, because a snapshot or a promotion
+   * Whether the directory was moved, deleted or replaced. A fault does not always say so, because a snapshot or a promotion
    * can miss its files before the disk thread checks them. A standby passes the member that it has `joined`.
    */
-  isLost(fault: HoldfastError, joined: StoredIdentity | undefined): boolean {
+  isLost(joined: StoredIdentity | undefined): boolean {
     const hasNoLog = () => statSync(shardDirectory(this.#dir, 0), { throwIfNoEntry: false }) === undefined;
-    return isMovedError(fault) || attempt(() => hasNoLog() || (joined && !this.#belongsTo(joined))) === true;
+    return attempt(() => hasNoLog() || (joined && !this.#belongsTo(joined))) === true;
   }
 
   /** Called when this process becomes the active one, whose options apply to all (rule I7). */

@@ -13,6 +13,7 @@ import type { RaftOptions } from '../../raft/types.js';
 import type { Work } from '../../status/progress.js';
 import type { Backups } from '../backup/backups.js';
 import { timeOf } from '../entry-payload.js';
+import { failureOf } from '../failure.js';
 import type { LeaderReports } from '../leader-reports.js';
 import { MemberChanges, type MemberChangesDeps } from '../members/member-changes.js';
 import { VersionChanges } from '../members/version-changes.js';
@@ -362,6 +363,6 @@ async function recover(deps: ShardDeps, dir: string | undefined, bytesAfter: Byt
     };
   }
   const location = { dir, shard, clusterId: bootstrap.logId, versions: deps.platform.versions };
-  const { writer, content } = await disk.open(location, ({ code, message }) => fault({ code, message }));
+  const { writer, content } = await disk.open(location, (error) => fault(failureOf(error)));
   return { log: new DiskLog(writer, content.base, bytesAfter), ...content };
 }

@@ -30,7 +30,7 @@ export class FaultWatch {
       this.error = error;
       onFault(error);
       if (this.#open === undefined) return;
-      if (engine.cluster?.hasLostOnlyDirectory(error)) this.#preventRestart();
+      if (engine.cluster?.hasLostOnlyDirectory()) this.#preventRestart();
       else if (!this.#open.isShared && events.listenerCount('fault') === 0) throwUncaught(error);
     });
   }
