@@ -26,6 +26,7 @@ import { type Blocked, blockedCommand, blockedRequest } from './blocked.js';
 import { DEBUGGER_GATE, noteDebugRequest } from './debugger-gate.js';
 import { MessageBarrier } from './message-barrier.js';
 import { type MayStart, type Pipeline, Pipelines } from './pipeline.js';
+import { RefusedScripts } from './refused-scripts.js';
 import { ReplyBudget } from './reply-budget.js';
 import { ShardOrder } from './shard-order.js';
 import { StallWatch } from './stall-watch.js';
@@ -77,6 +78,7 @@ export class Dispatcher {
   protected readonly server: ServerContext;
   readonly #watched: WatchedKeys;
   readonly #messageBarrier: MessageBarrier;
+  readonly #refusedScripts = new RefusedScripts();
   protected readonly budget: ReplyBudget;
   readonly #order: ShardOrder;
   #queue: TransactionQueue | undefined;
@@ -250,7 +252,9 @@ export class Dispatcher {
     const fact = storeCommandOf(name);
     if (fact === undefined) return this.#refuse(unknownCommand(argv, this.server));
     if (!fitsArity(fact.arity, argv.length)) return this.#refuse(wrongArity(name));
-    return this.#queue === undefined ? this.#execute(argv, fact) : this.#enqueue(this.#queue, argv, fact);
+    if (this.#queue !== undefined)
+      return this.#enqueue(this.#queue, ...this.#refusedScripts.restore(argv, fact));
+    return this.#refusedScripts.watch([{ argv, command: fact }], this.#execute(argv, fact));
   }
 
   #runOwn(argv: readonly Buffer[], { description, run }: OwnRequest): Dispatched {
@@ -283,7 +287,7 @@ export class Dispatcher {
         this.#setQueue(new TransactionQueue(this.client, this.server));
         return encode.OK;
       case 'EXEC':
-        return this.#exec();
+        return this.#refusedScripts.watch(this.#queue?.requests ?? [], this.#exec());
       case 'DISCARD':
         if (this.#queue === undefined) return encode.error('ERR DISCARD without MULTI');
         this.#setQueue(undefined);

@@ -38,7 +38,9 @@ export class MessageBarrier {
     this.#isPending = true;
     this.#request = request;
     // The command also runs after a failed barrier, so that a client can leave a peer without a majority.
-    void barrier.then(() => {
+    void barrier.then((hasPassed) => {
+      // Otherwise each command that arrived meanwhile would wait for its own barrier to fail, one after the other.
+      if (!hasPassed) this.#coveredInputAtMs = this.#client.lastCommandAtMs;
       this.#isPending = false;
       connection.resume();
     });

@@ -46,3 +46,36 @@ test('without a majority, a backlog fails after two timeouts, and never runs', {
   for (const redis of clients) expect(await redis.get('k')).toBeNull();
   expect(await store.exists(['n', 'k1', `k${ROUNDS - 1}`])).toBe(0);
 });
+
+const PAIR = { durable: true, timeoutMs: TIMEOUT_MS, closeTimeoutMs: 100, names: ['a', 'b'] };
+
+test('a subscriber without a majority does not wait once per UNSUBSCRIBE', { timeout: 60_000 }, async () => {
+  await using cluster = await TestCluster.open(PAIR);
+  const redis = createRedis(cluster.store('a'));
+  await redis.subscribe('kept');
+  await cluster.stop('b');
+  await vi.waitFor(() => expect(cluster.store('a').get('k')).rejects.toThrow(), { timeout: 30_000 });
+
+  let replies = 0;
+  const timer = setInterval(() => redis.unsubscribe('other', () => replies++), 20);
+  using _ = { [Symbol.dispose]: () => clearInterval(timer) };
+  await expect.poll(() => replies, { timeout: 10_000 }).toBeGreaterThan(30);
+});
+
+test('transactions can use a script that ioredis first sent during a stall', {
+  timeout: 60_000,
+}, async () => {
+  await using cluster = await TestCluster.open(PAIR);
+  const store = cluster.store('a');
+  const scripts = { one: { lua: 'return 1', numberOfKeys: 0 }, two: { lua: 'return 2', numberOfKeys: 0 } };
+  const redis = createRedis(store, { scripts });
+  const run = (...names: string[]) => redis.multi(names.map((name) => [name])).exec();
+  await redis.ping();
+  await cluster.stop('b');
+  await Promise.allSettled([sendBacklog(redis), run('one'), redis.pipeline([['two']]).exec()]);
+
+  await cluster.start('b');
+  await vi.waitFor(() => store.set('k', 'v'), { timeout: 30_000 });
+  await redis.unwatch();
+  expect((await run('one', 'two'))?.flat()).toEqual([null, 1, null, 2]);
+});
