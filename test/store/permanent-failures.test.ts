@@ -106,7 +106,7 @@ test.each([
     await faulted;
     // This timer fires only if the store keeps the process alive after its threads have stopped.
     setTimeout(async () => {
-      const calls = await Promise.allSettled(clients.map((client) => client.get('k')));
+      const calls = await Promise.allSettled(clients.map((client) => client.ping()));
       console.log(store.health.state, store.health.isLive, ...calls.map(({ status }) => status));
     }, 1500).unref()`;
   const active = start(worker(''), dir);
