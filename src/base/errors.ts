@@ -1,7 +1,7 @@
 /**
  * Three kinds of errors. Misuse throws a `TypeError` or `RangeError` at once. A condition that can occur in a
  * correct program is a `HoldfastError` with a stable `code`. A broken invariant faults the store (`FAULTED`),
- * but not the process.
+ * which ends the process unless the application handles the fault.
  */
 import { types } from 'node:util';
 import { messageOf } from './kinds.js';

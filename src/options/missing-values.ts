@@ -4,6 +4,7 @@
  */
 import { isSet, type Rows } from './rows.js';
 
+const CODE = 'HOLDFAST_UNDEFINED_OPTION';
 const warnedOf = new Set<string>();
 
 /** Checks each row that has `ifMissing`, also inside groups such as `resp`. */
@@ -30,7 +31,8 @@ export function warnIfEmpty(
   variable: string,
   consequence: string,
 ): void {
-  if (env[variable] === '') warn(`${variable} is empty, so ${consequence}`, 'unset the variable');
+  if (env[variable] === '')
+    warn(`${variable} is empty, so ${consequence}`, `run Node.js with --disable-warning=${CODE}`);
 }
 
 /** Warns once, however many stores a thread opens. */
@@ -38,5 +40,5 @@ function warn(problem: string, remedy: string): void {
   if (warnedOf.has(problem)) return;
   warnedOf.add(problem);
   const advice = `Check where its value comes from. If this is intended, silence the warning: ${remedy}`;
-  process.emitWarning(`${problem}. ${advice}`, { code: 'HOLDFAST_UNDEFINED_OPTION' });
+  process.emitWarning(`${problem}. ${advice}`, { code: CODE });
 }

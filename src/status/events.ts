@@ -115,8 +115,9 @@ export interface StoreEvents {
    */
   refused: [{ readonly name: string | undefined; readonly code: string; readonly message: string }];
   /**
-   * The log is temporarily unwritable (`isFull: true`), or is writable again. In between, writes wait and reads
-   * continue. `shortage` says what ran out: disk `space`, file `descriptors` or kernel `memory`.
+   * The log is temporarily unwritable (`isFull: true`), or is writable again. In between, reads continue. If a majority
+   * is affected, new writes reject with `DISK_FULL`, or wait if the shortage is not disk space.
+   * `shortage` says what ran out: disk `space`, file `descriptors` or kernel `memory`.
    */
   disk: [{ readonly isFull: boolean; readonly shortage?: Shortage }];
   /**

@@ -133,8 +133,8 @@ export class Store extends ServerCommands implements AsyncDisposable {
       // The application's listener may close the store, and the goodbye to light clients depends on this flag.
       this.#resp.endpoint?.counters.set('isFaulted', 1);
       this.#feeds.fail(fault);
-      // An active process ends its clients when it releases the lock. A BullMQ worker that stays connected retries without a pause.
-      if (engine.cluster?.hasLock === false) void this.#resp.endpoint?.close();
+      // A BullMQ worker that stays connected would retry without a pause.
+      this.#resp.endpoint?.endInProcessClients();
     });
     const inside = { store: this, engine, events, users: () => this.#resp.use((resp) => resp.users) };
     this.health = health.watch(healthSourceOf(inside, this.#faults));

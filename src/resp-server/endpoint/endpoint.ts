@@ -211,6 +211,11 @@ export class Endpoint {
     return client;
   }
 
+  /** Closes the connections of this thread for good, after their last reply. */
+  endInProcessClients(): void {
+    void this.#server.close();
+  }
+
   /**
    * Closes all connections after their last reply, and stops the worker. In-process connections accept requests until
    * `drained` resolves. Never rejects.

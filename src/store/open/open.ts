@@ -120,8 +120,8 @@ async function openChecked(checked: CheckedOptions, attempt: Attempt, isShared: 
   try {
     await store.watchCertificates(checked.tls, checked.resp?.tls);
     await engine.start();
-    await store.listen(checked, acl);
-    store.opened(isShared);
+    // If a fault has made `listen` fail, `opened` throws that fault instead.
+    await store.listen(checked, acl).finally(() => store.opened(isShared));
   } catch (error) {
     await store.close();
     const hasLock = engine.cluster?.hasLock ?? true;

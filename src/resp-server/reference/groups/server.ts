@@ -4,7 +4,7 @@ import type { Entries } from './entry.js';
 export const SERVER: Entries = {
   ACL: {
     since: '6.0.0',
-    summary: 'Manages the users of this process.',
+    summary: 'Manages the users of this peer.',
     flags: ['noscript', 'loading', 'stale'],
     dispatch: ['ordered'],
   },
