@@ -34,8 +34,8 @@ test('a missing SDK rejects open(), even for a store with data', LONG, async () 
   symlinkSync(join(ROOT, 'build'), join(copy.path, 'build'));
   const program = `
     await (await open({ dir: 'data' })).close();
-    for (const dir of [undefined, 'data'])
-      await open({ dir, backup: { archive: 's3://backups' } }).catch(({ code, message }) => console.log(code, message));`;
+    for (const options of [{}, { dir: 'data' }])
+      await open({ ...options, backup: { archive: 's3://backups' } }).catch(({ code, message }) => console.log(code, message));`;
   const refusal = expect.stringMatching(
     /^NEEDS_PACKAGE .* is not installed: npm install @aws-sdk\/client-s3$/,
   );

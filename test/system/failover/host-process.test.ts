@@ -244,7 +244,7 @@ describe('a write that does not fit on the disk', () => {
     const { path, remove } = temporaryDirectory();
     const program = `
       import { open } from 'holdfast';
-      const store = await open({ dir: ${JSON.stringify(path)} });
+      const store = await open({ dir: ${JSON.stringify(path)}, on: { fault() {} } });
       const calls = Array.from({ length: 100 }, (_, i) => store.set('k' + i, 'x'.repeat(10_000)));
       const errors = await Promise.all(calls.map((call) => call.catch((error) => error)));
       errors.push(await store.set('k', 'v').catch((error) => error));
