@@ -8,6 +8,11 @@ import type { World } from './world.js';
 const FAULTS = 20;
 /** With the time since the last heartbeat and the drift of clocks, this is just below the election timeout. */
 const PAUSE_MS_MAX = TIMERS.electionTimeoutMs - 2 * TIMERS.heartbeatMs;
+/**
+ * If connections are slow to fail, the leader can notice a partition long before the other members do. After 1.5 s, it
+ * would rightly hand over to one that still reports more connections (rule G7).
+ */
+const partitionMsMax = ({ network }: Swarm): number => (network.noticeMs > 100 ? 1_200 : 2_000);
 
 export function harmless(random: Random): Partial<Swarm> {
   return {
@@ -48,7 +53,7 @@ async function disturb(world: World): Promise<void> {
       network.cut(id, other);
       network.cut(other, id);
     }
-    await world.run(scheduler.now + random.between(0, 2_000));
+    await world.run(scheduler.now + random.between(0, partitionMsMax(world.swarm)));
     network.heal();
   }
   await world.run(scheduler.now + random.between(300, 1_000));

@@ -51,6 +51,7 @@ export function slowNetwork(random: Random): Partial<Swarm> {
 export async function requireProgress(world: World): Promise<Peer[]> {
   const operations = new Operations(world);
   await operations.start();
+  await operations.balance();
   await operations.keepLeaders();
   await operations.transfer();
   await operations.restartWithSnapshot();
@@ -85,6 +86,15 @@ class Operations {
     world.network.latencyMs = this.#roundTripMs / 2;
     await world.run(world.scheduler.now + 5 * this.#roundTripMs);
     await this.#serve('the start');
+  }
+
+  /** A peer that has won both shards transfers one after 10 s (rule G5). That election is not a needless one. */
+  async balance(): Promise<void> {
+    const leaders = () => new Set(this.#shards.flatMap((shard) => this.#world.leader(shard) ?? []));
+    const isBalanced = () => leaders().size === this.#shards.length;
+    if (isBalanced()) return;
+    await this.#until('the balancing of leaders', isBalanced, 15_000 + 40 * this.#roundTripMs);
+    await this.#serve('the balancing of leaders');
   }
 
   /** A cluster that has adapted needs no further election, and its local reads have a known age. */
