@@ -3,7 +3,7 @@
 use super::{Db, EntryView, Keyspace, LockedSegments, Scope, Statistics, table::spin_lock};
 use crate::activity::Activity;
 use crate::clock::boottime_ns;
-use crate::script::{Catalog, Engine, Script};
+use crate::script::{Catalog, Engine, PendingScripts, Script};
 use crate::value::Value;
 use parking_lot::Mutex;
 use smallvec::SmallVec;
@@ -35,6 +35,8 @@ pub struct Scripts {
     /// When the running script has started, or 0.
     started_ns: AtomicU64,
     catalog: Mutex<Arc<Catalog>>,
+    /// The scripts that may be on their way into the catalog.
+    pub pending: Mutex<PendingScripts>,
     /// Warnings about scripts that were stopped after a write, until the store emits them.
     stops: Mutex<Vec<String>>,
 }

@@ -3,6 +3,14 @@
 //! With a log, the calling process adds such facts to the request, so that all peers use the same ones (see
 //! `command/script/observed.rs`). Most scripts need none, and their requests stay short.
 
+use super::source::{Sha, sha_of};
+use std::collections::HashMap;
+
+/// How many scripts [`PendingScripts`] remembers.
+const PENDING_MAX: usize = 1024;
+/// How many calls of a script with unknown code get the long list of channels for `PUBSUB`.
+const GUESSES_MAX: usize = 16;
+
 /// The facts that the strings of a script, or its arguments, refer to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Mentions(u8);
@@ -16,7 +24,7 @@ impl Mentions {
     pub const INFO: Mentions = Mentions(1 << 2);
     /// `OBJECT IDLETIME` or `OBJECT FREQ`.
     pub const USAGE: Mentions = Mentions(1 << 3);
-    /// For a script that this peer has not loaded yet.
+    /// For a script whose code is unknown.
     pub const ALL: Mentions = Mentions(u8::MAX);
 
     const WORDS: [(&[u8], Mentions); 6] = [
@@ -51,5 +59,56 @@ impl Mentions {
     /// Whether `mention` was found.
     pub fn has(self, mention: Mentions) -> bool {
         self.0 & mention.0 != 0
+    }
+}
+
+/// What this process knows about scripts that are not in its catalog yet.
+///
+/// ioredis sends the code of a script once, and `EVALSHA` from then on, even within one transaction. Other clients
+/// send `EVALSHA` until the first `NOSCRIPT` arrives. Either way, thousands of calls can precede the script, and
+/// with [`Mentions::ALL`] each would carry the name of every channel.
+#[derive(Debug, Default)]
+pub struct PendingScripts {
+    scripts: HashMap<Sha, Pending>,
+    /// What the libraries that this process has sent mention. Their function names are only known once they have run.
+    libraries: Mentions,
+}
+
+#[derive(Debug, Default)]
+struct Pending {
+    /// Set once this process has sent the code.
+    mentions: Option<Mentions>,
+    calls: usize,
+}
+
+impl PendingScripts {
+    /// Records that this process has sent the code of a script.
+    pub fn sent(&mut self, sha: &Sha, mentions: Mentions) {
+        self.entry(sha).mentions = Some(mentions);
+    }
+
+    /// Records that this process has sent a library of functions.
+    pub fn sent_library(&mut self, mentions: Mentions) {
+        self.libraries.0 |= mentions.0;
+    }
+
+    /// Returns what a call may ask for. `name` is the digest of a script, or the name of a function.
+    pub fn called(&mut self, name: &[u8]) -> Mentions {
+        let likely = Mentions(self.libraries.0 | !Mentions::PUBSUB.0);
+        let pending = self.entry(name);
+        pending.calls += 1;
+        pending.mentions.unwrap_or(match pending.calls {
+            ..=GUESSES_MAX => Mentions::ALL,
+            _ => likely,
+        })
+    }
+
+    fn entry(&mut self, name: &[u8]) -> &mut Pending {
+        let mut key = Sha::try_from(name).unwrap_or_else(|_| sha_of(name));
+        key.make_ascii_lowercase();
+        if self.scripts.len() >= PENDING_MAX && !self.scripts.contains_key(&key) {
+            self.scripts.clear();
+        }
+        self.scripts.entry(key).or_default()
     }
 }

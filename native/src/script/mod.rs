@@ -31,7 +31,7 @@ pub use engine::{Call, Engine, Host};
 pub use loader::LibraryLoader;
 #[cfg(fuzzing)]
 pub use lua::planned_stop::{PlannedStop, with_planned_stop};
-pub use mentions::Mentions;
+pub use mentions::{Mentions, PendingScripts};
 pub use meter::{Limits, NO_SYSTEM_MEMORY};
 pub use outline::{CallSite, OUTLINED_BYTES_MAX, Outline};
 pub use source::{Flags, Function, Library, Script, Sha, sha_of};

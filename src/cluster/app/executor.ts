@@ -189,8 +189,12 @@ function ifReady<R>(reply: R | undefined): R {
  */
 function logArgv(deps: ExecutorDeps, request: Request): readonly Argument[] {
   const argv = addressedArgv(request);
+  // `SCRIPT LOAD` and `FUNCTION LOAD` show which state the calls that follow them will need.
+  const { name, write } = request.command;
   const observed =
-    request.command.write && runsScript(request) ? deps.afterBarrier.observeForScript(argv) : undefined;
+    write && (runsScript(request) || name === 'script' || name === 'function')
+      ? deps.afterBarrier.observeForScript(argv)
+      : undefined;
   return observed === undefined ? argv : addressedArgv(withCaller(request, { observed }));
 }
 

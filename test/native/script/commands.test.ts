@@ -1,4 +1,6 @@
 /** Scripts may call the same commands, under the same limits, with and without a log. */
+import { createHash } from 'node:crypto';
+import { FlowProducer } from 'bullmq';
 import { Keyspace, type OpenOptions, open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -86,6 +88,56 @@ test('a pipeline for the log ends when the observed facts have made it large', a
   redis.disconnect();
   expect(replies).toEqual(Array(20).fill([null, 2]));
   expect(new Set(batch.mock.calls.map(([{ count }]) => count))).toEqual(new Set([1]));
+});
+
+describe('beside 3,000 channels', { timeout: 120_000 }, () => {
+  /** Returns how many megabytes `work` sends to the log. */
+  async function loggedMb(
+    work: (redis: ReturnType<typeof createRedis>) => Promise<unknown>,
+  ): Promise<number> {
+    await using opened = await openStore(true);
+    const { store } = opened;
+    using _feed = await store.subscribe(
+      Array.from({ length: 3_000 }, (_, user) => `socket.io#/#user:${user}#`),
+    );
+    const redis = createRedis(store, { maxRetriesPerRequest: null });
+    await work(redis).finally(() => redis.disconnect());
+    const [shard] = (await store.status()).shards;
+    expect(shard?.snapshotIndex).toBe(0);
+    return Number(shard?.logBytes) / 1e6;
+  }
+
+  test('a first BullMQ flow of 3,000 children stays small', async () => {
+    const children = Array.from({ length: 3_000 }, () => ({ name: 'page', queueName: 'pages' }));
+    const mb = await loggedMb(async (connection) => {
+      const producer = new FlowProducer({ connection });
+      await producer.add({ name: 'book', queueName: 'books', children }).finally(() => producer.close());
+      expect(await connection.llen('bull:pages:wait')).toBe(3_000);
+    });
+    expect(mb).toBeLessThan(3);
+  });
+
+  test.each(['evalsha', 'fcall'])(
+    'only the first %s calls of unknown code carry the channels',
+    async (name) => {
+      const calls = Array(200).fill([name, 'f'.repeat(40), 1, 'k']);
+      expect(await loggedMb((redis) => redis.pipeline(calls).exec())).toBeLessThan(3);
+    },
+  );
+
+  const COUNT = "return #redis.call('PUBSUB', 'CHANNELS')";
+  const SHA = createHash('sha1').update(COUNT).digest('hex');
+  const COUNTER = `#!lua name=counter\nredis.register_function('count', function() ${COUNT} end)`;
+  test.each([
+    { load: ['eval', COUNT, 0], call: ['evalsha', SHA, 0] },
+    { load: ['script', 'load', COUNT], call: ['evalsha', SHA.toUpperCase(), 0] },
+    { load: ['function', 'load', COUNTER], call: ['fcall', 'count', 0] },
+  ])('every call sees the channels after $load.0 in its transaction', async ({ load, call }) => {
+    const calls = Array(20).fill(call);
+    await loggedMb(async (redis) => {
+      expect((await redis.multi([load, ...calls]).exec())?.slice(1)).toEqual(Array(20).fill([null, 3_000]));
+    });
+  });
 });
 
 describe.each([false, true])('with a log: %s', { timeout: 120_000 }, (hasLog) => {

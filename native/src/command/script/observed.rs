@@ -20,7 +20,7 @@ use crate::keyspace::{Database, Db, Keyspace, Usage};
 use crate::nonblocking::{self, Scope};
 use crate::reply::Reply;
 use crate::resp::{Progress, encode_request, parse_request};
-use crate::script::{Call, Mentions};
+use crate::script::{Call, Mentions, sha_of};
 use crate::status::Status;
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -113,21 +113,22 @@ impl Facts {
 }
 
 /// Returns the facts of this process that the script of a request may ask for. For most requests they are empty.
-/// `argv` is `EVAL`, `EVALSHA` or `FCALL` with a valid arity, alone or inside of `HOLDFAST.AS`.
+/// `argv` is `EVAL`, `EVALSHA` or `FCALL` with a valid arity, alone or inside of `HOLDFAST.AS`. It may also be
+/// `SCRIPT` or `FUNCTION`, which need no facts, but can bring the code for later requests.
 ///
 /// This runs on the thread of the application, also for a script that only stores the word "info". So instead of
 /// waiting for a slow command, it omits access times, and takes the memory from the last sample.
 ///
-/// `keyspace` is the shard of the script. Only `observed/partial.rs` needs `first`, which is shard 0.
+/// `keyspace` is the shard of the script, and `first` is shard 0.
 pub fn observe(keyspace: &Keyspace, first: &Keyspace, database: Database, argv: Args<'_>) -> Vec<u8> {
-    let facts =
-        partial::observe(keyspace, first, argv).unwrap_or_else(|| observe_shard(keyspace, database, argv));
+    let facts = partial::observe(keyspace, first, argv)
+        .unwrap_or_else(|| observe_shard(keyspace, first, database, argv));
     facts.encode()
 }
 
-fn observe_shard(keyspace: &Keyspace, database: Database, argv: Args<'_>) -> Facts {
+fn observe_shard(keyspace: &Keyspace, first: &Keyspace, database: Database, argv: Args<'_>) -> Facts {
     let mut facts = Facts::default();
-    let Some((mentions, arguments)) = mentions_of(keyspace, argv) else {
+    let Some((mentions, arguments)) = mentions_of(keyspace, first, argv) else {
         return facts;
     };
     facts.add_subscribers(&keyspace.listeners().broker, mentions, arguments);
@@ -141,14 +142,36 @@ fn observe_shard(keyspace: &Keyspace, database: Database, argv: Args<'_>) -> Fac
 }
 
 /// Returns what a request may ask for, with its `KEYS` and `ARGV`. The code of its script is looked up in `keyspace`.
-fn mentions_of<'a>(keyspace: &Keyspace, argv: Args<'a>) -> Option<(Mentions, Args<'a>)> {
+fn mentions_of<'a>(keyspace: &Keyspace, first: &Keyspace, argv: Args<'a>) -> Option<(Mentions, Args<'a>)> {
+    let pending = &first.scripts().pending;
+    let of_source = |source| {
+        let (sha, mentions) = (sha_of(source), Mentions::of_source(source));
+        pending.lock().sent(&sha, mentions);
+        mentions
+    };
     let is_wrapped = is_option(argv[0], "HOLDFAST.AS");
-    let [name, script, _, arguments @ ..] = &argv[if is_wrapped { WRAPPER_LENGTH } else { 0 }..] else {
-        return None;
+    let (name, script, arguments) = match &argv[if is_wrapped { WRAPPER_LENGTH } else { 0 }..] {
+        [name, subcommand, source, ..] if is_option(name, "SCRIPT") => {
+            if is_option(subcommand, "LOAD") {
+                of_source(source);
+            }
+            return None;
+        }
+        [name, subcommand, .., source] if is_option(name, "FUNCTION") => {
+            pending
+                .lock()
+                .sent_library(match is_option(subcommand, "RESTORE") {
+                    true => Mentions::ALL,
+                    false => Mentions::of_source(source),
+                });
+            return None;
+        }
+        [name, script, _, arguments @ ..] => (name, script, arguments),
+        _ => return None,
     };
     let scripts = keyspace.scripts();
     let of_code = || match name {
-        _ if is_option(name, "EVAL") => Some(Mentions::of_source(script)),
+        _ if is_option(name, "EVAL") => Some(of_source(script)),
         _ if is_option(name, "EVALSHA") => scripts
             .find(|catalog| catalog.script(script))
             .map(|script| script.mentions),
@@ -156,12 +179,14 @@ fn mentions_of<'a>(keyspace: &Keyspace, argv: Args<'a>) -> Option<(Mentions, Arg
             .find(|catalog| catalog.libraries.function(script))
             .map(|(library, _)| library.script.mentions),
     };
-    // An earlier request of the same pipeline may load the script before this one runs.
-    let mentions = nonblocking::catch(of_code)
-        .flatten()
-        .unwrap_or(Mentions::ALL)
-        .with(arguments.iter().copied());
-    Some((mentions, arguments))
+    let mentions = match nonblocking::catch(of_code) {
+        Some(Some(mentions)) => mentions,
+        // An earlier request of the same pipeline may load the script before this one runs.
+        Some(None) => pending.lock().called(script),
+        // The catalog is locked.
+        None => Mentions::ALL,
+    };
+    Some((mentions.with(arguments.iter().copied()), arguments))
 }
 
 /// The facts of a running script, from which its commands receive their replies.

@@ -21,7 +21,7 @@ pub(super) fn observe(keyspace: &Keyspace, first: &Keyspace, argv: Args<'_>) -> 
         return None;
     }
     let mut facts = Facts::default();
-    if let Some((mentions, arguments)) = mentions_of(first, argv) {
+    if let Some((mentions, arguments)) = mentions_of(first, first, argv) {
         facts.add_subscribers(&keyspace.listeners().broker, mentions, arguments);
         if mentions.has(Mentions::INFO) {
             facts.add_sections(info::memory_section(first, None));
