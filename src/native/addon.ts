@@ -11,6 +11,7 @@ import type { NativeBacklog } from './addon-backlog.js';
 import type { NativeBrowse } from './addon-browse.js';
 import type { CommandFact, KeyFlag } from './addon-commands.js';
 import type { NativeLogFiles } from './addon-disk.js';
+import type { NativeHints } from './addon-hints.js';
 import type { NativeReplicatedLog } from './addon-log.js';
 import type { NativeNonblocking } from './addon-nonblocking.js';
 import type { NativePartialMode } from './addon-partial.js';
@@ -339,6 +340,7 @@ export interface NativeNewFile {
 /** The exports of the addon. Ids are valid in all threads of the process. */
 export interface Native
   extends NativeActivity,
+    NativeHints,
     NativeBacklog,
     NativeBrowse,
     NativeNonblocking,

@@ -341,18 +341,20 @@ export class World {
       this.sendMessage(connection, shard, decodeMessage(body), frame);
       return;
     }
-    this.#note(from * 64 + to, body.length);
+    // The addon advances access times by the real clock, so the number of hints must not affect the schedule.
+    const bytes = kind === FrameKind.accessHints ? 64 : body.length;
+    this.#note(from * 64 + to, bytes);
     const deliver = () => {
       const { process } = this.peer(to);
       process?.enter('io', () => {
-        this.trace(() => `${to}/${shard} <- frame ${kind} from ${from}, ${body.length} bytes`);
+        this.trace(() => `${to}/${shard} <- frame ${kind} from ${from}, ${bytes} bytes`);
         process.link?.receive(from, frame);
       });
     };
     // Sessions cope with any loss (X2, X3). The transfer of a snapshot relies on its connection.
     if (kind === FrameKind.propose || kind === FrameKind.nonHostPropose)
-      this.network.send(from, to, connection, body.length, deliver);
-    else this.network.sendReliably(from, to, connection, body.length, deliver);
+      this.network.send(from, to, connection, bytes, deliver);
+    else this.network.sendReliably(from, to, connection, bytes, deliver);
   }
 
   sendMessage(connection: PeerConnection, shard: number, message: Message, frame?: Buffer): void {

@@ -52,6 +52,8 @@ impl Machine for State {
         Ok(())
     }
 
+    fn hear_time(&self, _: i64) {}
+
     fn room(&mut self) -> Result<Option<Room>, Fault> {
         Ok(None)
     }

@@ -1,8 +1,9 @@
-//! The memory limit of keyspaces. JavaScript has checked the options.
+//! The memory limit of keyspaces, and the access hints that guide their evictions. JavaScript has checked the options.
 
 use super::activity::find;
 use super::runtime::guard::{self, Refused};
 use crate::keyspace::{Budget, Keyspace, MemoryLimit, Policy};
+use napi::bindgen_prelude::{Buffer, BufferSlice};
 use napi_derive::napi;
 
 /// The memory limit of a keyspace.
@@ -48,4 +49,60 @@ pub fn evict_if_needed(id: u32) -> Result<(), Refused> {
         find(id)?.keyspace.evict_in_background();
         Ok(())
     })
+}
+
+/// Runs `work` on the keyspace with this id.
+fn with_keyspace<T>(id: u32, work: impl FnOnce(&Keyspace) -> T) -> Result<T, Refused> {
+    guard::guarded(|| Ok(work(&find(id)?.keyspace)))
+}
+
+/// See [`Keyspace::evicts_by_access`].
+#[napi(catch_unwind)]
+pub fn evicts_by_access(id: u32) -> Result<bool, Refused> {
+    with_keyspace(id, Keyspace::evicts_by_access)
+}
+
+/// See [`Keyspace::take_hints`].
+#[napi(catch_unwind)]
+pub fn take_access_hints(id: u32) -> Result<Buffer, Refused> {
+    with_keyspace(id, |keyspace| keyspace.take_hints().into())
+}
+
+/// See [`Keyspace::merge_hints`].
+#[napi(catch_unwind)]
+pub fn merge_access_hints(id: u32, hints: BufferSlice<'_>, relays: bool) -> Result<(), Refused> {
+    with_keyspace(id, |keyspace| keyspace.merge_hints(&hints, relays))
+}
+
+/// See [`Keyspace::access_cursor`].
+#[napi(catch_unwind)]
+pub fn access_cursor(id: u32) -> Result<Option<u32>, Refused> {
+    with_keyspace(id, Keyspace::access_cursor)
+}
+
+/// See [`Keyspace::set_access_cursor`].
+#[napi(catch_unwind)]
+pub fn set_access_cursor(id: u32, cursor: Option<u32>) -> Result<(), Refused> {
+    with_keyspace(id, |keyspace| keyspace.set_access_cursor(cursor))
+}
+
+/// See [`Keyspace::access_page`].
+#[napi(object)]
+pub struct AccessPage {
+    pub hints: Buffer,
+    pub next: u32,
+}
+
+/// See [`Keyspace::access_page`].
+#[napi(catch_unwind)]
+pub fn access_page(id: u32, cursor: u32) -> Result<AccessPage, Refused> {
+    let (hints, next) = with_keyspace(id, |keyspace| keyspace.access_page(cursor))?;
+    let hints = hints.into();
+    Ok(AccessPage { hints, next })
+}
+
+/// See [`Keyspace::apply_access_page`].
+#[napi(catch_unwind)]
+pub fn apply_access_page(id: u32, hints: BufferSlice<'_>) -> Result<bool, Refused> {
+    with_keyspace(id, |keyspace| keyspace.apply_access_page(&hints))
 }

@@ -16,7 +16,7 @@
 //! - [`blocking`]: blocked clients; [`snapshot`]: point-in-time snapshots; `staging`, `merging`: loads.
 //! - `notify`: reports changed keys to the subscribers of the [`broker`], and to the [`history`].
 //! - `effects`, [`backlog`]: the command stream for Redis replicas.
-//! - `access`, `budget`, `eviction`: limited memory; `time`: the clock; `cron`: background work.
+//! - `access`, `budget`, `eviction`, `hints`: limited memory; `time`: the clock; `cron`: background work.
 //! - The modules named `partial` do nothing by default, so a first reading can skip them.
 
 pub mod blocking;
@@ -82,6 +82,7 @@ use crate::value::{CurrentLimits, LimitsRef, Value};
 use blocking::{BlockedClients, ChangedKeys};
 use memory::access::Tracking;
 use memory::eviction::Pool;
+use memory::hints::Hints;
 use parking_lot::{Mutex, MutexGuard, ReentrantMutex};
 use smallvec::SmallVec;
 use snapshot::{KeyspaceSnapshot, RemovedEntry};
@@ -198,6 +199,7 @@ pub struct Keyspace {
     /// Whether a key was ever watched. Until then, writes do not look for watches.
     has_watched: AtomicBool,
     pool: Mutex<Pool>,
+    hints: Hints,
     /// See [`memory::pacing`].
     ceiling: Mutex<Option<usize>>,
     evicted: AtomicU64,
@@ -261,6 +263,7 @@ impl Keyspace {
             listeners: Listeners::default(),
             has_watched: AtomicBool::new(false),
             pool: Mutex::default(),
+            hints: Hints::default(),
             ceiling: Mutex::default(),
             evicted: AtomicU64::new(0),
             last_statistics: Mutex::default(),
@@ -540,6 +543,8 @@ impl Keyspace {
             }
         }
         self.note_write();
+        // A snapshot has no access times.
+        self.set_access_cursor(Some(0));
         self.notifier(0).flushed();
         self.listeners.backlog.invalidate();
         drop(guards);

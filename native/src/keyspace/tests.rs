@@ -1,5 +1,6 @@
 mod accounting;
 mod eviction;
+mod hints;
 mod scan;
 
 use super::*;

@@ -79,6 +79,8 @@ pub(super) struct Clock {
     /// The difference between the log's clock and the monotonic clock at the last update. A single value, so
     /// that readers never combine an old time with a new one.
     log_ahead_ns: AtomicI64,
+    /// The time in the last heartbeat of a leader.
+    heard_ms: AtomicI64,
     /// The [`WallOffset`] of the last log entry.
     wall_offset_ms: AtomicI64,
     /// An encoded [`TestTime`], or [`NO_TEST`]. It is separate from `log_ms`, because a log also changes
@@ -91,6 +93,7 @@ impl Default for Clock {
         Clock {
             log_ms: AtomicI64::new(WALL),
             log_ahead_ns: AtomicI64::new(0),
+            heard_ms: AtomicI64::new(i64::MIN),
             wall_offset_ms: AtomicI64::new(0),
             test_time: AtomicI64::new(NO_TEST),
         }
@@ -108,10 +111,22 @@ impl Keyspace {
     /// Advances the clock of the log. It never runs backwards. The keyspace uses this clock from now on.
     pub fn set_log_ms(&self, now_ms: i64) {
         let reached_ms = now_ms.max(self.clock.log_ms.fetch_max(now_ms, Ordering::AcqRel));
+        if reached_ms < self.clock.heard_ms.load(Ordering::Relaxed) {
+            return;
+        }
         self.clock
             .log_ahead_ns
             .store(ahead_of_boottime_ns(reached_ms), Ordering::Relaxed);
         self.access_s.store(seconds(now_ms), Ordering::Relaxed);
+    }
+
+    /// Advances [`Keyspace::reading_ms`] to the time in a heartbeat. A process that joins an idle store would
+    /// otherwise count from the last entry as if it were new, although it can be hours old.
+    pub fn hear_log_ms(&self, now_ms: i64) {
+        self.clock.heard_ms.store(now_ms, Ordering::Relaxed);
+        let ahead_ns = ahead_of_boottime_ns(now_ms);
+        self.clock.log_ahead_ns.fetch_max(ahead_ns, Ordering::Relaxed);
+        self.update_access_time();
     }
 
     /// Replaces the wall clock of a keyspace without a log, and removes all keys and fields that have expired.

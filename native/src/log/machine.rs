@@ -43,6 +43,9 @@ pub trait Machine {
     /// until the entry is applied (rule F3).
     fn mark_dirty(&mut self, index: Index, payload: &[u8]) -> Result<(), Fault>;
 
+    /// Receives the time on the group clock from a heartbeat, for replies such as that of `TTL`.
+    fn hear_time(&self, group_ms: i64);
+
     /// Checks the memory limit. Returns `None` if there is none.
     fn room(&mut self) -> Result<Option<Room>, Fault>;
 

@@ -150,6 +150,7 @@ impl<M: Machine> ShardLog<M> {
     pub fn receive_heartbeat(&mut self, now: Ms, commit: Index, time: &[u8]) -> Result<(), Fault> {
         if let Some(header) = PayloadHeader::peek(time) {
             self.clock.observe(now, header.clocks);
+            self.machine.hear_time(header.clocks.group_ms);
         }
         self.own.heard_commit(commit);
         self.follow_commit(commit)

@@ -17,6 +17,7 @@ import { Reports } from '../reports/reports.js';
 import { Roster } from '../reports/roster.js';
 import { Siblings } from '../sharing/siblings.js';
 import { type ConnectedPeer, type Network, workOf } from '../transport.js';
+import { AccessHints } from './access-hints.js';
 import { ListedPeers } from './listed-peers.js';
 import type { WorkerPlatform } from './platform.js';
 import type { Run } from './run.js';
@@ -41,6 +42,7 @@ export class PeerNetwork implements Network {
   readonly known: KnownMembers;
   readonly mesh: Mesh;
   readonly service: MemberService;
+  readonly hints: AccessHints;
   readonly siblings: Siblings;
   readonly reports: Reports;
   readonly subscribers: ReturnType<WorkerPlatform['subscribers']>;
@@ -82,6 +84,7 @@ export class PeerNetwork implements Network {
       active: () => this.sockets.active,
       answer: run.lasting.answerSibling,
     });
+    this.hints = new AccessHints(setup.shards, this);
     this.sockets = new Sockets(this);
   }
 
@@ -100,6 +103,7 @@ export class PeerNetwork implements Network {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#cancelMaintenance?.();
+    this.hints.close();
     this.listed.stop();
     this.subscribers.close();
     await Promise.all([this.listed.list.close(), this.sockets.close()]);
@@ -109,6 +113,7 @@ export class PeerNetwork implements Network {
     const { self, worker, membership, platform } = this.run;
     this.sockets.maintainDirectory();
     const statuses = worker.status();
+    this.hints.tick(statuses);
     this.#sampleWork(statuses);
     const moves = this.placement.moves(self.id, statuses, platform.clock.now());
     // The report announces the transfers, so it must leave before they start. This call also polls the last connection
@@ -130,6 +135,7 @@ export class PeerNetwork implements Network {
     const { worker, lasting } = this.run;
     this.work = worker.work(statuses, !lasting.hasJoined);
     if (lasting.hasJoined) return;
+    this.work = [...this.work, ...this.hints.work];
     const isAwaited = ({ id, name, cluster }: ConnectedPeer) =>
       id === this.sockets.active || cluster?.isVoter || this.known.members?.some((one) => one.name === name);
     const work = [...this.work, ...[...this.connected.values()].filter(isAwaited).flatMap(workOf)];

@@ -142,7 +142,8 @@ export class PeerWorker {
 
   async joined(): Promise<void> {
     this.run.identity?.caughtUp();
-    await Promise.all([joined(this.#lifeCycle), this.#archiveLoaded]);
+    const hintsCopied = this.run.network.hints.copied(this.run.worker.status());
+    await Promise.all([joined(this.#lifeCycle), this.#archiveLoaded, hintsCopied]);
     this.#lasting.hasJoined = true;
     // In the standbys of this directory, `open()` waits for this report.
     this.run.network.changed();

@@ -193,6 +193,9 @@ export class Sockets {
       case FrameKind.siblings:
         this.#network.siblings.received(from, frame.body);
         break;
+      case FrameKind.accessHints:
+        this.#network.hints.received(from, frame.shard, frame.body);
+        break;
       case FrameKind.message:
         this.#run.worker.message(frame.shard, sentBy(from, decodeMessage(frame.body)));
         break;

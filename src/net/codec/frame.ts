@@ -74,6 +74,8 @@ export const FrameKind = {
   saveReply: 35,
   /** A request to the processes that share a directory, or its reply. */
   siblings: 36,
+  /** When or how often the keys of a shard were used. */
+  accessHints: 37,
 } as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 

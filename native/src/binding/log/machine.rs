@@ -58,6 +58,12 @@ impl Machine for MachineRef {
         Ok(())
     }
 
+    fn hear_time(&self, group_ms: i64) {
+        if let Some(Ok(machine)) = self.machine.map(registered) {
+            machine.keyspace.hear_log_ms(group_ms);
+        }
+    }
+
     fn room(&mut self) -> Result<Option<Room>, Fault> {
         let Some(id) = self.machine.filter(|_| self.next_room.is_none()) else {
             return Ok(self.next_room.take());

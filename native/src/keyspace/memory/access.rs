@@ -4,11 +4,14 @@
 //! LFU policies, they contain the time of the last update in minutes, modulo 2^16, and a counter of 8 bits.
 //! The counter grows logarithmically with accesses, and decreases over time.
 //!
-//! The values differ between peers. They only decide which keys to evict.
+//! The values differ between peers, despite their [`super::hints`]. They only decide which keys to evict.
 
 /// Number of bits in an entry.
 const BITS: u32 = 24;
 const MASK: u32 = (1 << BITS) - 1;
+/// Longer idle times stand for an access in the future. The clock steps back when a log entry is applied late, and
+/// the keys that were just read would otherwise look like the oldest.
+const IDLE_MAX: u32 = MASK - 60;
 /// Initial counter of a new key, so that it is not evicted first.
 pub(in crate::keyspace) const COUNTER_NEW: u32 = 5;
 const COUNTER_MAX: u32 = 255;
@@ -49,17 +52,22 @@ impl Tracking {
 
 /// Returns the seconds since the last access.
 pub fn idle_s(bits: u32, now_s: u32) -> u32 {
-    now_s.wrapping_sub(bits) & MASK
+    let idle_s = now_s.wrapping_sub(bits) & MASK;
+    if idle_s > IDLE_MAX { 0 } else { idle_s }
 }
 
 /// Returns the bits of a key that was last accessed `idle_s` seconds ago.
 pub fn used_before(idle_s: u64, now_s: u32) -> u32 {
-    now_s.wrapping_sub(idle_s.min(u64::from(MASK)) as u32) & MASK
+    now_s.wrapping_sub(idle_s.min(u64::from(IDLE_MAX)) as u32) & MASK
 }
 
 /// Returns the counter at the current time.
 pub fn frequency(bits: u32, now_s: u32) -> u32 {
-    let elapsed = minutes(now_s).wrapping_sub(bits >> 8) & 0xffff;
+    let elapsed = match minutes(now_s).wrapping_sub(bits >> 8) & 0xffff {
+        // The clock has stepped back: see `IDLE_MAX`.
+        0xffff => 0,
+        minutes => minutes,
+    };
     (bits & COUNTER_MAX).saturating_sub(elapsed / DECAY_MINUTES)
 }
 
@@ -91,7 +99,13 @@ mod tests {
         assert_eq!(idle_s(bits, 0x00ff_fff0), 0);
         assert_eq!(idle_s(bits, 0x0100_0010), 0x20);
         assert_eq!(idle_s(used_before(77, 1_000), 1_000), 77);
-        assert_eq!(idle_s(used_before(u64::MAX, 1_000), 1_000), MASK);
+        assert_eq!(idle_s(used_before(u64::MAX, 1_000), 1_000), IDLE_MAX);
+    }
+
+    #[test]
+    fn a_key_stays_hot_when_the_clock_steps_back() {
+        assert_eq!(idle_s(Tracking::Recency.fresh(600), 599), 0);
+        assert_eq!(frequency(with_counter(600, 100), 599), 100);
     }
 
     /// The figures that Redis documents for the factor 10.

@@ -69,6 +69,12 @@ impl Policy {
         found.map(|(_, policy)| policy)
     }
 
+    /// Whether the policy chooses keys by their access time or frequency.
+    pub(in crate::keyspace) fn uses_access(self) -> bool {
+        use Policy::{AllKeysLfu, AllKeysLru, VolatileLfu, VolatileLru};
+        matches!(self, AllKeysLru | VolatileLru | AllKeysLfu | VolatileLfu)
+    }
+
     /// Whether the policy only evicts keys with an expiry.
     pub(in crate::keyspace) fn is_volatile(self) -> bool {
         use Policy::{VolatileLfu, VolatileLru, VolatileRandom, VolatileTtl};

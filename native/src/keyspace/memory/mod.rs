@@ -4,6 +4,7 @@ pub(super) mod access;
 pub(super) mod budget;
 pub(super) mod eviction;
 pub(super) mod extent;
+pub(super) mod hints;
 pub(super) mod meter;
 pub(super) mod pacing;
 pub(super) mod size;

@@ -39,6 +39,14 @@ pub(in crate::keyspace) fn access_bits(tracking: Tracking, usage: Usage, now_s: 
     }
 }
 
+/// Returns the meaning of an entry's access bits.
+pub(super) fn usage_of(tracking: Tracking, bits: u32, now_s: u32) -> Usage {
+    match tracking {
+        Tracking::Recency => Usage::IdleSeconds(access::idle_s(bits, now_s)),
+        Tracking::Frequency => Usage::Frequency(access::frequency(bits, now_s)),
+    }
+}
+
 thread_local! {
     /// Whether the commands of this thread leave access times unchanged, for `CLIENT NO-TOUCH`.
     pub static NO_TOUCH: Cell<bool> = const { Cell::new(false) };
@@ -68,6 +76,9 @@ impl Db<'_> {
             .used(entry.access(), keyspace.access_s(), || segment.random_bits());
         if used != entry.access() && !NO_TOUCH.get() {
             entry.set_access(used);
+            if keyspace.hints.has_room() && self.is_called_here() {
+                keyspace.add_hint(self.database, entry);
+            }
         }
     }
 
@@ -79,11 +90,7 @@ impl Db<'_> {
     /// Returns the access time or frequency of the key.
     pub fn usage(&self, key: &[u8]) -> Option<Usage> {
         let bits = self.peek(key)?.access();
-        let now_s = self.keyspace.access_s();
-        Some(match self.keyspace.tracking() {
-            Tracking::Recency => Usage::IdleSeconds(access::idle_s(bits, now_s)),
-            Tracking::Frequency => Usage::Frequency(access::frequency(bits, now_s)),
-        })
+        Some(usage_of(self.keyspace.tracking(), bits, self.keyspace.access_s()))
     }
 
     /// Sets the access time or frequency of the key, if the keyspace tracks it.

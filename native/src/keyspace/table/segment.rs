@@ -327,6 +327,11 @@ impl Segment {
         .is_some()
     }
 
+    /// Returns an entry whose key has this hash, even if it has expired.
+    pub fn find_by_hash(&self, hash: u64) -> Option<&Entry> {
+        self.find_where(hash, |entry| self.hasher.hash(entry.key()) == hash)
+    }
+
     fn find_where(&self, hash: u64, matches: impl Fn(&Entry) -> bool) -> Option<&Entry> {
         let page = &self.pages[self.page_number(hash)];
         page.entries.find(hash, matches)

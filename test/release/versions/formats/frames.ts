@@ -5,6 +5,7 @@ import * as nonHost from '../../../../dist/cluster/partial/worker/non-host-frame
 import * as saves from '../../../../dist/cluster/partial/worker/save-frames.js';
 import { decodeCounts } from '../../../../dist/cluster/worker/subscriber-counts.js';
 import { encodeFrame, FrameKind } from '../../../../dist/net/codec/frame.js';
+import { decodeHints, encodeHints, HINT_TYPES } from '../../../../dist/net/codec/hint-codec.js';
 import * as messages from '../../../../dist/net/codec/message-codec.js';
 import * as snapshots from '../../../../dist/net/codec/snapshot-codec.js';
 import { heartbeat, heartbeatReply, message } from '../../../net/messages.js';
@@ -115,6 +116,10 @@ const CODECS: Partial<Record<Kind, Codec>> = {
   subscribers: {
     samples: withBody('03000000 04000000 02000000 01 2a'),
     decode: (body) => [...decodeCounts(body)],
+  },
+  accessHints: {
+    samples: () => HINT_TYPES.map((type) => encodeHints(SHARD, { type, cursor: 2, next: 3, hints: data })),
+    decode: decodeHints,
   },
   nonHostPropose: PROPOSAL,
   reads: {

@@ -1,0 +1,136 @@
+import { Waiters } from '../../base/wait.js';
+import type { ShardId } from '../../engine/router.js';
+import { native } from '../../native/addon.js';
+import { decodeHints, encodeHints, type HintMessage } from '../../net/codec/hint-codec.js';
+import type { MemberId } from '../../raft/types.js';
+import type { Work } from '../../status/progress.js';
+import type { DriverStatus, WorkerSetup } from '../protocol.js';
+import type { Network } from '../transport.js';
+
+/** Hints are dropped while a connection has this many bytes queued, so that they cannot crowd out the log. */
+const QUEUED_BYTES_MAX = 1024 * 1024;
+/** The leader merges at most this many bytes of hints per tick, however many processes reply. */
+const MERGED_BYTES_MAX = 1024 * 1024;
+/** `open()` stops waiting for a copy after this many ticks without a page. Only a follower keeps trying. */
+const STALLED_TICKS = 4;
+
+type HintNetwork = Pick<Network, 'connected' | 'hasCapacity' | 'send'>;
+
+/**
+ * Keeps the access times of all processes similar under an LRU or LFU policy, so that any of them can become the leader
+ * and evict the right keys (rule D9).
+ *
+ * Only the leader's policy starts the exchange of reads, because a standby may have been opened without one.
+ */
+export class AccessHints {
+  readonly #keyspaces: ReadonlyMap<ShardId, number>;
+  readonly #network: HintNetwork;
+  /** The shards whose access times this process is copying. */
+  readonly #copying = new Set<ShardId>();
+  readonly #changes = new Waiters();
+  #copiedBytes = 0;
+  #ticksWithoutPage = 0;
+  #isClosed = false;
+
+  constructor(shards: WorkerSetup['shards'], network: HintNetwork) {
+    this.#keyspaces = new Map(shards.map(({ shard, keyspace }) => [shard, keyspace]));
+    this.#network = network;
+  }
+
+  /** The progress of the copies, which a pending `open()` waits for (rule S7). */
+  get work(): Work[] {
+    return this.#copying.size === 0 ? [] : [{ step: 'copy', done: this.#copiedBytes, total: 0 }];
+  }
+
+  /** Polls the followers of the shards that this process leads, and starts or retries copies. */
+  tick(statuses: readonly DriverStatus[]): void {
+    this.#copying.clear();
+    for (const status of statuses) {
+      const keyspace = this.#keyspaces.get(status.shard);
+      if (keyspace === undefined || !status.isReady || status.isHosted === false) continue;
+      if (native.evictsByAccess(keyspace)) this.#exchange(status, keyspace);
+      else native.setAccessCursor(keyspace, null);
+    }
+    this.#ticksWithoutPage = this.#copying.size === 0 ? 0 : this.#ticksWithoutPage + 1;
+    this.#changes.wake();
+  }
+
+  /** Resolves once this process has the access times of its shards. A deploy may make it the leader right afterwards. */
+  async copied(statuses: readonly DriverStatus[]): Promise<void> {
+    if (this.#isClosed) return;
+    this.#ticksWithoutPage = 0;
+    this.tick(statuses);
+    await this.#changes.until(() => this.#copying.size === 0 || this.#ticksWithoutPage > STALLED_TICKS);
+  }
+
+  /** Throws a `PROTOCOL` error if the frame is malformed. */
+  received(from: MemberId, shard: ShardId, body: Buffer): void {
+    const { type, cursor, next, hints } = decodeHints(body);
+    const keyspace = this.#keyspaces.get(shard);
+    if (keyspace === undefined || this.#isClosed) return;
+    switch (type) {
+      case 'poll':
+        this.#send([from], shard, { type: 'reads', hints: native.takeAccessHints(keyspace) });
+        native.mergeAccessHints(keyspace, hints, false);
+        break;
+      case 'reads': {
+        const bytesMax = MERGED_BYTES_MAX / (this.#network.connected.size * this.#keyspaces.size);
+        native.mergeAccessHints(keyspace, hints.subarray(0, bytesMax), true);
+        break;
+      }
+      case 'copy':
+        // Until its own copy has ended, this process has nothing worth copying.
+        if (native.accessCursor(keyspace) !== null) return;
+        this.#send([from], shard, { type: 'page', cursor, ...native.accessPage(keyspace, cursor) });
+        break;
+      case 'page':
+        // A page with another cursor answers a retry. If keys were locked on either side, the next tick asks again.
+        if (cursor !== native.accessCursor(keyspace) || next <= cursor) return;
+        if (!native.applyAccessPage(keyspace, hints)) return;
+        native.setAccessCursor(keyspace, next);
+        this.#copiedBytes += hints.length;
+        this.#ticksWithoutPage = 0;
+        this.#requestPage(from, shard, keyspace);
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#copying.clear();
+    this.#changes.wake();
+  }
+
+  #exchange({ shard, role, leader, matches = [] }: DriverStatus, keyspace: number): void {
+    if (role !== 'leader') {
+      this.#requestPage(leader, shard, keyspace);
+      return;
+    }
+    const { connected } = this.#network;
+    const followers = matches.map(([id]) => id).filter((id) => connected.has(id));
+    if (followers.length > 0)
+      this.#send(followers, shard, { type: 'poll', hints: native.takeAccessHints(keyspace) });
+    // A restarted peer can be elected before it has the access times. After a cold start, no process has any.
+    const sources = followers.filter((id) => connected.get(id)?.report?.hasJoined);
+    const source = sources[this.#ticksWithoutPage % sources.length];
+    if (source === undefined || this.#ticksWithoutPage > STALLED_TICKS)
+      native.setAccessCursor(keyspace, null);
+    else this.#requestPage(source, shard, keyspace);
+  }
+
+  #requestPage(source: MemberId, shard: ShardId, keyspace: number): void {
+    const cursor = native.accessCursor(keyspace);
+    if (cursor === null) {
+      this.#copying.delete(shard);
+      this.#changes.wake();
+    } else {
+      this.#copying.add(shard);
+      this.#send([source], shard, { type: 'copy', cursor });
+    }
+  }
+
+  #send(receivers: readonly MemberId[], shard: ShardId, message: HintMessage): void {
+    const frame = encodeHints(shard, message);
+    for (const to of receivers)
+      if (this.#network.hasCapacity(to, 'bulk', QUEUED_BYTES_MAX)) this.#network.send(to, 'bulk', frame);
+  }
+}
