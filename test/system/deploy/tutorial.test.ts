@@ -18,9 +18,9 @@ class Tutorial extends Guide {
 
   async follow(heading: string): Promise<void> {
     for (const line of commandsOf(heading, PAGE).map((written) => this.#swapped(written))) {
-      const started = /^node server\.mjs (\w)/.exec(line)?.[1];
+      const [, command = '', started] = /^(node server\.mjs (\w) \d+) &$/.exec(line) ?? [];
       if (started !== undefined) {
-        this.peers.set(started, this.start(line));
+        this.peers.set(started, this.start(command));
         continue;
       }
       for (const peer of this.peers.values())
@@ -63,5 +63,5 @@ test('the leaderboard survives the loss of its leader and of the majority', {
   await tutorial.follow('Kill the leader');
   expect([...tutorial.peers.values()].map(({ output }) => output).join('')).toContain('failover after');
   await tutorial.follow('Lose the majority');
-  for (const peer of tutorial.peers.values()) expect(await peer.signal('SIGINT'), peer.output).toBe(0);
+  for (const peer of tutorial.peers.values()) expect(await peer.signal('SIGTERM'), peer.output).toBe(0);
 });
