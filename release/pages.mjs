@@ -1,16 +1,17 @@
 // Adapts the documentation to a release, and its links to the package.
 import { execFileSync } from 'node:child_process';
 import { posix } from 'node:path';
-import { PROJECT, ROOT, read } from './project.mjs';
+import { PROJECT, ROOT, read, SITE_URL } from './project.mjs';
 
 const LINK = /(!?)\[([^\]]+)\]\((?!\w+:)([^)#\s]+)([^)]*)\)/g;
 
 /** Returns `text` as it must read once the current version is on npm. Each note about npm has to be a line of its own. */
 export function asPublished(text) {
   return text
+    .replace(/(?<=\]\()docs\/README\.md(?=\))/g, (contents) => SITE_URL ?? contents)
     .replace(
       /^holdfast is not on npm yet.*/gm,
-      '`npm install holdfast` downloads a prebuilt addon, so it needs no compiler.',
+      'holdfast comes with a prebuilt addon, so it needs no compiler.',
     )
     .replace(/\.\.\/holdfast\/build\/npm\/\S+\.tgz/g, 'holdfast')
     .replace(/(?<=\bholdfast[-:])\d+\.\d+\.\d+(-rc\.\d+)?/g, PROJECT.version);

@@ -21,6 +21,13 @@ export const WORKFLOW_REPOSITORY = GITHUB_REPOSITORY
   : undefined;
 export const REPOSITORY = repositoryOf(PROJECT) ?? WORKFLOW_REPOSITORY;
 
+/** Returns the address at which GitHub Pages serves a repository's site. It redirects to a custom domain, if any. */
+function siteOf(repository = '') {
+  const [, owner, name] = /^https:\/\/github\.com\/(.+)\/(.+)$/.exec(repository) ?? [];
+  return owner && `https://${owner.toLowerCase()}.github.io/${name}/`;
+}
+export const SITE_URL = siteOf(REPOSITORY);
+
 /** Fields for every package that we publish. npm rejects provenance from a repository that the manifest doesn't name. */
 export const ORIGIN = REPOSITORY ? { repository: { type: 'git', url: `git+${REPOSITORY}.git` } } : {};
 

@@ -157,7 +157,7 @@ test('the links and the picture of the README work on npm', () => {
     (target) =>
       new URL(target, `${address}/${/\.(png|svg)$/.test(target) ? 'raw' : 'blob'}/v${version}/`).href,
   );
-  expect(absolute).toEqual(expect.arrayContaining(targets));
+  expect(absolute).toEqual(expect.arrayContaining(targets.filter((url) => !url.includes('.github.io/'))));
   expect(targets).toContain(`${address}/raw/v${version}/docs/console.png`);
   expect(read('README.md')).not.toContain('` in the repository');
 });
