@@ -1,7 +1,8 @@
 /**
  * `npm run docs` builds the documentation site, checks its links, and serves it on this machine.
  * `npm run docs -- --build` passes `--build`, which ends after the check. Neither needs Rust or the built package.
- * `--base /holdfast/` builds the site for that sub-path of its server.
+ * `--base /holdfast/` builds the site for that sub-path of its server. `--layout` ends after also checking the pages in
+ * Chromium.
  */
 import { existsSync, rmSync } from 'node:fs';
 import { join, posix } from 'node:path';
@@ -15,7 +16,11 @@ import { HTML, ROOT, SITE, TARGET } from './paths.mjs';
 const PORT = 4173;
 
 const { values: flags } = parseArgs({
-  options: { build: { type: 'boolean' }, base: { type: 'string', default: '/' } },
+  options: {
+    build: { type: 'boolean' },
+    layout: { type: 'boolean' },
+    base: { type: 'string', default: '/' },
+  },
 });
 const base = posix.join('/', flags.base, '/');
 
@@ -37,7 +42,7 @@ copyPages(commandPages);
 await build(SITE, { base });
 checkLinks(HTML, base);
 
-if (!flags.build) {
+if (flags.layout || !flags.build) {
   // `vitepress preview` would listen on all interfaces.
   const server = await preview({
     root: SITE,
@@ -46,5 +51,9 @@ if (!flags.build) {
     build: { outDir: HTML },
     preview: { host: '127.0.0.1', port: PORT },
   });
-  console.log(`The documentation is at ${server.resolvedUrls.local[0]} until you press Ctrl-C.`);
+  const [address] = server.resolvedUrls.local;
+  if (flags.layout) {
+    const { checkLayout } = await import('./layout.mjs');
+    await checkLayout(address).finally(() => server.close());
+  } else console.log(`The documentation is at ${address} until you press Ctrl-C.`);
 }

@@ -5,10 +5,12 @@
  */
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
+import { homePage } from './home.mjs';
 import { PAGES, ROOT } from './paths.mjs';
 
-/** The home page. It lists all other pages in groups, and the sidebar is made from that list. */
-export const HOME = 'docs/README.md';
+const HOME = 'README.md';
+/** The table of contents. It lists all other pages in groups, and the sidebar is made from that list. */
+export const CONTENTS = 'docs/README.md';
 /** Matches a link that has no scheme and names a file, and captures the path without the anchor. */
 const RELATIVE_LINK = /(?<=\]\()(?!\w+:)[^)#\s]+(?=[)#]| ")/g;
 const NOT_LISTED = ['node_modules', 'package-lock.json', 'target'];
@@ -27,6 +29,7 @@ export function writePage(place, text) {
 /** Returns the place on the site for a path in the repository. */
 export function placeOf(path) {
   if (path === HOME) return 'index.md';
+  if (path === CONTENTS) return 'contents.md';
   const place = path.startsWith('docs/') ? path.slice('docs/'.length) : `repository/${path}`;
   if (path.endsWith('.md') || isImage(path)) return place;
   // The router of VitePress takes an address such as `alerts.yml.html` for a download.
@@ -35,6 +38,7 @@ export function placeOf(path) {
 
 /** Returns the Markdown for a page, a source file or a folder. Its links are relative to the parent folder of `path`. */
 function markdownOf(path) {
+  if (path === HOME) return homePage(read(path), CONTENTS);
   if (path.endsWith('.md')) return read(path);
   const head = `---\nsearch: false\n---\n\n# ${path}\n\n`;
   if (statSync(join(ROOT, path)).isDirectory()) {
@@ -66,8 +70,9 @@ function linkCommands(prose, commandPages) {
  * @param commandPages - The address of each command in the API reference, by the name of its method.
  */
 export function copyPages(commandPages) {
+  writePage('public/icon.svg', read('src/console/page/icon.svg'));
   // The loop also visits the paths that are added while it runs.
-  const paths = new Set([HOME]);
+  const paths = new Set([HOME, CONTENTS]);
   for (const path of paths) {
     if (isImage(path)) {
       writePage(placeOf(path), readFileSync(join(ROOT, path)));

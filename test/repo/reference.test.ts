@@ -53,7 +53,7 @@ describe('links', () => {
     expect(text.match(/\[[^\]]*\.md`?\]\(/g) ?? []).toEqual([]);
   });
 
-  test('of the home page lead to all pages, because the sidebar of the site is made from them', () => {
+  test('of the table of contents lead to all pages, because the sidebar of the site is made from them', () => {
     const listed = [...textOf('docs/README.md').matchAll(/^\| \[[^\]]+\]\(([^)]+)\)/gm)].map(
       ([, link = '']) => posix.join('docs', link),
     );
