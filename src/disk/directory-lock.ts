@@ -296,10 +296,10 @@ function readNote(path: string): string {
 }
 
 /** Returns the error for a second store of this process in `dir`. */
-export function openedTwice(dir: string, isSameThread = true): HoldfastError {
+export function openedTwice(dir: string, isSameThread: boolean): HoldfastError {
   const advice = isSameThread
     ? "this process; close that store first, or, if a development server loads the module again, use openShared('app', options) instead of open()"
-    : 'another thread of this process; close that store first, or open it with resp: { path } and use open({ connect: path }) in other threads';
+    : 'another thread of this process; open that store with resp: { path }, and use open({ connect: path }) in other threads, such as sandboxed BullMQ processors: see "Sandboxed processors" in docs/guides/light-clients.md';
   return new HoldfastError('IO', `${dir} is in use by ${advice}`);
 }
 

@@ -37,6 +37,21 @@ const State = { created: 0, opening: 1, closing: 2, open: 3 } as const;
  */
 const VOTE_DUE = 'vote-due';
 
+/** A variable of this module would not do, because a development server can evaluate holdfast itself again. */
+const THREAD_FILES = Symbol.for('holdfast.presenceFiles');
+
+/** Returns the descriptors of the presence files that this thread has locked. All threads of a process use the same path. */
+function threadFiles(): Set<number> {
+  const global = globalThis as { [THREAD_FILES]?: Set<number> };
+  global[THREAD_FILES] ??= new Set();
+  return global[THREAD_FILES];
+}
+
+function unlock(fd: number): void {
+  threadFiles().delete(fd);
+  closeSync(fd);
+}
+
 /**
  * Returns the folder with the files of the waiting processes and the socket. Only the owner of the files can enter it.
  */
@@ -224,8 +239,10 @@ export class Presence {
     }
     if (!lockUnlessTaken(fd)) {
       closeSync(fd);
-      throw openedTwice(this.dir);
+      const isSameThread = [...threadFiles()].some((own) => isStillThere({ path: this.path, fd: own }));
+      throw openedTwice(this.dir, isSameThread);
     }
+    threadFiles().add(fd);
     setState(fd, state);
     return fd;
   }
@@ -235,7 +252,7 @@ export class Presence {
     const fd = this.#fd;
     if (fd === undefined || isStillThere({ path: this.path, fd })) return;
     this.#fd = this.#create(this.#state);
-    closeSync(fd);
+    unlock(fd);
   }
 
   /** Marks this process as having the data. */
@@ -253,7 +270,7 @@ export class Presence {
     if (this.#fd === undefined) return;
     // If this fails, the next process to lock the directory removes the file.
     attempt(() => rmSync(this.path, { force: true }));
-    closeSync(this.#fd);
+    unlock(this.#fd);
     this.#fd = undefined;
   }
 }

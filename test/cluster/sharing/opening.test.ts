@@ -1,5 +1,6 @@
 /** What `open()` does when another process holds the directory lock (rules W1 to W7). */
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
 import {
   chmodSync,
   chownSync,
@@ -13,6 +14,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { Worker } from 'node:worker_threads';
 import { open } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import { storedToken } from '../../../dist/console/token.js';
@@ -63,7 +65,10 @@ describe('a second process', () => {
     expect(statSync(join(workers.dir, 'processes')).mode & 0o777).toBe(0o700);
     expect(await store.safeToStop()).toBe(true);
     expect(await first.ask('safeToStop')).toBe(true);
-    await expect(open({ dir: workers.dir })).rejects.toThrow(/is in use by this process/);
+    await expect(open({ dir: workers.dir })).rejects.toThrow(/is in use by this process; .* openShared/);
+    const inThread = `import('holdfast').then(({ open }) => open({ dir: ${JSON.stringify(workers.dir)} }))`;
+    const [{ message }] = await once(new Worker(inThread, { eval: true }), 'error');
+    expect(message).toMatch(/is in use by another thread (?!.*openShared).*"Sandboxed processors"/);
     await expect(store.members.recover()).rejects.toThrow(/is locked by another process/);
     await workers.end(first, 'kill');
     await store.set('k', 'w');
