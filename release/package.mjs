@@ -38,7 +38,11 @@ const DEVELOPMENT = ['private', 'scripts', 'devDependencies', 'overrides', 'napi
 /** Files to ship even though they are not reachable from an entry point. */
 const ASSETS = ['dist/console/page', 'dist/LICENSES.txt'];
 /** Pages to ship besides those that error messages and the console refer to. */
-const PAGES = ['README.md', ...readdirSync(join(ROOT, 'docs/deploy')).map((name) => `docs/deploy/${name}`)];
+const PAGES = [
+  'README.md',
+  'docs/start/drop-redis.md',
+  ...readdirSync(join(ROOT, 'docs/deploy')).map((name) => `docs/deploy/${name}`),
+];
 
 const node = (...args) =>
   execFileSync(process.execPath, args, { cwd: ROOT, stdio: ['ignore', 'ignore', 'inherit'] });

@@ -63,6 +63,7 @@ test('the tarball is small, and has only code, types, licenses and a few pages',
     'docs/operations/monitoring.md',
     'docs/operations/recovery.md',
     'docs/reference/deployment.md',
+    'docs/start/drop-redis.md',
     'docs/start/installation.md',
     'package.json',
   ]);
