@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build, type Plugin } from 'esbuild';
 
-const OWN_BUILD = new URL('../../dist/', import.meta.url).href;
+export const OWN_BUILD = new URL('../../dist/', import.meta.url).href;
 
 /** Leaves packages unbundled. The output lives outside the checkout, so it imports them by absolute path. */
 const installedPackages = (entry: string): Plugin => ({

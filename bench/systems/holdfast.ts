@@ -1,6 +1,8 @@
 /** holdfast as it is deployed: in each application process, and with a secret if it has peers. */
+import { fileURLToPath } from 'node:url';
 import type { OpenOptions } from 'holdfast';
 import { TIMERS } from '../../src/raft/limits.js';
+import { OWN_BUILD } from '../harness/compile.js';
 import { holdfastVersion } from '../harness/machine.js';
 import { BASELINES, type Persistence } from '../harness/result.js';
 import { type Contender, majorityOf, type Servers, STORED } from './contender.js';
@@ -99,3 +101,27 @@ export function singleHoldfast(persistence: Exclude<Persistence, 'memory'>): Con
     },
   };
 }
+
+/** `holdfast serve` on the first machine, with a light client in each application process. */
+export const servedHoldfast: Contender = {
+  ...singleHoldfast('always'),
+  isEmbedded: false,
+  describe: (machines) => ({
+    ...singleHoldfast('always').describe(machines),
+    name: `holdfast, serve with light clients, ${STORED.always}`,
+    setup: 'holdfast serve with dir; light clients over TCP',
+  }),
+  async start(site) {
+    const [machine = ''] = site.names;
+    const address = await site.newAddress(machine);
+    const cli = fileURLToPath(new URL('cli/main.js', this.build ?? OWN_BUILD));
+    const flags = ['--dir', site.newDirectory(), '--resp-port', String(address.port)];
+    const server = site.spawn(machine, [process.execPath, cli, 'serve', ...flags]);
+    return {
+      connection: () => ({ kind: 'holdfast', options: { connect: `${address.host}:${address.port}` } }),
+      address: () => address,
+      processes: (name) => (name === machine ? [server] : []),
+      restore: async () => {},
+    };
+  },
+};

@@ -1,6 +1,6 @@
 /** The systems that the cluster questions compare. */
 import { etcd } from './etcd.js';
-import { holdfast, singleHoldfast } from './holdfast.js';
+import { holdfast, servedHoldfast, singleHoldfast } from './holdfast.js';
 import { redisCluster } from './redis-cluster.js';
 import { withSentinel } from './sentinel.js';
 import { singleRedis } from './single-redis.js';
@@ -27,6 +27,7 @@ export const CONTENDERS = {
   etcd,
   singleHoldfastEverysec: singleHoldfast('everysec'),
   singleHoldfastOnDisk: singleHoldfast('always'),
+  servedHoldfast,
   singleRedisEverysec: singleRedis('everysec'),
   singleRedisOnDisk: singleRedis('always'),
   sqliteNormal: sqlite('everysec'),
