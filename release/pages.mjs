@@ -14,12 +14,22 @@ export function asPublished(text) {
       'holdfast comes with a prebuilt addon, so it needs no compiler.',
     )
     .replace(/\.\.\/holdfast\/build\/npm\/\S+\.tgz/g, 'holdfast')
+    .replace(/(?<=install |PACKAGE=)(\.\/holdfast-|holdfast@)\d[\w.-]+/g, `holdfast@${PROJECT.version}`)
     .replace(/(?<=\bholdfast[-:])\d+\.\d+\.\d+(-rc\.\d+)?/g, PROJECT.version);
 }
 
 /** Returns the pages and deployment files that `asPublished` would change. */
 export function outdatedFiles() {
-  const args = ['grep', '-lI', 'holdfast', '--', 'README.md', 'docs', 'deploy'];
+  const args = [
+    'grep',
+    '-lI',
+    'holdfast',
+    '--',
+    'README.md',
+    'docs',
+    'deploy',
+    'examples/service/Dockerfile',
+  ];
   const paths = execFileSync('git', args, { cwd: ROOT, encoding: 'utf8' }).trim().split('\n');
   return paths.filter((path) => asPublished(read(path)) !== read(path));
 }

@@ -25,3 +25,26 @@ jobs:
         with:
           cache-key: ${{ startsWith(matrix.part, 'slow') && 'slow' || matrix.part }}
       - run: .ci/run ${{ matrix.part }}
+  # The only job with a Docker engine. It builds every image, and follows docs/start/drop-redis.md with Compose.
+  docker:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 40
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: actions/setup-node@48b55a011bda9f5d6aeb4c2d9c7362e8dae4041e # v6.4.0
+        with:
+          node-version: 22
+      - run: docker build -f deploy/docker/tarball.Dockerfile --output build/npm .
+      - name: Build the images, and load the addon in each
+        run: |
+          for context in deploy/docker examples/service; do
+            cp build/npm/*.tgz "$context/holdfast.tgz"
+            docker build -t image --build-arg PACKAGE=./holdfast.tgz "$context"
+            docker run --rm --entrypoint holdfast image exec -- true
+          done
+      - name: Build the checkout for the test helpers
+        run: |
+          npm ci --ignore-scripts
+          tar -xzf build/npm/*.tgz --strip-components=1 package/build
+          node tools/bundle.mjs --no-types
+      - run: HOLDFAST_TEST_DOCKER_TARBALL=$(realpath build/npm/*.tgz) npx vitest run test/libraries/compose

@@ -1,16 +1,12 @@
-# The `holdfast serve` image. The build context is the repository root.
+# The `holdfast serve` image. The build context is this directory.
 # See "Docker" in docs/reference/deployment.md.
-FROM rust:1.95-bookworm AS rust
-
-FROM node:22-bookworm AS build
-ENV RUSTUP_HOME=/usr/local/rustup CARGO_HOME=/usr/local/cargo PATH=/usr/local/cargo/bin:$PATH
-COPY --from=rust /usr/local/rustup /usr/local/rustup
-COPY --from=rust /usr/local/cargo /usr/local/cargo
-WORKDIR /holdfast
+FROM node:22-bookworm-slim AS build
+# A version on npm, or a tarball in this directory.
+ARG PACKAGE=./holdfast-0.1.0.tgz
+WORKDIR /context
 COPY . .
-RUN npm ci --ignore-scripts && npm run package
 # The AWS SDK is needed only for an S3 archive.
-RUN npm install --prefix /opt/holdfast --ignore-scripts ./build/npm/*.tgz @aws-sdk/client-s3@3
+RUN npm install --prefix /opt/holdfast --ignore-scripts "$PACKAGE" @aws-sdk/client-s3@3
 
 FROM node:22-bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*

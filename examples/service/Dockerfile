@@ -1,14 +1,12 @@
 # The service image. The build context is this directory. See docs/deploy/named-peers.md.
-# The holdfast package comes from the `build` stage of deploy/docker/Dockerfile.
-FROM holdfast-build AS holdfast
-
 FROM node:22-bookworm-slim AS dependencies
+# A version on npm, or a tarball in this directory.
+ARG PACKAGE=./holdfast-0.1.0.tgz
 WORKDIR /app
-COPY --from=holdfast /holdfast/build/npm /packages
-COPY .npmrc package.json package-lock.json ./
-# The tarball replaces the link to the checkout. Other dependencies keep their locked versions.
+COPY .npmrc package*.json *.tgz ./
+# The package replaces the link to the checkout. Other dependencies keep their locked versions.
 # The AWS SDK is needed only for an S3 archive.
-RUN npm install /packages/*.tgz @aws-sdk/client-s3@3
+RUN npm uninstall holdfast && npm install "$PACKAGE" @aws-sdk/client-s3@3 && rm -f ./*.tgz
 
 FROM node:22-bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*

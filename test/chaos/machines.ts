@@ -108,6 +108,11 @@ export class Machines implements AsyncDisposable {
     return [...this.#enter, 'nsenter', `--net=/run/netns/${name}`];
   }
 
+  /** The path of a machine's network namespace. Root can join it, and still switch to other users. */
+  networkNamespace(name: string): string {
+    return join(`/proc/${this.#router.pid}`, 'root', 'run/netns', name);
+  }
+
   /** IP address of a machine. */
   host(name: string): string {
     return `${this.#subnet(name)}.2`;

@@ -49,10 +49,13 @@ test.skipIf(sh('systemd-analyze --version').status !== 0)('the unit passes syste
   expect(verify(unit.replace('Restart=', 'Restarts=')).problems).not.toEqual([]);
 });
 
-test.each(['deploy/docker/Dockerfile', 'examples/service/Dockerfile'])('%s is valid', (path) => {
-  expect(validate(read(path))).toEqual([]);
-  expect(validate(read(path).replace('EXPOSE', 'EXPORT'))).not.toEqual([]);
-});
+test.each(['deploy/docker/Dockerfile', 'deploy/docker/tarball.Dockerfile', 'examples/service/Dockerfile'])(
+  '%s is valid',
+  (path) => {
+    expect(validate(read(path))).toEqual([]);
+    expect(validate(read(path).replace('WORKDIR', 'WORKDIRS'))).not.toEqual([]);
+  },
+);
 
 test.skipIf(COMPOSE === undefined)('the compose file passes Docker Compose', () => {
   // Version 1 of Compose does not know the name of the project.

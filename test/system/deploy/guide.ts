@@ -30,6 +30,17 @@ export function filesOf(page: string): Map<string, string> {
   return new Map([...found].map(([, name = '', content = '']) => [name, content]));
 }
 
+/** Returns both sides of the diffs of a page, keyed by file name. Each diff must show its whole file. */
+export function diffsOf(page: string): Map<string, { before: string; after: string }> {
+  const markdown = readFileSync(join(ROOT, 'docs', page), 'utf8');
+  const found = markdown.matchAll(/`([\w.]+)`:\n\n```diff\n(.*?)^```$/gms);
+  const sidesOf = (diff: string) => ({
+    before: diff.replaceAll(/^(\+.*\n|.)/gm, ''),
+    after: diff.replaceAll(/^(-.*\n|.)/gm, ''),
+  });
+  return new Map([...found].map(([, name = '', diff = '']) => [name, sidesOf(diff)]));
+}
+
 /** A command that keeps running. */
 export class Terminal {
   /** Resolves to the exit code. */

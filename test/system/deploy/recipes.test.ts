@@ -12,8 +12,10 @@ const LONG = { timeout: 240_000 };
 class Recipe extends Laptop {
   async save(page: string): Promise<void> {
     for (const base of [3000, 6380, 7600]) for (const peer of [1, 2, 3]) await this.movePort(base + peer);
-    expect([...filesOf(page).keys()]).toEqual(['app.mjs', 'cluster.env']);
-    for (const [name, text] of filesOf(page)) writeFileSync(join(this.cwd, name), this.localize(text));
+    // Both recipes use the application of the first.
+    const files = new Map([...filesOf('deploy/named-peers.md'), ...filesOf(page)]);
+    expect([...files.keys()]).toEqual(['app.mjs', 'cluster.env']);
+    for (const [name, text] of files) writeFileSync(join(this.cwd, name), this.localize(text));
   }
 
   override async follow(heading: string, page: string): Promise<void> {
