@@ -1,12 +1,17 @@
 /** The `holdfast/ioredis` entry point: connects ioredis clients to an in-process store, with no TCP port. */
 import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { Redis, type RedisOptions } from 'ioredis';
+import ioredis, { type RedisOptions } from 'ioredis';
 import { object } from '../base/option-checks.js';
+import { checkPackageVersion } from '../base/optional-packages.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
 import { Waiters } from '../base/wait.js';
 import { ClientTarget, RETRY_STEP_MS, refuseSurplus } from '../store/clients/store-clients.js';
 import type { Store } from '../store/store.js';
+
+/** Before ioredis 5.2.5, the class is only the default export, and importing it by name is a syntax error. */
+const Client = ioredis as unknown as typeof import('ioredis').default;
+type Redis = import('ioredis').default;
 
 /** The options that connect an ioredis client to a store. Compatible with ioredis 5 and 6. */
 export interface StoreConnectionOptions {
@@ -31,6 +36,7 @@ export interface StoreConnectionOptions {
  * with it, and ends. Unless the application handles the promise itself, the failure is also an uncaught exception.
  * @param options - Options of ioredis, such as `keyPrefix`. `host`, `port` and `path` are ignored.
  * @throws TypeError if `store` is neither a store nor a promise, or if `options` is not an object, for example a URL.
+ * @throws HoldfastError `NEEDS_PACKAGE` if the installed ioredis is older than version 5.
  * @example
  * const redis = createRedis(store, { keyPrefix: 'shop:' });
  * await redis.set('greeting', 'hello', 'EX', 60);
@@ -43,8 +49,10 @@ export function createRedis(
   object(options, 'options of createRedis', '{ db: 2 }, without an address');
   if ('url' in options)
     throw new TypeError('createRedis has no option url; to select a database, pass { db: 2 }');
+  // Not checked at the import, because `redisOptions` serves libraries that have their own copy of ioredis.
+  checkPackageVersion('ioredis', 'createRedis');
   const target = new ClientTarget(store);
-  return yieldAfterEnd(new Redis({ ...optionsFor(target), ...options }), target);
+  return yieldAfterEnd(new Client({ ...optionsFor(target), ...options }), target);
 }
 
 /**
@@ -53,7 +61,7 @@ export function createRedis(
  */
 function yieldAfterEnd(client: Redis, target: ClientTarget): Redis {
   // The methods are looked up for each call, because tracing libraries replace them.
-  const { prototype } = Redis;
+  const { prototype } = Client;
   client.sendCommand = (command, stream) => {
     const send = () => prototype.sendCommand.call(client, command, stream);
     if (client.status !== 'end' || !target.hasEnded) return send();

@@ -3,14 +3,14 @@
  * Its dependencies come from the registry.
  */
 import { execFile, spawnSync } from 'node:child_process';
-import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { LINES, nodeOf } from '../release/lines/lines.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { IS_LONG, variants } from '../support/effort.js';
-import { ROOT } from '../support/markdown.js';
+import { ROOT, typeErrorsOf } from '../support/markdown.js';
 
 const TIMEOUT_MS = 300_000;
 const NPM_INSTALL = ['install', '--no-audit', '--prefer-offline'];
@@ -82,6 +82,66 @@ test.for(
     if (name === 'npm') expect(packagesIn(project.path)).toEqual(['holdfast', 'piscina']);
   },
 );
+
+/** Uses each feature that needs ioredis, and prints its result or error. */
+const WITH_IOREDIS = `
+  import { open } from 'holdfast';
+  import { createRedis, redisOptions } from 'holdfast/ioredis';
+  import { Redis as Nested } from 'ioredis-5';
+  const store = await open({ resp: { port: 0 } });
+  const features = [
+    async () => new Nested(redisOptions(store)).incr('a'),
+    async () => createRedis(store, { db: 1 }).duplicate().incr('b'),
+    async () => (await open({ redis: 'redis://127.0.0.1:' + store.respAddress?.port })).incr('c'),
+    async () => new (await import('holdfast/testing/ioredis-mock')).Redis().incr('d'),
+  ];
+  for (const use of features) console.log(await use().then(String, (error) => error.code + ' ' + error.message));
+  process.exit();`;
+
+describe('a project with old versions of the optional packages', { timeout: TIMEOUT_MS }, () => {
+  let path = '';
+  const evaluate = async (code: string) =>
+    (await run(path, process.execPath, '--input-type=module', '-e', code)).split('\n');
+  const link = (name: string, target: string) => {
+    rmSync(join(path, 'node_modules', name), { recursive: true, force: true });
+    symlinkSync(join(ROOT, target), join(path, 'node_modules', name));
+  };
+
+  beforeAll(async () => {
+    const project = temporaryDirectory();
+    path = project.path;
+    // The real SDK has 100 packages, and holdfast must refuse it without loading it.
+    mkdirSync(join(path, 'sdk'));
+    writeFileSync(join(path, 'sdk/package.json'), '{ "name": "@aws-sdk/client-s3", "version": "3.99.0" }');
+    writeFileSync(join(path, 'sdk/index.js'), '');
+    const dependencies = { ioredis: '4.31.0', '@aws-sdk/client-s3': 'file:sdk' };
+    writeFileSync(join(path, 'package.json'), JSON.stringify({ type: 'module', dependencies }));
+    await run(path, 'npm', ...NPM_INSTALL, registry, tarball);
+    link('ioredis-5', 'test/libraries/node_modules/ioredis-5');
+    link('@types', 'node_modules/@types');
+    return () => project.remove();
+  }, TIMEOUT_MS);
+
+  test('refuses a bucket if the SDK has no conditional writes', async () => {
+    const code = `import { open } from 'holdfast';
+      await open({ backup: { archive: 's3://backups' } }).catch(({ code, message }) => console.log(code, message));`;
+    expect(await evaluate(code)).toEqual([
+      'NEEDS_PACKAGE the archive s3://backups needs @aws-sdk/client-s3 3.729.0 or later, but found 3.99.0: npm install @aws-sdk/client-s3@latest',
+    ]);
+  });
+
+  test('refuses only the features that would use ioredis 4, and runs them all on 5.0.0', async () => {
+    const refusals = ['createRedis', 'connecting to Redis', 'holdfast/testing/ioredis-mock'].map(
+      (feature) =>
+        `NEEDS_PACKAGE ${feature} needs ioredis 5.0.0 or later, but found 4.31.0: npm install ioredis@latest`,
+    );
+    expect(await evaluate(WITH_IOREDIS)).toEqual(['1', ...refusals]);
+    link('ioredis', 'node_modules/ioredis-oldest');
+    expect(await evaluate(WITH_IOREDIS)).toEqual(['1', '1', '1', '1']);
+    const text = `${WITH_IOREDIS}\n// @ts-expect-error: the client has types.\ncreateRedis(store).misspelled();`;
+    expect(typeErrorsOf(path, [{ place: 'main', text }])).toEqual({ status: 0, stdout: '' });
+  });
+});
 
 /** Returns a project with the short suite, as the release workflow installs it. */
 async function installedSuite() {

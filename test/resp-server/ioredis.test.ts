@@ -1,17 +1,17 @@
-/** `holdfast/ioredis` with both major versions of ioredis, in each deployment. */
+/** `holdfast/ioredis` with the oldest and the newest supported ioredis, in each deployment. */
 import { once } from 'node:events';
 import { open, type Store } from 'holdfast';
 import { createRedis, redisOptions } from 'holdfast/ioredis';
 import { socketOptions } from 'holdfast/node-redis';
 import { Redis } from 'ioredis';
-import { Redis as Redis5 } from 'ioredis-5';
+import oldest from 'ioredis-oldest';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { limits } from '../../dist/base/limits.js';
 import { TestCluster } from '../support/cluster.js';
 import { RawClient } from './raw-client.js';
 
 const CLIENTS = {
-  5: (store: Store) => new Redis5(redisOptions(store)) as unknown as Redis,
+  5: (store: Store) => new oldest.default(redisOptions(store)) as unknown as Redis,
   6: (store: Store) => createRedis(store),
 };
 let cluster: TestCluster;

@@ -5,6 +5,7 @@
 import type { Redis } from 'ioredis';
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf, isError, messageOf } from '../../base/kinds.js';
+import { checkPackageVersion } from '../../base/optional-packages.js';
 import { nextTick } from '../../base/timers.js';
 import type { Argument, ReplyValue } from '../../native/addon.js';
 import { replyTimers } from '../../net/reply-timers.js';
@@ -133,13 +134,15 @@ export class RedisLink {
 
 /** `ioredis` is an optional package, which only a store with the option `redis` needs. */
 async function loadClient(): Promise<typeof Redis> {
-  const { Redis } = await import('ioredis').catch((cause: unknown) => {
+  checkPackageVersion('ioredis', 'connecting to Redis');
+  const loaded = await import('ioredis').catch((cause: unknown) => {
     const isMissing = codeOf(cause) === 'ERR_MODULE_NOT_FOUND';
     const reason = isMissing ? 'is not installed' : `cannot be loaded (${messageOf(cause)})`;
     const text = `connecting to Redis needs the package ioredis, which ${reason}: npm install ioredis`;
     throw new HoldfastError('NEEDS_PACKAGE', text, { cause });
   });
-  return Redis;
+  // Before ioredis 5.2.5, the class is only the default export.
+  return loaded.default as unknown as typeof Redis;
 }
 
 async function greet(redis: Redis, db: number): Promise<void> {

@@ -69,7 +69,7 @@ function split(args: MockArguments): { address: (number | string)[]; options: Mo
 
 function clientClass(serverOf: ServerOf) {
   const Connector = connectorFor(serverOf);
-  const Base = ioredis.Redis as new (...args: unknown[]) => Redis;
+  const Base = ioredis.default as new (...args: unknown[]) => Redis;
   return class Redis extends Base {
     constructor(...args: MockArguments) {
       const { address, options } = split(args);

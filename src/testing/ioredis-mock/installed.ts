@@ -2,20 +2,18 @@
 
 import { createRequire } from 'node:module';
 import { HoldfastError } from '../../base/errors.js';
+import { checkPackageVersion } from '../../base/optional-packages.js';
 
-const NEEDED = 'holdfast/testing/ioredis-mock needs ioredis 5.11 or 6; run npm install ioredis';
+const FEATURE = 'holdfast/testing/ioredis-mock';
 
 /** An `import` could lead back to the replacement, because the test runner has an alias for `ioredis`. */
 function load(): typeof import('ioredis') {
-  let loaded: typeof import('ioredis');
+  checkPackageVersion('ioredis', FEATURE);
   try {
-    loaded = createRequire(import.meta.url)('ioredis');
+    return createRequire(import.meta.url)('ioredis');
   } catch (cause) {
-    throw new HoldfastError('NEEDS_PACKAGE', NEEDED, { cause });
+    throw new HoldfastError('NEEDS_PACKAGE', `${FEATURE} needs ioredis: npm install ioredis`, { cause });
   }
-  // Older versions lack this export.
-  if (loaded.Redis === undefined) throw new HoldfastError('NEEDS_PACKAGE', NEEDED);
-  return loaded;
 }
 
 export const ioredis = load();

@@ -15,7 +15,7 @@ let isPrepared = false;
 export function prepareIoredis(): void {
   if (isPrepared) return;
   isPrepared = true;
-  const { Command, Redis }: Ioredis = createRequire(import.meta.url)('ioredis');
+  const { Command, default: Redis }: Ioredis = createRequire(import.meta.url)('ioredis');
   acceptForeignMaps(Command);
   const { transformReply } = Command.prototype;
   Command.prototype.transformReply = function (this: InstanceType<Ioredis['Command']>, reply) {

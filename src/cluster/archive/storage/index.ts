@@ -12,7 +12,7 @@ const TIMEOUT_MS = 20_000;
  * Returns the storage at `options.archive`, which is a result of `parseLocation`. It makes no request, so only the
  * first call shows whether the storage can be used.
  *
- * @throws HoldfastError `NEEDS_PACKAGE` if a bucket needs the SDK and it is not installed.
+ * @throws HoldfastError `NEEDS_PACKAGE` if a bucket needs the SDK and it is missing or too old.
  */
 export async function openStorage(
   options: StorageOptions,

@@ -37,7 +37,7 @@ const VERSION_WARNING_OFF = 'AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED';
 /**
  * Loads the SDK, which is an optional package. It makes no request.
  *
- * @throws HoldfastError `NEEDS_PACKAGE` if the SDK is not installed; `ARCHIVE` if it cannot be loaded, or `IO` if
+ * @throws HoldfastError `NEEDS_PACKAGE` if the SDK is missing or too old; `ARCHIVE` if it cannot be loaded, or `IO` if
  *   that is due to a resource shortage.
  */
 export async function openBucket(
@@ -52,6 +52,8 @@ export async function openBucket(
     if (shortageOf(cause) !== undefined) throw new HoldfastError('IO', text, { cause });
     throw new HoldfastError('ARCHIVE', `${text}: npm install @aws-sdk/client-s3`, { cause });
   });
+  // A shortage of descriptors can hide the version from the first check. By now, an old SDK has loaded its package.json.
+  checkSdk(options.archive);
   return new S3Storage(sdk, location, options, timeoutMs, listedMax);
 }
 
