@@ -74,8 +74,11 @@ export interface WorkerCalls {
   setTls(tls: TlsMaterial): void;
   /** Announces the address of the RESP server, or undefined when the server is about to close. */
   setResp(resp: RespPort | undefined): void;
-  /** Called once all shards have caught up. Resolves when this process is a voter, or is not in line to become one (C13). */
-  joined(): Promise<void>;
+  /**
+   * Called once all shards have caught up. Resolves when this process is a voter, or is not in line to become one (C13),
+   * and has the subscriber counts (W8). `standbys` is how many open processes are expected to connect to its directory socket.
+   */
+  joined(standbys: number): Promise<void>;
   /**
    * Makes this in-memory replica take over the identity and log files in its data directory, now that it has the
    * directory lock (rule W3). Resolves to undefined on success, or to the reason why it remains a replica.

@@ -145,7 +145,17 @@ export class VirtualPlatform {
           close() {},
         },
       checkCanListen: async () => world.sharing?.checkCanListen(),
-      subscribers: () => ({ up() {}, down() {}, send() {}, received() {}, close() {} }),
+      subscribers: () => ({
+        attach() {},
+        announceReturn() {},
+        detach() {},
+        async untilReported() {},
+        up() {},
+        down() {},
+        send() {},
+        received() {},
+        close() {},
+      }),
     } satisfies Partial<WorkerPlatform>;
   }
 

@@ -33,6 +33,7 @@ const optionWarnings = [];
 const rollCalls = [];
 const hoarded = [];
 const feeds = new Map();
+const subscriberCounts = new Set();
 const locks = new Map();
 let hasLock = true;
 let fault;
@@ -218,6 +219,21 @@ const answers = {
   async openFeed(name, method, ...args) {
     feeds.set(name, (await store[method](...args))[Symbol.asyncIterator]());
   },
+  // Asks for the subscribers of `channel` again and again, and collects the distinct replies.
+  async watchSubscribers(channel) {
+    const script = "return redis.call('PUBSUB', 'NUMSUB', ARGV[1])[2]";
+    const ways = [
+      async () => (await store.call('PUBSUB', 'NUMSUB', channel))[1],
+      () => store.publish(channel, ''),
+      () => store.call('EVAL', script, 0, channel),
+    ];
+    const watch = async (ask) => {
+      for (; ; await pause(2)) subscriberCounts.add(await ask());
+    };
+    subscriberCounts.add(await ways[0]());
+    for (const ask of ways) watch(ask).catch(({ code }) => subscriberCounts.add(code));
+  },
+  subscriberCounts: () => [...subscriberCounts],
   nextOfFeed: async (name) => (await feeds.get(name).next()).value,
   async lock(name, options) {
     locks.set(name, await store.lock(name, options));

@@ -132,7 +132,8 @@ export class Peer {
     this.worker.tell('setOptionDifferences', this.directory?.options.differences ?? []);
     if (standby !== undefined) this.#event({ event: 'directory', hasLock: false });
     await Promise.all([this.#caughtUp.promise, standby && this.#reachActive(standby)]);
-    await this.worker.call('joined');
+    // A new process can get the lock ahead of the standbys that the previous active process has left.
+    await this.worker.call('joined', standby ? 0 : (this.directory?.presence.countOpenOthers() ?? 0));
     if (!this.isStandby) await this.directory?.removeLeftRdbFiles();
     if (!this.state.isIn('opening')) return;
     this.state.setPhase('open');

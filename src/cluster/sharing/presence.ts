@@ -201,7 +201,11 @@ export class Presence {
 
   /** Whether another process has finished opening, and so could be promoted without loading the data. */
   hasOpenOthers(): boolean {
-    return this.#othersIn(State.open).length > 0;
+    return this.countOpenOthers() > 0;
+  }
+
+  countOpenOthers(): number {
+    return this.#othersIn(State.open).length;
   }
 
   #othersIn(...states: (number | undefined)[]): string[] {

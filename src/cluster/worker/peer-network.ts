@@ -75,8 +75,8 @@ export class PeerNetwork implements Network {
       clock: platform.clock,
     });
     this.reports = new (isPartialMode ? PartialModeReports : Reports)(this);
-    const keyspaces = setup.shards.map(({ keyspace }) => keyspace);
-    this.subscribers = platform.subscribers(keyspaces, this);
+    this.subscribers = run.lasting.subscribers;
+    this.subscribers.attach({ network: this, self: self.id });
     this.siblings = new Siblings({
       self: self.id,
       network: this,
@@ -105,7 +105,7 @@ export class PeerNetwork implements Network {
     this.#cancelMaintenance?.();
     this.hints.close();
     this.listed.stop();
-    this.subscribers.close();
+    this.subscribers.detach(this.sockets.active);
     await Promise.all([this.listed.list.close(), this.sockets.close()]);
   }
 

@@ -50,14 +50,16 @@ export class PeerWorker {
     this.#callers = new layout.Callers(toApplication, toRespWorker);
     const application = this.#serve(port, toApplication);
     if (respPort !== undefined) this.#serve(respPort, toRespWorker);
+    const platform = platformOf(setup);
     this.#lasting = {
       layout,
+      subscribers: platform.subscribers(setup, platform.clock),
       post: (message) => this.#callers.post(message),
       answerSibling: (request) => application.call('answerSibling', request),
       hasJoined: false,
       optionDifferences: [],
     };
-    this.run = new Run(setup, platformOf(setup), this.#lasting);
+    this.run = new Run(setup, platform, this.#lasting);
     void this.run.start();
     this.#archiveLoaded = prepareUploads(setup);
   }
@@ -75,7 +77,7 @@ export class PeerWorker {
     transfer: (shard, to) => this.run.worker.transfer(shard, to),
     setTls: (tls) => this.run.network.sockets.setTls(tls),
     setResp: (resp) => this.run.network.setResp(resp),
-    joined: () => this.joined(),
+    joined: (standbys) => this.joined(standbys),
     promote: (setup) => this.promote(setup),
     handOver: (setup) => this.handOver(setup),
     stopWaiting: () => this.run.worker.disk.stopWaiting(),
@@ -140,10 +142,15 @@ export class PeerWorker {
     };
   }
 
-  async joined(): Promise<void> {
+  async joined(standbys: number): Promise<void> {
     this.run.identity?.caughtUp();
     const hintsCopied = this.run.network.hints.copied(this.run.worker.status());
     await Promise.all([joined(this.#lifeCycle), this.#archiveLoaded, hintsCopied]);
+    await this.#lasting.subscribers.untilReported(() => {
+      const { roster } = this.run.network;
+      const connected = roster.processes?.filter(({ hasLock }) => !hasLock) ?? [];
+      return connected.length < standbys || roster.list().some((peer) => peer.isReachedByOthers);
+    });
     this.#lasting.hasJoined = true;
     // In the standbys of this directory, `open()` waits for this report.
     this.run.network.changed();
@@ -155,6 +162,7 @@ export class PeerWorker {
     let prepared: Prepared;
     // To the other peers, this standby is about to close. Announce that early, or the disconnect could overtake the report.
     network.leave();
+    network.subscribers.announceReturn(true);
     try {
       prepared = await preparePromotion(next, {
         ...platform,
@@ -164,6 +172,7 @@ export class PeerWorker {
       });
     } catch (error) {
       failure = failureOf(error);
+      network.subscribers.announceReturn(false);
       if (this.#drained === undefined) network.placement.isLeaving = false;
       await worker.disk.closeLogs();
       next.listPort?.close();
@@ -182,6 +191,7 @@ export class PeerWorker {
   async handOver(next: WorkerSetup): Promise<void> {
     const { worker, network } = this.run;
     network.leave();
+    network.subscribers.announceReturn(true);
     await worker.transferAll(HAND_OVER_STEP_MS);
     await worker.backups.uploadLastWrites(HAND_OVER_STEP_MS);
     await this.#replaceRun(next, undefined);

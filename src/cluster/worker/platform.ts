@@ -10,7 +10,6 @@ import type { WorkerSetup } from '../protocol.js';
 import { type Platform, processPlatform } from '../shard/platform.js';
 import { directorySocketOf } from '../sharing/directory-socket.js';
 import { identityOptionsOf } from '../sharing/settings.js';
-import type { Network } from '../transport.js';
 import { SubscriberCounts } from './subscriber-counts.js';
 
 /** The connections of one process. */
@@ -22,7 +21,9 @@ export interface WorkerPlatform extends Platform {
   readonly directorySocket: typeof directorySocketOf;
   readonly checkCanListen: typeof checkCanListen;
   link(options: LinkOptions): PeerLinks;
-  subscribers(keyspaces: readonly number[], network: Network): Pick<SubscriberCounts, keyof SubscriberCounts>;
+  subscribers(
+    ...parts: ConstructorParameters<typeof SubscriberCounts>
+  ): Pick<SubscriberCounts, keyof SubscriberCounts>;
   /** Returns undefined without a directory. */
   openIdentity(settings: WorkerSettings): Identity | undefined;
   newIncarnation(): string;
@@ -36,7 +37,7 @@ export const workerPlatformOf = ({ settings }: WorkerSetup): WorkerPlatform => (
   directorySocket: directorySocketOf,
   checkCanListen,
   link: (options) => new Link(options),
-  subscribers: (keyspaces, network) => new SubscriberCounts(keyspaces, network),
+  subscribers: (...parts) => new SubscriberCounts(...parts),
   openIdentity: (own) => (own.dir === undefined ? undefined : Identity.open(own.dir, identityOptionsOf(own))),
   newIncarnation: newId,
   servedTime: (...parts) => new ServedTime(...parts),

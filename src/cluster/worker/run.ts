@@ -46,6 +46,7 @@ const BOOTSTRAP_AFTER_MS = { alone: 1_000, withPeers: 200 } as const;
 export interface Lasting {
   readonly layout: Layout;
   readonly post: PostFromShard;
+  readonly subscribers: ReturnType<WorkerPlatform['subscribers']>;
   /** Asks the application's thread to answer another process that shares the directory. */
   readonly answerSibling: (request: SiblingRequest) => Promise<unknown>;
   /** C13: whether `open()` has finished waiting for the cluster. */
@@ -171,6 +172,7 @@ export class Run {
     // A shard that failed to open, or an interrupted promotion, can leave a log open.
     await this.worker.disk.closeLogs();
     await this.network.close();
+    this.lasting.subscribers.close();
     await this.servedTime?.close();
     this.identity?.close(isClean, this.worker.settledTerms());
     this.setup.listPort?.close();

@@ -1,163 +1,345 @@
 import { protocolError } from '../../base/errors.js';
+import { delay } from '../../base/wait.js';
 import { type NativeSubscriber, Topic } from '../../native/addon-subscriber.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
 import { beginFrame, endFrame, FrameKind, noShard } from '../../net/codec/frame.js';
 import type { MemberId } from '../../raft/types.js';
+import type { Clock } from '../clock.js';
+import type { WorkerSetup } from '../protocol.js';
 import type { ConnectedPeer, Network } from '../transport.js';
 
-const HEADER_BYTES = 12;
+const ID_BYTES = 16;
+const COUNT_HEADER_BYTES = 8;
 /** No more subscriber counts are added to a frame once it reaches this size. */
 const FRAME_BYTES = 64 * 1024;
+/** How long a process may take to connect and report. One that dies during a handover is counted for this long. */
+const REPORT_MS = 2_000;
+const POLL_MS = 5;
+
+/** What a frame says about its process. */
+const Flag = {
+  /** The process is the sender itself. */
+  own: 1,
+  /** The receiver now has all counts of the process. */
+  complete: 2,
+  /** When this view ends, the process is expected back on another connection. */
+  returns: 4,
+  /** The sender no longer relays the process. */
+  ended: 8,
+} as const;
 
 /** The topic byte followed by the channel or pattern name, as a latin1 string. */
 type Name = string;
+/** The `runId` of a process's first run. Unlike its name and member id, this survives a promotion. */
+type ProcessId = string;
 
-interface Counts {
-  /** The number of subscribers in the sending process. */
-  readonly own: number;
-  /** The number of subscribers in the other replicas that the sender is connected to. */
-  readonly relayed: number;
+/** Another process. However many views there are, its subscribers count once. */
+interface Process {
+  readonly id: ProcessId;
+  views: readonly View[];
+  /** Whether this process or a relaying one has lost its connection to the process, which is then presumed dead. */
+  isLost: boolean;
+}
+
+/** The counts of one process, as received over one connection. */
+interface View {
+  readonly process: Process;
+  readonly counts: Map<Name, number>;
+  /** Set while the connection leads to the process itself. */
+  direct: ConnectedPeer | undefined;
+  isComplete: boolean;
+  /** Whether the process is expected to outlive the connection. */
+  returns: boolean;
 }
 
 interface Remote {
-  readonly isReplica: boolean;
-  readonly counts: Map<Name, Counts>;
+  readonly peer: ConnectedPeer;
+  readonly views: Map<ProcessId, View>;
   /** The channels and patterns whose subscriber counts still have to be sent to this peer. */
-  readonly unsent: Set<Name>;
+  readonly unsent: Map<ProcessId, Set<Name>>;
 }
 
-/** Decodes the body of a frame. Throws a `PROTOCOL` error if it is malformed. */
-export function decodeCounts(body: Buffer): Map<Name, Counts> {
-  const counts = new Map<Name, Counts>();
-  for (let at = 0; at < body.length; ) {
-    const start = at + HEADER_BYTES;
-    const end = start < body.length ? start + body.readUInt32LE(at + 8) : start;
-    if (end === start || end > body.length || body.readUInt8(start) > Topic.shardChannel) {
-      throw protocolError(`malformed subscriber counts at offset ${at}`);
-    }
-    counts.set(body.toString('latin1', start, end), {
-      own: body.readUInt32LE(at),
-      relayed: body.readUInt32LE(at + 4),
-    });
-    at = end;
-  }
-  return counts;
+/** The current run of this process. */
+interface Attached {
+  readonly network: Pick<Network, 'hasCapacity' | 'send'>;
+  readonly self: MemberId;
 }
 
 /**
- * Exchanges subscriber counts with the other processes, for `PUBLISH` and `PUBSUB`. A process's counts are dropped when
- * it disconnects. Replicas are not connected to each other, so members relay the sum of their counts.
+ * Decodes the body of a frame. Throws a `PROTOCOL` error if it is malformed.
  *
- *     body: (u32 own | u32 relayed | u32 length | u8 topic | name)*
+ *     body: 16 bytes process | u8 flags | (u32 count | u32 length | u8 topic | name)*
+ */
+export function decodeCounts(body: Buffer): { id: ProcessId; flags: number; counts: [Name, number][] } {
+  if (body.length <= ID_BYTES) throw protocolError('truncated subscriber counts');
+  const counts: [Name, number][] = [];
+  for (let at = ID_BYTES + 1; at < body.length; ) {
+    const start = at + COUNT_HEADER_BYTES;
+    const end = start < body.length ? start + body.readUInt32LE(at + 4) : start;
+    if (end === start || end > body.length || body.readUInt8(start) > Topic.shardChannel) {
+      throw protocolError(`malformed subscriber counts at offset ${at}`);
+    }
+    counts.push([body.toString('latin1', start, end), body.readUInt32LE(at)]);
+    at = end;
+  }
+  return { id: body.toString('hex', 0, ID_BYTES), flags: body.readUInt8(ID_BYTES), counts };
+}
+
+/**
+ * Exchanges subscriber counts with the other processes, for `PUBLISH` and `PUBSUB` (rule W8). Replicas are not connected
+ * to each other, so members relay their counts.
+ *
+ * Callers such as socket.io wait for one reply per subscriber, so a count must be neither too low nor too high. A process
+ * that disconnects is therefore dropped immediately. But if only the path to it is lost, as in a promotion, its counts are
+ * *held* until it has reported again. One instance serves all runs of a process.
  */
 export class SubscriberCounts {
-  readonly #network: Pick<Network, 'hasCapacity' | 'send'>;
+  readonly #id: ProcessId;
+  readonly #clock: Clock;
   readonly #subscriber: NativeSubscriber;
   readonly #own = new Map<Name, number>();
+  /** The sums over all other processes. */
+  readonly #totals = new Map<Name, number>();
+  readonly #processes = new Map<ProcessId, Process>();
   readonly #remotes = new Map<MemberId, Remote>();
+  /** The views without a connection, and when each one expires. */
+  readonly #held = new Map<View, number>();
+  #run: Attached | undefined;
+  #returns = false;
 
-  constructor(keyspaces: readonly number[], network: Pick<Network, 'hasCapacity' | 'send'>) {
-    this.#network = network;
+  constructor({ runId, shards }: Pick<WorkerSetup, 'runId' | 'shards'>, clock: Clock) {
+    this.#id = runId;
+    this.#clock = clock;
+    const keyspaces = shards.map(({ keyspace }) => keyspace);
     // If the wake-up socket fails, changes are merely delayed until the next periodic `send`.
     this.#subscriber = wakeUpSocket.subscriber(keyspaces, { ready: () => this.send(), failed: () => {} });
+  }
+
+  /** Starts a run. Only now can the other processes reconnect, so their time starts over. */
+  attach(run: Attached): void {
+    this.#run = run;
+    for (const view of this.#held.keys()) this.#held.set(view, this.#clock.now() + REPORT_MS);
+    this.announceReturn(false);
+  }
+
+  /** Tells the other processes whether this one is about to disconnect only to start its next run. */
+  announceReturn(returns: boolean): void {
+    this.#returns = returns;
+    for (const remote of this.#remotes.values()) enqueue(remote, this.#id, []);
     this.send();
   }
 
-  up({ id, peerKind }: ConnectedPeer): void {
-    this.down(id);
-    const isReplica = peerKind === 'replica';
-    const relayed = isReplica ? this.#replicas().flatMap(({ counts }) => [...counts.keys()]) : [];
-    this.#remotes.set(id, {
-      isReplica,
-      counts: new Map(),
-      unsent: new Set([...this.#own.keys(), ...relayed]),
-    });
+  /** Ends a run. A standby can get the lock before it notices that the `active` process has exited. */
+  detach(active: MemberId | undefined): void {
+    this.#run = undefined;
+    for (const [id, { views }] of this.#remotes) {
+      if (id !== active) for (const view of views.values()) view.returns = true;
+      this.down(id);
+    }
+  }
+
+  /** Waits for a limited time until all peers have reported, including those that `isConnecting` still expects. */
+  async untilReported(isConnecting: () => boolean): Promise<void> {
+    const deadlineMs = this.#clock.now() + REPORT_MS;
+    const hasReported = ({ views }: Remote) => [...views.values()].some(isAuthoritative);
+    const isDone = () => !isConnecting() && [...this.#remotes.values()].every(hasReported);
+    while (this.#run && !isDone() && this.#clock.now() < deadlineMs) await delay(this.#clock, POLL_MS);
+  }
+
+  up(peer: ConnectedPeer): void {
+    this.down(peer.id);
+    const remote: Remote = { peer, views: new Map(), unsent: new Map() };
+    this.#remotes.set(peer.id, remote);
+    for (const { id, views } of this.#processes.values())
+      for (const view of views) if (this.#relays(view, peer)) enqueue(remote, id, view.counts.keys());
+    // Our own counts go last, so that `untilReported` in the peer also waits for the relayed ones.
+    enqueue(remote, this.#id, this.#own.keys());
     this.send();
   }
 
   down(id: MemberId): void {
     const remote = this.#remotes.get(id);
     this.#remotes.delete(id);
-    if (remote !== undefined) this.#changed(remote, remote.counts.keys());
+    for (const view of remote?.views.values() ?? []) this.#end(view);
+    this.send();
   }
 
   received(from: MemberId, body: Buffer): void {
     const remote = this.#remotes.get(from);
-    if (remote === undefined) return;
-    const received = decodeCounts(body);
-    const changed: Name[] = [];
-    for (const [name, counts] of received) {
-      const { own = 0, relayed = 0 } = remote.counts.get(name) ?? {};
-      if (counts.own !== own || counts.relayed !== relayed) changed.push(name);
-      if (counts.own + counts.relayed === 0) remote.counts.delete(name);
-      else remote.counts.set(name, counts);
-    }
-    this.#changed(remote, changed);
-  }
-
-  /** Sends the changed counts. Must also be called periodically, to retry on connections that were full. */
-  send(): void {
-    for (const { topic, name: bytes, count } of this.#subscriber.takeCounts()) {
-      const name = String.fromCharCode(topic) + bytes.toString('latin1');
-      if (count === 0) this.#own.delete(name);
-      else this.#own.set(name, count);
-      for (const { unsent } of this.#remotes.values()) unsent.add(name);
-    }
-    for (const [id, remote] of this.#remotes) {
-      while (remote.unsent.size > 0 && this.#network.hasCapacity(id, 'bulk')) {
-        if (!this.#sendFrame(id, remote)) break;
-      }
-    }
-  }
-
-  close(): void {
-    this.#remotes.clear();
-    wakeUpSocket.close(this.#subscriber);
-  }
-
-  #replicas(except?: Remote): Remote[] {
-    return [...this.#remotes.values()].filter((remote) => remote.isReplica && remote !== except);
-  }
-
-  /**
-   * Recomputes the total subscriber counts of these channels or patterns after the peer `origin` changed its counts.
-   * Replicas are not connected to each other, so one replica's change is also relayed to the others.
-   */
-  #changed(origin: Remote, names: Iterable<Name>): void {
-    const remotes = [...this.#remotes.values()];
-    const receivers = origin.isReplica ? this.#replicas(origin) : [];
-    for (const name of names) {
-      // Every member relays the sum over the same replicas, so take the maximum. Adding the values would count each
-      // subscriber several times.
-      const relayed = Math.max(0, ...remotes.map(({ counts }) => counts.get(name)?.relayed ?? 0));
-      const bytes = Buffer.from(name.slice(1), 'latin1');
-      this.#subscriber.setRemoteCount(name.charCodeAt(0) as Topic, bytes, sumOf(remotes, name) + relayed);
-      for (const { unsent } of receivers) unsent.add(name);
+    const { id, flags, counts } = decodeCounts(body);
+    if (remote === undefined || id === this.#id) return;
+    const view = remote.views.get(id) ?? this.#newView(remote, id, (flags & Flag.own) !== 0);
+    view.returns = (flags & Flag.returns) !== 0;
+    if (flags & Flag.ended) {
+      remote.views.delete(id);
+      this.#end(view);
+    } else {
+      this.#update(view, new Set(counts.map(([name]) => name)), () => {
+        for (const [name, count] of counts) setCount(view.counts, name, count);
+      });
+      if (flags & Flag.complete && !view.isComplete) this.#complete(view);
     }
     this.send();
   }
 
-  /** Returns whether the connection has accepted the frame. */
-  #sendFrame(id: MemberId, remote: Remote): boolean {
-    const names: Name[] = [];
-    let bytes = 0;
-    for (const name of remote.unsent) {
-      names.push(name);
-      bytes += HEADER_BYTES + name.length;
-      if (bytes >= FRAME_BYTES) break;
+  /** Sends the changed counts. Must also be called periodically, to expire held counts and to retry on full connections. */
+  send(): void {
+    if (this.#run === undefined) return;
+    const { network } = this.#run;
+    for (const [view, untilMs] of this.#held) if (this.#clock.now() >= untilMs) this.#lose(view);
+    for (const { topic, name: bytes, count } of this.#subscriber.takeCounts()) {
+      const name = String.fromCharCode(topic) + bytes.toString('latin1');
+      setCount(this.#own, name, count);
+      for (const remote of this.#remotes.values()) enqueue(remote, this.#id, [name]);
     }
-    const others = remote.isReplica ? this.#replicas(remote) : [];
-    const frame = beginFrame(FrameKind.subscribers, noShard, bytes);
-    for (const name of names) {
-      frame.u32(this.#own.get(name) ?? 0).u32(sumOf(others, name));
-      frame.u32(name.length).bytes(Buffer.from(name, 'latin1'));
+    for (const remote of this.#remotes.values()) this.#flush(remote, network);
+  }
+
+  close(): void {
+    wakeUpSocket.close(this.#subscriber);
+  }
+
+  #newView({ peer, views }: Remote, id: ProcessId, isDirect: boolean): View {
+    const process = this.#processes.get(id) ?? { id, views: [], isLost: false };
+    const direct = isDirect ? peer : undefined;
+    const view: View = { process, counts: new Map(), direct, isComplete: false, returns: false };
+    process.views = [...process.views, view];
+    this.#processes.set(id, process);
+    views.set(id, view);
+    return view;
+  }
+
+  #complete(view: View): void {
+    view.process.isLost = false;
+    this.#update(view, namesOf(view.process), () => {
+      view.isComplete = true;
+    });
+    this.#dropHeld(view.process);
+  }
+
+  /** Handles a view that gets no more updates. It is held if it is the last one of a process that should still be running. */
+  #end(view: View): void {
+    const { process } = view;
+    const isLast = process.views.every((other) => other.isComplete === (other === view));
+    if (!view.returns) this.#lose(view);
+    else if (process.isLost || !isLast) this.#drop(view);
+    else
+      this.#update(view, namesOf(process), () => {
+        view.direct = undefined;
+        this.#held.set(view, this.#clock.now() + REPORT_MS);
+      });
+  }
+
+  #lose(view: View): void {
+    view.process.isLost = true;
+    this.#drop(view);
+    this.#dropHeld(view.process);
+  }
+
+  #dropHeld({ views }: Process): void {
+    for (const view of views) if (this.#held.has(view)) this.#drop(view);
+  }
+
+  #drop(view: View): void {
+    const { process } = view;
+    this.#update(view, namesOf(process), () => {
+      process.views = process.views.filter((other) => other !== view);
+      this.#held.delete(view);
+    });
+    if (process.views.length === 0) this.#processes.delete(process.id);
+  }
+
+  /** Makes a change to a view that affects only `names`, updates their totals, and queues them for relaying. */
+  #update(view: View, names: ReadonlySet<Name>, change: () => void): void {
+    const { process } = view;
+    const receivers = () => [...this.#remotes.values()].filter(({ peer }) => this.#relays(view, peer));
+    const formerReceivers = receivers();
+    const before = Array.from(names, (name) => [name, countOf(process.views, name)] as const);
+    change();
+    for (const [name, former] of before) this.#addToTotal(name, countOf(process.views, name) - former);
+    for (const remote of new Set([...formerReceivers, ...receivers()])) enqueue(remote, process.id, names);
+  }
+
+  #addToTotal(name: Name, difference: number): void {
+    if (difference === 0) return;
+    const total = (this.#totals.get(name) ?? 0) + difference;
+    setCount(this.#totals, name, total);
+    this.#subscriber.setRemoteCount(name.charCodeAt(0) as Topic, Buffer.from(name.slice(1), 'latin1'), total);
+  }
+
+  /** Our standbys are relayed to members too, because a restarted member can open before they have redialed it. */
+  #relays(view: View, to: ConnectedPeer): boolean {
+    const { direct } = view;
+    if (direct === to) return false;
+    if (to.peerKind === 'replica') return direct?.peerKind === 'replica' || this.#held.has(view);
+    return direct?.waiting !== undefined && direct.waiting.active === this.#run?.self;
+  }
+
+  #flush({ peer, unsent }: Remote, network: Attached['network']): void {
+    for (const [id, pending] of unsent) {
+      do {
+        if (!network.hasCapacity(peer.id, 'bulk')) return;
+        const names = firstFrameOf(pending);
+        if (!network.send(peer.id, 'bulk', this.#encode(id, peer, names, names.length === pending.size)))
+          return;
+        for (const name of names) pending.delete(name);
+      } while (pending.size > 0);
+      unsent.delete(id);
     }
-    if (!this.#network.send(id, 'bulk', endFrame(frame))) return false;
-    for (const name of names) remote.unsent.delete(name);
-    return true;
+  }
+
+  #encode(id: ProcessId, to: ConnectedPeer, names: readonly Name[], isLast: boolean): Uint8Array {
+    const complete = isLast ? Flag.complete : 0;
+    if (id === this.#id) {
+      const flags = Flag.own | complete | (this.#returns ? Flag.returns : 0);
+      return encodeCounts(id, flags, names, (name) => this.#own.get(name) ?? 0);
+    }
+    const { views = [], isLost = true } = this.#processes.get(id) ?? {};
+    const relayed = views.filter((view) => this.#relays(view, to));
+    if (relayed.length === 0) return encodeCounts(id, Flag.ended | (isLost ? 0 : Flag.returns), [], () => 0);
+    const flags = Flag.returns | (relayed.some(({ isComplete }) => isComplete) ? complete : 0);
+    return encodeCounts(id, flags, names, (name) => countOf(relayed, name));
   }
 }
 
-function sumOf(remotes: readonly Remote[], name: Name): number {
-  return remotes.reduce((sum, { counts }) => sum + (counts.get(name)?.own ?? 0), 0);
+function encodeCounts(id: ProcessId, flags: number, names: readonly Name[], count: (name: Name) => number) {
+  const bytes = names.reduce((sum, name) => sum + COUNT_HEADER_BYTES + name.length, ID_BYTES + 1);
+  const frame = beginFrame(FrameKind.subscribers, noShard, bytes);
+  frame.bytes(Buffer.from(id, 'hex')).u8(flags);
+  for (const name of names) frame.u32(count(name)).u32(name.length).bytes(Buffer.from(name, 'latin1'));
+  return endFrame(frame);
+}
+
+function firstFrameOf(pending: Iterable<Name>): Name[] {
+  const names: Name[] = [];
+  let bytes = 0;
+  for (const name of pending) {
+    names.push(name);
+    bytes += COUNT_HEADER_BYTES + name.length;
+    if (bytes >= FRAME_BYTES) break;
+  }
+  return names;
+}
+
+function enqueue({ unsent }: Remote, id: ProcessId, names: Iterable<Name>): void {
+  const pending = unsent.get(id) ?? new Set();
+  for (const name of names) pending.add(name);
+  unsent.set(id, pending);
+}
+
+const isAuthoritative = ({ direct, isComplete }: View): boolean => direct !== undefined && isComplete;
+
+/** Without the process's own report, the highest count wins, because a view may still be filling. */
+function countOf(views: readonly View[], name: Name): number {
+  const own = views.findLast(isAuthoritative);
+  return Math.max(0, ...(own ? [own] : views).map(({ counts }) => counts.get(name) ?? 0));
+}
+
+function namesOf({ views }: Process): Set<Name> {
+  return new Set(views.flatMap(({ counts }) => [...counts.keys()]));
+}
+
+function setCount(counts: Map<Name, number>, name: Name, count: number): void {
+  if (count === 0) counts.delete(name);
+  else counts.set(name, count);
 }

@@ -53,7 +53,7 @@ export const FrameKind = {
   /** Requests a change of the members from the leader of shard 0. */
   memberRequest: 24,
   memberReply: 25,
-  /** The numbers of the sender's subscribers. */
+  /** The subscriber counts of the sender, or of a process that it relays. */
   subscribers: 26,
   /** Like `propose`, from a process that lacks the shard and needs the outcomes in frames. */
   nonHostPropose: 27,

@@ -56,25 +56,6 @@ describe('without peers', () => {
     expect(await (await workers.start()).ask('digest')).toBe(digest);
   });
 
-  test('subscriber counts are right in every process after a promotion', async () => {
-    await using workers = new Workers({});
-    for (const worker of await workers.startTogether(4)) {
-      await worker.ask('openFeed', 'news', 'subscribe', 'news');
-      await worker.ask('openFeed', 'own', 'subscribe', `own:${worker.pid}`);
-    }
-    for (const how of ['kill', 'close'] as const) {
-      await workers.end(await workers.withLock(), how);
-      await (await workers.withLock()).ask('call', 'SET', 'promoted', how);
-      const running = [...workers.running];
-      for (const worker of running) {
-        await expect.poll(() => worker.ask('call', 'PUBLISH', 'news', how), SOON).toBe(running.length);
-        await expect
-          .poll(() => worker.ask('call', 'PUBSUB', 'CHANNELS', 'own:*'), SOON)
-          .toHaveLength(running.length);
-      }
-    }
-  });
-
   test('blocked calls, subscriptions, feeds and locks continue, and no snapshot is read', async () => {
     await using workers = new Workers({ snapshotLogBytes: 64 * 1024 });
     const first = await workers.start();

@@ -107,12 +107,12 @@ test('messages and changes continue when the leader stops', async () => {
 
 test('malformed numbers of subscribers are a protocol error', () => {
   const bytes = fc.array(fc.oneof({ arbitrary: fc.constant(0), weight: 4 }, fc.nat(4), fc.nat(255)), {
-    maxLength: 40,
+    maxLength: 60,
     size: 'max',
   });
   const check = (body: number[]) => {
     try {
-      for (const name of decodeCounts(Buffer.from(body)).keys()) expect(name.charCodeAt(0)).toBeLessThan(3);
+      for (const [name] of decodeCounts(Buffer.from(body)).counts) expect(name.charCodeAt(0)).toBeLessThan(3);
     } catch (error) {
       expect(error).toMatchObject({ code: 'PROTOCOL' });
     }

@@ -114,8 +114,8 @@ const CODECS: Partial<Record<Kind, Codec>> = {
     decode: snapshots.decodeSnapshotAck,
   },
   subscribers: {
-    samples: withBody('03000000 04000000 02000000 01 2a'),
-    decode: (body) => [...decodeCounts(body)],
+    samples: withBody('000102030405060708090a0b0c0d0e0f 03 04000000 02000000 01 2a'),
+    decode: decodeCounts,
   },
   accessHints: {
     samples: () => HINT_TYPES.map((type) => encodeHints(SHARD, { type, cursor: 2, next: 3, hints: data })),
