@@ -281,6 +281,8 @@ export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'statefu
   readonly awaitsSuccessor: boolean;
   /** Whether the store has a log. */
   readonly replicated: boolean;
+  /** See {@link isOneMachine}. */
+  readonly isOneMachine: boolean;
   readonly readLeases: boolean;
   readonly tls: TlsSource | undefined;
   /** What connections use in place of `secret`. {@link withSecretKeys} adds it. */
@@ -370,6 +372,7 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
     isUnnamed: values.name === undefined,
     peers: peers.length === 0 ? [self] : peers,
     replicated,
+    isOneMachine: isOneMachine(values),
     listen,
     tls: checkSecurity(values, replicated ? listen : undefined),
     givenTimers: Object.fromEntries(Object.entries(options.timers ?? {}).filter(([, ms]) => isSet(ms))),
@@ -498,4 +501,13 @@ function checkTimers({ heartbeatMs, leaseMs, electionTimeoutMs }: Timers): void 
 function checkArchiveApart(dir: string | undefined, archive: string | undefined): void {
   if (dir !== undefined && archive !== undefined && join(archive, sep).startsWith(join(dir, sep)))
     throw new TypeError('backup.archive must be outside of dir, or it would be lost together with it');
+}
+
+/** @internal Whether a store has a `dir` and can have no peers, so that its user knows only of an active process and standbys. */
+export function isOneMachine({
+  dir,
+  peers,
+  listen,
+}: Partial<Record<'dir' | 'peers' | 'listen', unknown>>): boolean {
+  return dir !== undefined && peers === undefined && listen === undefined;
 }

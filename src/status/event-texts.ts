@@ -6,6 +6,14 @@ import type { PeerStatus } from './status.js';
 
 const namesOf = (peers: readonly PeerStatus[]): string => peers.map(({ name }) => name).join(', ') || 'none';
 
+function restoreText(subject: string, detail: StoreEvents['restore'][0]): string {
+  const { isDone, doneBytes, totalBytes, lastEntryAt, skippedTimeline } = detail;
+  const state = isDone
+    ? `was restored from the archive${lastEntryAt ? `, up to ${lastEntryAt}` : ''}`
+    : `is being restored from the archive (${doneBytes} of ${totalBytes} bytes)`;
+  return `${subject} ${state}${skippedTimeline ? `, without the incomplete timeline ${skippedTimeline}` : ''}`;
+}
+
 const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) => string } = {
   leader: ({ shard, leader, term }) =>
     leader === undefined ? `Shard ${shard} has no leader` : `${leader} leads shard ${shard} in term ${term}`,
@@ -57,12 +65,7 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
   backup: ({ archive: to }) => `Uploads to ${to} are working`,
   backupFailed: ({ message }) => `Uploads to the archive are failing: ${message}`,
   emptyArchive: ({ message }) => message,
-  restore: ({ shard, isDone, doneBytes, totalBytes, lastEntryAt, skippedTimeline }) => {
-    const state = isDone
-      ? `was restored from the archive${lastEntryAt ? `, up to ${lastEntryAt}` : ''}`
-      : `is being restored from the archive (${doneBytes} of ${totalBytes} bytes)`;
-    return `Shard ${shard} ${state}${skippedTimeline ? `, without the incomplete timeline ${skippedTimeline}` : ''}`;
-  },
+  restore: (detail) => restoreText(`Shard ${detail.shard}`, detail),
   snapshotFailed: ({ shard, code, message }) =>
     code === 'CORRUPT'
       ? `A file of shard ${shard} cannot be read: ${message}`
@@ -73,6 +76,49 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
   clientDropped: ({ client, message }) => `The client ${client} was dropped: ${message}`,
   fault: ({ message }) => `The store has failed: ${message}`,
 };
+
+/**
+ * The log of a store on one machine, whose user knows only of an active process and standbys. `undefined` omits a line: the
+ * elections of a sole voter are a formality, and all shards change hands together. `store` is the active process's name.
+ */
+const ON_ONE_MACHINE: {
+  readonly [E in keyof StoreEvents]?: (detail: StoreEvents[E][0], store: string) => string | undefined;
+} = {
+  leader: () => undefined,
+  role: ({ shard, role }) =>
+    shard === 0 && role === 'leader' ? 'This process is active, and writes the data directory' : undefined,
+  failover: ({ shard, unavailableMs, isPlanned }) =>
+    shard === 0
+      ? `A new active process took over after ${Math.round(unavailableMs)} ms${isPlanned ? ', in a planned handover' : ''}`
+      : undefined,
+  quorum: ({ isLost }) =>
+    isLost
+      ? 'No active process is responding, so writes have to wait'
+      : 'An active process is responding again',
+  peer: ({ name, isConnected, isPlanned }, store) => {
+    const other = name === store ? 'the active process' : `the standby ${name}`;
+    if (isConnected) return `Connected to ${other}`;
+    return isPlanned ? `Disconnected from ${other}, as planned` : `Lost the connection to ${other}`;
+  },
+  directory: ({ hasLock }) =>
+    hasLock ? TEXTS.directory({ hasLock }) : 'Another process is the active process',
+  waiting: ({ reason }) => `The store is waiting: ${reason}`,
+  restore: (detail) => restoreText(detail.shard === 0 ? 'The data' : 'More data', detail),
+};
+
+/** Returns the message for the logger, or undefined if the event is not logged. */
+export function logLineOf<E extends keyof StoreEvents>(
+  { store, event, detail }: { store: string; event: E; detail: StoreEvents[E][0] },
+  isOneMachine: boolean,
+): string | undefined {
+  const reword = isOneMachine ? ON_ONE_MACHINE[event] : undefined;
+  const code = 'code' in detail ? ` (${detail.code})` : '';
+  const text = reword ? reword(detail, store) : `${event}${code}: ${describeEvent(event, detail)}`;
+  return text && `holdfast: ${text}`;
+}
+
+/** Whether the log has its own sentence for this event on one machine. */
+export const isRewordedOnOneMachine = (event: string): boolean => event in ON_ONE_MACHINE;
 
 /** Describes an event. Other processes choose parts of some sentences, which can be long or contain control characters. */
 export function describeEvent<E extends keyof StoreEvents>(event: E, detail: StoreEvents[E][0]): string {

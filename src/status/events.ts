@@ -7,7 +7,8 @@ import type { CertificateStatus, PeerStatus } from './status.js';
 
 /**
  * Logs store events, with pino's signature. `fields` holds `store`, `event` and the event details, and `message` describes
- * the event in one line. `console` receives only the store name and the message.
+ * the event in one line. `console` receives only the store name and the message. A store with `dir` and no peers logs
+ * no `leader` events, and one `role` and `failover` event per change of the active process.
  */
 export type Logger = Record<
   'info' | 'warn' | 'error',

@@ -10,7 +10,7 @@ import type { MemberId } from '../raft/types.js';
 import { withDeadNodeAdvice, withNewPodAdvice } from './kubernetes.js';
 import { type AwaitedShard, diagnoseAwaitedShards, RECOVER_A_SHARD } from './partial.js';
 import { capitalized, lacksMajority, missingMembers, namesOf } from './peers.js';
-import { type Work, workText } from './progress.js';
+import { STEPS, type Work, withAmount, workText } from './progress.js';
 import type { PeerStatus } from './status.js';
 
 /** What is wrong, and what to do next. Both begin in lower case, and have no period at their end. */
@@ -44,6 +44,7 @@ export interface Opening {
   /** The option `copies`. */
   readonly copies?: number | undefined;
   readonly hasDirectory: boolean;
+  readonly isOneMachine?: boolean;
   /** Whether another process has the lock of its directory. */
   readonly isStandby?: boolean;
   readonly hasArchive?: boolean;
@@ -60,10 +61,14 @@ export interface Opening {
 }
 
 const GUIDE = 'see "Recover from a survivor" in docs/operations/recovery.md';
+const KEEP_WAITING = 'the start continues as long as this makes progress';
 
 /** Returns a few sentences without a period at their end. */
 export function reasonOfWaiting(opening: Opening): string {
   const { peers, refusal, lost } = opening;
+  // A directory that is opened without `peers` can still belong to a cluster.
+  const isAlone = opening.isOneMachine && peers.filter(({ isMember }) => isMember).length <= 1;
+  if (isAlone && !refusal && !lost) return `${waitOnOneMachine(opening)}. ${capitalized(KEEP_WAITING)}`;
   const [reason, step] = diagnose(opening);
   const work = opening.work && workText(opening.work);
   // A refusal by a stranger does not concern this process, so only that of a missing member comes first.
@@ -80,6 +85,15 @@ export function reasonOfWaiting(opening: Opening): string {
     step,
   ].filter((sentence) => sentence !== undefined);
   return sentences.map((text, at) => (at === 0 ? text : capitalized(text))).join('. ');
+}
+
+function waitOnOneMachine({ work, isStandby }: Opening): string {
+  if (work === undefined)
+    return isStandby ? 'this standby needs the active process to be ready' : 'this process is starting';
+  return withAmount(
+    `${work.peer === undefined ? 'this' : 'the active'} process is ${STEPS[work.step].text}`,
+    work,
+  );
 }
 
 function diagnose(opening: Opening): Diagnosis {
@@ -119,7 +133,7 @@ function diagnose(opening: Opening): Diagnosis {
 }
 
 function diagnoseWork(work: Work): Diagnosis {
-  return [workText(work), 'the start continues as long as this makes progress'];
+  return [workText(work), KEEP_WAITING];
 }
 
 /** No connected process knows the voters of a cluster. */

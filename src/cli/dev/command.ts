@@ -60,7 +60,7 @@ function devStore(options: OpenOptions, dir: string, flags: DevOptions): LifeCyc
       const { storedToken } = await import('../../console/token.js');
       page = await startConsole(health, flags, { token: await storedToken(dir), writable: true });
       // The elections of a single store are of no interest, but a full disk is.
-      const logger = { ...loggerOf(printingLog(false)), info() {} };
+      const logger = { ...loggerOf(printingLog(false), true), info() {} };
       const resp = { ...options.resp, port: flags.respPort };
       return openWithProgress({ ...options, ...ending, dir, resp, health, logger });
     },

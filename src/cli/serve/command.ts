@@ -2,7 +2,7 @@ import { formatAddress } from '../../net/address.js';
 import { hasNames } from '../../options/discovery.js';
 import { checkSpelling, optionsWithSecrets, withoutUnusedParts } from '../../options/environment.js';
 import type { Flag } from '../../options/flags.js';
-import { checkOpenOptions, type OpenOptions, withKeptName } from '../../options/open.js';
+import { checkOpenOptions, isOneMachine, type OpenOptions, withKeptName } from '../../options/open.js';
 import { expandStatefulSet } from '../../options/stateful-set.js';
 import { DEFAULT_NAME, OPTIONS } from '../../options/table.js';
 import type { Health } from '../../status/health.js';
@@ -32,7 +32,15 @@ export async function serveCommand(
   await runStore({
     async open(ending) {
       const http = await monitoring.listen();
-      log('opening', { name, address, dir, shards, http, pid: process.pid });
+      const showsShards = monitoringOptions.json || !isOneMachine(options) || shards > 1;
+      log('opening', {
+        name,
+        address,
+        dir,
+        shards: showsShards ? shards : undefined,
+        http,
+        pid: process.pid,
+      });
       await monitoring.openConsole(dir);
       const on = { ...ending.on, directory: explainClosedPort(options, monitoring.health) };
       return monitoring.open({ ...options, ...ending, on });

@@ -1,35 +1,39 @@
 /** The log of `holdfast serve`. */
 
 import { printableJson } from '../../base/printable.js';
+import { isRewordedOnOneMachine } from '../../status/event-texts.js';
 import type { Logger } from '../../status/events.js';
 import type { PeerStatus } from '../../status/status.js';
 import { printLine } from '../common/output.js';
 
 /** The details of an event. */
 export type Fields = Readonly<Record<string, unknown>>;
-/** Reports an event. The default level is `info`. */
-export type Log = (event: string, fields: Fields, level?: keyof Logger) => void;
+/** Reports an event. The default level is `info`. Except in JSON, a `sentence` is printed instead of the fields. */
+export type Log = (event: string, fields: Fields, level?: keyof Logger, sentence?: string) => void;
 
 /** Returns a log that prints a line for each event. */
 export function printingLog(json: boolean): Log {
-  return (event, fields, level = 'info') => {
+  return (event, fields, level = 'info', sentence = undefined) => {
     const time = new Date().toISOString();
     printLine(
-      json ? printableJson({ time, level, event, ...fields }) : `${time} ${eventText(event, fields)}`,
+      json
+        ? printableJson({ time, level, event, ...fields })
+        : `${time} ${sentence ?? eventText(event, fields)}`,
     );
   };
 }
 
 /** Returns the option `logger` that passes all events of a store to `log`. */
-export function loggerOf(log: Log): Logger {
+export function loggerOf(log: Log, isOneMachine: boolean): Logger {
   const at =
     (level: keyof Logger) =>
-    ({ store: _, event, ...fields }: Fields): void => {
+    ({ store: _, event, ...fields }: Fields, line: string): void => {
       // A missing value, such as the leader, is a fact that the line has to show. But a move
       // that only adds or drops a copy has one end, and `from=none` would read like the name of a member.
       const absent = event === 'move' ? undefined : null;
       const shown = Object.entries(fields).map(([name, value]) => [name, value ?? absent]);
-      log(String(event), Object.fromEntries(shown), level);
+      const sentence = isOneMachine && isRewordedOnOneMachine(String(event)) ? line : undefined;
+      log(String(event), Object.fromEntries(shown), level, sentence);
     };
   return { info: at('info'), warn: at('warn'), error: at('error') };
 }

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { HoldfastError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { formatAddress } from '../../net/address.js';
-import type { OpenOptions } from '../../options/open.js';
+import { isOneMachine, type OpenOptions } from '../../options/open.js';
 import { Health } from '../../status/health.js';
 import type { Store } from '../../store/store.js';
 import { UsageError } from '../common/failure.js';
@@ -74,7 +74,11 @@ export class Monitoring {
   /** Opens the store. A start that fails is reported as a fault. */
   async open(options: OpenOptions): Promise<Store> {
     try {
-      const store = await openWithProgress({ ...options, logger: loggerOf(this.log), health: this.health });
+      const store = await openWithProgress({
+        ...options,
+        logger: loggerOf(this.log, isOneMachine(options)),
+        health: this.health,
+      });
       await this.#console.checkUser(store.health);
       return store;
     } catch (error) {

@@ -208,7 +208,7 @@ export class Opening {
     }
     // Until a worker has reported, nothing is known about the directory or the other peers.
     if (this.peer.peers.length === 0 && this.#attempt.lost === undefined)
-      return 'this peer has not finished starting. If its machine is slow, raise openTimeoutMs';
+      return 'this process has not finished starting. If its machine is slow, raise openTimeoutMs';
     const wait = this.#listWait;
     return reasonOfWaiting({
       listWait: wait && {
@@ -225,6 +225,7 @@ export class Opening {
       awaited: this.awaited,
       copies: this.#options.copies,
       hasDirectory: this.#options.dir !== undefined,
+      isOneMachine: this.#options.isOneMachine,
       isStandby: this.peer.isStandby,
       refusal: this.#refusal,
       lost: this.#attempt.lost,

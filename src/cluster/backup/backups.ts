@@ -120,7 +120,7 @@ export class Backups {
     const ownership = new Ownership({
       ...shared,
       shards: () => this.uploads,
-      onEmpty: () => this.#warnOfEmpty('the cluster begins a new archive there. If you expected backups'),
+      onEmpty: () => this.#warnOfEmpty('the store begins a new archive there. If you expected backups'),
     });
     if (peerKind === 'member') this.#ownership = ownership;
     this.#check = new BootstrapCheck({ ...shared, ownership, fail: (...args) => this.#fail(...args) });
@@ -202,7 +202,7 @@ export class Backups {
     this.#peers.self = self;
     const isInitialMember = !restarted && members.some(({ id }) => id === self);
     if (isInitialMember && origin !== undefined && origin.restored === undefined)
-      this.#warnOfEmpty('the cluster starts without data. If this is not its first start');
+      this.#warnOfEmpty('the store starts without data. If this is not its first start');
   }
 
   /**

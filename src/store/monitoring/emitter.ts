@@ -6,7 +6,7 @@ import { HoldfastError } from '../../base/errors.js';
 import { printable } from '../../base/printable.js';
 import { native } from '../../native/addon.js';
 import type { StoreListeners } from '../../options/open.js';
-import { describeEvent } from '../../status/event-texts.js';
+import { logLineOf } from '../../status/event-texts.js';
 import { EVENTS, type Logger, type StoreEvents } from '../../status/events.js';
 
 /** A message on the `holdfast:event` diagnostics channel. `detail` is the event's listener argument. */
@@ -34,11 +34,20 @@ export class StoreEmitter extends EventEmitter<StoreEvents> {
   readonly #context = new AsyncResource('holdfast.Store');
   readonly #store: string;
   readonly #logger: Logger | undefined;
+  readonly #isOneMachine: boolean;
 
-  constructor(store: string, { on, logger }: { on: StoreListeners; logger: Logger | undefined }) {
+  constructor(
+    store: string,
+    {
+      on,
+      logger,
+      isOneMachine = false,
+    }: { on: StoreListeners; logger: Logger | undefined; isOneMachine?: boolean },
+  ) {
     super();
     this.#store = store;
     this.#logger = logger;
+    this.#isOneMachine = isOneMachine;
     for (const [event, listener] of Object.entries(on)) (this as EventEmitter).on(event, listener);
   }
 
@@ -50,7 +59,7 @@ export class StoreEmitter extends EventEmitter<StoreEvents> {
   #emit(event: unknown, args: unknown[]): boolean {
     const message = { store: this.#store, event, detail: args[0] } as EventMessage;
     this.counts[message.event]++;
-    this.recent.push({ ...message, atMs: native.wallMs(), level: levelOf(message) });
+    this.recent.push({ ...message, atMs: native.wallMs(), level: levelOf(message, this.#isOneMachine) });
     if (this.recent.length > RECENT_EVENTS_MAX) this.recent.shift();
     diagnostics.publish(message);
     if (this.#logger === undefined && this.listenerCount(message.event) === 0) warnOf(message);
@@ -63,9 +72,10 @@ export class StoreEmitter extends EventEmitter<StoreEvents> {
     const logger = this.#logger;
     if (logger === undefined) return;
     const { store, event, detail } = message;
-    const level = levelOf(message);
-    const code = 'code' in detail ? ` (${detail.code})` : '';
-    const line = printable(`holdfast: ${event}${code}: ${describeEvent(event, detail)}`);
+    const level = levelOf(message, this.#isOneMachine);
+    const text = logLineOf(message, this.#isOneMachine);
+    if (text === undefined) return;
+    const line = printable(text);
     const fields = detail instanceof HoldfastError ? { code: detail.code, message: detail.message } : detail;
     // A console would print each field on its own line.
     if (logger instanceof Console) logger[level](`[${store}] ${line}`);
@@ -81,7 +91,7 @@ function warnOf({ event, detail }: EventMessage): void {
   if (event === 'scriptStopped') process.emitWarning(detail.message, { code: 'HOLDFAST_SCRIPT_STOPPED' });
 }
 
-function levelOf({ event, detail }: EventMessage): keyof Logger {
+function levelOf({ event, detail }: EventMessage, isOneMachine: boolean): keyof Logger {
   if (event === 'fault' || (event === 'disk' && detail.isFull)) return 'error';
   if ((event === 'quorum' || event === 'shardQuorum') && detail.isLost) return 'error';
   if ('isPlanned' in detail) return detail.isPlanned ? 'info' : 'warn';
@@ -89,6 +99,8 @@ function levelOf({ event, detail }: EventMessage): keyof Logger {
   if (event === 'voters') return detail.voters.length * 2 > detail.members.length ? 'info' : 'warn';
   if (event === 'rollCall' || event === 'unlisted' || event === 'listFailed' || event === 'emptyArchive')
     return 'warn';
-  if (event === 'optionsDiffer' || event === 'unsafeClose' || event === 'waiting') return 'warn';
+  // Without peers to wait for, a long start usually means a lot of data. If it is stuck, `open()` rejects.
+  if (event === 'waiting') return isOneMachine ? 'info' : 'warn';
+  if (event === 'optionsDiffer' || event === 'unsafeClose') return 'warn';
   return 'code' in detail || event === 'slowEntry' || event === 'tooFewMembers' ? 'warn' : 'info';
 }

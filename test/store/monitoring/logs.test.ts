@@ -3,8 +3,11 @@ import { Console } from 'node:console';
 import { PassThrough } from 'node:stream';
 import { open } from 'holdfast';
 import { expect, test } from 'vitest';
+import { reasonOfWaiting } from '../../../dist/status/opening.js';
+import { StoreEmitter } from '../../../dist/store/monitoring/emitter.js';
+import { printed, startInTest } from '../../cli/run-cli.js';
 import { SOON, Workers } from '../../cluster/sharing/workers.js';
-import { TestCluster } from '../../support/cluster.js';
+import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
 
 test('a rolling restart logs no warning, and neither does a transfer, but a sole remaining voter does', {
   timeout: 60_000,
@@ -50,6 +53,61 @@ test.each([
     expect((await store.metrics()).cluster?.shards[0]?.unplannedFailovers).toBe(how === 'kill' ? 1 : 0);
     const output = streams[stream].read();
     expect(output).toMatch(/^(\[main\] holdfast: .*\n)+$/);
-    expect(output).toMatch(/peer: main \w+ disconnected.*failover: main became the leader/s);
+    expect(output).toMatch(
+      /(Disconnected from|Lost the connection to) the active process.*A new active process took over/s,
+    );
   },
 );
+
+const CLUSTER_WORDS = /\b(candidate|cluster|follower|lead(er|s)|peer|quorum|shard|term|voter)s?\b/i;
+
+test('on one machine, a deploy and a kill are logged in terms of the active process and standbys', {
+  timeout: 60_000,
+}, async () => {
+  using root = temporaryDirectory();
+  using archive = temporaryDirectory();
+  const serve = async (...more: string[]) => {
+    const flags = ['--dir', 'data', '--resp-port', '0', '--backup-archive', archive.path, ...more];
+    const running = startInTest(['serve', ...flags], {}, root.path);
+    await printed(running, /ready( name|")/);
+    return running;
+  };
+  const [first, second] = [await serve(), await serve('--json')];
+  first.child.kill('SIGTERM');
+  await printed(second, /"failover"/);
+  const third = await serve();
+  second.child.kill('SIGTERM');
+  await printed(third, /A new active process took over after \d+ ms, in a planned handover/);
+  const fourth = await serve();
+  third.child.kill('SIGKILL');
+  await printed(fourth, /Lost the connection to the active process.*took over/s);
+
+  expect(first.stdout()).toMatch(/This process is active.*Connected to the standby main-\d+/s);
+  for (const { stdout } of [first, third, fourth]) expect(stdout()).not.toMatch(CLUSTER_WORDS);
+  expect(second.stdout()).toContain('"event":"failover","shard":0,"leader":"main"');
+  // `quorum` only shows that this machine is slow.
+  expect(second.stdout()).not.toMatch(/"level":"(warn|error)","event":"(?!quorum)/);
+});
+
+test('a long load on one machine is not a warning', () => {
+  const lines: string[] = [];
+  const at = (level: string) => (_: object, line: string) => lines.push(`${level} ${line}`);
+  const logger = { info: at('info'), warn: at('warn'), error: at('error') };
+  const events = new StoreEmitter('main', { on: {}, logger, isOneMachine: true });
+  const reason = reasonOfWaiting({
+    ...{
+      name: 'main',
+      id: 1,
+      peers: [],
+      hasLeaders: false,
+      hasData: false,
+      refusal: undefined,
+      lost: undefined,
+    },
+    hasDirectory: true,
+    isOneMachine: true,
+    work: { step: 'load', peer: 'main', shard: 0, done: 2, total: 5 },
+  });
+  events.emit('waiting', { missing: [], reason });
+  expect(lines.join('\n')).toMatch(/^info .*: the active process is loading the snapshot \(40 %\)/);
+});
