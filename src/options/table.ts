@@ -563,7 +563,7 @@ export const OPTIONS = {
     stores: ALL_STORES,
     scope: 'process',
     flag: false,
-    help: 'logs every event; accepts `console` or a pino logger',
+    help: 'logs events; accepts `console` or a pino logger',
     details: 'See [Logs](../operations/monitoring.md#logs)',
   },
   health: {
