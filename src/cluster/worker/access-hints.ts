@@ -30,11 +30,14 @@ export class AccessHints {
   readonly #changes = new Waiters();
   #copiedBytes = 0;
   #ticksWithoutPage = 0;
+  /** Whether the running processes have had time to connect. Until then, a leader keeps looking for a source. */
+  #hasMetOthers: boolean;
   #isClosed = false;
 
-  constructor(shards: WorkerSetup['shards'], network: HintNetwork) {
+  constructor(shards: WorkerSetup['shards'], network: HintNetwork, hasJoined: boolean) {
     this.#keyspaces = new Map(shards.map(({ shard, keyspace }) => [shard, keyspace]));
     this.#network = network;
+    this.#hasMetOthers = hasJoined;
   }
 
   /** The progress of the copies, which a pending `open()` waits for (rule S7). */
@@ -56,10 +59,11 @@ export class AccessHints {
   }
 
   /** Resolves once this process has the access times of its shards. A deploy may make it the leader right afterwards. */
-  async copied(statuses: readonly DriverStatus[]): Promise<void> {
+  async copied(statuses: () => readonly DriverStatus[]): Promise<void> {
     if (this.#isClosed) return;
+    this.#hasMetOthers = true;
     this.#ticksWithoutPage = 0;
-    this.tick(statuses);
+    this.tick(statuses());
     await this.#changes.until(() => this.#copying.size === 0 || this.#ticksWithoutPage > STALLED_TICKS);
   }
 
@@ -109,12 +113,15 @@ export class AccessHints {
     const followers = matches.map(([id]) => id).filter((id) => connected.has(id));
     if (followers.length > 0)
       this.#send(followers, shard, { type: 'poll', hints: native.takeAccessHints(keyspace) });
-    // A restarted peer can be elected before it has the access times. After a cold start, no process has any.
-    const sources = followers.filter((id) => connected.get(id)?.report?.hasJoined);
+    // A new process can be elected before it has the access times. After a cold start, no process has any.
+    const sources = followers.filter((id) => {
+      const report = connected.get(id)?.report;
+      return report === undefined || report.hasJoined;
+    });
     const source = sources[this.#ticksWithoutPage % sources.length];
-    if (source === undefined || this.#ticksWithoutPage > STALLED_TICKS)
-      native.setAccessCursor(keyspace, null);
-    else this.#requestPage(source, shard, keyspace);
+    if (source !== undefined && this.#ticksWithoutPage <= STALLED_TICKS)
+      this.#requestPage(source, shard, keyspace);
+    else if (this.#hasMetOthers) native.setAccessCursor(keyspace, null);
   }
 
   #requestPage(source: MemberId, shard: ShardId, keyspace: number): void {

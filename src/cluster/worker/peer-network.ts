@@ -84,7 +84,7 @@ export class PeerNetwork implements Network {
       active: () => this.sockets.active,
       answer: run.lasting.answerSibling,
     });
-    this.hints = new AccessHints(setup.shards, this);
+    this.hints = new AccessHints(setup.shards, this, run.lasting.hasJoined);
     this.sockets = new Sockets(this);
   }
 

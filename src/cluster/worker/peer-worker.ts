@@ -144,13 +144,13 @@ export class PeerWorker {
 
   async joined(standbys: number): Promise<void> {
     this.run.identity?.caughtUp();
-    const hintsCopied = this.run.network.hints.copied(this.run.worker.status());
-    await Promise.all([joined(this.#lifeCycle), this.#archiveLoaded, hintsCopied]);
+    await Promise.all([joined(this.#lifeCycle), this.#archiveLoaded]);
     await this.#lasting.subscribers.untilReported(() => {
       const { roster } = this.run.network;
       const connected = roster.processes?.filter(({ hasLock }) => !hasLock) ?? [];
       return connected.length < standbys || roster.list().some((peer) => peer.isReachedByOthers);
     });
+    await this.run.network.hints.copied(() => this.run.worker.status());
     this.#lasting.hasJoined = true;
     // In the standbys of this directory, `open()` waits for this report.
     this.run.network.changed();

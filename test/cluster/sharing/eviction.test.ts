@@ -66,6 +66,19 @@ test('a new process knows the earlier reads as soon as it has opened', async () 
   await expectHotKeysToSurvive(successor);
 });
 
+test('a new process that gets the lock ahead of a standby copies its reads', async () => {
+  await using workers = new Workers(LRU);
+  const [active, standby, fresh] = [await workers.start(), await workers.start(), workers.spawn()];
+  await fill(active);
+  await readUntilKnown(standby, [standby]);
+  standby.signal('SIGSTOP');
+  await workers.end(active, 'kill');
+  fresh.onRecord = (line) =>
+    void (String(line).startsWith('role') && setTimeout(() => standby.signal('SIGCONT'), 600));
+  await fresh.ask('open', { ...LRU, dir: workers.dir }, { sendsLog: true });
+  await expectHotKeysToSurvive(fresh);
+});
+
 test('a process that joins an idle store has the present time, not that of the last entry', async () => {
   await using workers = new Workers();
   const active = await workers.start();

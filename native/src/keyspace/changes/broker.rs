@@ -154,8 +154,8 @@ impl Table {
         }
     }
 
-    /// A promotion replaces the reporter, while the subscriptions continue. The new reporter has not sent any local
-    /// count yet, and would never retract the remote counts that its predecessor has set.
+    /// A new reporter has not sent any local count yet, and would never retract the remote counts that a
+    /// predecessor has set.
     fn replace_reporter(&mut self, reporter: &Arc<Inbox>) {
         self.reporter = Some(reporter.clone());
         for topic in Topic::ALL.into_iter().filter(|topic| topic.has_messages()) {
