@@ -1,4 +1,4 @@
-# Builds the package from source, for code that is not on npm. In the repository root, run:
+# Builds the package from source, for unreleased code. In the repository root, run:
 #   docker build -f deploy/docker/tarball.Dockerfile --output DIRECTORY .
 # An addon built on the host may be for another system, or need a newer glibc than the images have.
 FROM rust:1.95-bookworm AS rust

@@ -2,7 +2,8 @@
 FROM node:22-bookworm-slim AS dependencies
 # A version on npm, or a tarball in this directory.
 ARG PACKAGE=./holdfast-0.1.0.tgz
-WORKDIR /app
+# The lock file links to ../.., which npm can only remove if this directory is deep enough.
+WORKDIR /build/examples/service
 COPY .npmrc package*.json *.tgz ./
 # The package replaces the link to the checkout. Other dependencies keep their locked versions.
 # The AWS SDK is needed only for an S3 archive.
@@ -11,7 +12,7 @@ RUN npm uninstall holdfast && npm install "$PACKAGE" @aws-sdk/client-s3@3 && rm 
 FROM node:22-bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
 WORKDIR /app
-COPY --from=dependencies /app .
+COPY --from=dependencies /build/examples/service .
 COPY *.js ./
 USER 1000:1000
 # Extend PATH so that `holdfast status` works in the container.

@@ -12,13 +12,15 @@ const FROM_SOURCE = /^## Build from source\n.*?(?=^## )/ms;
 const NEEDS_A_BUILD =
   /^.*(not on npm|needs? Rust|Rust 1\.|rustup|FROM rust|cargo |npm run package|build\/npm|\d\.tgz|tarball\.Dockerfile|md#build-from-source).*/gm;
 
+const DOCKERFILES = ['deploy/docker/Dockerfile', 'examples/service/Dockerfile'];
+
 const pages = readPages().filter(({ path }) => USER_PAGE.test(path));
 const copy = temporaryDirectory();
 const run = (line: string) => execFileSync('sh', ['-c', line], { cwd: copy.path, encoding: 'utf8' });
 const released = (path: string) => readFileSync(join(copy.path, path), 'utf8');
 
 beforeAll(() => {
-  for (const path of ['README.md', 'docs', 'deploy', 'release'])
+  for (const path of ['README.md', 'docs', 'deploy', 'release', ...DOCKERFILES])
     cpSync(join(ROOT, path), join(copy.path, path), { recursive: true });
   writeFileSync(join(copy.path, 'package.json'), '{ "version": "90.1.0", "repository": "Owner/name" }');
   run('git init --quiet && git add . && node release/version.mjs');
@@ -33,6 +35,10 @@ test('the README leads with npm install, and links to the site', () => {
 
 test.each(pages)('no recipe in $path needs Rust', ({ path }) => {
   expect(released(path).replace(FROM_SOURCE, '').match(NEEDS_A_BUILD)).toBeNull();
+});
+
+test.each(DOCKERFILES)('%s installs the released version', (path) => {
+  expect(released(path)).toContain('ARG PACKAGE=holdfast@90.1.0');
 });
 
 test('a second run changes nothing, so the release check passes', () => {
