@@ -10,7 +10,7 @@ import { parseArgs } from 'node:util';
 import { install } from '../tools/install.mjs';
 import { checkLinks } from './links.mjs';
 import { copyPages } from './pages.mjs';
-import { HTML, ROOT, SITE, TARGET } from './paths.mjs';
+import { BENCHMARK, HTML, ROOT, SITE, TARGET } from './paths.mjs';
 
 /** The server takes the next free port if this one is in use. */
 const PORT = 4173;
@@ -24,7 +24,7 @@ const { values: flags } = parseArgs({
 });
 const base = posix.join('/', flags.base, '/');
 
-// The sources refer to the types of Node.js and ioredis, which a new clone does not have yet.
+// The API reference needs the types of Node.js and ioredis, and the benchmark report needs its plotting library.
 if (!existsSync(join(ROOT, 'node_modules'))) await install(ROOT);
 await install(SITE);
 
@@ -33,6 +33,8 @@ const { writeCommands } = await import('./api/commands.mjs');
 const { writeEntries } = await import('./api/entries.mjs');
 const { build } = await import('vitepress');
 const { preview } = await import('vite');
+const { tsImport } = await import('tsx/esm/api');
+const { readResult, writeReport } = await tsImport('../bench/report/files.ts', import.meta.url);
 
 console.log('Generating the API reference');
 rmSync(TARGET, { recursive: true, force: true });
@@ -40,6 +42,7 @@ const commandPages = writeCommands();
 await writeEntries();
 copyPages(commandPages);
 await build(SITE, { base });
+await writeReport(join(HTML, BENCHMARK), readResult(join(ROOT, BENCHMARK)));
 checkLinks(HTML, base);
 
 if (flags.layout || !flags.build) {

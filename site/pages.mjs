@@ -6,7 +6,7 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
 import { homePage } from './home.mjs';
-import { PAGES, ROOT } from './paths.mjs';
+import { BENCHMARK, PAGES, ROOT } from './paths.mjs';
 
 const HOME = 'README.md';
 /** The table of contents. It lists all other pages in groups, and the sidebar is made from that list. */
@@ -45,8 +45,6 @@ function markdownOf(path) {
     const names = readdirSync(join(ROOT, path)).filter((name) => !NOT_LISTED.includes(name));
     return head + names.map((name) => `- [${name}](${posix.basename(path)}/${name})\n`).join('');
   }
-  // The source of a generated page would be megabytes of markup.
-  if (path.endsWith('.html')) return `${head}Open this file of the repository in a browser.\n`;
   const fence = '````';
   return `${head}${fence}${LANGUAGES[posix.extname(path)] ?? 'text'}\n${read(path)}${fence}\n`;
 }
@@ -61,6 +59,19 @@ function changeProse(markdown, change) {
 function linkCommands(prose, commandPages) {
   return prose.replaceAll(/(?<!\[)`(\w+)`/g, (code, name) =>
     commandPages.has(name) ? `[${code}](/${commandPages.get(name)})` : code,
+  );
+}
+
+/**
+ * Points the links to the recorded benchmark run at its report. Without a `target`, the router of VitePress would look
+ * for the report among its own pages.
+ */
+function linkReport(prose, path) {
+  const report = posix.relative(posix.dirname(placeOf(path)), `${BENCHMARK}/index.html`);
+  return prose.replaceAll(/\[([^\]]+)\]\(([^)]+)\)/g, (whole, text, link) =>
+    posix.join(posix.dirname(path), link) === BENCHMARK
+      ? `<a href="${report}" target="_self">${text}</a>`
+      : whole,
   );
 }
 
@@ -84,7 +95,7 @@ export function copyPages(commandPages) {
       return `./${posix.relative(posix.dirname(placeOf(path)), placeOf(target))}`;
     };
     const markdown = changeProse(markdownOf(path), (prose) => {
-      const linked = prose.replaceAll(RELATIVE_LINK, follow);
+      const linked = linkReport(prose, path).replaceAll(RELATIVE_LINK, follow);
       return path === 'docs/reference/commands.md' ? linkCommands(linked, commandPages) : linked;
     });
     // The syntax highlighter does not know these two names for JavaScript.

@@ -11,5 +11,7 @@ export const TARGET = join(SITE, 'target');
 export const PAGES = join(TARGET, 'pages');
 /** The finished site. */
 export const HTML = join(TARGET, 'html');
+/** The recorded benchmark run, relative to `ROOT`. The site serves its report at the same path. */
+export const BENCHMARK = 'bench/results';
 /** The folder of the API reference, relative to `PAGES`. */
 export const API = 'reference/api';

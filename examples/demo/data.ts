@@ -2,9 +2,9 @@
 import { Keyspace } from 'holdfast';
 
 /** A command name and its arguments. */
-export type DemoRequest = readonly string[];
+type DemoRequest = readonly string[];
 
-/** Key counts by type. The fixture test checks them against the file. */
+/** Key counts by type. A test checks them against the saved file. */
 export const DEMO_KEYS = { hash: 6_000, zset: 41, list: 4_000, set: 3_204, string: 9_000 } as const;
 /** Keys with a time to live. */
 export const DEMO_EXPIRING_KEYS = 5_000;

@@ -5,23 +5,30 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DEMO_EXPIRING_KEYS, DEMO_FIRST_EXPIRY_MS, DEMO_KEYS, demoData } from '../../examples/demo/data.js';
+import {
+  DEMO_EXPIRING_KEYS,
+  DEMO_FIRST_EXPIRY_MS,
+  DEMO_KEYS,
+  demoData,
+  saveDemoData,
+} from '../../examples/demo/data.js';
 import type { Report } from '../../src/rdb/tools/index.js';
 import { run } from './run-cli.js';
 
-const FIXTURE = fileURLToPath(new URL('./demo.rdb', import.meta.url));
 const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
 const KEYS = Object.values(DEMO_KEYS).reduce((total, count) => total + count, 0);
 
 let dir: string;
+let demoFile: string;
 beforeAll(async () => {
   dir = await mkdtemp(join(tmpdir(), 'holdfast-cli-rdb-'));
+  demoFile = await saveDemoData(join(dir, 'demo.rdb'));
 });
 afterAll(() => rm(dir, { recursive: true, force: true }));
 
 describe("the demo's file", () => {
   it('has at least 20,000 keys, and of each type as many as it was made of', async () => {
-    const { exitCode, stdout } = await run(['rdb', 'inspect', '--json', FIXTURE]);
+    const { exitCode, stdout } = await run(['rdb', 'inspect', '--json', demoFile]);
     expect(exitCode).toBe(0);
     const report = JSON.parse(stdout) as Report;
     expect(KEYS).toBeGreaterThanOrEqual(20_000);
@@ -43,7 +50,7 @@ describe("the demo's file", () => {
   });
 
   it('holds what its generator writes', async () => {
-    const { exitCode, stdout } = await run(['rdb', 'json', '--canonical', FIXTURE]);
+    const { exitCode, stdout } = await run(['rdb', 'json', '--canonical', demoFile]);
     expect(exitCode).toBe(0);
     const keys = new Set([...demoData()].map((words) => words[1]));
     for (const key of ['cart:1500', 'leaderboard:all', 'feed:0', 'followers:10', 'club:3', 'product:7']) {
@@ -55,14 +62,14 @@ describe("the demo's file", () => {
 
 describe('rdb', () => {
   it('inspect prints tables for people', async () => {
-    const { exitCode, stdout, stderr } = await run(['rdb', 'inspect', FIXTURE]);
+    const { exitCode, stdout, stderr } = await run(['rdb', 'inspect', demoFile]);
     expect({ exitCode, stderr }).toEqual({ exitCode: 0, stderr: '' });
     expect(stdout).toMatch(/│ keys +│ 22245 /);
     expect(stdout).toContain('leaderboard:all');
   });
 
   it('json ends without an error when its reader stops', async () => {
-    const child = spawn(process.execPath, [MAIN, 'rdb', 'json', FIXTURE], {
+    const child = spawn(process.execPath, [MAIN, 'rdb', 'json', demoFile], {
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     let stderr = '';
@@ -82,7 +89,7 @@ describe('rdb', () => {
   });
 
   it.each(['json', 'inspect'])('%s of a damaged file prints the offset', async (command) => {
-    const whole = await readFile(FIXTURE);
+    const whole = await readFile(demoFile);
     const cut = join(dir, 'cut.rdb');
     await writeFile(cut, whole.subarray(0, whole.length >> 1));
     const flipped = join(dir, 'flipped.rdb');

@@ -7,6 +7,7 @@ import fc from 'fast-check';
 import { Keyspace, open } from 'holdfast';
 import { test as anyTest, describe, expect, onTestFinished } from 'vitest';
 import { loadFile } from '../../../dist/rdb/index.js';
+import { saveDemoData } from '../../../examples/demo/data.js';
 import { start } from '../../cli/run-cli.js';
 import { Authority, LOCAL_NAMES } from '../../support/certificates.js';
 import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
@@ -114,7 +115,8 @@ describe.for(repetitions(['redis-server'], SERVERS))('%s', { timeout: 60_000 }, 
     await using store = await open(RESP);
     await using replica = await replicaOf(store, program);
     await replica.caughtUp();
-    await store.load('test/cli/demo.rdb');
+    using dir = temporaryDirectory();
+    await store.load(await saveDemoData(join(dir.path, 'demo.rdb')));
     await replica.expectEqual();
     expect(await infoOf(replica.source)).toMatchObject({ sync_full: '1' });
   });

@@ -38,7 +38,7 @@ describe.for(repetitions(['redis-server'], SERVERS))('following %s', { timeout: 
     await fails(store.multi().incr('k').exec(), 'READONLY');
     await fails(store.call('EVAL', "redis.call('INCR', 'k')", 0), 'READONLY');
     await fails(store.functionFlush(), 'READONLY');
-    await fails(store.load('test/cli/demo.rdb'), 'READONLY');
+    await fails(store.load('test/rdb/testdata/redis-7.0.rdb'), 'READONLY');
     await store.upstream.cutOver();
     expect(await primary.differences(store)).toEqual([]);
     expect([await store.incr('k'), store.upstream.status()]).toEqual([1, undefined]);
