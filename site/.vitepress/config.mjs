@@ -22,7 +22,7 @@ const slugify = (heading) =>
  */
 const boostDocument = (address, term) => {
   if (address.includes('/drop-redis') && /^(docker|compose)/.test(term)) return 10;
-  return /\/(consensus|correctness)[./]/.test(address) ? 0.2 : 1;
+  return /\/consensus[./]/.test(address) ? 0.2 : 1;
 };
 
 export default defineConfig({

@@ -44,9 +44,7 @@ describe('links', () => {
 
   test.each(pages)('the source files that $path names exist', ({ text }) => {
     const paths = [...text.matchAll(/`((?:src|native|test|bench|\.ci)\/[\w./-]*)`/g)].map(([, path]) => path);
-    // docs/correctness.md names tests relative to test/, which also has a folder called native.
-    const missing = paths.filter((path) => !['', 'test/'].some((base) => existsSync(ROOT + base + path)));
-    expect(missing).toEqual([]);
+    expect(paths.filter((path) => !existsSync(ROOT + path))).toEqual([]);
   });
 
   test.each(pages)('of $path have titles as their text, not names of pages', ({ text }) => {

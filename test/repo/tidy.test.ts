@@ -1,5 +1,4 @@
 /** Source rules that no linter checks. Each rule comes with an example that breaks it. */
-import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import {
   addonLoaders,
@@ -413,21 +412,6 @@ test('vitest.config.ts names tests that exist', () => {
   );
   expect(named.length).toBeGreaterThan(20);
   expect(named.filter((name) => !tree.some(({ path }) => path === name))).toEqual([]);
-});
-
-test('docs/correctness.md names tests that exist', () => {
-  const rows = readFileSync(new URL('../../docs/correctness.md', import.meta.url), 'utf8').matchAll(
-    /`(\S+\.(?:ts|mjs|rs))`: ([^|]+) \|$/gm,
-  );
-  const named = [...rows].map(([, path = '', name = '']) => ({
-    path: path.endsWith('.rs') ? path : `test/${path}`,
-    name,
-  }));
-  expect(named.length).toBeGreaterThan(20);
-  const missing = named.filter(
-    ({ path, name }) => !tree.some((file) => file.path === path && file.text.includes(name)),
-  );
-  expect(missing).toEqual([]);
 });
 
 describe('the rules of the protocol', () => {
