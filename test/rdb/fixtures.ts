@@ -1,20 +1,23 @@
 /**
- * RDB files of real servers. Our own are in `testdata`. Files of other projects have other licenses, so they are only
- * used where they are at hand: in `HOLDFAST_RDB_FIXTURES`, or beside the checkout. Both folders have the same layout.
+ * RDB files for tests. Our own are in `testdata`: `make-fixtures.ts` writes those at the top, Redis wrote
+ * `generated-redis-7.0.15/`, and most of `synthetic/` is hand-made. For those two folders, an independent decoder produced
+ * `expected/`, so never regenerate it with holdfast.
+ *
+ * Third-party dumps have other licenses, so they stay outside, in `HOLDFAST_RDB_FIXTURES`. That folder has the same
+ * layout, and lists its files in the first column of `MANIFEST.tsv`.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 
-/** The folder that `make-fixtures.ts` writes. */
+/** The folder of our own files. */
 export const OWN_FIXTURES = fileURLToPath(new URL('testdata', import.meta.url));
 
-const foreign =
-  process.env.HOLDFAST_RDB_FIXTURES ?? fileURLToPath(new URL('../../../shared/rdb', import.meta.url));
+const foreign = process.env.HOLDFAST_RDB_FIXTURES ?? '';
 
-/** Whether the files of other projects are there. */
-export const hasForeignFixtures = existsSync(join(foreign, 'MANIFEST.tsv'));
+/** Whether third-party dumps were requested. If their folder is missing or incomplete, the tests fail. */
+export const hasForeignFixtures = foreign !== '';
 
 const roots = hasForeignFixtures ? [OWN_FIXTURES, foreign] : [OWN_FIXTURES];
 
@@ -28,7 +31,7 @@ export interface Valid {
 /** Every sound file. */
 export function validFiles(): Valid[] {
   return roots.flatMap((root) =>
-    names(join(root, 'expected'), /\.json(\.gz)?$/).map((expectation) => {
+    names(root, 'expected', /\.json(\.gz)?$/).map((expectation) => {
       const name = expectation.replace(/\.json(\.gz)?$/, '.rdb');
       const read = () => readFileSync(join(root, 'expected', expectation));
       const text = () => (expectation.endsWith('.gz') ? gunzipSync(read()) : read()).toString();
@@ -53,17 +56,11 @@ export function enterpriseFile(): string {
   return join(foreign, 'librdb', 'redis_ent_opcode_ram_lru.rdb');
 }
 
-/** The files of other projects that their lists name: all of them, the broken ones, the broken payloads. */
-export function listed(): { all: string[]; broken: string[]; payloads: string[] } {
-  const column = (list: string, folder: string) => {
-    const [, ...rows] = readFileSync(join(foreign, list), 'utf8').trimEnd().split('\n');
-    return rows.map((row) => join(foreign, folder, row.split('\t')[0] ?? ''));
-  };
-  return {
-    all: column('MANIFEST.tsv', ''),
-    broken: column('synthetic/invalid/index.tsv', 'synthetic/invalid'),
-    payloads: column('corrupt-dumps/index.tsv', 'corrupt-dumps'),
-  };
+/** The third-party files that the manifest lists. */
+export function listed(): string[] {
+  const [, ...rows] = readFileSync(join(foreign, 'MANIFEST.tsv'), 'utf8').trimEnd().split('\n');
+  const all = rows.map((row) => row.split('\t')[0] ?? '');
+  return all.filter((name) => !isOwn(name)).map((name) => join(foreign, name));
 }
 
 /** Every broken `RESTORE` payload. */
@@ -72,9 +69,13 @@ export function brokenPayloads(): string[] {
 }
 
 function pathsIn(folder: string, pattern: RegExp): string[] {
-  return roots.flatMap((root) => names(join(root, folder), pattern).map((name) => join(root, folder, name)));
+  return roots.flatMap((root) => names(root, folder, pattern).map((name) => join(root, folder, name)));
 }
 
-function names(folder: string, pattern: RegExp): string[] {
-  return readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((name) => pattern.test(name));
+/** The third-party folder may contain copies of our own files, which need no second test. */
+const isOwn = (name: string): boolean => existsSync(join(OWN_FIXTURES, name));
+
+function names(root: string, folder: string, pattern: RegExp): string[] {
+  const all = readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' });
+  return all.filter((name) => pattern.test(name) && (root === OWN_FIXTURES || !isOwn(join(folder, name))));
 }

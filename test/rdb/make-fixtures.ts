@@ -1,5 +1,5 @@
 /**
- * Writes the RDB files in `testdata` with the three reference servers. Run it by hand, after a build:
+ * Rewrites the RDB files at the top of `testdata`, and their damaged copies, with the three reference servers. Run it by hand, after a build:
  *
  *     npx tsx test/rdb/make-fixtures.ts
  *
@@ -7,7 +7,7 @@
  * file. `expected/` has the canonical JSON that holdfast printed. The bytes differ between runs, because a server writes
  * its clock into the file, and orders hash tables by a random seed.
  */
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { rdbJson } from 'holdfast/rdb';
 import { Redis } from 'ioredis';
@@ -104,7 +104,6 @@ async function writeBroken(client: Redis, file: Buffer): Promise<void> {
 }
 
 if (missingServers().length > 0) throw new Error(`missing: ${missingServers().join('; ')}`);
-rmSync(OWN_FIXTURES, { recursive: true, force: true });
 for (const [name, program, commands] of FILES) {
   using dir = temporaryDirectory();
   const flags = ['--dir', dir.path, ...LIMITS.flatMap((limit) => [`--${limit}`, '4'])];

@@ -63,13 +63,16 @@ describe('files of real servers', () => {
     if (bytes.length <= byteByByteMax) expect(canonical(bytes, () => 1)).toEqual(wanted);
   });
 
-  test.runIf(hasForeignFixtures)('all files of other projects are read or refused here', () => {
-    const { all, broken, payloads } = listed();
+  test('include versions from before Redis 7.0 in a plain checkout', () => {
+    const own = validFiles().filter(({ path }) => path.startsWith(OWN_FIXTURES));
+    const headers = own.map(({ path }) => readFileSync(path).toString('latin1', 0, 9));
+    expect(headers).toEqual(expect.arrayContaining(['REDIS0001', 'REDIS0009']));
+  });
+
+  test.runIf(hasForeignFixtures)('include all third-party dumps (needs HOLDFAST_RDB_FIXTURES)', () => {
     const read = [...validFiles().map(({ path }) => path), enterpriseFile()];
     const foreign = (paths: string[]) => paths.filter((path) => !path.startsWith(OWN_FIXTURES)).sort();
-    expect(foreign([...read, ...brokenFiles(), ...brokenPayloads()])).toEqual(all.sort());
-    expect(brokenFiles()).toEqual(expect.arrayContaining(broken));
-    expect(foreign(brokenPayloads())).toEqual(payloads.sort());
+    expect(foreign([...read, ...brokenFiles(), ...brokenPayloads()])).toEqual(listed().sort());
   });
 
   test.runIf(hasForeignFixtures)('what only Redis Enterprise understands is passed over', () => {

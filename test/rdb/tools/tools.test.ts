@@ -32,7 +32,7 @@ import {
   writeRdb,
 } from '../../../dist/rdb/tools/index.js';
 import { file, smallFile, stringKey, text } from '../build.js';
-import { brokenFiles, mayBeValid, validFiles } from '../fixtures.js';
+import { brokenFiles, hasForeignFixtures, mayBeValid, OWN_FIXTURES, validFiles } from '../fixtures.js';
 import { Temporary } from '../temporary.js';
 
 afterAll(closePool);
@@ -71,6 +71,10 @@ const ONE_BYTE_MAX = 20_000;
 const FILE_MS = 120_000;
 
 describe('files of real servers', () => {
+  test.runIf(hasForeignFixtures)('include third-party dumps (needs HOLDFAST_RDB_FIXTURES)', () => {
+    expect(validFiles().some(({ path }) => !path.startsWith(OWN_FIXTURES))).toBe(true);
+  });
+
   test.each(validFiles())('$name', { timeout: FILE_MS }, async ({ path, expected }) => {
     const { keys, functions, rdb_version: version } = expected() as Expected;
     const bytes = readFileSync(path);

@@ -1,6 +1,6 @@
 //! Writes the seed corpus: `seeds FOLDER` creates a folder for each target. The seeds come from keyspaces
 //! with random content, so they contain all types and encodings. Small files of real servers are added from
-//! `HOLDFAST_RDB_FIXTURES` or from a folder next to the checkout.
+//! `test/rdb/testdata`, and from `HOLDFAST_RDB_FIXTURES` if it is set.
 
 #[path = "../../../tests/integration/requests/mod.rs"]
 mod requests;
@@ -196,13 +196,11 @@ fn blob_seeds(folder: &Path) {
 
 /// The small files and payloads of real servers.
 fn fixture_seeds(folder: &Path) {
-    let beside = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/rdb");
-    let root = std::env::var_os("HOLDFAST_RDB_FIXTURES").map_or(beside, PathBuf::from);
-    let mut folders = vec![root];
+    let mut folders = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("../../test/rdb/testdata")];
+    folders.extend(std::env::var_os("HOLDFAST_RDB_FIXTURES").map(PathBuf::from));
     while let Some(at) = folders.pop() {
         for path in fs::read_dir(&at)
-            .into_iter()
-            .flatten()
+            .expect("the fixture folder is readable")
             .flatten()
             .map(|entry| entry.path())
         {

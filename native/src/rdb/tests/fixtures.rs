@@ -1,5 +1,5 @@
-//! Files of real servers. Our own are in `test/rdb/testdata`. Files of other projects are added if they are in the
-//! folder `HOLDFAST_RDB_FIXTURES`, or beside the repository.
+//! RDB files for tests. Our own are in `test/rdb/testdata`. Tests of third-party dumps are ignored by default: name their
+//! folder in `HOLDFAST_RDB_FIXTURES`, and run `cargo test --lib third_party -- --ignored`.
 
 use super::{canonical, read};
 use crate::random::Rng;
@@ -7,29 +7,30 @@ use crate::rdb::payload;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-fn roots() -> Vec<PathBuf> {
-    let native = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let named = std::env::var_os("HOLDFAST_RDB_FIXTURES").map(PathBuf::from);
-    let foreign = named.unwrap_or_else(|| native.join("../../shared/rdb"));
-    let mut roots = vec![native.join("../test/rdb/testdata")];
-    roots.extend(foreign.is_dir().then_some(foreign));
-    roots
+/// Returns our own files with this extension that have one of the `names`, or are in a folder with one of them.
+pub fn fixtures(names: &[&str], extension: &str) -> Vec<PathBuf> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../test/rdb/testdata");
+    files_in(&root, names, extension)
 }
 
-/// Returns the files with this extension that have one of the `names`, or are in a folder with one of them.
-/// Panics if there is none, because a test without files would pass.
-pub fn fixtures(names: &[&str], extension: &str) -> Vec<PathBuf> {
+/// Like [`fixtures`], for third-party dumps.
+pub fn third_party(names: &[&str], extension: &str) -> Vec<PathBuf> {
+    let root = std::env::var_os("HOLDFAST_RDB_FIXTURES").expect("HOLDFAST_RDB_FIXTURES is set");
+    files_in(Path::new(&root), names, extension)
+}
+
+/// Panics if any name matches no file, because the test would silently check less.
+fn files_in(root: &Path, names: &[&str], extension: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    for root in roots() {
-        for path in names.iter().map(|name| root.join(name)) {
-            if path.is_dir() {
-                files_below(&path, extension, &mut found);
-            } else if path.is_file() {
-                found.push(path);
-            }
+    for path in names.iter().map(|name| root.join(name)) {
+        let before = found.len();
+        if path.is_dir() {
+            files_below(&path, extension, &mut found);
+        } else if path.is_file() {
+            found.push(path.clone());
         }
+        assert!(found.len() > before, "no fixtures at {}", path.display());
     }
-    assert!(!found.is_empty(), "no fixtures in {names:?}");
     found
 }
 
@@ -46,8 +47,18 @@ fn files_below(folder: &Path, extension: &str, found: &mut Vec<PathBuf>) {
 
 #[test]
 fn valid_files_give_their_canonical_json() {
+    assert_canonical(fixtures(&["expected"], "json"));
+}
+
+#[test]
+#[ignore = "needs HOLDFAST_RDB_FIXTURES"]
+fn third_party_files_give_their_canonical_json() {
+    assert_canonical(third_party(&["expected"], "json"));
+}
+
+fn assert_canonical(expectations: Vec<PathBuf>) {
     let mut rng = Rng::new(7);
-    for expectation in fixtures(&["expected"], "json") {
+    for expectation in expectations {
         let folder = expectation
             .ancestors()
             .find(|path| path.ends_with("expected"))
@@ -77,12 +88,19 @@ fn valid_files_give_their_canonical_json() {
 
 #[test]
 fn broken_files_are_refused() {
-    let broken = [
-        "synthetic/invalid",
-        "librdb/future_v19.rdb",
-        "redis-7.2-assets/corrupt_ziplist.rdb",
-    ];
-    for path in fixtures(&broken, "rdb") {
+    assert_files_refused(fixtures(&["synthetic/invalid"], "rdb"));
+}
+
+#[test]
+#[ignore = "needs HOLDFAST_RDB_FIXTURES"]
+fn broken_third_party_files_and_values_are_refused() {
+    let broken = ["librdb/future_v19.rdb", "redis-7.2-assets/corrupt_ziplist.rdb"];
+    assert_files_refused(third_party(&broken, "rdb"));
+    assert_values_refused(third_party(&["corrupt-dumps"], "dump"));
+}
+
+fn assert_files_refused(paths: Vec<PathBuf>) {
+    for path in paths {
         let bytes = fs::read(&path).expect("is readable");
         let refusal = read(&bytes).expect_err(&format!("{} was read", path.display()));
         println!("{}: {refusal}", path.file_name().unwrap_or_default().display());
@@ -96,7 +114,11 @@ fn broken_files_are_refused() {
 
 #[test]
 fn broken_values_are_refused() {
-    for path in fixtures(&["corrupt-dumps"], "dump") {
+    assert_values_refused(fixtures(&["corrupt-dumps"], "dump"));
+}
+
+fn assert_values_refused(paths: Vec<PathBuf>) {
+    for path in paths {
         let payload = fs::read(&path).expect("is readable");
         let body = &payload[..payload.len() - 10];
         assert!(

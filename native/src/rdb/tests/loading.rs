@@ -1,6 +1,6 @@
 //! Compares loads with several threads and with one.
 
-use super::fixtures::fixtures;
+use super::fixtures::{fixtures, third_party};
 use super::mutation::mutate_file;
 use super::writing::{sample_of, write};
 use crate::keyspace::{Expiry, Keyspace, STRING_BYTES_MAX, Scope};
@@ -231,7 +231,17 @@ fn allocates_no_memory_for_implausible_strings() {
 
 #[test]
 fn files_of_real_servers_and_broken_ones() {
-    for path in fixtures(&[""], "rdb") {
+    assert_threads_agree(fixtures(&[""], "rdb"));
+}
+
+#[test]
+#[ignore = "needs HOLDFAST_RDB_FIXTURES"]
+fn third_party_files() {
+    assert_threads_agree(third_party(&[""], "rdb"));
+}
+
+fn assert_threads_agree(paths: Vec<std::path::PathBuf>) {
+    for path in paths {
         let bytes = std::fs::read(&path).expect("file is readable");
         assert_eq!(
             load_with_threads(&bytes, 1 << 14),

@@ -145,17 +145,26 @@ fn streams_of_real_files_come_back_as_they_were() {
     let files = [
         ("redis-7.0.rdb", 10),
         ("valkey-9.rdb", 11),
-        ("redis-replicator/dump-stream1.rdb", 9),
-        ("redis-rdb-tools/redis_50_with_streams.rdb", 9),
         ("generated-redis-7.0.15/g05-streams.rdb", 10),
-        ("librdb/stream_v11.rdb", 11),
         ("synthetic/valid/v11-set-listpack-stream3.rdb", 11),
     ];
-    for path in super::fixtures::fixtures(&files.map(|(name, _)| name), "rdb") {
-        let (name, version) = *files
-            .iter()
-            .find(|(name, _)| path.ends_with(name))
-            .expect("is listed");
+    assert_streams_come_back(&files, super::fixtures::fixtures);
+}
+
+#[test]
+#[ignore = "needs HOLDFAST_RDB_FIXTURES"]
+fn streams_of_third_party_files_come_back_as_they_were() {
+    let files = [
+        ("redis-replicator/dump-stream1.rdb", 9),
+        ("redis-rdb-tools/redis_50_with_streams.rdb", 9),
+        ("librdb/stream_v11.rdb", 11),
+    ];
+    assert_streams_come_back(&files, super::fixtures::third_party);
+}
+
+fn assert_streams_come_back(files: &[(&str, u32)], find: fn(&[&str], &str) -> Vec<std::path::PathBuf>) {
+    for &(name, version) in files {
+        let path = &find(&[name], "rdb")[0];
         let bytes = std::fs::read(path).expect("is readable");
         let written = write(&load(&bytes), options(version, false), usize::MAX);
         let streams = |bytes: &[u8]| {

@@ -4,7 +4,7 @@ use super::compose::{Compose, ComposeOptions};
 use super::{Check, Convert, ConvertOptions, Diff, Facts, Failure, Side, Tool, facts};
 use crate::keyspace::Keyspace;
 use crate::rdb::event::Sink;
-use crate::rdb::tests::fixtures::fixtures;
+use crate::rdb::tests::fixtures::{fixtures, third_party};
 use crate::rdb::tests::writing::{sample, write};
 use crate::rdb::tests::{file, text};
 use crate::rdb::{Inspect, InspectOptions, Options, RdbError, Reader, WriteOptions};
@@ -423,14 +423,21 @@ fn files_of_real_servers_go_through_every_tool() {
         "valkey-9.rdb",
         "valkey-9-field-expiry.rdb",
         "generated-redis-7.0.15",
-        "librdb",
-        "redis-rdb-tools",
-        "redis-replicator",
         "synthetic/valid",
     ];
-    let paths = fixtures(&parts, "rdb");
+    run_every_tool(&fixtures(&parts, "rdb"));
+}
+
+#[test]
+#[ignore = "needs HOLDFAST_RDB_FIXTURES"]
+fn third_party_files_go_through_every_tool() {
+    let parts = ["librdb", "redis-rdb-tools", "redis-replicator"];
+    run_every_tool(&third_party(&parts, "rdb"));
+}
+
+fn run_every_tool(paths: &[std::path::PathBuf]) {
     let mut seen = 0;
-    for path in &paths {
+    for path in paths {
         let bytes = std::fs::read(path).expect("is readable");
         let (_, end) = feed(Check::new(folder()), &bytes, 1 + bytes.len() / 3);
         if end.is_err() {
