@@ -1,6 +1,6 @@
 // Prepares a checkout so that scripts such as `npm start` and `npm test` work straight after a clone or pull.
 // Reports missing tools, installs packages if they differ from the lock file, and rebuilds whatever is stale.
-// `--test` also checks for test tools. Imports only Node.js built-ins, since it runs before `npm ci`.
+// Imports only Node.js built-ins, since it runs before `npm ci`.
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -15,7 +15,7 @@ const RUST = /^rust-version = "(.*)"/m.exec(read('native/Cargo.toml'))[1];
 const COMPILER = process.env.CC ?? (process.platform === 'win32' ? undefined : 'cc');
 
 /** `probe` prints the version of the tool. */
-const FOR_BUILDS = [
+const TOOLS = [
   { name: 'Node.js', probe: 'node --version', oldest: NODE, remedy: 'see https://nodejs.org' },
   { name: 'Rust with cargo', probe: 'cargo --version', oldest: RUST, remedy: 'see https://rustup.rs' },
   ...(COMPILER === undefined
@@ -27,10 +27,6 @@ const FOR_BUILDS = [
           remedy: 'Debian: apt-get install build-essential, macOS: xcode-select --install',
         },
       ]),
-];
-const FOR_TESTS = [
-  { name: 'rustfmt', probe: 'cargo fmt --version', remedy: 'rustup component add rustfmt' },
-  { name: 'OpenSSL', probe: 'openssl version', remedy: 'Debian: apt-get install openssl' },
 ];
 
 /** Returns a line for the user if the tool is missing or too old. */
@@ -70,13 +66,13 @@ function run(commandLine) {
   process.exit(status ?? 1);
 }
 
-const problems = [...FOR_BUILDS, ...(process.argv.includes('--test') ? FOR_TESTS : [])].flatMap(problemsOf);
+const problems = TOOLS.flatMap(problemsOf);
 if (problems.length > 0) {
   console.error(['Install or update these tools, then try again. holdfast needs:', ...problems].join('\n- '));
   process.exit(1);
 }
 // Skip scripts, or `prepare` would build too. Without --include=dev, NODE_ENV=production omits the compiler.
 if (!arePackagesInstalled()) run('npm ci --ignore-scripts --include=dev --no-audit --no-fund');
-if (!isAddonBuilt()) console.log('The first build compiles the native addon, which takes a few minutes.');
+if (!isAddonBuilt()) console.log('The first build compiles the native addon, which takes up to ten minutes.');
 // cargo compiles only what has changed, and TypeScript takes about a second.
 run('npm run --silent build');

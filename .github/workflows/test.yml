@@ -25,6 +25,23 @@ jobs:
         with:
           cache-key: ${{ startsWith(matrix.part, 'slow') && 'slow' || matrix.part }}
       - run: .ci/run ${{ matrix.part }}
+  # Each of the README's commands, as the first one in a fresh clone. This job has not run yet.
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 40
+    strategy:
+      fail-fast: false
+      matrix:
+        script: [start, test]
+    env:
+      RUSTUP_TOOLCHAIN: 1.95.0
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: actions/setup-node@48b55a011bda9f5d6aeb4c2d9c7362e8dae4041e # v6.4.0
+        with:
+          node-version: 20
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update
+      - run: npm ${{ matrix.script }}
   # The only job with a Docker engine. It builds every image, and follows docs/start/drop-redis.md with Compose.
   docker:
     runs-on: ubuntu-24.04

@@ -1,4 +1,4 @@
-import { closeSync, openSync, readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
@@ -55,6 +55,7 @@ describe('log on disk', () => {
     again.log.close();
   });
 
+  // This test syncs about 1,500 times. macOS has no `/dev/shm`, and flushes the disk's cache for each sync.
   it('matches an in-memory model across writes, segments, base changes, compaction and restarts', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
@@ -77,7 +78,7 @@ describe('log on disk', () => {
       }),
       { numRuns: 150 },
     );
-  });
+  }, 120_000);
 
   it('handles short writes', () => {
     const dir = emptyDirectory();
@@ -144,11 +145,10 @@ describe('log on disk', () => {
 
 describe('log on a failing disk', () => {
   it('reports a full disk, and stops', () => {
-    const devFull = openSync('/dev/full', 'w');
     let full = false;
     const device: TestDevice = {
       ...realDevice,
-      write: (fd, ...rest) => realDevice.write(full ? devFull : fd, ...rest),
+      write: (...args) => (full ? -constants.errno.ENOSPC : realDevice.write(...args)),
     };
     const dir = emptyDirectory();
     const { log } = open(dir, { device });
@@ -159,7 +159,6 @@ describe('log on a failing disk', () => {
     expect(() => log.sync()).toThrow(/no space left/);
     full = false;
     log.close();
-    closeSync(devFull);
     expect(open(dir).entries).toEqual([]);
   });
 
@@ -187,7 +186,7 @@ describe('log on a failing disk', () => {
 
   it('names the file that it cannot read', () => {
     for (const action of [LogFile.create, LogFile.open]) {
-      expect(() => action('/proc/self/mem', options)).toThrow(expect.objectContaining({ code: 'IO' }));
+      expect(() => action('/dev/null', options)).toThrow(expect.objectContaining({ code: 'IO' }));
     }
     const dir = emptyDirectory();
     open(dir).log.close();

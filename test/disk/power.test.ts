@@ -1,6 +1,6 @@
 /** Logs on a disk that loses unsynced data. */
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, fstatSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -20,7 +20,11 @@ class FragileDisk implements TestDevice {
   readonly write = realDevice.write;
 
   readonly sync = (fd: number, path: string): number => {
-    this.#synced.set(path, readFileSync(`/proc/self/fd/${fd}`));
+    // A new segment is synced under a temporary name, so find the file by its inode.
+    const { ino } = fstatSync(fd);
+    const files = readdirSync(dirname(path)).map((name) => join(dirname(path), name));
+    const current = files.find((file) => statSync(file).ino === ino);
+    if (current !== undefined) this.#synced.set(path, readFileSync(current));
     return 0;
   };
 

@@ -16,7 +16,7 @@ function newClone() {
 }
 
 const setUp = (cwd: string, env = process.env) =>
-  spawnSync(process.execPath, ['tools/setup.mjs', '--test'], { cwd, env, encoding: 'utf8' });
+  spawnSync(process.execPath, ['tools/setup.mjs'], { cwd, env, encoding: 'utf8' });
 
 test('npm start and npm test begin with it', () => {
   const { scripts } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
@@ -28,7 +28,7 @@ test('names each missing tool, before it installs anything', LONG, () => {
   symlinkSync(process.execPath, join(clone.path, 'node'));
   const { status, stderr } = setUp(clone.path, { PATH: clone.path });
   expect(status).toBe(1);
-  expect(stderr.match(/^- \w+/gm)).toEqual(['- Rust', '- a', '- rustfmt', '- OpenSSL']);
+  expect(stderr.match(/^- \w+/gm)).toEqual(['- Rust', '- a']);
 });
 
 test('names a version that is too old', LONG, () => {
