@@ -131,8 +131,8 @@ jobs:
     env:
       # The project is outside of the checkout, so that it can find nothing but what it has installed.
       SUITE: >-
-        node test/release/short/install.mjs ../project tarballs/holdfast-[0-9]*.tgz tarballs/holdfast-native-${{ matrix.platform }}-*.tgz
-        && node ../project/main.mjs
+        node test/release/short/install.mjs "${RUNNER_TEMP:-/tmp}/project" tarballs/holdfast-[0-9]*.tgz tarballs/holdfast-native-${{ matrix.platform }}-*.tgz
+        && node "${RUNNER_TEMP:-/tmp}/project/main.mjs"
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1

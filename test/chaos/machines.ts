@@ -2,12 +2,13 @@
  * A machine for each peer: its own network, disk and wall clock, which a test can disturb. Linux namespaces provide them. No
  * privileges are needed where users may create namespaces, and nothing is left after the process has ended.
  */
-import { type ChildProcess, execFile, execFileSync, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, mkdirSync, openSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { has } from '../support/capabilities.js';
 import { temporaryDirectory } from '../support/cluster.js';
 
 const UNSHARE = ['--user', '--map-root-user', '--net', '--mount'];
@@ -73,7 +74,7 @@ export class Machines implements AsyncDisposable {
 
   /** Whether this system has what the machines need: namespaces, `ip` and `nft`. */
   static areSupported(): boolean {
-    return spawnSync('unshare', [...UNSHARE, 'sh', '-c', 'ip link && nft list ruleset']).status === 0;
+    return has('network namespaces');
   }
 
   static async open(names: readonly string[]): Promise<Machines> {

@@ -6,7 +6,7 @@ import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { formatNumber } from '../../bench/report/format.js';
-import { HAS_DNSMASQ } from '../cluster/discovery/name-server.js';
+import { has } from '../support/capabilities.js';
 import { REDIS_MISSING, redisVersion } from '../support/redis.js';
 import { DEPLOYMENT_KINDS, runDeployments } from './deployments.js';
 import { runDisasters } from './disasters/run.js';
@@ -111,7 +111,7 @@ if (
   );
 if (steps !== undefined && !discovery) command.error('error: --steps needs --discovery');
 if (discovery && !Machines.areSupported()) command.error(`--discovery cannot run. ${MACHINES_MISSING}`);
-if (discovery && !HAS_DNSMASQ)
+if (discovery && !has('dnsmasq'))
   command.error('--discovery cannot run: dnsmasq is not installed (Debian: apt-get install dnsmasq-base)');
 
 /** Ends the program if the target cannot run. Returns whether the machines are available. */

@@ -1,7 +1,7 @@
 /** The RDB commands with other programs: silent pipes, readers that stop, terminals, full disks. */
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { file, smallFile, stringKey } from '../rdb/build.js';
+import { has } from '../support/capabilities.js';
 
 const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
 const WITHIN_MS = 30_000;
@@ -178,7 +179,7 @@ describe('a reader that has gone', { timeout: WITHIN_MS }, () => {
   });
 });
 
-describe.skipIf(!existsSync('/dev/full'))('output to a disk that is full', () => {
+describe.skipIf(!has('/dev/full'))('output to a disk that is full', () => {
   it.each(['inspect small.rdb', 'json many.rdb', 'convert many.rdb -', 'check small.rdb'])(
     'ends %s with a word',
     (args) => {
@@ -200,7 +201,7 @@ it('a file that finds no room is not there', () => {
   expect(readdirSync(dir).filter((name) => name.startsWith('large'))).toEqual([]);
 });
 
-describe.skipIf(spawnSync('script', ['--version']).status !== 0)('a terminal', { timeout: WITHIN_MS }, () => {
+describe.skipIf(!has('terminal'))('a terminal', { timeout: WITHIN_MS }, () => {
   /** What a terminal that does not know its height is shown while a file comes slowly. */
   async function shown(command: string): Promise<string> {
     const typed = `stty rows 0 cols 60; '${process.execPath}' '${MAIN}' rdb ${command}`;

@@ -11,7 +11,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { lineOf } from '../../dist/cli/common/progress.js';
 import { writeRdb } from '../../dist/rdb/tools/index.js';
 import { file, smallFile, stringKey } from '../rdb/build.js';
-import { run, start } from './run-cli.js';
+import { has } from '../support/capabilities.js';
+import { run, runUnprivileged, start } from './run-cli.js';
 
 const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
 
@@ -65,9 +66,9 @@ describe('exit codes', () => {
     expect(missing.stderr).toMatch(/^holdfast: IO: .*missing\.rdb: .*ENOENT.*\n$/);
   });
 
-  it.skipIf(process.getuid?.() === 0)('of a file that may not be read is 2', async () => {
+  it.runIf(has('file permissions'))('of a file that may not be read is 2', async () => {
     writeFileSync(path('secret.rdb'), smallFile(), { mode: 0 });
-    const { exitCode, stderr } = await rdb('check', path('secret.rdb'));
+    const { exitCode, stderr } = await runUnprivileged([MAIN, 'rdb', 'check', path('secret.rdb')]);
     expect({ exitCode, stderr }).toMatchObject({ exitCode: 2, stderr: expect.stringContaining('EACCES') });
   });
 

@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { onTestFinished } from 'vitest';
+import { UNPRIVILEGED } from '../support/capabilities.js';
 import { type Ended, type Running, startProgram } from '../support/program.js';
 
 export { type Ended, printed, type Running } from '../support/program.js';
@@ -49,6 +50,11 @@ export async function childrenOf(pid: number | undefined): Promise<number[]> {
 export function runLimited(args: readonly string[], blocks: number): Promise<Ended> {
   const limited = `trap '' XFSZ; ulimit -f ${blocks}; exec "$@"`;
   return watched('bash', ['-c', limited, 'bash', process.execPath, MAIN, ...args], {}).ended;
+}
+
+/** Runs Node.js with these arguments. File permissions apply to it, even if the tests run as root. */
+export function runUnprivileged(args: readonly string[]): Promise<Ended> {
+  return watched('env', [...UNPRIVILEGED, process.execPath, ...args], {}).ended;
 }
 
 function watched(

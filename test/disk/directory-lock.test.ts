@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -6,11 +5,11 @@ import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { describe, expect, it } from 'vitest';
 import { DirectoryLock } from '../../src/disk/directory-lock.js';
+import { has } from '../support/capabilities.js';
 import { emptyDirectory } from './directories.js';
 import { kill, lockElsewhere } from './lock-holder.js';
 
 const unshare = ['unshare', '--pid', '--fork', '--kill-child', '--mount-proc'];
-const hasNamespaces = spawnSync(unshare[0] ?? '', [...unshare.slice(1), 'true']).status === 0;
 
 const refused = (dir: string, holder: string) =>
   expect.objectContaining({ code: 'IO', message: `${dir} is in use by ${holder}; close that store first` });
@@ -46,7 +45,7 @@ describe('the directory lock', { timeout: 20_000 }, () => {
     DirectoryLock.acquire(dir).release();
   });
 
-  it.skipIf(!hasNamespaces)('excludes other containers on the same machine (needs unshare)', async () => {
+  it.skipIf(!has('root'))('excludes other containers on the same machine (needs root)', async () => {
     const dir = emptyDirectory();
     const lock = DirectoryLock.acquire(dir);
     const late = await lockElsewhere(dir, unshare);

@@ -94,11 +94,11 @@ test('a computation is aborted in the context of its caller', async () => {
   expect(seen).toBe('caller');
 });
 
-test('no shared resource retains the context of its first user', async () => {
+test.runIf(redisVersion())('no shared resource retains the context of its first user', async () => {
   using dir = temporaryDirectory();
-  await using redis = redisVersion() === undefined ? undefined : await startRedis();
+  await using redis = await startRedis();
   const script = join(import.meta.dirname, 'fixtures/retained-contexts.mjs');
-  const args = ['--expose-gc', script, redis ? `redis://127.0.0.1:${redis.port}` : ''];
+  const args = ['--expose-gc', script, `redis://127.0.0.1:${redis.port}`];
   expect(await startProgram(process.execPath, args, { cwd: dir.path }).ended).toMatchObject({
     stdout: '[]\n',
     stderr: '',

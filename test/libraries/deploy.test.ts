@@ -13,6 +13,7 @@ import { Service } from 'kubernetes-models/v1';
 import { expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { checkOpenOptions } from '../../dist/options/open.js';
+import { has } from '../support/capabilities.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { ROOT } from '../support/markdown.js';
 
@@ -35,7 +36,7 @@ function sh(line: string, input?: string) {
   return spawnSync('sh', ['-c', line], { input, encoding: 'utf8' });
 }
 
-test.skipIf(sh('systemd-analyze --version').status !== 0)('the unit passes systemd-analyze', () => {
+test.skipIf(!has('systemd-analyze'))('the unit passes systemd-analyze', () => {
   using dir = temporaryDirectory();
   const path = join(dir.path, 'holdfast.service');
   const verify = (unit: string) => {
@@ -57,7 +58,7 @@ test.each(['deploy/docker/Dockerfile', 'deploy/docker/tarball.Dockerfile', 'exam
   },
 );
 
-test.skipIf(COMPOSE === undefined)('the compose file passes Docker Compose', () => {
+test.skipIf(!has('Docker Compose'))('the compose file passes Docker Compose', () => {
   // Version 1 of Compose does not know the name of the project.
   const check = (text: string) => sh(`${COMPOSE} -p holdfast -f - config -q`, text.replace(/^name: .*/m, ''));
   expect(check(read('deploy/docker/compose.yaml'))).toMatchObject({ status: 0 });

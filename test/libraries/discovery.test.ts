@@ -1,21 +1,19 @@
 /** node-redis and redis-py follow a failover as Sentinel clients and as cluster clients. */
 import { spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { createCluster, createSentinel } from 'redis';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { has, PYTHONPATH } from '../support/capabilities.js';
 import { nodesOf, PATIENT } from '../support/discovery.js';
 import { ProcessCluster } from '../support/processes.js';
 
 vi.setConfig({ testTimeout: 90_000 });
 
-const PYTHONPATH = join(import.meta.dirname, 'node_modules/.python');
 const KEYS = Array.from({ length: 40 }, (_, n) => `key:${n}`);
 
 /** Starts `discovery.py`. The returned function lets it continue after the failover. */
 async function startPython(mode: string, nodes: readonly { port: number }[]): Promise<() => Promise<void>> {
-  if (!existsSync(PYTHONPATH)) return async () => {};
   const args = [join(import.meta.dirname, 'discovery.py'), mode, ...nodes.map(({ port }) => String(port))];
   const child = spawn('python3', args, {
     env: { ...process.env, PYTHONPATH },
@@ -30,7 +28,7 @@ async function startPython(mode: string, nodes: readonly { port: number }[]): Pr
   };
 }
 
-test('Sentinel clients follow a transfer, and SIGKILL of the leader', async () => {
+test.runIf(has('redis-py'))('Sentinel clients follow a transfer, and SIGKILL of the leader', async () => {
   await using cluster = await ProcessCluster.open({ shards: 2, durable: false, resp: { port: 0 } });
   const nodes = await nodesOf(cluster);
   const sentinelRootNodes = nodes.map(({ host, port }) => ({ host, port }));
@@ -53,7 +51,7 @@ test('Sentinel clients follow a transfer, and SIGKILL of the leader', async () =
   await finishPython();
 });
 
-test('cluster clients follow the shards after SIGKILL of a leader', async () => {
+test.runIf(has('redis-py'))('cluster clients follow the shards after SIGKILL of a leader', async () => {
   await using cluster = await ProcessCluster.open({
     shards: 4,
     durable: false,

@@ -2,12 +2,13 @@
  * The tarball of `npm run package` in a new project, with each package manager and each runtime.
  * Its dependencies come from the registry.
  */
-import { execFile, spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { LINES, nodeOf } from '../release/lines/lines.js';
+import { has } from '../support/capabilities.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { IS_LONG, variants } from '../support/effort.js';
 import { ROOT, typeErrorsOf } from '../support/markdown.js';
@@ -58,30 +59,27 @@ function packagesIn(project: string): string[] {
   return names.filter((name) => !name.startsWith('@napi-rs/nice'));
 }
 
-const isInstalled = (program: string): boolean => spawnSync(program, ['--version']).status === 0;
-
-test.for(
-  variants(
-    [
-      ['npm', 'npm', NPM_INSTALL],
-      ['pnpm', installed('pnpm'), ['add', '--store-dir=store']],
-    ],
-    [
-      ['Yarn', installed('yarn'), ['add', '--cache-folder=cache']],
-      ['Bun', 'bun', ['add', '--cache-dir=cache']],
-    ],
-  ),
-)(
-  '%s installs the tarball, and a store opens',
-  { timeout: TIMEOUT_MS },
-  async ([name, manager, args], { skip }) => {
-    skip(name === 'Bun' && !isInstalled(manager));
-    using project = await projectOf(manager, ...args);
-    expect(await run(project.path, process.execPath, '-e', `(async () => {${PROGRAM}})()`)).toBe('1');
-    expect(await run(project.path, 'node_modules/.bin/holdfast', '--version')).toMatch(/^\d+\.\d+\.\d+/);
-    if (name === 'npm') expect(packagesIn(project.path)).toEqual(['holdfast', 'piscina']);
-  },
-);
+for (const [name, manager, args] of variants(
+  [
+    ['npm', 'npm', NPM_INSTALL],
+    ['pnpm', installed('pnpm'), ['add', '--store-dir=store']],
+  ],
+  [
+    ['Yarn', installed('yarn'), ['add', '--cache-folder=cache']],
+    ['Bun', 'bun', ['add', '--cache-dir=cache']],
+  ],
+)) {
+  test.skipIf(name === 'Bun' && !has('bun'))(
+    `${name} installs the tarball, and a store opens`,
+    { timeout: TIMEOUT_MS },
+    async () => {
+      using project = await projectOf(manager, ...args);
+      expect(await run(project.path, process.execPath, '-e', `(async () => {${PROGRAM}})()`)).toBe('1');
+      expect(await run(project.path, 'node_modules/.bin/holdfast', '--version')).toMatch(/^\d+\.\d+\.\d+/);
+      if (name === 'npm') expect(packagesIn(project.path)).toEqual(['holdfast', 'piscina']);
+    },
+  );
+}
 
 /** Uses each feature that needs ioredis, and prints its result or error. */
 const WITH_IOREDIS = `
@@ -174,15 +172,16 @@ describe('the installed package', { timeout: TIMEOUT_MS }, () => {
     expect(printed).toMatch(/passed: a cluster.*passed: Jest.*passed: Vitest.*killed processes$/s);
   });
 
-  test.for([
-    ...LINES.map((line) => [`Node.js ${line}`, nodeOf(line)]),
-    ['Bun', isInstalled('bun') ? 'bun' : undefined],
-  ])('passes the checks of stores on %s', async ([, runtime], { skip }) => {
-    if (runtime === undefined) return skip();
-    expect(await run(path, runtime, 'main.mjs', 'stores')).toMatch(/passed: a cluster$/);
-  });
+  const checkStores =
+    (runtime = '') =>
+    async () => {
+      expect(await run(path, runtime, 'main.mjs', 'stores')).toMatch(/passed: a cluster$/);
+    };
+  for (const line of LINES)
+    test.runIf(nodeOf(line))(`passes the checks of stores on Node.js ${line}`, checkStores(nodeOf(line)));
+  test.runIf(has('bun'))('passes the checks of stores on Bun', checkStores('bun'));
 
-  test.skipIf(!isInstalled('deno'))('refuses Deno at the import', async () => {
+  test.skipIf(!has('deno'))('refuses Deno at the import', async () => {
     await expect(run(path, 'deno', 'run', '--allow-all', 'main.mjs', 'stores')).rejects.toMatchObject({
       stdout: '',
       stderr: expect.stringContaining('holdfast does not support Deno'),

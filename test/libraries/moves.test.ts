@@ -1,17 +1,16 @@
 /** The cluster clients of ioredis, node-redis and redis-py follow the moves of shards under load, without an error. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { socketOptions } from 'holdfast/node-redis';
 import { Cluster } from 'ioredis';
 import { createClient, createCluster } from 'redis';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { has, PYTHONPATH } from '../support/capabilities.js';
 import { portsKnown } from '../support/discovery.js';
 import { heldShards, openPartialMode, startSpare, tagOf } from '../support/partial.js';
 
-const PYTHONPATH = join(import.meta.dirname, 'node_modules/.python');
 const LONG = { timeout: 60_000, interval: 20 };
 const keysOf = (client: string): string[] => [0, 1, 2, 3].map((shard) => `${tagOf(shard)}${client}`);
 
@@ -74,43 +73,47 @@ async function expectProgress(loads: readonly Load[]): Promise<void> {
   for (const { error } of loads) if (error !== undefined) throw error;
 }
 
-test('cluster clients follow an added member, and the removal of their first node', {
-  timeout: 180_000,
-}, async () => {
-  const options = { copies: 2, timeoutMs: 60_000, resp: { port: 0, cluster: true } };
-  await using cluster = await openPartialMode({ names: ['a', 'b'], ...options });
-  await portsKnown(() => cluster.stores.map((store) => store.status()), 2);
-  const [a, b] = [cluster.store('a'), cluster.store('b')];
-  const seed = { host: '127.0.0.1', port: a.respAddress?.port ?? 0 };
-  const ioredis = (scaleReads: 'master' | 'slave'): Load => {
-    const client = new Cluster([seed], { scaleReads, slotsRefreshTimeout: LONG.timeout }).on(
-      'error',
-      () => {},
-    );
-    onTestFinished(() => client.disconnect());
-    return count(client, `ioredis-${scaleReads}`);
-  };
-  const nodeRedis = createCluster({ rootNodes: [{ socket: seed }] }).on('error', () => {});
-  await nodeRedis.connect();
-  onTestFinished(() => nodeRedis.destroy());
-  const loads = [ioredis('master'), ioredis('slave'), count(nodeRedis, 'node-redis')];
-  const inProcess = await createClient({ socket: socketOptions(b) }).connect();
-  onTestFinished(() => inProcess.destroy());
-  loads.push(count(inProcess, 'in-process'));
-  if (existsSync(PYTHONPATH)) loads.push(countInPython(seed.port));
-  await expectProgress(loads);
+test.runIf(has('redis-py'))(
+  'cluster clients follow an added member, and the removal of their first node',
+  {
+    timeout: 180_000,
+  },
+  async () => {
+    const options = { copies: 2, timeoutMs: 60_000, resp: { port: 0, cluster: true } };
+    await using cluster = await openPartialMode({ names: ['a', 'b'], ...options });
+    await portsKnown(() => cluster.stores.map((store) => store.status()), 2);
+    const [a, b] = [cluster.store('a'), cluster.store('b')];
+    const seed = { host: '127.0.0.1', port: a.respAddress?.port ?? 0 };
+    const ioredis = (scaleReads: 'master' | 'slave'): Load => {
+      const client = new Cluster([seed], { scaleReads, slotsRefreshTimeout: LONG.timeout }).on(
+        'error',
+        () => {},
+      );
+      onTestFinished(() => client.disconnect());
+      return count(client, `ioredis-${scaleReads}`);
+    };
+    const nodeRedis = createCluster({ rootNodes: [{ socket: seed }] }).on('error', () => {});
+    await nodeRedis.connect();
+    onTestFinished(() => nodeRedis.destroy());
+    const loads = [ioredis('master'), ioredis('slave'), count(nodeRedis, 'node-redis')];
+    const inProcess = await createClient({ socket: socketOptions(b) }).connect();
+    onTestFinished(() => inProcess.destroy());
+    loads.push(count(inProcess, 'in-process'));
+    loads.push(countInPython(seed.port));
+    await expectProgress(loads);
 
-  const c = await startSpare(cluster, 'c');
-  await b.members.add('c');
-  await vi.waitFor(async () => expect(await heldShards(c)).toHaveLength(3), LONG);
-  await expectProgress(loads);
+    const c = await startSpare(cluster, 'c');
+    await b.members.add('c');
+    await vi.waitFor(async () => expect(await heldShards(c)).toHaveLength(3), LONG);
+    await expectProgress(loads);
 
-  await b.members.remove('a');
-  await vi.waitFor(async () => expect(await heldShards(a)).toEqual([0]), LONG);
-  await expectProgress(loads);
-  await cluster.stop('a');
-  await expectProgress(loads);
-  await Promise.all(loads.map((load) => load.stop()));
-  expect(loads.flatMap(({ error }) => error ?? [])).toEqual([]);
-  expect(nodeRedis.masters.map(({ port }) => port)).not.toContain(seed.port);
-});
+    await b.members.remove('a');
+    await vi.waitFor(async () => expect(await heldShards(a)).toEqual([0]), LONG);
+    await expectProgress(loads);
+    await cluster.stop('a');
+    await expectProgress(loads);
+    await Promise.all(loads.map((load) => load.stop()));
+    expect(loads.flatMap(({ error }) => error ?? [])).toEqual([]);
+    expect(nodeRedis.masters.map(({ port }) => port)).not.toContain(seed.port);
+  },
+);

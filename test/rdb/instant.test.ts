@@ -2,15 +2,18 @@
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { chmodSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { Keyspace } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import { native } from '../../dist/native/addon.js';
+import { runUnprivileged } from '../cli/run-cli.js';
+import { has } from '../support/capabilities.js';
 import { TestCluster } from '../support/cluster.js';
 import { Temporary } from './temporary.js';
 
+const PACKAGE = new URL('../../dist/index.js', import.meta.url).href;
 const RING = 256;
 const COUNTERS = 40;
 
@@ -179,12 +182,17 @@ describe('a save that fails', () => {
     expect(keys).toBe(100_000);
   });
 
-  test.skipIf(process.getuid?.() === 0)('because the folder cannot be written to says so', async () => {
+  test.runIf(has('file permissions'))('because the folder cannot be written to says so', async () => {
     using temporary = new Temporary();
-    using keyspace = new Keyspace();
-    mkdirSync(temporary.path('locked'));
-    chmodSync(temporary.path('locked'), 0o500);
-    await expect(keyspace.save(temporary.path('locked/a.rdb'))).rejects.toMatchObject({ code: 'IO' });
+    mkdirSync(temporary.path('locked'), 0o500);
+    const script = temporary.path('save.mjs');
+    writeFileSync(
+      script,
+      `import { Keyspace } from '${PACKAGE}';
+      await new Keyspace().save(process.argv[2]).catch((error) => console.log(error.code, error.message));`,
+    );
+    const { stdout } = await runUnprivileged([script, temporary.path('locked/a.rdb')]);
+    expect(stdout).toMatch(/^IO .*EACCES/);
   });
 
   test('because it is aborted right after the call writes nothing, however small it is', async () => {
@@ -218,15 +226,13 @@ describe('a save that fails', () => {
     expect(native.snapshotBusy([keyspace.id])).toBe(false);
   });
 
-  const mounts = spawnSync('unshare', ['--user', '--map-root-user', '--mount', 'true']).status === 0;
-  test.skipIf(!mounts)('because the disk is full leaves it as it was', { timeout: 30_000 }, () => {
+  test.skipIf(!has('mounts'))('because the disk is full leaves it as it was', { timeout: 30_000 }, () => {
     using temporary = new Temporary();
     mkdirSync(temporary.path('small'));
-    const modules = new URL('../../dist/index.js', import.meta.url).href;
     writeFileSync(
       temporary.path('save.mjs'),
       `import { readdirSync, writeFileSync } from 'node:fs';
-      import { Keyspace } from '${modules}';
+      import { Keyspace } from '${PACKAGE}';
       const folder = ${JSON.stringify(temporary.path('small'))};
       const keyspace = new Keyspace();
       for (let i = 0; i < 20_000; i++) keyspace.set('key:' + i, Math.random() + 'x'.repeat(300));

@@ -17,6 +17,7 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { NewFile } from '../../dist/platform/new-file.js';
 import { closePool, saveFile } from '../../dist/rdb/index.js';
 import { convertRdb, type RdbWrittenKey, writeRdb } from '../../dist/rdb/tools/index.js';
+import { has } from '../support/capabilities.js';
 import { smallFile } from './build.js';
 import { Local } from './local.js';
 import { Temporary } from './temporary.js';
@@ -120,32 +121,29 @@ test('a private file cannot be read by others while it is written', async () => 
   expect(modes).toEqual([0o600, 0o600]);
 });
 
-test.runIf(process.getuid?.() === 0)(
-  'a file is given to the users of the old one when it is complete',
-  async () => {
-    using temporary = new Temporary();
-    const path = temporary.path('dump.rdb');
-    writeFileSync(path, 'older');
-    chmodSync(path, 0o640);
-    chownSync(path, 1234, 5678);
-    const ownerOf = (name: string): unknown => {
-      const { uid, gid, mode } = statSync(temporary.path(name));
-      return [uid, gid, mode & 0o777];
-    };
-    const owners: unknown[] = [];
-    const keys = function* (): Generator<RdbWrittenKey> {
-      owners.push(...readdirSync(temporary.folder).sort().map(ownerOf));
-      yield { key: 'k', type: 'string', value: 'v' };
-    };
-    await writeRdb(path, keys());
-    // Until then, other users could open it by its name.
-    expect(owners).toEqual([
-      [1234, 5678, 0o640],
-      [0, 0, 0o600],
-    ]);
-    expect(ownerOf('dump.rdb')).toEqual([1234, 5678, 0o640]);
-  },
-);
+test.runIf(has('root'))('a file is given to the users of the old one when it is complete', async () => {
+  using temporary = new Temporary();
+  const path = temporary.path('dump.rdb');
+  writeFileSync(path, 'older');
+  chmodSync(path, 0o640);
+  chownSync(path, 1234, 5678);
+  const ownerOf = (name: string): unknown => {
+    const { uid, gid, mode } = statSync(temporary.path(name));
+    return [uid, gid, mode & 0o777];
+  };
+  const owners: unknown[] = [];
+  const keys = function* (): Generator<RdbWrittenKey> {
+    owners.push(...readdirSync(temporary.folder).sort().map(ownerOf));
+    yield { key: 'k', type: 'string', value: 'v' };
+  };
+  await writeRdb(path, keys());
+  // Until then, other users could open it by its name.
+  expect(owners).toEqual([
+    [1234, 5678, 0o640],
+    [0, 0, 0o600],
+  ]);
+  expect(ownerOf('dump.rdb')).toEqual([1234, 5678, 0o640]);
+});
 
 test('an abort during the final write keeps the old file', async () => {
   using temporary = new Temporary();

@@ -14,12 +14,14 @@ import {
   unreachable,
 } from './tidy/imports.js';
 import { CHOOSERS, partialModeImports } from './tidy/partial-imports.js';
+import { uncheckedSkips } from './tidy/skips.js';
 import {
   clockReads,
   handMadeWaits,
   htmlFromText,
   machinePaths,
   messageSearches,
+  outsidePaths,
   platformUses,
   preloadedThreads,
   publicFiles,
@@ -317,6 +319,35 @@ const RULES: readonly Rule[] = [
     check: machinePaths,
     broken: [file('src/store/store.ts', "const dir = '/home/ann/data';"), file('README.md', 'see /root/x')],
     kept: [file('src/store/store.ts', "import x from './work/home.js'; // https://example.org/home/page")],
+  },
+  {
+    name: 'nothing names a folder beside the checkout',
+    check: outsidePaths,
+    broken: [
+      file('test/rdb/fixtures.ts', "new URL('../../../dumps', import.meta.url)"),
+      file('native/src/rdb/tests/fixtures.rs', 'native.join("../../dumps")'),
+      file('native/fuzz/src/bin/seeds.rs', 'fuzz.join("../../../dumps")'),
+      file('bench/README.md', 'npm run bench -- --builds ../other'),
+      file('.github/workflows/test.yml', 'run: node ../project/main.mjs'),
+    ],
+    kept: [
+      file('native/src/rdb/tests/fixtures.rs', 'native.join("../test/rdb")'),
+      file('docs/design.md', '[setup](../CONTRIBUTING.md)'),
+      file('README.md', 'npm install ../holdfast/build/npm/holdfast.tgz'),
+    ],
+  },
+  {
+    name: 'CI requires whatever a test needs to run',
+    check: uncheckedSkips,
+    broken: [
+      "test.skipIf(process.getuid?.() === 0)('a', run);",
+      "const can = has('tini') && spawnSync('x').status === 0;\ndescribe.runIf(IS_LONG && can)('a', run);",
+      "test('a', { skip: !existsSync(path) }, run);",
+      'const row = { isMissing: !existsSync(path) };',
+      "test('a', ({ skip }) => skip());",
+      "test.skip('a', run);",
+    ].map((text) => file('test/new.test.ts', text)),
+    kept: [file('test/new.test.ts', "const can = has('tini');\ntest.runIf(IS_LONG && can)('a', run);")],
   },
 ];
 

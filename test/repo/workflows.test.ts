@@ -3,15 +3,15 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { has } from '../support/capabilities.js';
 import { ROOT } from '../support/markdown.js';
 
 const FOLDER = join(ROOT, '.github', 'workflows');
 const read = (name: string) => readFileSync(join(FOLDER, name), 'utf8');
 const workflow = read('release.yml');
 const jobsWith = (text: string) => workflow.split(/^(?= {2}\w+:$)/m).filter((job) => job.includes(text));
-const hasActionlint = spawnSync('actionlint', ['--version']).status === 0;
 
-test.runIf(hasActionlint)('actionlint accepts the workflows', () => {
+test.runIf(has('actionlint'))('actionlint accepts the workflows', () => {
   // The result must not depend on whether these two further linters are installed.
   const args = ['-shellcheck=', '-pyflakes=', ...readdirSync(FOLDER)];
   const { status, stdout, stderr } = spawnSync('actionlint', args, { cwd: FOLDER, encoding: 'utf8' });

@@ -1,16 +1,16 @@
 /** Redis clients against a store without peers, and against the leader and a follower of a cluster. */
-import { execFile, spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { open, type Store } from 'holdfast';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { has } from '../support/capabilities.js';
 import { TestCluster } from '../support/cluster.js';
 import { variants } from '../support/effort.js';
 import { RawClient, request } from './raw-client.js';
 
 const resp = { port: 0 };
 const run = promisify(execFile);
-const installed = (program: string): boolean => spawnSync(program, ['--version']).status === 0;
 
 /** What a test runs against: the store that is talked to, and how all of it goes away. */
 interface Deployment {
@@ -182,7 +182,7 @@ describe.each(DEPLOYMENTS)('%s', (_, deploy) => {
     expect(await redis.quit()).toBe('OK');
   });
 
-  test.skipIf(!installed('redis-cli'))('redis-cli', async () => {
+  test.skipIf(!has('redis-cli'))('redis-cli', async () => {
     const port = String(deployment.store.respAddress?.port);
     const cli = async (...argv: string[]) => (await run('redis-cli', ['-p', port, ...argv])).stdout;
     expect(await cli('SET', 'k', 'a b')).toBe('OK\n');
@@ -190,7 +190,7 @@ describe.each(DEPLOYMENTS)('%s', (_, deploy) => {
     expect(await cli('--scan')).toBe('k\n');
   });
 
-  test.skipIf(!installed('redis-benchmark'))('redis-benchmark', { timeout: 60_000 }, async () => {
+  test.skipIf(!has('redis-benchmark'))('redis-benchmark', { timeout: 60_000 }, async () => {
     const port = String(deployment.store.respAddress?.port);
     const tests = 'set,get,incr,lpush,rpop,sadd,hset,zadd';
     const load = ['-c', '20', '-n', '2000', '-P', '16', '-t', tests, '--csv'];

@@ -1,10 +1,9 @@
-/** Requests that must not have their obvious effect, and what tools see of the clients of the port. */
-import { networkInterfaces } from 'node:os';
 import { open } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { expect, test, vi } from 'vitest';
 import { native } from '../../dist/native/addon.js';
 import { readTree } from '../repo/tidy/tree.js';
+import { has } from '../support/capabilities.js';
 import { clientOf, portOf, storeWith } from './acl/support.js';
 import { ask, infoOf } from './ask.js';
 import { RawClient, repliesOf } from './raw-client.js';
@@ -69,11 +68,7 @@ test('MONITOR shows the blocking commands and watches of a light client', async 
   await expect.poll(() => shown, PATIENT).toEqual(expect.arrayContaining(['BLPOP LIST', 'WATCH K']));
 });
 
-const hasIpv6 = Object.values(networkInterfaces()).some((all) =>
-  all?.some(({ address }) => address === '::1'),
-);
-
-test.runIf(hasIpv6)('IPv6 addresses of clients have brackets', async () => {
+test.runIf(has('IPv6'))('IPv6 addresses of clients have brackets', async () => {
   const store = await storeWith({ host: '::' }, { insecure: true });
   const port = portOf(store);
   for (const [host, shown] of [

@@ -1,5 +1,5 @@
 /** A file system that a test can fill. */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync, rmSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,8 +8,6 @@ import { temporaryDirectory } from './cluster.js';
 import { PeerProcess } from './processes.js';
 
 const unshare = ['unshare', '--user', '--map-root-user', '--mount'];
-/** Whether this system lets a test mount a file system. */
-export const canMount = spawnSync(unshare[0] ?? '', [...unshare.slice(1), 'true']).status === 0;
 
 /** A small disk, and a process that uses it. */
 export class SmallDisk implements AsyncDisposable {

@@ -14,29 +14,33 @@ const PLAIN: Disaster = { faults: [], isWarm: true, awaitsFaults: false, afterMs
 
 afterEach(() => void vi.unstubAllEnvs());
 
-test('a cluster restores a prefix of each shard, whatever its predecessor does', LONG, async () => {
-  await using s3 = IS_LONG && hasS3() ? await S3Server.start() : undefined;
-  for (const [name, value] of Object.entries(S3_ENV)) vi.stubEnv(name, value);
-  const disasters = repetitions<Disaster[]>(
-    [PLAIN],
-    [
-      { ...PLAIN, ending: 'return' },
-      { ...PLAIN, faults: ['kills of a leader', 'outages of the archive'], ending: 'resumed restore' },
-    ],
-  );
-  // A busy host can leave the two intervals undecided. What the status has reported must be there in any case.
-  const { violations, counts, journal } = await runSeries({
-    kind: KINDS['three peers with everysec'],
-    disasters,
-    seed: 1,
-    s3,
-  });
-  expect(violations, journal.join('\n')).toEqual([]);
-  expect(counts).toMatchObject(
-    repetitions<object>({ disasters: 1 }, { disasters: 2, 'returns of an old cluster': 1 }),
-  );
-  expect(counts['writes that had to survive']).toBeGreaterThan(0);
-});
+test.skipIf(IS_LONG && !hasS3())(
+  'a cluster restores a prefix of each shard, whatever its predecessor does',
+  LONG,
+  async () => {
+    await using s3 = IS_LONG ? await S3Server.start() : undefined;
+    for (const [name, value] of Object.entries(S3_ENV)) vi.stubEnv(name, value);
+    const disasters = repetitions<Disaster[]>(
+      [PLAIN],
+      [
+        { ...PLAIN, ending: 'return' },
+        { ...PLAIN, faults: ['kills of a leader', 'outages of the archive'], ending: 'resumed restore' },
+      ],
+    );
+    // A busy host can leave the two intervals undecided. What the status has reported must be there in any case.
+    const { violations, counts, journal } = await runSeries({
+      kind: KINDS['three peers with everysec'],
+      disasters,
+      seed: 1,
+      s3,
+    });
+    expect(violations, journal.join('\n')).toEqual([]);
+    expect(counts).toMatchObject(
+      repetitions<object>({ disasters: 1 }, { disasters: 2, 'returns of an old cluster': 1 }),
+    );
+    expect(counts['writes that had to survive']).toBeGreaterThan(0);
+  },
+);
 
 describe('the check', () => {
   test.runIf(IS_LONG)('detects a restore that silently rolls back', LONG, async () => {

@@ -18,11 +18,12 @@ import { openStorage } from '../../../dist/cluster/archive/storage/index.js';
 import type { ObjectStorage } from '../../../dist/cluster/archive/storage/storage.js';
 import { parseLocation } from '../../../dist/options/archive-location.js';
 import type { StorageOptions } from '../../../dist/options/backup.js';
+import { has } from '../../support/capabilities.js';
 import { temporaryDirectory } from '../../support/cluster.js';
 import { IS_LONG, repetitions } from '../../support/effort.js';
 import { freePort } from '../../support/ports.js';
 import { hasS3, S3_ENV, S3_READER_ENV, S3Server } from '../../support/s3.js';
-import { canMount, SmallDisk } from '../../support/small-disk.js';
+import { SmallDisk } from '../../support/small-disk.js';
 
 const ROOT = resolve(import.meta.dirname, '../../..');
 /** For requests that are meant to get no reply. */
@@ -248,7 +249,7 @@ describe('a directory', () => {
     await expect.poll(read).toBeUndefined();
   });
 
-  test.skipIf(!canMount)('that is full fails with IO until there is space', async () => {
+  test.skipIf(!has('mounts'))('that is full fails with IO until there is space', async () => {
     await using disk = await SmallDisk.create();
     const to = join(disk.root, disk.dir);
     fs.mkdirSync(to);
@@ -260,7 +261,7 @@ describe('a directory', () => {
     expect(await storage.put('a/1', ONE)).toBe(true);
   });
 
-  test.skipIf(!canMount)('without permission suggests a fix', async () => {
+  test.skipIf(!has('mounts'))('without permission suggests a fix', async () => {
     const to = newDirectory();
     fs.chmodSync(to, 0o500);
     const code = `const storage = await openStorage({ archive: '${to}' });

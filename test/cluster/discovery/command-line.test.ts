@@ -3,15 +3,15 @@ import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { has } from '../../support/capabilities.js';
 import { temporaryDirectory } from '../../support/cluster.js';
 import { ROOT } from '../../support/markdown.js';
 
 const UNSHARE = ['--user', '--map-root-user', '--mount', '--net'];
-const canMount = spawnSync('unshare', [...UNSHARE, 'true']).status === 0;
 
 const CHOICE = 'set --peer to one of 127.0.0.2:7600, 127.0.0.3:7600';
 
-test.skipIf(!canMount).each([
+test.skipIf(!has('network namespaces')).each([
   [['recover'], 'does not choose a random process', CHOICE],
   [['status', '--wait-safe'], 'does not choose a random process', CHOICE],
   [['status'], 'says why each address has failed', 'ENETUNREACH 127.0.0.3:7600'],

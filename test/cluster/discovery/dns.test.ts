@@ -8,7 +8,8 @@ import { EmptyListError } from '../../../src/cluster/discovery/addresses.js';
 import { dnsReader, type NameService } from '../../../src/cluster/discovery/dns-reader.js';
 import { parseAddress } from '../../../src/net/address.js';
 import { peerSourceOf } from '../../../src/options/discovery.js';
-import { HAS_DNSMASQ, NameServer } from './name-server.js';
+import { has } from '../../support/capabilities.js';
+import { NameServer } from './name-server.js';
 
 const TYPE_AAAA = 28;
 /** The flags of a DNS reply with the response code 2. */
@@ -47,7 +48,7 @@ async function losingAaaa(
   return { hostsFile, resolvConf, servers: [`${host}:${relay.address().port}`] };
 }
 
-describe.skipIf(!HAS_DNSMASQ)('a DNS name (needs dnsmasq)', () => {
+describe.skipIf(!has('dnsmasq'))('a DNS name (needs dnsmasq)', () => {
   test('returns all A and AAAA records, and tracks changes', async () => {
     await using server = await NameServer.start([
       ...recordsOf('orders.test', '10.0.0.1', '10.0.0.2', 'fd00::1'),

@@ -1,5 +1,5 @@
 /** A real name server for the domain `test`, on a port of its own. */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,8 +9,6 @@ import { freePort } from '../../support/ports.js';
 
 /** Debian installs dnsmasq in a directory that only root has on its PATH. */
 const env = { PATH: `${process.env.PATH}:/usr/sbin` };
-
-export const HAS_DNSMASQ = spawnSync('dnsmasq', ['--version'], { env }).status === 0;
 
 /** dnsmasq, with the files that a reader of DNS names needs. It refuses the names of other domains. */
 export class NameServer implements AsyncDisposable {

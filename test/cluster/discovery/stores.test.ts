@@ -1,19 +1,18 @@
 /** Unnamed stores that discover each other through the `peers` option. */
-import { execFile, spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { expect, onTestFinished, test } from 'vitest';
 import { run } from '../../cli/run-cli.js';
+import { has } from '../../support/capabilities.js';
 import { temporaryDirectory } from '../../support/cluster.js';
 import { ROOT } from '../../support/markdown.js';
 import { freePort } from '../../support/ports.js';
-import { HAS_DNSMASQ } from './name-server.js';
 
 const TIMEOUT = { timeout: 60_000 };
 const UNSHARE = ['--user', '--map-root-user', '--mount', '--net', '--pid', '--fork', '--kill-child'];
-const canUnshare = spawnSync('unshare', [...UNSHARE, 'ip', 'link']).status === 0;
 
 async function freeAddresses(count: number): Promise<string[]> {
   return (await Promise.all(Array.from({ length: count }, freePort))).map((port) => `127.0.0.1:${port}`);
@@ -84,7 +83,7 @@ test('open() explains why it has no list, and aborts the hung call', TIMEOUT, as
   await expect.poll(() => signals[1]?.aborted).toBe(true);
 });
 
-test.skipIf(!HAS_DNSMASQ || !canUnshare)(
+test.skipIf(!has('dnsmasq') || !has('network namespaces', 'pid namespaces'))(
   'a DNS name resolves with the system settings, and the process can exit (needs dnsmasq and unshare)',
   TIMEOUT,
   async () => {

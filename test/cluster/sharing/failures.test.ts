@@ -6,10 +6,11 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open, type StoreStatus } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
+import { has } from '../../support/capabilities.js';
 import { variants } from '../../support/effort.js';
 import { freePort } from '../../support/ports.js';
 import type { PeerProcess } from '../../support/processes.js';
-import { canMount, SmallDisk } from '../../support/small-disk.js';
+import { SmallDisk } from '../../support/small-disk.js';
 import { SOON, threeMembers, Workers } from './workers.js';
 
 vi.setConfig({ testTimeout: 60_000 });
@@ -103,7 +104,7 @@ describe('a standby that cannot be promoted', () => {
   );
 });
 
-describe.skipIf(!canMount)('on a full disk (needs unshare)', () => {
+describe.skipIf(!has('mounts'))('on a full disk (needs unshare)', () => {
   test.each(variants([64 * 1024], [64 * 1024 * 1024]))(
     'a process that is ahead of its directory stays a replica, with snapshotLogBytes: %i',
     async (snapshotLogBytes) => {

@@ -20,6 +20,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { names } from '../../../dist/cluster/archive/layout.js';
 import { grantIdOf } from '../../../dist/cluster/archive/one-writer.js';
 import { openStorage } from '../../../dist/cluster/archive/storage/index.js';
+import { has } from '../../support/capabilities.js';
 import { copyAddon } from '../../support/cargo.js';
 import { temporaryDirectory } from '../../support/cluster.js';
 import { PeerProcess } from '../../support/processes.js';
@@ -46,7 +47,7 @@ function directoryOf(uid: number, mode = 0o755): string {
 const namesIn = (dir: string) => readdirSync(dir, { recursive: true, encoding: 'utf8' }).sort();
 const ownersIn = (dir: string) => new Set(namesIn(dir).map((name) => statSync(join(dir, name)).uid));
 
-describe.runIf(process.getuid?.() === 0)('another user (needs root)', () => {
+describe.runIf(has('root'))('another user (needs root)', () => {
   // The checkout may be in a home directory that other users cannot enter.
   const release = temporaryDirectory();
   beforeAll(() => {

@@ -1,15 +1,14 @@
 /** The Redis clients themselves. */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { WatchError } from 'redis';
 import { expect } from 'vitest';
+import { has, PYTHONPATH } from '../../support/capabilities.js';
 import { type Library, nodeRedis } from '../library.js';
 import { versionOf } from '../page.js';
-
-const PYTHONPATH = join(import.meta.dirname, '../node_modules/.python');
 
 const ioredis: Library = {
   name: 'ioredis',
@@ -63,7 +62,7 @@ const redisPy: Library = {
     .trim()
     .replace('redis==', ''),
   connection: 'redis.Redis(unix_socket_path=path)',
-  isMissing: !existsSync(PYTHONPATH),
+  isMissing: !has('redis-py'),
   cases: {
     async 'pipelines, transactions, pub/sub, locks and streams in RESP2 and RESP3'(a, b, name) {
       const args = [join(import.meta.dirname, 'redis_py.py'), a.path, b.path, name];

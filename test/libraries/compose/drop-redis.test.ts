@@ -2,7 +2,6 @@
  * Follows `docs/start/drop-redis.md` with `examples/compose`. To use a Docker engine instead of the stand-in, set
  * `HOLDFAST_TEST_DOCKER_TARBALL` to a tarball that suits the image.
  */
-import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { appendFileSync, cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +9,9 @@ import { open } from 'holdfast';
 import { expect, test } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { Machines } from '../../chaos/machines.js';
+import { has } from '../../support/capabilities.js';
 import { ROOT } from '../../support/markdown.js';
+import { redisVersion } from '../../support/redis.js';
 import { commandsOf, diffsOf, filesOf, Guide, WAIT } from '../../system/deploy/guide.js';
 import { DockerProject, NamespaceProject } from './projects.js';
 
@@ -18,8 +19,8 @@ const PAGE = 'start/drop-redis.md';
 const EXAMPLE = join(ROOT, 'examples/compose');
 const DEPLOY = 'docker compose up -d --build';
 const TARBALL = process.env.HOLDFAST_TEST_DOCKER_TARBALL;
-const PROBE = ['--mount', 'tini', '-s', '--', 'redis-server', '--version'];
-const canRun = TARBALL !== undefined || (spawnSync('unshare', PROBE).status === 0 && Machines.areSupported());
+const canRun =
+  TARBALL !== undefined || (has('root', 'tini') && redisVersion() !== undefined && Machines.areSupported());
 const diffs = diffsOf(PAGE);
 
 const save = ({ cwd }: Guide, name: string, text: string) => writeFileSync(join(cwd, name), text);

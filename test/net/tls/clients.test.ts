@@ -8,6 +8,7 @@ import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
 import { describe, expect, it, vi } from 'vitest';
 import { native } from '../../../dist/native/addon.js';
+import { has } from '../../support/capabilities.js';
 import { DAY_MS, LOCAL_NAMES, mount, pemOf } from '../../support/certificates.js';
 import { authorities, next, WITHIN } from './support.js';
 
@@ -15,7 +16,6 @@ const { dir, authority, other } = authorities();
 const server = authority.issue({ names: LOCAL_NAMES, usages: 'serverAuth' });
 const client = authority.issue({ names: 'DNS:shop', usages: 'clientAuth' });
 const { caFile } = authority;
-const hasCli = spawnSync('redis-cli', ['--tls', '--version']).status === 0;
 
 const portOf = (store: Store) => ({ host: '127.0.0.1', port: store.respAddress?.port ?? 0 });
 const addressOf = (store: Store) => `127.0.0.1:${store.respAddress?.port}`;
@@ -49,18 +49,21 @@ describe('the port for Redis clients with TLS', WITHIN, () => {
     expect(await incr(pemOf(client))).toBe(':1\r\n');
   });
 
-  it.skipIf(!hasCli)('serves redis-cli --tls, and the Unix domain socket without TLS', async () => {
-    const path = join(dir, 'socket');
-    await using store = await open({ resp: { port: 0, path, tls: server } });
-    const ping = (...args: string[]) =>
-      String(spawnSync('redis-cli', ['-p', `${portOf(store).port}`, ...args, 'PING']).stdout).trim();
-    expect(ping('--tls', '--cacert', caFile, '--cert', client.certFile, '--key', client.keyFile)).toBe(
-      'PONG',
-    );
-    expect(ping('--tls', '--cacert', caFile)).toBe('TLS the port requires a client certificate');
-    expect(ping()).toBe('TLS the port requires TLS, but the connection has none');
-    expect(ping('-s', path)).toBe('PONG');
-  });
+  it.skipIf(!has('Redis with TLS'))(
+    'serves redis-cli --tls, and the Unix domain socket without TLS',
+    async () => {
+      const path = join(dir, 'socket');
+      await using store = await open({ resp: { port: 0, path, tls: server } });
+      const ping = (...args: string[]) =>
+        String(spawnSync('redis-cli', ['-p', `${portOf(store).port}`, ...args, 'PING']).stdout).trim();
+      expect(ping('--tls', '--cacert', caFile, '--cert', client.certFile, '--key', client.keyFile)).toBe(
+        'PONG',
+      );
+      expect(ping('--tls', '--cacert', caFile)).toBe('TLS the port requires a client certificate');
+      expect(ping()).toBe('TLS the port requires TLS, but the connection has none');
+      expect(ping('-s', path)).toBe('PONG');
+    },
+  );
 
   it('serves a light client before and after both change their authority', async () => {
     const [served, shown] = [mount(dir, server), mount(dir, client)];

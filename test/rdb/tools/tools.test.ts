@@ -3,7 +3,6 @@ import { execFileSync } from 'node:child_process';
 import {
   createReadStream,
   createWriteStream,
-  existsSync,
   readdirSync,
   readFileSync,
   statSync,
@@ -31,6 +30,7 @@ import {
   readRdb,
   writeRdb,
 } from '../../../dist/rdb/tools/index.js';
+import { has } from '../../support/capabilities.js';
 import { file, smallFile, stringKey, text } from '../build.js';
 import { brokenFiles, hasForeignFixtures, mayBeValid, OWN_FIXTURES, validFiles } from '../fixtures.js';
 import { Temporary } from '../temporary.js';
@@ -442,7 +442,7 @@ describe('writing', () => {
     await expect(writeRdb(target, keys, { version: 12 })).rejects.toMatchObject({ code: 'IO' });
   });
 
-  test.skipIf(!existsSync('/dev/full'))('to a full disk fails, and ends nothing else', async () => {
+  test.skipIf(!has('/dev/full'))('to a full disk fails, and ends nothing else', async () => {
     for (const write of [
       (target: Writable) => writeRdb(target, keys, { version: 12 }),
       (target: Writable) => convertRdb(smallFile(), target),

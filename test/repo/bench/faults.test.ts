@@ -7,8 +7,9 @@ import { CONTENDERS } from '../../../bench/systems/index.js';
 import { DOWN_AFTER_MS } from '../../../bench/systems/redis-server.js';
 import { Machines } from '../../chaos/machines.js';
 import { temporaryDirectory } from '../../support/cluster.js';
+import { redisVersion } from '../../support/redis.js';
 
-const canRun = Machines.areSupported() && CONTENDERS.redis.unavailable() === undefined;
+const canRun = Machines.areSupported() && redisVersion() !== undefined;
 
 async function cutLeader(contender: Contender) {
   using scratch = temporaryDirectory();

@@ -1,4 +1,5 @@
 /** Rules about the text of single files. */
+import { posix } from 'node:path';
 import { ERROR_CODES } from '../../support/error-codes.js';
 import type { SourceFile } from './tree.js';
 
@@ -188,6 +189,21 @@ export function machinePaths(file: SourceFile): string[] {
   if (isRule(file.path)) return [];
   const found = /(?<![\w.])\/(work|home|root|Users)\/[\w.-]+/.exec(file.text);
   return found === null ? [] : [`${file.path}: names ${found[0]}`];
+}
+
+/** Relative paths that leave the checkout. Recipes that run in a user's project call the checkout itself `../holdfast`. */
+export function outsidePaths({ path, text }: SourceFile): string[] {
+  if (isRule(path)) return [];
+  // Rust code starts from the folder of its crate, except in `#[path]` and `include_str!`.
+  const folder = /^(.*?)\/(?:src|tests|targets)\/.*\.rs$/.exec(path)?.[1] ?? posix.dirname(path);
+  // Workflows, CI scripts and the commands in pages run in the root.
+  const isCommand = (before: string) => /^\.|\.md$/.test(path) && /[ =]/.test(before);
+  return [...text.matchAll(/(?<!path = |include_\w+!\()([^\w./])((?:\.\.\/)+[\w-]+)/g)]
+    .filter(
+      ([, before = '', named = '']) =>
+        named !== '../holdfast' && posix.join(isCommand(before) ? '' : folder, named).startsWith('../'),
+    )
+    .map(([, , named]) => `${path}: names ${named}, which is outside the checkout`);
 }
 
 /** Threads, pools and processes of Node.js that would run the preloaded modules of the application again. */

@@ -10,8 +10,22 @@ export interface SourceFile {
 }
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
-const FOLDERS = ['src', 'native', 'test', 'bench', 'docs', 'examples', 'deploy', 'site', 'tools', '.ci'];
-const TEXT = /\.(tsx?|css|html|mjs|mts|cjs|js|rs|toml|json|md|txt|lock|sh)$|\/run$/;
+const FOLDERS = [
+  'src',
+  'native',
+  'test',
+  'bench',
+  'docs',
+  'examples',
+  'deploy',
+  'site',
+  'tools',
+  'release',
+  '.ci',
+  '.github',
+  '.devcontainer',
+];
+const TEXT = /\.(tsx?|css|html|mjs|mts|cjs|js|rs|toml|json|md|txt|lock|sh)$|\/run$|^\.(ci|github)\//;
 const GENERATED = /\/(target|corpus|artifacts|node_modules|fixtures|testdata)(\/|$)/;
 
 /** Every text file that a person wrote. */

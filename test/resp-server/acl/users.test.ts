@@ -1,7 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { createHash, randomUUID } from 'node:crypto';
 import { existsSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs';
-import { networkInterfaces } from 'node:os';
 import { describe, expect, test } from 'vitest';
 import { createRedis } from '../../../dist/entries/ioredis.js';
 import { open } from '../../../dist/index.js';
@@ -9,6 +8,7 @@ import { native } from '../../../dist/native/addon.js';
 import { COMMANDS } from '../../../dist/resp-server/commands/connection-commands.js';
 import { CATALOG, serverCommandOf } from '../../../dist/resp-server/reference/catalog.js';
 import { Temporary } from '../../rdb/temporary.js';
+import { externalAddress, has } from '../../support/capabilities.js';
 import { freePort } from '../../support/ports.js';
 import { ask, infoOf } from '../ask.js';
 import { RawClient, repliesOf, request } from '../raw-client.js';
@@ -113,11 +113,8 @@ describe('authentication', () => {
     expect(String(execFileSync(process.execPath, ['-e', program], { timeout: 30_000 }))).toContain('PONG');
   });
 
-  const external = Object.values(networkInterfaces())
-    .flat()
-    .find((one) => one?.family === 'IPv4' && !one.internal);
-  test.skipIf(external === undefined)('protected mode refuses other addresses than loopback', async () => {
-    const remote = (port: number) => ({ host: '127.0.0.1', port, localAddress: external?.address });
+  test.skipIf(!has('external address'))('protected mode refuses other addresses than loopback', async () => {
+    const remote = (port: number) => ({ host: '127.0.0.1', port, localAddress: externalAddress() });
     const ping = async (port: number) => {
       using client = await RawClient.connect(remote(port));
       return await client.ask(['PING']);

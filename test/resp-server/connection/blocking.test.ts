@@ -1,10 +1,11 @@
 /** Blocking commands of Redis clients: the order of a connection, its end, and CLIENT UNBLOCK. */
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { has } from '../../support/capabilities.js';
 import { TestCluster } from '../../support/cluster.js';
 import { RawClient, request } from '../raw-client.js';
 
@@ -242,7 +243,7 @@ describe.each(DEPLOYMENTS)('%s', { timeout: 60_000 }, (_, deploy) => {
     },
   );
 
-  test.skipIf(!existsSync(CONNECTIONS)).each(['close', 'are reset', 'say that they are done'])(
+  test.skipIf(!has('Linux')).each(['close', 'are reset', 'say that they are done'])(
     '200 clients that %s take nothing, even if the loop hears of that and of elements at once',
     async (how) => {
       const clients = await Promise.all(

@@ -1,7 +1,7 @@
 /** `WATCH` on stores and, with the same expectations, on redis-server. */
 import { Keyspace, open } from 'holdfast';
 import { Redis } from 'ioredis';
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, test as anyTest, beforeAll, beforeEach, describe, expect } from 'vitest';
 import { native } from '../../../dist/native/addon.js';
 import { FAMILIES } from '../../differential/families/index.js';
 import { Generator } from '../../differential/generate.js';
@@ -25,8 +25,9 @@ async function run(client: RawClient, requests: string): Promise<string> {
 describe.each([
   ['a store in memory', () => open({ resp })] as const,
   ['a store with a log', async () => open({ resp, name: 'a', peers: await freePeers(['a']) })] as const,
-  ...(hasRedis ? [['redis-server', () => startRedis()] as const] : []),
-])('WATCH on %s', (_, start) => {
+  ['redis-server', () => startRedis()] as const,
+])('WATCH on %s', (name, start) => {
+  const test = anyTest.skipIf(name === 'redis-server' && !hasRedis);
   let server: Awaited<ReturnType<typeof start>>;
   let client: RawClient;
   let other: RawClient;
@@ -102,7 +103,7 @@ describe.each([
   });
 });
 
-test('with several shards, EXEC refuses watched keys of another shard', async () => {
+anyTest('with several shards, EXEC refuses watched keys of another shard', async () => {
   await using store = await open({ resp, shards: 2, name: 'a', peers: await freePeers(['a']) });
   using client = await RawClient.connect(store.respAddress);
   expect(await run(client, 'WATCH a; MULTI; INCR b; EXEC')).toMatch(/QUEUED\r\n-CROSSSLOT/);
@@ -111,7 +112,7 @@ test('with several shards, EXEC refuses watched keys of another shard', async ()
   expect(await store.get('b')).toBeNull();
 });
 
-test('an eviction and the expiry of a field are conflicts', async () => {
+anyTest('an eviction and the expiry of a field are conflicts', async () => {
   using keyspace = new Keyspace({ maxMemory: 2_000_000, maxMemoryPolicy: 'allkeys-random' });
   const readAnd = (next: () => unknown) =>
     keyspace.transaction((tx) => tx.hlen('k').then(next), { attempts: 1 });
@@ -125,7 +126,7 @@ test('an eviction and the expiry of a field are conflicts', async () => {
   await expect(eviction).rejects.toMatchObject({ code: 'CONFLICT' });
 });
 
-test('the writes with a fast path are conflicts', async () => {
+anyTest('the writes with a fast path are conflicts', async () => {
   using db = new Keyspace();
   const writes = [
     [() => db.set('k', 1), () => db.incr('k'), () => db.pexpire('k', 100_000), () => db.del('k')],
@@ -147,37 +148,46 @@ function orUndefined<T>(call: () => T): T | undefined {
   }
 }
 
-test.skipIf(!hasRedis)('random commands end the same watches as in Redis', { timeout: 120_000 }, async () => {
-  await using server = await startRedis(ONE_DATABASE);
-  using keyspace = new Keyspace();
-  const redis = new Redis({ port: server.port, host: '127.0.0.1' });
-  const random = new SeededRandom(1);
-  const generator = new Generator(
-    random,
-    FAMILIES.filter(({ name }) => name !== 'blocking'),
-  );
-  const outcomes = Array.from({ length: 3000 }, async () => {
-    const [name = '', ...args] = generator.next();
-    const keys = orUndefined(() => native.keysOf([name, ...args]));
-    const key = keys?.length ? random.pick(keys) : 'none';
-    keyspace.call('HOLDFAST.WATCH', 1, key);
-    orUndefined(() => keyspace.call(name, ...args));
-    const isChanged = orUndefined(() => keyspace.call('HOLDFAST.UNWATCH', 1, key)) === undefined;
-    const command = () => redis.call(String(name).toUpperCase(), ...args).catch(() => {});
-    const replies = await Promise.all([redis.watch(key), command(), redis.call('MULTI'), redis.call('EXEC')]);
-    return isChanged === (replies[3] === null)
-      ? []
-      : [`${name} ${args.join(' ').slice(0, 80)}: ${key} ${isChanged}`];
-  });
-  const differences = (await Promise.all(outcomes)).flat();
-  redis.disconnect();
-  // Redis stores the result of PFCOUNT in the key. Version 7.0 misses that a failed BITFIELD extends the string.
-  expect(
-    differences.filter((difference) => !/^pfcount |^bitfield .* fail .* true$/i.test(difference)),
-  ).toEqual([]);
-});
+anyTest.skipIf(!hasRedis)(
+  'random commands end the same watches as in Redis',
+  { timeout: 120_000 },
+  async () => {
+    await using server = await startRedis(ONE_DATABASE);
+    using keyspace = new Keyspace();
+    const redis = new Redis({ port: server.port, host: '127.0.0.1' });
+    const random = new SeededRandom(1);
+    const generator = new Generator(
+      random,
+      FAMILIES.filter(({ name }) => name !== 'blocking'),
+    );
+    const outcomes = Array.from({ length: 3000 }, async () => {
+      const [name = '', ...args] = generator.next();
+      const keys = orUndefined(() => native.keysOf([name, ...args]));
+      const key = keys?.length ? random.pick(keys) : 'none';
+      keyspace.call('HOLDFAST.WATCH', 1, key);
+      orUndefined(() => keyspace.call(name, ...args));
+      const isChanged = orUndefined(() => keyspace.call('HOLDFAST.UNWATCH', 1, key)) === undefined;
+      const command = () => redis.call(String(name).toUpperCase(), ...args).catch(() => {});
+      const replies = await Promise.all([
+        redis.watch(key),
+        command(),
+        redis.call('MULTI'),
+        redis.call('EXEC'),
+      ]);
+      return isChanged === (replies[3] === null)
+        ? []
+        : [`${name} ${args.join(' ').slice(0, 80)}: ${key} ${isChanged}`];
+    });
+    const differences = (await Promise.all(outcomes)).flat();
+    redis.disconnect();
+    // Redis stores the result of PFCOUNT in the key. Version 7.0 misses that a failed BITFIELD extends the string.
+    expect(
+      differences.filter((difference) => !/^pfcount |^bitfield .* fail .* true$/i.test(difference)),
+    ).toEqual([]);
+  },
+);
 
-test('above the limit, the oldest watches end as conflicts', () => {
+anyTest('above the limit, the oldest watches end as conflicts', () => {
   using keyspace = new Keyspace();
   for (let watcher = 0; watcher <= 4096; watcher++) keyspace.call('HOLDFAST.WATCH', watcher, 'key');
   expect(() => keyspace.call('HOLDFAST.UNWATCH', 1023, 'key')).toThrow('CONFLICT');

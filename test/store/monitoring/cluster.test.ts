@@ -5,6 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { formatPrometheus, open, type Store, type StoreEvents } from 'holdfast';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { THRESHOLDS } from '../../../dist/status/problems.js';
+import { has } from '../../support/capabilities.js';
 import { Authority } from '../../support/certificates.js';
 import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
 import { ROOT } from '../../support/markdown.js';
@@ -120,7 +121,7 @@ describe('the text for Prometheus', () => {
     expect(table.match(/(?<=`)\w+(?=`)/g)?.sort()).toEqual(text.match(/(?<=# TYPE holdfast_)\w+/g)?.sort());
   });
 
-  const withPromtool = test.skipIf(promtool(['--version']).status !== 0);
+  const withPromtool = test.skipIf(!has('promtool'));
 
   function queryOf(panel: string): string {
     const panels: { title: string; targets: { expr: string }[] }[] = JSON.parse(

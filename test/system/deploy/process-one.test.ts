@@ -1,9 +1,8 @@
-/** Linux discards a signal for process 1 of a container unless it has a handler. No command may lose a SIGTERM that way. */
-import { spawnSync } from 'node:child_process';
 import { symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { childrenOf, killedAfterTest, printed, type Running } from '../../cli/run-cli.js';
+import { has } from '../../support/capabilities.js';
 import { freeAddress, temporaryDirectory } from '../../support/cluster.js';
 import { ROOT } from '../../support/markdown.js';
 import { startProgram } from '../../support/program.js';
@@ -13,8 +12,6 @@ const UNSHARE = ['--user', '--map-root-user', '--pid', '--fork', '--kill-child']
 const MAIN = join(ROOT, 'dist/cli/main.js');
 const SERVE = ['serve', '--resp-port', '0'];
 const EXIT_AFTER_SIGTERM = 143;
-const hasNamespaces = spawnSync('unshare', [...UNSHARE, 'true']).status === 0;
-const hasTini = spawnSync('tini', ['--version']).status === 0;
 
 const moduleOf = (code: string): string => `data:text/javascript,${encodeURIComponent(code)}`;
 
@@ -42,7 +39,7 @@ async function terminate({ child, ended }: Running): Promise<number | null> {
   return (await ended).exitCode;
 }
 
-describe.skipIf(!hasNamespaces)('as process 1 (needs unshare)', () => {
+describe.skipIf(!has('pid namespaces'))('as process 1 (needs unshare)', () => {
   test('serve exits at a SIGTERM that arrives while it loads', async () => {
     const { ended } = startAsProcessOne([
       process.execPath,
@@ -72,7 +69,7 @@ describe.skipIf(!hasNamespaces)('as process 1 (needs unshare)', () => {
     expect(running.stdout()).toContain(' closed ');
   });
 
-  test.skipIf(!hasTini).each(['holdfast', 'orders'])(
+  test.skipIf(!has('tini')).each(['holdfast', 'orders'])(
     'the image %s exits at a SIGTERM that arrives while Node.js starts (needs tini)',
     async (name) => {
       using dir = temporaryDirectory();

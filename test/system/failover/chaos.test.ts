@@ -16,7 +16,7 @@ import { buildPorcupine } from '../../chaos/judge.js';
 import { Machines } from '../../chaos/machines.js';
 import { Round } from '../../chaos/run.js';
 import { PERIOD_MS } from '../../chaos/system.js';
-import { HAS_DNSMASQ } from '../../cluster/discovery/name-server.js';
+import { has } from '../../support/capabilities.js';
 import { temporaryDirectory } from '../../support/cluster.js';
 import { IS_LONG, repetitions } from '../../support/effort.js';
 import { isAlive } from '../../support/processes.js';
@@ -29,7 +29,8 @@ const seeds = (process.env.HOLDFAST_CHAOS_SEEDS ?? repetitions('5', '1,5')).spli
 
 beforeAll(() => void buildPorcupine(), 600_000);
 
-test.each(seeds)(
+// Without namespaces, a round would leave out the network and disk faults.
+test.runIf(Machines.areSupported()).each(seeds)(
   'chaos with seed %i is indistinguishable from a single copy of the data',
   { timeout: (seconds + 90) * 1_000 },
   async (seed) => {
@@ -45,7 +46,7 @@ test.each(seeds)(
   },
 );
 
-test.runIf(IS_LONG)(
+test.runIf(IS_LONG && Machines.areSupported())(
   'shards move during the faults, and all replies stay linearizable',
   {
     timeout: (seconds + 200) * 1_000,
@@ -149,7 +150,7 @@ test.each(repetitions(DEPLOYMENT_KINDS.slice(0, 1), DEPLOYMENT_KINDS))(
   },
 );
 
-test.skipIf(!Machines.areSupported() || !HAS_DNSMASQ)(
+test.skipIf(!Machines.areSupported() || !has('dnsmasq'))(
   'peers discovered by DNS survive a rollout, and the loss of two voters',
   { timeout: 180_000 },
   async () => {
@@ -167,7 +168,7 @@ test.skipIf(!Machines.areSupported() || !HAS_DNSMASQ)(
   },
 );
 
-test.skipIf(!Machines.areSupported() || !HAS_DNSMASQ)(
+test.skipIf(!Machines.areSupported() || !has('dnsmasq'))(
   'named peers keep serving through a rolling update, while DNS has only their old addresses',
   { timeout: 180_000 },
   async () => {

@@ -1,9 +1,8 @@
-/** Data directories that cannot be used, or that disappear while a store uses them. */
-import { spawnSync } from 'node:child_process';
 import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type HoldfastError, open } from 'holdfast';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { has } from '../../support/capabilities.js';
 import { temporaryDirectory } from '../../support/cluster.js';
 import { PeerProcess } from '../../support/processes.js';
 
@@ -55,9 +54,8 @@ describe('a store does not open', () => {
   );
 
   const unshare = ['unshare', '--user', '--map-root-user', '--mount'];
-  const canMount = spawnSync(unshare[0] ?? '', [...unshare.slice(1), 'true']).status === 0;
 
-  test.skipIf(!canMount).each(['new', '.'])(
+  test.skipIf(!has('mounts')).each(['new', '.'])(
     'on a read-only file system (%s; needs unshare)',
     async (name) => {
       const script = 'mount -t tmpfs -o ro tmpfs "$0" && exec "$@"';

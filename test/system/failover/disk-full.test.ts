@@ -4,17 +4,18 @@ import { open, type StoreStatus } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import { limits } from '../../../dist/base/limits.js';
 import { repliesOf } from '../../resp-server/raw-client.js';
+import { has } from '../../support/capabilities.js';
 import { freePeers, temporaryDirectory } from '../../support/cluster.js';
 import { variants } from '../../support/effort.js';
 import { PeerProcess } from '../../support/processes.js';
-import { canMount, SmallDisk } from '../../support/small-disk.js';
+import { SmallDisk } from '../../support/small-disk.js';
 
 const PATIENT = { timeout: 20_000 };
 const value = 'x'.repeat(100_000);
 /** The unit in which a file system assigns space. */
 const BLOCK_BYTES = 4_096;
 
-describe.skipIf(!canMount)('a full disk (needs unshare)', { timeout: 60_000 }, () => {
+describe.skipIf(!has('mounts'))('a full disk (needs unshare)', { timeout: 60_000 }, () => {
   test('refuses new writes, keeps the sent ones, and serves reads in a store without peers', async () => {
     await using disk = await SmallDisk.create();
     const { peer, dir } = disk;

@@ -1,7 +1,6 @@
-/** Finds out what the tests need and this machine does not have. */
-import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { succeeds } from '../../support/capabilities.js';
 import { ROOT } from '../../support/markdown.js';
 import { hasS3 } from '../../support/s3.js';
 import type { Suite } from './suites.js';
@@ -10,7 +9,6 @@ const CONTROL_PLANE = ['etcd', 'kube-apiserver', 'kube-controller-manager', 'kub
 const PROGRAMS = [...CONTROL_PLANE, 'coredns', 'ip', 'tini'];
 const UTIL_LINUX = ['unshare', 'nsenter', 'setpriv'];
 
-const succeeds = (line: string): boolean => spawnSync('sh', ['-c', line]).status === 0;
 const isMissing = (program: string): boolean => !succeeds(`command -v ${program}`);
 
 /** Returns each problem with its remedy. `cache` is the directory into which `.ci/install` puts programs. */

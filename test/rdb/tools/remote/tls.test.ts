@@ -1,10 +1,9 @@
-/** `rediss://` addresses, against a real Redis that wants certificates of its clients. */
-import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { Keyspace, open } from 'holdfast';
 import { restoreRdb, saveRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { run, start } from '../../../cli/run-cli.js';
+import { has } from '../../../support/capabilities.js';
 import { Authority, LOCAL_NAMES } from '../../../support/certificates.js';
 import { freePort } from '../../../support/ports.js';
 import { type Redis, redisVersion, startRedis } from '../../../support/redis.js';
@@ -14,11 +13,8 @@ import { type Sample, writeSample } from './files.js';
 const WITHIN_MS = 60_000;
 
 const temporary = new Temporary();
-const isReady =
-  redisVersion() !== undefined &&
-  // Both are built with it, or none.
-  spawnSync('redis-cli', ['--tls', '--version']).status === 0;
-if (!isReady) console.warn('skipped: redis-server with TLS is not installed');
+// The server and redis-cli are both built with TLS, or neither is.
+const isReady = redisVersion() !== undefined && has('Redis with TLS');
 afterAll(() => temporary[Symbol.dispose]());
 
 describe.skipIf(!isReady)('a Redis behind TLS', () => {
