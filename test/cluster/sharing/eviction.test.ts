@@ -70,11 +70,11 @@ test('a new process that gets the lock ahead of a standby copies its reads', asy
   await using workers = new Workers(LRU);
   const [active, standby, fresh] = [await workers.start(), await workers.start(), workers.spawn()];
   await fill(active);
-  await readUntilKnown(standby, [standby]);
+  await readUntilKnown(active, [standby]);
   standby.signal('SIGSTOP');
   await workers.end(active, 'kill');
   fresh.onRecord = (line) =>
-    void (String(line).startsWith('role') && setTimeout(() => standby.signal('SIGCONT'), 600));
+    void (String(line).startsWith('role') && setTimeout(() => standby.signal('SIGCONT'), 500));
   await fresh.ask('open', { ...LRU, dir: workers.dir }, { sendsLog: true });
   await expectHotKeysToSurvive(fresh);
 });
