@@ -1,3 +1,4 @@
+/** Requests that must not have their obvious effect, and what tools see of the clients of the port. */
 import { open } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { expect, test, vi } from 'vitest';

@@ -1,3 +1,4 @@
+/** Linux discards a signal for process 1 of a container unless it has a handler. No command may lose a SIGTERM that way. */
 import { symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';

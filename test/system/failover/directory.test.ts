@@ -1,3 +1,4 @@
+/** Data directories that cannot be used, or that disappear while a store uses them. */
 import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type HoldfastError, open } from 'holdfast';

@@ -1,3 +1,4 @@
+/** Finds out what the tests need and this machine does not have. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { succeeds } from '../../support/capabilities.js';

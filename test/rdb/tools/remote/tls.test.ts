@@ -1,3 +1,4 @@
+/** `rediss://` addresses, against a real Redis that wants certificates of its clients. */
 import { existsSync } from 'node:fs';
 import { Keyspace, open } from 'holdfast';
 import { restoreRdb, saveRdb } from 'holdfast/rdb';
