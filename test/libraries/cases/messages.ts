@@ -37,7 +37,7 @@ const redisAdapter: Library = {
   name: '@socket.io/redis-adapter',
   connection: 'createAdapter(redis, redis.duplicate())',
   differences: [
-    '`fetchSockets` and acknowledgements include a new server on another peer only after one network delay.',
+    '`fetchSockets` and acknowledgements include a new server on another peer only after one network delay, and can time out while one stops.',
   ],
   takesIoredis: true,
   cases: {
