@@ -96,7 +96,7 @@ const defects = {
     text: '2.11: replies leave in a term that is not on disk',
     symptom: /durable term/,
     install: earlyHeartbeatReplies,
-    flavour: 'duels',
+    flavour: 'competingCandidates',
   },
   'read-before-noop': {
     text: 'E8: a lease serves reads before the no-op of its term is applied',
@@ -164,7 +164,7 @@ const defects = {
     install: receives((message) =>
       message.type === 'heartbeatReply' ? { ...message, readRound: 2 ** 32 - 1 } : message,
     ),
-    flavour: 'busyUsurpers',
+    flavour: 'busyDeposedLeaders',
   },
   'echo-unconfirmed': {
     text: '2.6.4: a leader without a lease tells its followers that their data is current',
@@ -264,7 +264,7 @@ const defects = {
           this.upgrade([]);
         };
       }),
-    flavour: 'deployments',
+    flavour: 'upgrades',
   },
   'close-keeps-vote': {
     text: 'C12: a process without a directory ends with its vote',
@@ -275,7 +275,7 @@ const defects = {
           return original.call(this, request.action === 'leave' ? { ...request, isDurable: true } : request);
         };
       }),
-    flavour: 'lifeCycles',
+    flavour: 'opensAndCloses',
   },
   'vote-for-closing-process': {
     text: 'C12: a process without a vote ends without a departure, so it can still receive a vote',
@@ -288,7 +288,7 @@ const defects = {
           return isExempt ? { done: true } : original.call(this, request);
         };
       }),
-    flavour: 'lifeCycles',
+    flavour: 'opensAndCloses',
   },
   'missed-wake-up': {
     text: '2.5: a sleeping thread ignores an earlier timer',

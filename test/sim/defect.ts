@@ -23,7 +23,7 @@ export interface Defect {
   readonly install?: () => () => void;
   /** Takes the place of the random faults, if these find the defect too rarely. */
   readonly scenario?: Scenario;
-  /** The kind of schedule that finds it most often. Default: `ordinary`. */
+  /** The kind of schedule that finds it most often. Default: `randomFaults`. */
   readonly flavour?: Flavour;
   /** Narrows the flavour down to the schedules that find it soon. */
   readonly swarm?: Partial<Swarm>;

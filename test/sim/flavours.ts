@@ -1,75 +1,218 @@
 /** Every kind of schedule, and how often a search draws it. A seed and a flavour determine a schedule. */
-import { archive } from './archive/swarm.js';
+import { backups } from './archive/swarm.js';
 import * as events from './events/flavours.js';
-import { harmless } from './harmless.js';
+import { harmlessFaults } from './harmless.js';
 import * as lists from './lists/swarm.js';
 import * as partial from './partial-swarm.js';
 import { Random } from './random.js';
-import { replays } from './replays.js';
-import { rests, sharing } from './sharing.js';
+import { replayingFollower } from './replays.js';
+import { idleSharedDirectory, sharedDirectory } from './sharing.js';
 import { slowNetwork } from './slow-network.js';
 import type { Swarm } from './swarm.js';
 import * as core from './swarm.js';
 
 interface Row {
+  /** The flavour's line in `--help`. */
+  readonly help: string;
   /** The flavour's relative share of the schedules, at least 1. What most people deploy weighs most. */
   readonly weight: number;
-  /** Draws the differences from an ordinary schedule. */
+  /** Draws the differences from `randomFaults`. */
   readonly draw: (random: Random) => Partial<Swarm>;
   /** Whether its schedules also get host faults, and sometimes `failFast`. */
   readonly hasHostFaults?: true;
 }
 
-const FLAVOURS = {
+/** The order and the weights decide which flavour a seed selects. */
+export const FLAVOURS = {
   // Workers on one directory.
-  sharing: { weight: 40, draw: sharing },
-  rests: { weight: 10, draw: rests },
+  sharedDirectory: {
+    help: 'workers on one directory are killed and reloaded',
+    weight: 40,
+    draw: sharedDirectory,
+  },
+  idleSharedDirectory: {
+    help: 'rare calls and faults meet a resting leader',
+    weight: 10,
+    draw: idleSharedDirectory,
+  },
   // Peers with directories.
-  ordinary: { weight: 40, draw: () => ({}), hasHostFaults: true },
-  lifeCycles: { weight: 6, draw: core.lifeCycles },
-  rollouts: { weight: 6, draw: lists.rollouts },
-  discoveredDirectories: { weight: 4, draw: lists.discoveredDirectories },
-  deployments: { weight: 2, draw: core.deployments },
-  memberChanges: { weight: 2, draw: core.memberChanges },
-  replacements: { weight: 1, draw: core.replacements },
+  randomFaults: {
+    help: 'crashes, partitions, pauses and slow disks',
+    weight: 40,
+    draw: () => ({}),
+    hasHostFaults: true,
+  },
+  opensAndCloses: {
+    help: 'peers open, close and change members; no faults',
+    weight: 6,
+    draw: core.opensAndCloses,
+  },
+  rollouts: { help: 'two orderly rollouts, in which no call may fail', weight: 6, draw: lists.rollouts },
+  discoveryWithDirectories: {
+    help: 'discovered peers return at other addresses',
+    weight: 4,
+    draw: lists.discoveryWithDirectories,
+  },
+  upgrades: { help: 'peers upgrade to the next release, and roll back', weight: 2, draw: core.upgrades },
+  memberChanges: {
+    help: 'the membership changes while connections fail',
+    weight: 2,
+    draw: core.memberChanges,
+  },
+  replacements: { help: 'peers lose their data and are replaced', weight: 1, draw: core.replacements },
   // Backups.
-  archive: { weight: 20, draw: archive },
+  backups: { help: 'backups and restores with an unreliable archive', weight: 20, draw: backups },
   // Peers that mostly have no directories.
-  fixedList: { weight: 3, draw: lists.fixedList },
-  discovery: { weight: 3, draw: lists.discovery },
-  streams: { weight: 2, draw: core.streams },
-  neighbours: { weight: 1, draw: lists.neighbours },
-  clones: { weight: 1, draw: lists.clones },
+  disklessRestarts: {
+    help: 'named peers without directories crash and restart',
+    weight: 3,
+    draw: lists.disklessRestarts,
+  },
+  discovery: { help: 'unnamed diskless peers crash while DNS lags', weight: 3, draw: lists.discovery },
+  streamedSnapshots: {
+    help: 'diskless peers load snapshots as they are encoded',
+    weight: 2,
+    draw: core.streamedSnapshots,
+  },
+  reusedAddresses: {
+    help: 'two clusters share a secret and reuse addresses',
+    weight: 1,
+    draw: lists.reusedAddresses,
+  },
+  clonedDirectories: {
+    help: 'processes start from copies of one directory',
+    weight: 1,
+    draw: lists.clonedDirectories,
+  },
   // Interleavings that undirected faults rarely hit.
-  storm: { weight: 2, draw: core.storm, hasHostFaults: true },
-  tugOfWar: { weight: 2, draw: core.tugOfWar, hasHostFaults: true },
-  usurpers: { weight: 2, draw: core.usurpers, hasHostFaults: true },
-  lateUsurpers: { weight: 2, draw: core.lateUsurpers, hasHostFaults: true },
-  handOvers: { weight: 2, draw: core.handOvers, hasHostFaults: true },
-  stragglers: { weight: 2, draw: core.stragglers, hasHostFaults: true },
-  duels: { weight: 2, draw: core.duels, hasHostFaults: true },
-  busyUsurpers: { weight: 1, draw: core.busyUsurpers },
-  leaseholders: { weight: 3, draw: core.leaseholders },
-  returningLeaseholders: { weight: 2, draw: core.returningLeaseholders },
-  bypassedLeaseholders: { weight: 2, draw: core.bypassedLeaseholders },
+  rapidElections: {
+    help: 'elections come faster than the logs converge',
+    weight: 2,
+    draw: core.rapidElections,
+    hasHostFaults: true,
+  },
+  alternatingLeaders: {
+    help: 'two peers take turns as leader, on slow disks',
+    weight: 2,
+    draw: core.alternatingLeaders,
+    hasHostFaults: true,
+  },
+  deposedLeaders: {
+    help: 'a leader is deposed while it still has its lease',
+    weight: 2,
+    draw: core.deposedLeaders,
+    hasHostFaults: true,
+  },
+  pausedDeposedLeaders: {
+    help: 'deposedLeaders with pauses and late replies',
+    weight: 2,
+    draw: core.pausedDeposedLeaders,
+    hasHostFaults: true,
+  },
+  leaderTransfers: {
+    help: 'leaders transfer leadership, and miss the outcome',
+    weight: 2,
+    draw: core.leaderTransfers,
+    hasHostFaults: true,
+  },
+  laggingFollowers: {
+    help: 'followers lag so far that they need snapshots',
+    weight: 2,
+    draw: core.laggingFollowers,
+    hasHostFaults: true,
+  },
+  competingCandidates: {
+    help: 'voters restart between two candidates of one term',
+    weight: 2,
+    draw: core.competingCandidates,
+    hasHostFaults: true,
+  },
+  busyDeposedLeaders: {
+    help: 'deposedLeaders with reads while writes wait',
+    weight: 1,
+    draw: core.busyDeposedLeaders,
+  },
+  laggingLeaseholders: {
+    help: 'followers with read leases lag and disconnect',
+    weight: 3,
+    draw: core.laggingLeaseholders,
+  },
+  returnedReadLeases: {
+    help: 'lease grants and returns are reordered or lost',
+    weight: 2,
+    draw: core.returnedReadLeases,
+  },
+  bypassedLeaseholders: {
+    help: 'followers with read leases miss a leader change',
+    weight: 2,
+    draw: core.bypassedLeaseholders,
+  },
   // Trouble that must not stop the cluster.
-  harmless: { weight: 1, draw: harmless },
-  slowNetwork: { weight: 1, draw: slowNetwork },
-  replays: { weight: 1, draw: replays },
+  harmlessFaults: { help: 'minor faults that must not cause an election', weight: 1, draw: harmlessFaults },
+  slowNetwork: { help: 'every round trip exceeds one of the timers', weight: 1, draw: slowNetwork },
+  replayingFollower: {
+    help: 'a leader steps down while a follower cannot apply',
+    weight: 1,
+    draw: replayingFollower,
+  },
   // Partial replication, whose schedules are long.
-  moves: { weight: 1, draw: partial.moves },
-  calmMoves: { weight: 1, draw: partial.calmMoves },
-  fullMoves: { weight: 1, draw: partial.fullMoves },
-  stalledMoves: { weight: 1, draw: partial.stalledMoves },
-  exiles: { weight: 1, draw: partial.exiles },
-  shardRecoveries: { weight: 1, draw: partial.shardRecoveries },
-  nonHosts: { weight: 1, draw: partial.nonHosts },
-  unrulyNonHosts: { weight: 1, draw: partial.unrulyNonHosts },
-  deployedMoves: { weight: 1, draw: partial.deployedMoves },
-  partialModeLifeCycles: { weight: 1, draw: partial.partialModeLifeCycles },
-  events: { weight: 1, draw: events.events },
-  borrowedEvents: { weight: 1, draw: events.borrowedEvents },
-  unrulyEvents: { weight: 1, draw: events.unrulyEvents },
+  moves: { help: 'copies: shards move under crashes and partitions', weight: 1, draw: partial.moves },
+  movesWithoutFaults: {
+    help: 'copies: shards move, and no call may fail',
+    weight: 1,
+    draw: partial.movesWithoutFaults,
+  },
+  movesAtMemoryLimit: {
+    help: 'copies: a full shard makes moves wait',
+    weight: 1,
+    draw: partial.movesAtMemoryLimit,
+  },
+  stalledMoves: { help: 'copies: the target of each move stalls', weight: 1, draw: partial.stalledMoves },
+  missedMoves: {
+    help: 'copies: a voter misses a move, then campaigns',
+    weight: 1,
+    draw: partial.missedMoves,
+  },
+  shardRecoveries: {
+    help: 'copies: a shard without a majority is recovered',
+    weight: 1,
+    draw: partial.shardRecoveries,
+  },
+  nonHostCalls: {
+    help: 'copies: non-hosts forward calls under faults',
+    weight: 1,
+    draw: partial.nonHostCalls,
+  },
+  reorderedNonHostCalls: {
+    help: 'copies: forwarded calls overtake each other',
+    weight: 1,
+    draw: partial.reorderedNonHostCalls,
+  },
+  movesDuringRollout: {
+    help: 'copies: peers are replaced while shards move',
+    weight: 1,
+    draw: partial.movesDuringRollout,
+  },
+  opensAndClosesWithCopies: {
+    help: 'copies: a closing peer may have the only copy',
+    weight: 1,
+    draw: partial.opensAndClosesWithCopies,
+  },
+  pubSubDuringMoves: {
+    help: 'copies: pub/sub under moves and faults',
+    weight: 1,
+    draw: events.pubSubDuringMoves,
+  },
+  pubSubOnBorrowedShards: {
+    help: 'copies: subscribers briefly gain a shard',
+    weight: 1,
+    draw: events.pubSubOnBorrowedShards,
+  },
+  pubSubWithDisconnects: {
+    help: 'copies: event streams break, and new leaders lag',
+    weight: 1,
+    draw: events.pubSubWithDisconnects,
+  },
 } satisfies Record<string, Row>;
 
 export type Flavour = keyof typeof FLAVOURS;

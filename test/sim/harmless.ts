@@ -14,7 +14,7 @@ const PAUSE_MS_MAX = TIMERS.electionTimeoutMs - 2 * TIMERS.heartbeatMs;
  */
 const partitionMsMax = ({ network }: Swarm): number => (network.noticeMs > 100 ? 1_200 : 2_000);
 
-export function harmless(random: Random): Partial<Swarm> {
+export function harmlessFaults(random: Random): Partial<Swarm> {
   return {
     isHarmless: true,
     peers: random.pick([3, 3, 5]),

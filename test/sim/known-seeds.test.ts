@@ -5,28 +5,31 @@ import { FLAVOUR_NAMES, type Flavour, flavourOf } from './flavours.js';
 import { runSchedule } from './schedule.js';
 import { explain, UNTIMED } from './search.js';
 
-/** The flavours of the known seeds that are not `ordinary`. Pinned, so that new weights leave their schedules alone. */
+/** The flavours of the known seeds that are not `randomFaults`. Pinned, so that new weights leave their schedules alone. */
 const PINNED: Readonly<Record<number, Flavour>> = {
-  5: 'usurpers',
-  7: 'fixedList',
-  13: 'duels',
+  5: 'deposedLeaders',
+  7: 'disklessRestarts',
+  13: 'competingCandidates',
   15: 'discovery',
-  20: 'stragglers',
-  21: 'duels',
+  20: 'laggingFollowers',
+  21: 'competingCandidates',
   23: 'rollouts',
 };
 
 describe('simulated clusters', UNTIMED, () => {
   it('keep every promise in schedules with known seeds', async () => {
     for (let seed = 1; seed <= repetitions(2, 30); seed++)
-      expect(explain(await runSchedule(seed, { flavour: PINNED[seed] ?? 'ordinary' }))).toBe('nothing');
+      expect(explain(await runSchedule(seed, { flavour: PINNED[seed] ?? 'randomFaults' }))).toBe('nothing');
   });
 
   it('lose nothing when standbys take over their directories (W3 to W5)', async () => {
     let promotions = 0;
     let handOvers = 0;
     for (let seed = 1; seed <= repetitions(2, 30); seed++) {
-      const report = await runSchedule(seed, { flavour: 'sharing', faultsMsMax: repetitions(1_500, 3_000) });
+      const report = await runSchedule(seed, {
+        flavour: 'sharedDirectory',
+        faultsMsMax: repetitions(1_500, 3_000),
+      });
       expect(report.failure).toBeUndefined();
       promotions += report.promotions;
       handOvers += report.handOvers;

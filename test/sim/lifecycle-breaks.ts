@@ -11,7 +11,7 @@ import { type Defect, replace } from './defect.js';
 import { IDENTITY_SCENARIOS } from './lists/identity.js';
 import { SCENARIOS } from './scenarios.js';
 
-const SHARED = { flavour: 'sharing', swarm: { peers: 1 } } as const;
+const SHARED = { flavour: 'sharedDirectory', swarm: { peers: 1 } } as const;
 
 export const LIFECYCLE_DEFECTS = {
   'open-without-lock': {
@@ -58,7 +58,7 @@ export const LIFECYCLE_DEFECTS = {
           return this.hasDeclined ? 1e9 : original.call(this, peers);
         };
       }),
-    flavour: 'sharing',
+    flavour: 'sharedDirectory',
     swarm: { peers: 1, faultEveryMs: 1e9, buggify: 0, sharing: { waiting: 1, isGentle: false } },
   },
   'hand-over-unlocks-early': {
@@ -82,7 +82,7 @@ export const LIFECYCLE_DEFECTS = {
     text: 'F7: close() does not return the read leases',
     symptom: /returned read lease/,
     install: () => replace(ShardWorker.prototype, 'endReadLeases', () => () => {}),
-    flavour: 'lifeCycles',
+    flavour: 'opensAndCloses',
     swarm: { readers: { thinkMs: 30, writeShare: 0.02 } },
   },
 } as const satisfies Readonly<Record<string, Defect>>;

@@ -104,7 +104,7 @@ export const LOG_DEFECTS = {
     text: '2.11: the log replies to an append in a term that is not on disk',
     symptom: /durable term/,
     install: withoutCondition(Condition.termUnsynced),
-    flavour: 'tugOfWar',
+    flavour: 'alternatingLeaders',
   },
   'ack-before-fsync': {
     text: 'R7: a follower acknowledges entries that are not on disk',
@@ -137,14 +137,14 @@ export const LOG_DEFECTS = {
     text: 'R6: the leader announces a commit that it has not applied',
     symptom: /fresh \w+ read|linearizability/,
     install: () => replaceGetter(Core.prototype, 'announced', (_, core) => core.commit),
-    flavour: 'busyUsurpers',
+    flavour: 'busyDeposedLeaders',
     swarm: { peers: 3, faultEveryMs: 1e9, apply: { slowChance: 0.1, slowMs: 200 } },
   },
   'no-session-dedup': {
     text: 'X2: a request that occurs twice is executed twice',
     symptom: /exactly once/,
     install: forgetfulLeader,
-    flavour: 'returningLeaseholders',
+    flavour: 'returnedReadLeases',
   },
   'truncate-without-compare': {
     text: 'R1: an append truncates what it overlaps, equal or not',

@@ -1,6 +1,6 @@
 import { Command, InvalidArgumentError } from 'commander';
 import { BREAKS, type Break, isBreak } from './breaks.js';
-import { FLAVOUR_NAMES, type Flavour, isFlavour } from './flavours.js';
+import { FLAVOUR_NAMES, FLAVOURS, type Flavour, isFlavour } from './flavours.js';
 import { type Report, runSchedule } from './schedule.js';
 import { replayOf } from './search.js';
 
@@ -12,12 +12,19 @@ function whole(text: string): number {
 
 function breakName(text: string): Break {
   if (isBreak(text)) return text;
-  throw new InvalidArgumentError(`not one of: ${Object.keys(BREAKS).join(', ')}.`);
+  throw new InvalidArgumentError('see --list-breaks.');
 }
 
 function flavourName(text: string): Flavour {
   if (isFlavour(text)) return text;
-  throw new InvalidArgumentError(`not one of: ${FLAVOUR_NAMES.join(', ')}.`);
+  throw new InvalidArgumentError('see --help.');
+}
+
+function listOf<Row>(table: Readonly<Record<string, Row>>, textOf: (row: Row) => string): string {
+  const width = Math.max(...Object.keys(table).map((name) => name.length));
+  return Object.entries(table)
+    .map(([name, row]) => `  ${name.padEnd(width)}  ${textOf(row)}`)
+    .join('\n');
 }
 
 interface Options {
@@ -27,6 +34,7 @@ interface Options {
   readonly seed?: number;
   readonly break?: Break;
   readonly flavour?: Flavour;
+  readonly listBreaks?: true;
   readonly trace?: true;
 }
 
@@ -36,15 +44,19 @@ const options = new Command('sim')
   .option('--schedules <n>', 'stop after so many schedules', whole)
   .option('--moves <n>', 'stop after this number of moves; use it with --flavour moves', whole)
   .option('--seed <n>', 'the first seed (default: random)', whole)
-  .option('--break <name>', `break one rule on purpose: ${Object.keys(BREAKS).join(', ')}`, breakName)
-  .option(
-    '--flavour <name>',
-    `run only schedules of one kind (default: all, by weight): ${FLAVOUR_NAMES.join(', ')}`,
-    flavourName,
-  )
+  .option('--flavour <name>', 'run only one of the flavours below (default: all, by weight)', flavourName)
+  .option('--break <name>', 'break one rule on purpose', breakName)
+  .option('--list-breaks', 'print the breaks, and exit')
   .option('--trace', 'print every step; meant for one schedule')
+  .addHelpText('after', `\nFlavours:\n${listOf(FLAVOURS, ({ help }) => help)}`)
   .parse()
   .opts<Options>();
+
+if (options.listBreaks) {
+  // Pipes can be asynchronous, and `exit()` does not wait for them.
+  await new Promise((resolve) => process.stdout.write(`${listOf(BREAKS, ({ text }) => text)}\n`, resolve));
+  process.exit();
+}
 
 const { flavour, break: broken } = options;
 const first = options.seed ?? Math.floor(Math.random() * 2 ** 31);

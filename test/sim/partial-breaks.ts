@@ -118,7 +118,7 @@ export const PARTIAL_MODE_DEFECTS = {
     text: 'H1: each process follows each log',
     symptom: /liveness/,
     install: () => replaceGetter(PartialHosting.prototype, 'needsLog', () => true),
-    flavour: 'calmMoves',
+    flavour: 'movesWithoutFaults',
     swarm: { ...small({ copies: 1 }), shards: 2, faultsMs: 300, weights: only({}) },
   },
   'drop-as-voter': {
@@ -131,7 +131,7 @@ export const PARTIAL_MODE_DEFECTS = {
     text: 'H2: a leader executes the reads of non-hosts without a lease or a read barrier',
     symptom: /fresh leader read/,
     install: unconfirmedReads,
-    flavour: 'busyUsurpers',
+    flavour: 'busyDeposedLeaders',
     swarm: { partialMode: { copies: 3, zones: 0, membersMax: 0 }, peers: 3, shards: 2 },
   },
   'non-host-reads-out-of-order': {
@@ -139,13 +139,13 @@ export const PARTIAL_MODE_DEFECTS = {
     symptom: /order of reads/,
     // Three frames must overtake each other around a write, which happens in about one of ten of these short schedules.
     install: unorderedReads,
-    flavour: 'unrulyNonHosts',
+    flavour: 'reorderedNonHostCalls',
   },
   'outcome-after-a-gap': {
     text: 'H3: a non-host accepts an outcome although an earlier one is missing',
     symptom: /which does not end/,
     install: switchOn('outcomeAfterGap'),
-    flavour: 'unrulyNonHosts',
+    flavour: 'reorderedNonHostCalls',
   },
   'table-without-zones': {
     text: 'H4: the placement table ignores the zones',
@@ -161,7 +161,7 @@ export const PARTIAL_MODE_DEFECTS = {
           return next && { ...next, members: kept };
         };
       }),
-    flavour: 'calmMoves',
+    flavour: 'movesWithoutFaults',
     swarm: { ...small({ copies: 2, zones: 2 }), shards: 4, faultsMs: 300, weights: only({}) },
   },
   'all-moves-at-once': {
@@ -175,7 +175,7 @@ export const PARTIAL_MODE_DEFECTS = {
           return { ...current, placement: withMove(current.placement ?? [], move) };
         };
       }),
-    flavour: 'calmMoves',
+    flavour: 'movesWithoutFaults',
     swarm: { ...small({ copies: 3 }), peers: 4, shards: 5 },
   },
   'removal-before-moves': {
@@ -190,7 +190,7 @@ export const PARTIAL_MODE_DEFECTS = {
             : original.call(this, current, isAvailable);
         };
       }),
-    flavour: 'calmMoves',
+    flavour: 'movesWithoutFaults',
     swarm: small({ copies: 2, membersMax: 3 }),
   },
   'source-leaves-first': {
@@ -209,7 +209,7 @@ export const PARTIAL_MODE_DEFECTS = {
         members: next.members.map((one) => (one === source ? withoutVote(one) : one)),
       };
     }),
-    flavour: 'calmMoves',
+    flavour: 'movesWithoutFaults',
     swarm: { ...small({ copies: 3 }), peers: 4 },
   },
   'drop-forgets-log': {
@@ -221,7 +221,7 @@ export const PARTIAL_MODE_DEFECTS = {
         ? { ...message, lastTerm: message.term, lastIndex: 1e9 }
         : message;
     }),
-    flavour: 'exiles',
+    flavour: 'missedMoves',
   },
   'entries-after-drop': {
     text: 'H7: a process continues its log after a drop, without a snapshot',
@@ -231,7 +231,7 @@ export const PARTIAL_MODE_DEFECTS = {
       if (hosting.isWanted && hosting.isDropped) hosting.restore();
       return message;
     }),
-    flavour: 'calmMoves',
+    flavour: 'movesWithoutFaults',
     swarm: {
       ...small({ copies: 1 }),
       snapshotLogBytes: 1e9,
@@ -249,7 +249,7 @@ export const PARTIAL_MODE_DEFECTS = {
           return original.call(this, request.action === 'leave' ? { ...request, connected: [] } : request);
         };
       }),
-    flavour: 'deployedMoves',
+    flavour: 'movesDuringRollout',
     swarm: {
       partialMode: { copies: 1, zones: 0, membersMax: 0 },
       peers: 4,
@@ -268,7 +268,7 @@ export const PARTIAL_MODE_DEFECTS = {
           return withoutSizes(() => original.call(this, request));
         };
       }),
-    flavour: 'fullMoves',
+    flavour: 'movesAtMemoryLimit',
     swarm: { ...small({ copies: 2, memory: FULL }), peers: 4, shards: 5 },
   },
   'move-ignores-memory': {
@@ -280,7 +280,7 @@ export const PARTIAL_MODE_DEFECTS = {
           return withoutSizes(() => original.call(this, current, isAvailable));
         };
       }),
-    flavour: 'fullMoves',
+    flavour: 'movesAtMemoryLimit',
     swarm: {
       ...small({ copies: 2, membersMax: 5, hasNewZone: true, memory: FULL }),
       peers: 4,
@@ -302,14 +302,14 @@ export const PARTIAL_MODE_DEFECTS = {
           return next && placement ? { ...next, placement } : next;
         };
       }),
-    flavour: 'calmMoves',
+    flavour: 'movesWithoutFaults',
     swarm: { ...small({ copies: 2, scripted: CHAIN }), peers: 4, shards: 4 },
   },
   'open-before-move': {
     text: 'C13: open() resolves while a shard that moves away still counts the vote of the previous process',
     symptom: /copies after open/,
     install: () => replaceGetter(PartialModeShard.prototype, 'awaitsMove', () => false),
-    flavour: 'deployedMoves',
+    flavour: 'movesDuringRollout',
   },
   'open-during-joint-step': {
     text: 'C13: open() resolves while the joint step of such a move still needs the lost vote',
@@ -321,7 +321,7 @@ export const PARTIAL_MODE_DEFECTS = {
           return report && { ...report, joint: undefined };
         };
       }),
-    flavour: 'deployedMoves',
+    flavour: 'movesDuringRollout',
     // On slow disks, the step lasts long enough for a report.
     swarm: {
       disk: { syncMs: 120, bytesPerMs: 100_000 },

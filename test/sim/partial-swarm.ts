@@ -1,6 +1,6 @@
 /** The kinds of schedules with partial replication. */
 import type { Random } from './random.js';
-import { addHostFaults, brisk, drawOrdinary, lifeCycles, only, type Swarm } from './swarm.js';
+import { addHostFaults, brisk, drawOrdinary, only, opensAndCloses, type Swarm } from './swarm.js';
 
 /** Heartbeats are most of the work of a simulation with many shards and peers, so these ones are rare. */
 const TIMERS = { heartbeatMs: 80, leaseMs: 240, electionTimeoutMs: 300, stepDownMs: 300, drift: 0.1 };
@@ -55,7 +55,7 @@ export const moves = (random: Random): Partial<Swarm> => {
 };
 
 /** Moves without faults. No call may fail. */
-export const calmMoves = (random: Random): Partial<Swarm> => ({
+export const movesWithoutFaults = (random: Random): Partial<Swarm> => ({
   ...moves(random),
   ...brisk(random),
   partialMode: { copies: random.pick([1, 2, 3]), zones: 0, membersMax: 5, isFaultless: true },
@@ -66,8 +66,8 @@ export const calmMoves = (random: Random): Partial<Swarm> => ({
 });
 
 /** The same with a shard that fills its part of the memory, so that removals are refused and moves wait (rule H10). */
-export const fullMoves = (random: Random): Partial<Swarm> => ({
-  ...calmMoves(random),
+export const movesAtMemoryLimit = (random: Random): Partial<Swarm> => ({
+  ...movesWithoutFaults(random),
   partialMode: {
     copies: 2,
     zones: 0,
@@ -83,7 +83,7 @@ export const fullMoves = (random: Random): Partial<Swarm> => ({
 
 /** The target of each move stands still for longer than a process keeps a shard that it does not use (rule H7). */
 export const stalledMoves = (random: Random): Partial<Swarm> => ({
-  ...calmMoves(random),
+  ...movesWithoutFaults(random),
   partialMode: { copies: random.pick([2, 3]), zones: 0, membersMax: 4, stallMs: 2_000 },
   peers: 4,
   shards: 3,
@@ -94,7 +94,7 @@ export const stalledMoves = (random: Random): Partial<Swarm> => ({
 });
 
 /** A voter misses a move, and then campaigns among the processes that have dropped the shard. */
-export const exiles = (random: Random): Partial<Swarm> => ({
+export const missedMoves = (random: Random): Partial<Swarm> => ({
   ...moves(random),
   partialMode: { copies: 3, zones: 0, membersMax: 5 },
   peers: 5,
@@ -119,7 +119,7 @@ export const shardRecoveries = (random: Random): Partial<Swarm> => ({
 });
 
 /** Any schedule, in which most processes lack most shards. Only the members stay the same. */
-export const nonHosts = (random: Random): Partial<Swarm> => {
+export const nonHostCalls = (random: Random): Partial<Swarm> => {
   const { weights, ...swarm } = addHostFaults(drawOrdinary(random), random);
   return {
     ...swarm,
@@ -131,7 +131,7 @@ export const nonHosts = (random: Random): Partial<Swarm> => {
 };
 
 /** Non-hosts write and read one key all the time, while their frames overtake each other. */
-export const unrulyNonHosts = (random: Random): Partial<Swarm> => {
+export const reorderedNonHostCalls = (random: Random): Partial<Swarm> => {
   const swarm = brisk(random);
   return {
     ...moves(random),
@@ -147,17 +147,17 @@ export const unrulyNonHosts = (random: Random): Partial<Swarm> => {
 };
 
 /** A platform replaces one process after the other, each with an empty directory, while shards move (rule C13). */
-export const deployedMoves = (random: Random): Partial<Swarm> => ({
-  ...lifeCycles(random),
+export const movesDuringRollout = (random: Random): Partial<Swarm> => ({
+  ...opensAndCloses(random),
   partialMode: { copies: 3, zones: 0, membersMax: 5, stallMs: random.pick([0, 500, 1_500]) },
   storage: 'newDirectories',
   peers: random.pick([4, 5]),
   shards: random.pick([3, 4]),
 });
 
-/** Like `lifeCycles`, where a closing process can have the only copy of a shard. */
-export const partialModeLifeCycles = (random: Random): Partial<Swarm> => ({
-  ...lifeCycles(random),
+/** Like `opensAndCloses`, where a closing process can have the only copy of a shard. */
+export const opensAndClosesWithCopies = (random: Random): Partial<Swarm> => ({
+  ...opensAndCloses(random),
   partialMode: { copies: random.pick([1, 2, 3, 3]), zones: 0, membersMax: 0 },
   storage: random.pick(['keptDirectories', 'keptDirectories', 'newDirectories']),
   peers: random.pick([2, 3, 4, 5]),

@@ -24,7 +24,7 @@ async function started(swarm: Partial<Swarm>): Promise<World> {
     resets: true,
   };
   const world = new World(1, {
-    flavour: 'calmMoves',
+    flavour: 'movesWithoutFaults',
     swarm: { ...swarm, network, timers: TIMERS, clients: 0 },
   });
   onTestFinished(() => world.close());

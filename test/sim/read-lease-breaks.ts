@@ -63,19 +63,19 @@ export const READ_LEASE_DEFECTS = {
     text: 'F1: a read lease counts from the arrival of the grant',
     symptom: /length of a read lease/,
     rules: rules({ readLeaseEnd: (_repliedAt, durationMs, arrivedAt) => arrivedAt + durationMs }),
-    flavour: 'leaseholders',
+    flavour: 'laggingLeaseholders',
   },
   'grant-too-long': {
     text: 'F1: a read lease lasts as long as the lease of the leader, without regard to clock rates',
     symptom: /length of a read lease/,
     rules: rules({ grantDuration: (restMs) => restMs }),
-    flavour: 'leaseholders',
+    flavour: 'laggingLeaseholders',
   },
   'commit-without-holders': {
     text: 'F2: a quorum commits an entry that a holder has not acknowledged',
     symptom: /fresh read under a read lease/,
     install: eachLog((log) => replace(log.native, 'setLeaseholders', () => () => {})),
-    flavour: 'leaseholders',
+    flavour: 'laggingLeaseholders',
   },
   'grant-ends-with-connection': {
     text: 'F2: the leader forgets a grant when the connection to its holder closes',
@@ -86,55 +86,55 @@ export const READ_LEASE_DEFECTS = {
           this.onReturn({ type: 'leaseReturn', from, to: 0, term: 0, returnedAt: Number.POSITIVE_INFINITY });
         };
       }),
-    flavour: 'leaseholders',
+    flavour: 'laggingLeaseholders',
   },
   'no-marks': {
     text: 'F3: a holder acknowledges entries without marking their keys',
     symptom: /fresh read under a read lease/,
     install: withoutCondition(Condition.marking),
-    flavour: 'leaseholders',
+    flavour: 'laggingLeaseholders',
   },
   'script-marks-declared-keys': {
     text: 'F3: a script marks only the keys in its arguments',
     symptom: /fresh read under a read lease/,
     install: marksInstead(rewritten('EVAL', 'SADD')),
-    flavour: 'leaseholders',
+    flavour: 'laggingLeaseholders',
   },
   'script-marks-first-key': {
     text: 'F3: a script that writes only its keys marks just the first of them',
     symptom: /fresh read under a read lease/,
     install: marksInstead(rewritten('ARGV[1])\r\n$1\r\n2', 'ARGV[1])\r\n$1\r\n1')),
-    flavour: 'leaseholders',
+    flavour: 'laggingLeaseholders',
   },
   'script-misses-prefix': {
     text: 'F3: a script does not mark each prefix that its user may access',
     symptom: /fresh read under a read lease/,
     install: marksInstead(rewritten('~c*', '~z*')),
-    flavour: 'leaseholders',
+    flavour: 'laggingLeaseholders',
   },
   'eviction-marks-nothing': {
     text: 'F3: an eviction does not mark the keys that it removes',
     symptom: /fresh read under a read lease/,
     install: marksInstead(rewritten('\0\r\n$1\r\na\r\n', '\0\r\n$1\r\nz\r\n')),
-    flavour: 'leaseholders',
+    flavour: 'laggingLeaseholders',
   },
   'time-marks-nothing': {
     text: 'F3: a holder reads keys and fields that the time of a received entry has ended',
     symptom: /fresh read under a read lease/,
     install: marksInstead(withoutTime),
-    flavour: 'leaseholders',
+    flavour: 'laggingLeaseholders',
   },
   'ignore-grant-index': {
     text: 'F4: a holder reads before it has the entries that were committed without it',
     symptom: /fresh read under a read lease/,
     rules: rules({ readLeaseBound: (_grantIndex, lastIndex) => lastIndex }),
-    flavour: 'returningLeaseholders',
+    flavour: 'returnedReadLeases',
   },
   'ignore-unmarked-entries': {
     text: 'F4: a holder reads before it has applied the entries that it received without a lease',
     symptom: /fresh read under a read lease/,
     rules: rules({ readLeaseBound: (grantIndex) => grantIndex }),
-    flavour: 'leaseholders',
+    flavour: 'laggingLeaseholders',
   },
   'vote-hides-grants': {
     text: 'F5: the vote of a former leader does not report the read leases that it has granted',
@@ -167,7 +167,7 @@ export const READ_LEASE_DEFECTS = {
     install: receives((message) =>
       message.type === 'leaseReturn' ? { ...message, returnedAt: Number.MAX_VALUE } : message,
     ),
-    flavour: 'returningLeaseholders',
+    flavour: 'returnedReadLeases',
   },
   'wait-without-lease': {
     text: 'F8: a former holder waits for its own entries instead of asking the leader',
@@ -177,6 +177,6 @@ export const READ_LEASE_DEFECTS = {
         if (until > 0) original.call(log.native, Number.MAX_VALUE, bound);
       }),
     ),
-    flavour: 'leaseholders',
+    flavour: 'laggingLeaseholders',
   },
 } as const satisfies Readonly<Record<string, Defect>>;

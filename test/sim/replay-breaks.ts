@@ -34,7 +34,7 @@ export const REPLAY_DEFECTS = {
           );
         };
       }),
-    flavour: 'replays',
+    flavour: 'replayingFollower',
     swarm: { replayDuring: 'balance' },
   },
   'close-ignores-replay': {
@@ -47,7 +47,7 @@ export const REPLAY_DEFECTS = {
           return withoutBacklogs(() => original.call(this));
         };
       }),
-    flavour: 'replays',
+    flavour: 'replayingFollower',
     swarm: { replayDuring: 'close' },
   },
   'removal-ignores-replay': {
@@ -59,7 +59,7 @@ export const REPLAY_DEFECTS = {
           withoutBacklogs(() => original.call(this));
         };
       }),
-    flavour: 'replays',
+    flavour: 'replayingFollower',
     swarm: { replayDuring: 'removal' },
   },
 } as const satisfies Readonly<Record<string, Defect>>;

@@ -20,7 +20,7 @@ const WAIT_MS_MAX = 1_000;
 const PATIENCE_MS = 30_000;
 const STEP_MS = 50;
 
-export function replays(random: Random): Partial<Swarm> {
+export function replayingFollower(random: Random): Partial<Swarm> {
   return {
     ...brisk(random),
     replayDuring: random.pick(HAND_OVERS),

@@ -25,7 +25,7 @@ export const SHARING_DEFECTS = {
           );
         };
       }),
-    flavour: 'sharing',
+    flavour: 'sharedDirectory',
     swarm: SINGLE,
   },
   'long-lease-with-followers': {
@@ -60,14 +60,14 @@ export const SHARING_DEFECTS = {
           return this.leads ? this.term : undefined;
         };
       }),
-    flavour: 'sharing',
+    flavour: 'sharedDirectory',
     swarm: SINGLE,
   },
   'settled-in-later-term': {
     text: 'E15: the record of a clean close still counts after a later run has led',
     symptom: /lease exclusivity|read lease/,
     rules: rules({ isSettled: () => true }),
-    flavour: 'sharing',
+    flavour: 'sharedDirectory',
     swarm: SINGLE,
   },
   'promotion-forgets-reads': {
@@ -85,7 +85,7 @@ export const SHARING_DEFECTS = {
     text: 'W3: the member continues with the term of the replica, even if the disk has a higher one with a vote',
     symptom: /one vote per term|monotone term|higher term than the stored|follows term/,
     install: () => replace(Promotion.prototype, 'hardStateOf', () => (_, term) => ({ term, vote: 0 })),
-    flavour: 'sharing',
+    flavour: 'sharedDirectory',
     swarm: { peers: 3 },
   },
   'promotion-keeps-older-term': {
@@ -105,14 +105,14 @@ export const SHARING_DEFECTS = {
           return { stored, state };
         };
       }),
-    flavour: 'sharing',
+    flavour: 'sharedDirectory',
     swarm: SINGLE,
   },
   'promotion-stores-nothing': {
     text: 'W5: the applied entries that the disk lacks are not written',
     symptom: /W5: the log contains the last applied entry/,
     install: () => replace(Promotion.prototype, 'replaceAfter', () => () => {}),
-    flavour: 'sharing',
+    flavour: 'sharedDirectory',
     swarm: { peers: 3 },
   },
   'hand-over-skips-entries': {
@@ -128,7 +128,7 @@ export const SHARING_DEFECTS = {
           return { stored: { ...stored, base }, state };
         };
       }),
-    flavour: 'sharing',
+    flavour: 'sharedDirectory',
     swarm: { peers: 3 },
   },
 } as const satisfies Readonly<Record<string, Defect>>;

@@ -21,7 +21,7 @@ export interface SharingSwarm {
 }
 
 /** Workers on one directory, alone or on each of three peers, are killed and reloaded. */
-export function sharing(random: Random): Partial<Swarm> {
+export function sharedDirectory(random: Random): Partial<Swarm> {
   const swarm = brisk(random);
   const isGentle = random.chance(0.3);
   const harsh = {
@@ -52,10 +52,10 @@ export function sharing(random: Random): Partial<Swarm> {
   };
 }
 
-/** Like `sharing`, but calls and faults are so rare that many of them meet a resting leader (rule E16). */
-export function rests(random: Random): Partial<Swarm> {
+/** Like `sharedDirectory`, but calls and faults are so rare that many of them meet a resting leader (rule E16). */
+export function idleSharedDirectory(random: Random): Partial<Swarm> {
   return {
-    ...sharing(random),
+    ...sharedDirectory(random),
     peers: 1,
     thinkMs: random.pick([8_000, 20_000]),
     readers: { thinkMs: 40_000, writeShare: 0.3 },

@@ -92,7 +92,7 @@ describe('simulated clusters', UNTIMED, () => {
   });
 
   it('load snapshots while they arrive, without directories (S3, S4)', async () => {
-    const options = { flavour: 'streams', swarm: { faultsMs: 1_500 } } as const;
+    const options = { flavour: 'streamedSnapshots', swarm: { faultsMs: 1_500 } } as const;
     const loads = vi.spyOn(VirtualSnapshotFiles.prototype, 'loadStream');
     const first = await runSchedule(1, options);
     expect(first.failure).toBeUndefined();
@@ -103,15 +103,15 @@ describe('simulated clusters', UNTIMED, () => {
   });
 
   it('let a sole voter gain followers and other voters (E14)', async () => {
-    const options = { flavour: 'lifeCycles', swarm: { peers: 1 } } as const;
+    const options = { flavour: 'opensAndCloses', swarm: { peers: 1 } } as const;
     expect(explain(await search(1, repetitions(1, 6), options))).toBe('nothing');
   });
 
   it('keep working while processes open and close in any timing (C12 to C14)', async () => {
-    expect(explain(await search(1, repetitions(1, 6), { flavour: 'lifeCycles' }))).toBe('nothing');
+    expect(explain(await search(1, repetitions(1, 6), { flavour: 'opensAndCloses' }))).toBe('nothing');
   });
 
-  it.each(['leaseholders', 'returningLeaseholders', 'bypassedLeaseholders'] as const)(
+  it.each(['laggingLeaseholders', 'returnedReadLeases', 'bypassedLeaseholders'] as const)(
     'serve no stale read under a read lease: %s',
     async (flavour) => {
       const reports = [await runSchedule(1, { flavour })];
@@ -125,32 +125,33 @@ describe('simulated clusters', UNTIMED, () => {
     variants(
       [
         ['moves', 6_000],
-        ['nonHosts', 4_000],
+        ['nonHostCalls', 4_000],
       ],
       [
-        ['calmMoves', 2_000],
-        ['fullMoves', 1_500],
+        ['movesWithoutFaults', 2_000],
+        ['movesAtMemoryLimit', 1_500],
         ['stalledMoves', 3_000],
-        ['exiles', 8_000],
-        ['partialModeLifeCycles', 1_500],
-        ['deployedMoves', 1_500],
+        ['missedMoves', 8_000],
+        ['opensAndClosesWithCopies', 1_500],
+        ['movesDuringRollout', 1_500],
       ],
     ),
   )('lose nothing with partial replication: %s', async (flavour, faultsMsMax) => {
     // A schedule can end without a move, for example if all of its requests are refused.
     let moves = 0;
-    for (let seed = flavour === 'nonHosts' ? 1 : 2; seed < 10; seed++) {
+    for (let seed = flavour === 'nonHostCalls' ? 1 : 2; seed < 10; seed++) {
       const report = await runSchedule(seed, { flavour, faultsMsMax });
       expect(report.failure).toBeUndefined();
       moves += report.moves;
-      if (moves > 0 || flavour === 'nonHosts') break;
+      if (moves > 0 || flavour === 'nonHostCalls') break;
     }
-    expect(moves > 0).toBe(flavour !== 'nonHosts');
+    expect(moves > 0).toBe(flavour !== 'nonHostCalls');
   });
 
   it.each(HAND_OVERS)('pass no shard to a follower that replays it: %s (G9)', async (replayDuring) => {
     expect(
-      (await search(1, repetitions(1, 2), { flavour: 'replays', swarm: { replayDuring } }))?.failure,
+      (await search(1, repetitions(1, 2), { flavour: 'replayingFollower', swarm: { replayDuring } }))
+        ?.failure,
     ).toBeUndefined();
   });
 
@@ -177,11 +178,11 @@ describe('simulated clusters', UNTIMED, () => {
   });
 
   it('lose nothing while two releases alternate (V4)', async () => {
-    expect(explain(await search(1, repetitions(1, 3), { flavour: 'deployments' }))).toBe('nothing');
+    expect(explain(await search(1, repetitions(1, 3), { flavour: 'upgrades' }))).toBe('nothing');
   });
 
   it('keep their leader through short pauses and cut-off followers', async () => {
-    expect(explain(await search(1, repetitions(1, 3), { flavour: 'harmless' }))).toBe('nothing');
+    expect(explain(await search(1, repetitions(1, 3), { flavour: 'harmlessFaults' }))).toBe('nothing');
   });
 
   it.each(repetitions<readonly number[]>([140, 1_300], ROUND_TRIPS_MS))(

@@ -51,7 +51,7 @@ for (const [peers, shards] of SIZES) {
   const partialMode = { copies: COPIES, zones: 0, membersMax: peers + 1, isFaultless: true };
   const load = { clients: 1, keys: 1, thinkMs: peers / 3, pendingMax: 50, snapshotLogBytes: 1e9 };
   const world = new World(1, {
-    flavour: 'calmMoves',
+    flavour: 'movesWithoutFaults',
     swarm: { peers, shards, partialMode, timers: TIMERS, ...load },
   });
   try {

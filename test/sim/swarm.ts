@@ -255,7 +255,7 @@ const NARROW = {
 } as const;
 
 /** While a leader believes in its lease, others elect another one; clocks are at their bound. */
-export const usurpers = (random: Random) => ({
+export const deposedLeaders = (random: Random) => ({
   ...brisk(random),
   timers: TIMERS,
   faultsMs: random.pick([1_000, 1_000, 4_000]),
@@ -266,7 +266,7 @@ export const usurpers = (random: Random) => ({
 });
 
 /** Elections faster than logs converge, and hardly a leader that lasts. */
-export const storm = (random: Random): Partial<Swarm> => ({
+export const rapidElections = (random: Random): Partial<Swarm> => ({
   ...brisk(random),
   ...NARROW,
   faultEveryMs: random.pick([10, 20, 50]),
@@ -274,7 +274,7 @@ export const storm = (random: Random): Partial<Swarm> => ({
 });
 
 /** Two leaders in turn, on slow disks and with short promises: entries of old terms meet new ones in the making. */
-export const tugOfWar = (random: Random): Partial<Swarm> => ({
+export const alternatingLeaders = (random: Random): Partial<Swarm> => ({
   ...brisk(random),
   ...NARROW,
   peers: 5,
@@ -292,14 +292,14 @@ export const tugOfWar = (random: Random): Partial<Swarm> => ({
 });
 
 /** The same with replies that arrive late, or wait while the leader is paused. */
-export const lateUsurpers = (random: Random): Partial<Swarm> => {
-  const swarm = usurpers(random);
+export const pausedDeposedLeaders = (random: Random): Partial<Swarm> => {
+  const swarm = deposedLeaders(random);
   const weights = only({ usurp: 1, pause: 3, heal: 2 });
   return { ...swarm, weights, network: { ...swarm.network, delayMs: 60 } };
 };
 
 /** Leadership is handed over all the time, and the old leader often hears nothing of what comes of it. */
-export const handOvers = (random: Random): Partial<Swarm> => ({
+export const leaderTransfers = (random: Random): Partial<Swarm> => ({
   ...brisk(random),
   timers: TIMERS,
   faultEveryMs: 300,
@@ -307,7 +307,7 @@ export const handOvers = (random: Random): Partial<Swarm> => ({
 });
 
 /** Peers miss more than the others keep of their logs, so that they need snapshots. */
-export const stragglers = (random: Random): Partial<Swarm> => ({
+export const laggingFollowers = (random: Random): Partial<Swarm> => ({
   ...brisk(random),
   limits: {},
   disk: { syncMs: random.pick([0.5, 5, 30]), bytesPerMs: 100_000 },
@@ -318,7 +318,7 @@ export const stragglers = (random: Random): Partial<Swarm> => ({
 });
 
 /** Candidates of one term, and voters that restart between two requests. */
-export const duels = (random: Random): Partial<Swarm> => ({
+export const competingCandidates = (random: Random): Partial<Swarm> => ({
   ...brisk(random),
   faultEveryMs: random.pick([30, 100]),
   weights: only({ duel: 3, heal: 1, isolate: 0.3 }),
@@ -353,8 +353,8 @@ export const replacements = (random: Random): Partial<Swarm> => ({
 });
 
 /** Peers without directories lag or are replaced, so that snapshots are loaded while they are encoded (S4). */
-export const streams = (random: Random): Partial<Swarm> => ({
-  ...stragglers(random),
+export const streamedSnapshots = (random: Random): Partial<Swarm> => ({
+  ...laggingFollowers(random),
   timers: { heartbeatMs: 30, leaseMs: 90, electionTimeoutMs: 120, stepDownMs: 120, drift: 0.1 },
   disk: { syncMs: random.pick([0.1, 0.5, 3]), bytesPerMs: 100_000 },
   withoutDirectory: random.pick([1, 1, 0.6]),
@@ -365,7 +365,7 @@ export const streams = (random: Random): Partial<Swarm> => ({
 });
 
 /** No faults, but processes open and close and the members change, all at once. */
-export const lifeCycles = (random: Random): Partial<Swarm> => {
+export const opensAndCloses = (random: Random): Partial<Swarm> => {
   const swarm = brisk(random);
   const peers = random.pick([1, 2, 2, 3, 3, 3, 5]);
   return {
@@ -390,7 +390,7 @@ export const lifeCycles = (random: Random): Partial<Swarm> => {
 };
 
 /** Peers restart with the next release, and return to the previous one until the cluster version rises. */
-export const deployments = (random: Random): Partial<Swarm> => ({
+export const upgrades = (random: Random): Partial<Swarm> => ({
   ...brisk(random),
   timers: { heartbeatMs: 30, leaseMs: 90, electionTimeoutMs: 120, stepDownMs: 120, drift: 0.1 },
   limits: {},
@@ -424,9 +424,9 @@ export const memberChanges = (random: Random): Partial<Swarm> => {
   };
 };
 
-/** Like `usurpers`, but the callers of a deposed leader and its followers keep reading while their writes wait. */
-export const busyUsurpers = (random: Random): Partial<Swarm> => ({
-  ...usurpers(random),
+/** Like `deposedLeaders`, but the callers of a deposed leader and its followers keep reading while their writes wait. */
+export const busyDeposedLeaders = (random: Random): Partial<Swarm> => ({
+  ...deposedLeaders(random),
   peers: 5,
   shards: 1,
   clients: 1,
@@ -454,7 +454,7 @@ const readLeases = (random: Random) => ({
 });
 
 /** Leaseholders lose their connections, lag, and return their leases, while entries are applied slowly. */
-export const leaseholders = (random: Random): Partial<Swarm> => {
+export const laggingLeaseholders = (random: Random): Partial<Swarm> => {
   const swarm = readLeases(random);
   const network = {
     ...swarm.network,
@@ -473,7 +473,7 @@ export const leaseholders = (random: Random): Partial<Swarm> => {
 };
 
 /** Leaseholders return their leases all the time, while returns, grants and entries overtake each other or are lost. */
-export const returningLeaseholders = (random: Random): Partial<Swarm> => {
+export const returnedReadLeases = (random: Random): Partial<Swarm> => {
   const swarm = readLeases(random);
   const network = { ...swarm.network, delayMs: 8, reorder: true, loss: 0.03, duplication: 0.3 };
   return { ...swarm, network, peers: 3, faultEveryMs: 20, buggify: 0, weights: only({ returnLease: 1 }) };

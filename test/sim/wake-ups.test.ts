@@ -121,7 +121,7 @@ describe('four workers on one directory', UNTIMED, () => {
       if (this.isResting) interrupted++;
       noteWork.call(this);
     });
-    expect(explain(await search(1, repetitions(2, 20), { flavour: 'rests' }))).toBe('nothing');
+    expect(explain(await search(1, repetitions(2, 20), { flavour: 'idleSharedDirectory' }))).toBe('nothing');
     expect(interrupted).toBeGreaterThan(2);
   });
 

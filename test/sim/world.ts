@@ -57,7 +57,7 @@ export interface WorldOptions {
   readonly broken?: Break | undefined;
   /** Draws the same schedule as `broken` does, but leaves the protocol intact. */
   readonly isIntact?: boolean;
-  /** By default the seed selects it. With `broken` or `swarm`, the default is that of the defect, or `ordinary`. */
+  /** By default the seed selects it. With `broken` or `swarm`, the default is that of the defect, or `randomFaults`. */
   readonly flavour?: Flavour | undefined;
   readonly trace?: ((line: string) => void) | undefined;
   readonly swarm?: Partial<Swarm>;
@@ -119,7 +119,7 @@ export class World {
     const defect = broken && BREAKS[broken];
     // Deliberate defects are found sooner without variations, and a test with `swarm` chooses exactly what happens.
     const isDirected = broken !== undefined || swarm !== undefined;
-    this.flavour = flavour ?? defect?.flavour ?? (isDirected ? 'ordinary' : flavourOf(seed));
+    this.flavour = flavour ?? defect?.flavour ?? (isDirected ? 'randomFaults' : flavourOf(seed));
     const drawn = drawSwarm(this.random, this.flavour);
     const whole = {
       failFast: false,

@@ -3,7 +3,7 @@ import { repetitions } from '../../support/effort.js';
 import { runSchedule } from '../schedule.js';
 import { explain, repeatable, UNTIMED } from '../search.js';
 
-const flavour = 'archive';
+const flavour = 'backups';
 
 describe('simulated clusters with an archive', UNTIMED, () => {
   it('restore only histories that have existed', async () => {

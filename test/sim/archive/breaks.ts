@@ -14,13 +14,13 @@ import { Uploader } from '../../../src/cluster/backup/uploader.js';
 import { type Defect, replace, together } from '../defect.js';
 import { Random } from '../random.js';
 import type { Swarm } from '../swarm.js';
-import { type ArchiveSwarm, archive } from './swarm.js';
+import { type ArchiveSwarm, backups } from './swarm.js';
 
 /** Returns schedules with these disasters and hardly any other fault, which find a defect soon. */
-function narrowed(own: Partial<ArchiveSwarm>, shape: Parameters<typeof archive>[1]): Partial<Swarm> {
+function narrowed(own: Partial<ArchiveSwarm>, shape: Parameters<typeof backups>[1]): Partial<Swarm> {
   const usual = { intervalMs: 300, retentionMs: 1e9, keptBytesMax: 1e9, latencyMs: 10, sites: 1 };
   return {
-    ...archive(new Random(1), shape),
+    ...backups(new Random(1), shape),
     archive: { ...usual, disasterEveryMs: 1_500, weights: {}, ...own },
     shards: 1,
     thinkMs: 50,

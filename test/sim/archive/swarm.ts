@@ -43,7 +43,7 @@ function drawShape(random: Random): Shape {
 }
 
 /** Named processes, without directories or with `fsync: 'everysec'`, so that both kinds of lossy recovery occur. */
-export function archive(
+export function backups(
   random: Random,
   { hasDirectories, processes, copies } = drawShape(random),
 ): Partial<Swarm> {

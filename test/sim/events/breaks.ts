@@ -36,13 +36,13 @@ export const EVENT_DEFECTS = {
     text: 'H9: an outlet begins at the present index of the leader instead of that of the subscription',
     symptom: /no lost message/,
     install: withoutIndex(Tag.subscribe),
-    flavour: 'events',
+    flavour: 'pubSubDuringMoves',
   },
   'new-outlet-skips': {
     text: 'H9: a new leader does not continue after the last index that the non-host has received',
     symptom: /no lost message/,
     install: withoutIndex(Tag.resume),
-    flavour: 'unrulyEvents',
+    flavour: 'pubSubWithDisconnects',
   },
   'new-holder-repeats': {
     text: 'H9: a process that gains a shard delivers again what it has received while it copied the shard',
@@ -51,6 +51,6 @@ export const EVENT_DEFECTS = {
       const driver = worker.driver(shard);
       return driver !== undefined && hostingOf(driver.raft).needsLog;
     }),
-    flavour: 'borrowedEvents',
+    flavour: 'pubSubOnBorrowedShards',
   },
 } as const satisfies Readonly<Record<string, Defect>>;

@@ -6,7 +6,7 @@ import { finishMessages, reportOf, runSchedule } from '../schedule.js';
 import { repeatable, UNTIMED } from '../search.js';
 import { World } from '../world.js';
 
-it.each(variants(['unrulyEvents'], ['events', 'borrowedEvents']))(
+it.each(variants(['pubSubWithDisconnects'], ['pubSubDuringMoves', 'pubSubOnBorrowedShards']))(
   'delivers each message once and in order: %s',
   UNTIMED,
   async (flavour) => {
@@ -17,7 +17,7 @@ it.each(variants(['unrulyEvents'], ['events', 'borrowedEvents']))(
 );
 
 it('replays a schedule with events exactly', UNTIMED, async () => {
-  const run = () => runSchedule(2, { flavour: 'events', swarm: { faultsMs: 1_000 } });
+  const run = () => runSchedule(2, { flavour: 'pubSubDuringMoves', swarm: { faultsMs: 1_000 } });
   const first = await run();
   expect(first.failure).toBeUndefined();
   expect(repeatable(await run())).toEqual(repeatable(first));
@@ -26,7 +26,7 @@ it('replays a schedule with events exactly', UNTIMED, async () => {
 /** Three processes without faults, after a second of messages. Two of them hold shard 1. */
 class Scene {
   readonly world = new World(1, {
-    flavour: 'borrowedEvents',
+    flavour: 'pubSubOnBorrowedShards',
     swarm: {
       partialMode: { copies: 2, zones: 0, membersMax: 0, hasEvents: true },
       peers: 3,

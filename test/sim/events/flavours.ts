@@ -5,7 +5,7 @@ import type { Random } from '../random.js';
 import { only, type Swarm } from '../swarm.js';
 
 /** Leaders change, and shards move and are dropped, while processes crash and are cut off. */
-export const events = (random: Random) => {
+export const pubSubDuringMoves = (random: Random) => {
   const swarm = moves(random) as Pick<Swarm, 'network' | 'weights'>;
   return {
     ...swarm,
@@ -21,8 +21,8 @@ export const events = (random: Random) => {
 };
 
 /** Non-hosts gain a shard without a move, and lose it again. */
-export const borrowedEvents = (random: Random): Partial<Swarm> => ({
-  ...events(random),
+export const pubSubOnBorrowedShards = (random: Random): Partial<Swarm> => ({
+  ...pubSubDuringMoves(random),
   partialMode: { copies: 1, zones: 0, membersMax: 0, hasEvents: true },
   shards: 3,
   faultsMs: 1_500,
@@ -31,8 +31,8 @@ export const borrowedEvents = (random: Random): Partial<Swarm> => ({
 });
 
 /** Streams break all the time, and new leaders have applied fewer entries than their non-hosts have received. */
-export const unrulyEvents = (random: Random): Partial<Swarm> => {
-  const swarm = events(random);
+export const pubSubWithDisconnects = (random: Random): Partial<Swarm> => {
+  const swarm = pubSubDuringMoves(random);
   return {
     ...swarm,
     network: { ...swarm.network, delayMs: 4, reorder: true, noticeMs: 1_000 },

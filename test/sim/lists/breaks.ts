@@ -238,7 +238,7 @@ export const LIST_DEFECTS = {
     text: 'I5: an empty process accepts the first bootstrap record that it is offered',
     symptom: /own application/,
     install: () => replaceGetter(Evidence.prototype, 'relation', () => 'own' as const),
-    flavour: 'neighbours',
+    flavour: 'reusedAddresses',
   },
   'stale-address-counts': {
     text: 'I5: an address counts although its process has had it for less than listLagMs',
@@ -273,7 +273,7 @@ export const LIST_DEFECTS = {
           original.call(this, this.id > NEIGHBOUR_IDS ? [] : targets);
         };
       }),
-    flavour: 'clones',
+    flavour: 'clonedDirectories',
   },
   'newest-clone-continues': {
     text: 'I6: the served time is reported negated, so the copy that has served longest stops',
@@ -281,7 +281,7 @@ export const LIST_DEFECTS = {
     install: changesHello(({ served }) => ({
       served: served && { forMs: -served.forMs, sinceMs: -served.sinceMs },
     })),
-    flavour: 'clones',
+    flavour: 'clonedDirectories',
   },
   'clone-takes-connection': {
     text: 'I6: a third process cannot tell runs apart, and accepts a copy in place of the connected original',

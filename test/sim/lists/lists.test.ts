@@ -8,22 +8,25 @@ import { LIST_SCENARIOS } from './scenarios.js';
 import { STALE_DNS_SCENARIOS } from './stale-dns.js';
 
 describe('simulated deployments with a list of peers', UNTIMED, () => {
-  it.each(['fixedList', 'discovery'] as const)('heal by roll calls without dir: %s', async (flavour) => {
-    let rollCalls = 0;
-    for (let seed = 1; seed <= repetitions(2, 30) || rollCalls === 0; seed++) {
-      const report = await runSchedule(seed, { flavour });
-      expect(explain(report)).toBe('nothing');
-      rollCalls += report.rollCalls;
-      expect(rollCalls > 0 || seed < 20, 'one of the first schedules has a roll call').toBe(true);
-    }
-  });
+  it.each(['disklessRestarts', 'discovery'] as const)(
+    'heal by roll calls without dir: %s',
+    async (flavour) => {
+      let rollCalls = 0;
+      for (let seed = 1; seed <= repetitions(2, 30) || rollCalls === 0; seed++) {
+        const report = await runSchedule(seed, { flavour });
+        expect(explain(report)).toBe('nothing');
+        rollCalls += report.rollCalls;
+        expect(rollCalls > 0 || seed < 20, 'one of the first schedules has a roll call').toBe(true);
+      }
+    },
+  );
 
   it('lose nothing with dir, while their addresses change', async () => {
-    const flavour = 'discoveredDirectories';
+    const flavour = 'discoveryWithDirectories';
     expect(explain(await search(1, repetitions(1, 15), { flavour }))).toBe('nothing');
   });
 
-  it.each(['neighbours', 'clones'] as const)('keep their identity: %s', async (flavour) => {
+  it.each(['reusedAddresses', 'clonedDirectories'] as const)('keep their identity: %s', async (flavour) => {
     expect(explain(await search(1, repetitions(1, 15), { flavour }))).toBe('nothing');
   });
 

@@ -121,7 +121,7 @@ function drawHostNames(random: Random): ListSwarm['hostNames'] {
 }
 
 /** Named processes without directories crash, and start again at their addresses or under their host names. */
-export const fixedList = (random: Random): Partial<Swarm> => {
+export const disklessRestarts = (random: Random): Partial<Swarm> => {
   const drawn = platform(random, ['failDns', 'grow', 'shrink', 'destroy']);
   const processes = Math.max(2, drawn.voters);
   const hostNames = random.chance(0.5) ? drawHostNames(random) : undefined;
@@ -132,20 +132,20 @@ export const fixedList = (random: Random): Partial<Swarm> => {
 export const discovery = (random: Random): Partial<Swarm> => cluster(random, platform(random, ['destroy']));
 
 /** The same with directories, which return at other addresses. A few are lost. */
-export const discoveredDirectories = (random: Random): Partial<Swarm> => {
+export const discoveryWithDirectories = (random: Random): Partial<Swarm> => {
   const lists = { ...platform(random, ['shrink']), voters: 3, processes: 3 };
   return { ...cluster(random, lists), withoutDirectory: 0, faultsMs: 8_000 };
 };
 
 /** Two applications share a secret, and each gets addresses that the list of the other one still contains. */
-export const neighbours = (random: Random): Partial<Swarm> => {
+export const reusedAddresses = (random: Random): Partial<Swarm> => {
   const shared = { reuse: 1, lagMs: random.pick([500, 2_500]) };
   const neighbour = { ...platform(random, []), ...shared, dnsName: 'blog' };
   return cluster(random, { ...platform(random, ['destroy']), ...shared, dnsName: 'shop', neighbour });
 };
 
 /** The processes of the second application start from copies of one directory, with or without names. */
-export const clones = (random: Random): Partial<Swarm> => {
+export const clonedDirectories = (random: Random): Partial<Swarm> => {
   const copies = { processes: random.int(2, 4), replicas: 0, voters: 1, isFixed: random.chance(0.5) };
   const neighbour = { ...platform(random, []), ...copies, dnsName: 'blog', isCloned: true as const };
   return cluster(random, { ...platform(random, ['destroy']), dnsName: 'shop', neighbour });
