@@ -111,13 +111,15 @@ export interface Hosts {
 }
 
 /** Options that all peers of a cluster are opened with. */
-interface SharedOptions extends Omit<OpenOptions, 'name' | 'peers' | 'dir' | 'on' | 'signal'> {
+export interface SharedOptions extends Omit<OpenOptions, 'name' | 'peers' | 'dir' | 'on' | 'signal'> {
   /** Whether peers have directories. Default: yes. */
   durable?: boolean;
   /** Directory of the package that the peers run. Default: this one. */
   release?: string;
   /** The names of the peers. Default: a, b and c. */
   names?: readonly string[];
+  /** Whether the peers discover each other in a list of addresses, and generate their member names. */
+  discovery?: boolean;
   /** Further options of single peers, by name. */
   own?: Readonly<Record<string, OpenOptions>>;
 }
@@ -169,8 +171,8 @@ export class ProcessCluster implements AsyncDisposable {
 
   /** `host:port` of a running peer for Redis clients. The cluster needs the option `resp`. */
   async respAddress(name: string): Promise<string> {
-    const { peers } = await this.peer(name).ask<StoreStatus>('status');
-    return peers.find((peer) => peer.name === name)?.resp?.address ?? '';
+    const status = await this.peer(name).ask<StoreStatus>('status');
+    return status.peers.find((peer) => peer.name === status.name)?.resp?.address ?? '';
   }
 
   /** Returns the status of the first shard, as the peer `name` sees it. */
@@ -189,16 +191,16 @@ export class ProcessCluster implements AsyncDisposable {
   async start(name: string, release = this.#options.release): Promise<void> {
     const peer = new PeerProcess(this.#dir.path, this.#hosts?.prefix(name), release);
     this.#processes.set(name, peer);
-    const { durable = true, own, release: _, names: __, ...rest } = this.#options;
+    const { durable = true, discovery, own, release: _, names: __, ...rest } = this.#options;
     const dir = durable ? { dir: this.dir(name) } : {};
-    await peer.ask('open', {
-      insecure: this.#hosts !== undefined,
-      ...rest,
-      ...own?.[name],
-      name,
-      peers: this.#peers,
-      ...dir,
-    });
+    const options = { insecure: this.#hosts !== undefined, ...rest, ...own?.[name], ...dir };
+    if (discovery)
+      await peer.ask(
+        'open',
+        { ...options, listen: this.address(name) },
+        { listed: Object.values(this.#peers) },
+      );
+    else await peer.ask('open', { ...options, name, peers: this.#peers });
   }
 
   /** The name of a shard's leader, asked from `by`, which must be running. */
@@ -211,18 +213,18 @@ export class ProcessCluster implements AsyncDisposable {
     }
   }
 
-  /** Waits until all peers have applied the same entries, and returns their digests. */
+  /** Waits until the hosts of each shard have applied the same entries, and returns the digests of all peers. */
   async settled(): Promise<string[]> {
     for (;;) {
       const all = [...this.#processes.values()];
-      const statuses = await Promise.all(
-        all.map((peer) => peer.ask<{ shards: { applied: number; lastIndex: number }[] }>('status')),
+      const statuses = await Promise.all(all.map((peer) => peer.ask<StoreStatus>('status')));
+      const places = statuses.flatMap(({ shards }) =>
+        shards.flatMap(({ isHosted, applied, lastIndex }, shard) =>
+          isHosted === false ? [] : [`${shard}:${applied}`, `${shard}:${lastIndex}`],
+        ),
       );
-      const places = statuses.flatMap(({ shards }) => [
-        shards.map(({ applied }) => applied).join(),
-        shards.map(({ lastIndex }) => lastIndex).join(),
-      ]);
-      if (new Set(places).size === 1) return Promise.all(all.map((peer) => peer.ask<string>('digest')));
+      if (new Set(places).size === statuses[0]?.shards.length)
+        return Promise.all(all.map((peer) => peer.ask<string>('digest')));
       await sleep(10);
     }
   }

@@ -5,9 +5,23 @@ import { join, resolve } from 'node:path';
 import { Command, Option } from 'commander';
 import { ROOT } from '../../support/markdown.js';
 import { checkoutRelease, installRelease, run } from './install.js';
-import { refuseNewerData, reloadWorkers, restoreBackups, rollPeers, type Step } from './scenarios.js';
+import {
+  refuseNewerData,
+  reloadWorkers,
+  restoreBackups,
+  rollCopies,
+  rollDiscovered,
+  rollPeers,
+  type Step,
+} from './scenarios.js';
 
-const SCENARIOS = { restore: restoreBackups, peers: rollPeers, pm2: reloadWorkers };
+const SCENARIOS = {
+  restore: restoreBackups,
+  peers: rollPeers,
+  copies: rollCopies,
+  discovery: rollDiscovered,
+  pm2: reloadWorkers,
+};
 const STEP_MS_MAX = 300_000;
 
 const program = new Command('npm run test:upgrade --')

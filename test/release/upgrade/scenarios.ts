@@ -4,7 +4,7 @@ import { mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import type { OpenOptions, StoreStatus } from 'holdfast';
 import { temporaryDirectory } from '../../support/cluster.js';
-import { PeerProcess, ProcessCluster } from '../../support/processes.js';
+import { PeerProcess, ProcessCluster, type SharedOptions } from '../../support/processes.js';
 import { SeededRandom } from '../../support/random.js';
 import { until } from '../../support/until.js';
 import { Guide, visit, whileCounting } from '../../system/deploy/guide.js';
@@ -20,22 +20,56 @@ const SECRET = 'the secret that both releases share';
 /** With so short a log, each release loads snapshots of the other. */
 const OPTIONS = { secret: SECRET, shards: 2, snapshotLogBytes: 16_384 };
 
-/** Each release reads the other's directory after a crash and after `close()`, and receives a snapshot from the other. */
-const ENDS: Readonly<Record<string, End>> = { a: 'lose', b: 'kill', c: 'close' };
+interface Deployment {
+  readonly title: string;
+  readonly options?: SharedOptions;
+  /** The peers in the order of the rollout, and how each of them stops. */
+  readonly ends: Readonly<Record<string, End>>;
+}
 
-/** A rolling upgrade of three peers, and its rollback. */
-export async function rollPeers(from: Release, to: Release, step: Step): Promise<void> {
-  const options = { ...OPTIONS, release: from.project, resp: { port: 0 } };
-  await using cluster = await step(`start three peers with ${from.label}`, () =>
-    ProcessCluster.open(options),
-  );
+/** Each release reads the other's directory after a crash and after `close()`, and receives a snapshot from the other. */
+export const rollPeers = rolling({ title: 'three peers', ends: { a: 'lose', b: 'kill', c: 'close' } });
+
+/** Each shard has two non-hosts, which forward their calls to a leader of either release. */
+export const rollCopies = rolling({
+  title: 'five peers that keep three copies',
+  options: { copies: 3 },
+  ends: { a: 'lose', b: 'kill', c: 'close', d: 'kill', e: 'close' },
+});
+
+/** Without directories, every process is a new member, so each release admits members of the other. */
+export const rollDiscovered = rolling({
+  title: 'three peers that discover each other',
+  options: { discovery: true, durable: false, listLagMs: 3_000 },
+  ends: { a: 'close', b: 'kill', c: 'close' },
+});
+
+function rolling(deployment: Deployment) {
+  return (from: Release, to: Release, step: Step) => roll(deployment, from, to, step);
+}
+
+/** A rolling upgrade under load, and its rollback. */
+async function roll(
+  { title, options, ends }: Deployment,
+  from: Release,
+  to: Release,
+  step: Step,
+): Promise<void> {
+  const shared = {
+    ...OPTIONS,
+    ...options,
+    names: Object.keys(ends),
+    release: from.project,
+    resp: { port: 0 },
+  };
+  await using cluster = await step(`start ${title} with ${from.label}`, () => ProcessCluster.open(shared));
   const rollout = new Rollout(cluster, new SeededRandom(1));
   for (const release of [to, from]) {
     await step(`connect the clients of ${release.label}`, () => connectClients(cluster, release));
     await step(`roll the peers to ${release.label}`, async () => {
       await rollout.startLoad();
       await snapshotsTaken(cluster.peer('b'));
-      for (const [name, end] of Object.entries(ENDS)) await rollout.replace(name, release.project, end);
+      for (const [name, end] of Object.entries(ends)) await rollout.replace(name, release.project, end);
       await rollout.check();
     });
   }
@@ -164,8 +198,10 @@ async function write(store: PeerProcess): Promise<string> {
 async function snapshotsTaken(store: PeerProcess): Promise<void> {
   // These two keys belong to different shards.
   for (const key of ['{a}long', '{b}long']) await store.ask('setLong', key, OPTIONS.snapshotLogBytes);
-  await until('each shard has a snapshot', async () =>
-    (await store.ask<StoreStatus>('status')).shards.every(({ snapshotIndex }) => snapshotIndex > 0),
+  await until('each hosted shard has a snapshot', async () =>
+    (await store.ask<StoreStatus>('status')).shards.every(
+      ({ isHosted, snapshotIndex }) => isHosted === false || snapshotIndex > 0,
+    ),
   );
 }
 

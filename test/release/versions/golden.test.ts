@@ -8,7 +8,7 @@ import { SteppedDisk } from '../../disk/stepped-disk.js';
 import { temporaryDirectory } from '../../support/cluster.js';
 import { ROOT } from '../../support/markdown.js';
 import { meaningOf } from './formats/frames.js';
-import { JSON_FORMATS, OTHER_PARSERS, rejectedFields } from './formats/json.js';
+import { JSON_FORMATS, OTHER_PARSERS, rejectedFields, STRING_FIELDS } from './formats/json.js';
 import { breakingChanges } from './formats/json-types.js';
 import { LOG_OPTIONS, readFromCheckpoint, readLog, recordTypesIn } from './formats/log.js';
 import { SOURCES, tableOf } from './formats/names.js';
@@ -155,6 +155,17 @@ describe('the current recording', () => {
         !formats.some(([file, name]) => name === shape && (declaredIn?.endsWith(file) ?? true)),
     );
     expect(unlisted, 'extend JSON_FORMATS').toEqual([]);
+  });
+
+  it('accounts for each JSON field that accepts any string', () => {
+    const fields = outline.flatMap((line) => /(\w+)\??(?:\.\*)*: string$/.exec(line)?.[1] ?? []);
+    const listed = Object.values(STRING_FIELDS).join(' ').split(' ');
+    expect(new Set(fields), 'update STRING_FIELDS').toEqual(new Set(listed));
+  });
+
+  it('has the value of each sibling topic', () => {
+    const variables = tableOf('siblingTopic').filter(([topic]) => !topic.startsWith("'"));
+    expect(variables, 'pass the topic as a literal').toEqual([]);
   });
 
   it('is listed in docs/formats.md', () => {

@@ -1,6 +1,6 @@
 /** Rolling replacements under load that alternate between two releases. */
 import assert from 'node:assert/strict';
-import { readdirSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { HoldfastError, StoreStatus } from 'holdfast';
 import { lostName } from '../../../dist/disk/lost-files.js';
@@ -99,7 +99,8 @@ export class Rollout {
     if (end === 'lose') rmSync(dir, { recursive: true });
     await this.#cluster.start(name, release);
     // A peer that cannot read its files moves them aside and copies the data, which no caller would notice.
-    assert(!readdirSync(dir).some((file) => lostName.test(file)), `${name} could not read its directory`);
+    const files = existsSync(dir) ? readdirSync(dir) : [];
+    assert(!files.some((file) => lostName.test(file)), `${name} could not read its directory`);
     await this.#startLoad(name);
     const requests = Array.from({ length: REQUESTS }, () => this.#requests.next());
     const kept = requests.filter(([command]) => !/^(FLUSH|SWAPDB)/i.test(String(command)));

@@ -47,6 +47,21 @@ export const OTHER_PARSERS: Readonly<Record<string, string>> = {
   'resp-server/shared/shared-value.ts': 'memory that the threads of one process share',
 };
 
+/**
+ * The names of the fields whose type is any string, so that `fields` has none of their values. If a receiver compares
+ * a new field with a constant, give the field a union of literals, or record the constants in `names.ts`.
+ */
+export const STRING_FIELDS = {
+  recordedInNames: 'code topic',
+  ids: 'ancestors archiveId batchId bootId clusterId directoryId formerOwners historyId id incarnation logId replicationId rivals runId transfer',
+  digestsAndKeys: 'configured digest hashes hashSecret macs members peersDigest publicKey',
+  peers:
+    'address addresses by connectedVoters copies from givenUp host leader name peer placement process reachedAt rows to voters without writer zone',
+  chosenByUsers: 'archive channels commands path pattern',
+  onlyDisplayed:
+    'command damage detail error failure lost message option optionDifferences page progress reason title waitsFor warning',
+};
+
 export type JsonSample = readonly [format: string, value: unknown];
 
 /** Returns samples of the formats that have a validator, which can reject more than the type shows. */

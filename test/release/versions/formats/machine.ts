@@ -2,10 +2,11 @@
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { Keyspace } from 'holdfast';
 import { RequestWriter } from '../../../../dist/cluster/entry-payload.js';
 import { systemIo } from '../../../../dist/cluster/shard/platform.js';
 import { SnapshotStore } from '../../../../dist/cluster/snapshot/snapshot-store.js';
-import { native } from '../../../../dist/native/addon.js';
+import { type NativeMemoryLimit, native } from '../../../../dist/native/addon.js';
 import { wakeUpSocket } from '../../../../dist/native/wake-up-socket.js';
 import { readAuxFields } from '../../../../dist/rdb/aux-fields.js';
 import { consistencyOfFile, MISSING_SHARDS, PER_SHARD_FIELD } from '../../../../dist/rdb/consistency.js';
@@ -31,10 +32,11 @@ const codeOf = (table: 'payload' | 'eventItem', name: string) =>
   Number(tableOf(table).find(([one]) => one === name)?.[1]);
 
 class Machine implements Disposable {
-  readonly id = native.machineCreate();
+  readonly id: number;
   #index = 0;
 
-  constructor() {
+  constructor(limit?: NativeMemoryLimit) {
+    this.id = native.machineCreate(limit);
     native.machineHashBy(this.id, 'a'.repeat(32));
   }
 
@@ -137,6 +139,42 @@ export const eventItems: Sample = {
       wakeUpSocket.close(forwarding);
     }
   },
+};
+
+/** For each subcommand of `OBJECT`: the policy that tracks it, and a value. */
+const USAGES = [
+  ['IDLETIME', 'allkeys-lru', 197_100],
+  ['FREQ', 'allkeys-lfu', 200],
+] as const;
+const HINT_VALUE_OFFSET = 9;
+
+function machineWithKey(policy: NativeMemoryLimit['policy']): Machine {
+  const machine = new Machine({ bytes: 2 ** 30, policy, samples: 5 });
+  machine.apply(payloadOf(1, 'HOLDFAST.DB 3 SET key value'));
+  return machine;
+}
+
+/** The records in `accessHints` frames. `native/src/keyspace/memory/hints.rs` has the layout. */
+export const hintRecords: Sample = {
+  write: () =>
+    Object.fromEntries(
+      USAGES.map(([name, policy, value]) => {
+        using machine = machineWithKey(policy);
+        const { hints } = native.accessPage(machine.id, 0);
+        hints.writeUIntLE(value, HINT_VALUE_OFFSET, 3);
+        return [name, hints.toString('hex')];
+      }),
+    ),
+  read: (parts) =>
+    USAGES.map(([name, policy]) => {
+      using machine = machineWithKey(policy);
+      using keyspace = Keyspace.attach(machine.id);
+      assert(native.applyAccessPage(machine.id, Buffer.from(parts[name] ?? '', 'hex')));
+      const value = Number(keyspace.call('HOLDFAST.DB', 3, 'OBJECT', name, 'key'));
+      const { hints, next } = native.accessPage(machine.id, 0);
+      // The value is rounded, because idle times grow and frequencies decay meanwhile.
+      return { value: Math.round(value / 100) * 100, sizeBytes: hints.length, endCursor: next };
+    }),
 };
 
 const ENTRY_ID = { index: 1, term: 1 };

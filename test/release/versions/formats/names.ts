@@ -1,4 +1,5 @@
 /** The names, codes and derived values on which two releases must agree. */
+import { HoldfastError } from '../../../../dist/base/errors.js';
 import { names as objectNames } from '../../../../dist/cluster/archive/layout.js';
 import { grantIdOf } from '../../../../dist/cluster/archive/one-writer.js';
 import { memberDigest } from '../../../../dist/cluster/members/rival-clusters.js';
@@ -12,7 +13,9 @@ import { Handshake } from '../../../../dist/net/handshake.js';
 import { deriveKeys, macOf, pipeKeysOf, selectPsk } from '../../../../dist/net/secret-keys.js';
 import { PSK_CIPHER } from '../../../../dist/net/tls.js';
 import { checkOpenOptions } from '../../../../dist/options/open.js';
+import { OPTIONS } from '../../../../dist/options/table.js';
 import { memberIdOf } from '../../../../dist/raft/configuration.js';
+import { failure } from '../../../../dist/resp/codec/encode.js';
 import * as goodbye from '../../../../dist/resp/codec/goodbye.js';
 import { helloOf } from '../../../net/hello.js';
 import { readTree } from '../../../repo/tidy/tree.js';
@@ -28,6 +31,13 @@ const RUST_BYTE = /const (\w+): u8 = (\d+);/g;
 const entriesOf = (table: string) =>
   new RegExp(`(\\w+): ('.'|\\d+)(?<=const ${table}\\b[^=]*= \\{[^}]*)`, 'g');
 const itemsOf = (list: string) => new RegExp(`'(\\w+)'(?<=const ${list} = \\[[^\\]]*)`, 'g');
+
+/** Strings in capitals that are not recorded: system errors, codes that stay in their process, and Redis's own words. */
+const OTHER_WORDS = [
+  'EADDRINUSE|ECONNREFUSED|EEXIST|ENODATA|ENOENT|ENOTFOUND|EPERM|EREFUSED|ESERVFAIL',
+  'HOLDFAST_\\w+|KEYS_DROPPED',
+  'AUTH|DBSIZE|EXEC|FLUSHALL|FLUSHDB|HELLO|MULTI|OK|PING|P?SUBSCRIBE|REDIS|SETNAME',
+].join('|');
 
 /** The files in which to find each table, and the pattern of an entry. Most tables are private, or written in Rust. */
 const TABLES = {
@@ -60,6 +70,18 @@ const TABLES = {
   presence: [/presence\.ts/, entriesOf('State')],
   lockMessage: [/directory-lock\.ts/, itemsOf('TOPICS')],
   lockWait: [/active-wait\.ts/, entriesOf('ENDS')],
+  // Any error can reach another process, so a new string in capitals counts as a code unless it is in OTHER_WORDS.
+  code: [
+    /^src\/(base\/errors|net\/|engine\/light-client|cluster\/(?!archive\/storage))/,
+    new RegExp(`'(?!(?:${OTHER_WORDS})')([A-Z][A-Z_]+)'`, 'g'),
+  ],
+  siblingTopic: [/^src\//, /(?:\.answerSiblings\(|\.askSiblings\(\{\s*topic:)\s*([^\s,}]+)/g],
+  slotsMode: [/redis-slots\.ts/, /modeOf\(metadata\) === '(\w+)'.*?\] === '(\w+)'/gs],
+  abortCause: [/api\/discarded\.ts/, /message\.split\(('.*')\)/g],
+  logArgument: [/state_machine\/|command\/(upstream|script\/caller)\.rs/, /\bb"(?!HOLDFAST\.)([^"\n]+)"/g],
+  scriptFact: [/script\/observed\.rs/, /const (\w+): u8 = b('.')/g],
+  permission: [/command\/permissions\.rs/, /\bb('\\?.')/g],
+  certificateName: [/options\/table\.ts/, /peerName: \{[^}]*?default: '(.*)'/g],
 } as const;
 
 /** Returns the entries of one of the product's tables: each name, and its code if it has one. */
@@ -130,6 +152,19 @@ function optionDigests(): Record<string, unknown> {
   return { ...Object.fromEntries(digests), respSecrets: storeSecrets.resp };
 }
 
+/** The option files of a directory use these names as keys. */
+function storeOptionNames(): string[] {
+  return Object.entries(OPTIONS).flatMap(([name, { scope }]) =>
+    scope === 'store' ? `storeOption ${name}` : [],
+  );
+}
+
+/** Light clients recover our code from the replies in which a Redis code replaces it. */
+function errorReplies(): Record<string, string> {
+  const replies = tableOf('code').map(([code]) => [code, failure(new HoldfastError(code, 'why'))] as const);
+  return Object.fromEntries(replies.filter(([code, reply]) => reply !== `-${code} why\r\n`));
+}
+
 /** Processes bootstrap together only if these digests are equal. */
 function peersDigests(): Record<string, unknown> {
   const forms = {
@@ -174,6 +209,7 @@ export function recordNames(): string[] {
   const computed = {
     frame: FrameKind,
     goodbye,
+    errorReply: errorReplies(),
     archive: archiveNames(),
     auth: proofs(),
     option: optionDigests(),
@@ -184,5 +220,6 @@ export function recordNames(): string[] {
     ...Object.entries(computed).map(([table, entries]) => [table, Object.entries(entries)] as const),
     ...Object.keys(TABLES).map((table) => [table, tableOf(table as keyof typeof TABLES)] as const),
   ];
-  return tables.flatMap(([table, entries]) => entries.map((entry) => `${table} ${entry.join(' = ')}`));
+  const lines = tables.flatMap(([table, entries]) => entries.map((entry) => `${table} ${entry.join(' = ')}`));
+  return [...lines, ...storeOptionNames()];
 }
