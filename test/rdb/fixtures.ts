@@ -43,7 +43,10 @@ export function validFiles(): Valid[] {
 /** Every broken file, and those of a version to come. */
 export function brokenFiles(): string[] {
   const others = hasForeignFixtures ? ['librdb/future_v19.rdb', 'redis-7.2-assets/corrupt_ziplist.rdb'] : [];
-  return [...pathsIn('synthetic/invalid', /\.rdb$/), ...others.map((name) => join(foreign, name))];
+  return [
+    ...pathsIn('synthetic/invalid', /\.rdb$/, [OWN_FIXTURES]),
+    ...others.map((name) => join(foreign, name)),
+  ];
 }
 
 /** Whether a file of {@link brokenFiles} counts as unsupported, because another server could have written it. */
@@ -68,8 +71,8 @@ export function brokenPayloads(): string[] {
   return pathsIn('corrupt-dumps', /\.dump$/);
 }
 
-function pathsIn(folder: string, pattern: RegExp): string[] {
-  return roots.flatMap((root) => names(root, folder, pattern).map((name) => join(root, folder, name)));
+function pathsIn(folder: string, pattern: RegExp, within = roots): string[] {
+  return within.flatMap((root) => names(root, folder, pattern).map((name) => join(root, folder, name)));
 }
 
 /** The third-party folder may contain copies of our own files, which need no second test. */

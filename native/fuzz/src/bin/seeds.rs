@@ -197,7 +197,8 @@ fn blob_seeds(folder: &Path) {
 /// The small files and payloads of real servers.
 fn fixture_seeds(folder: &Path) {
     let mut folders = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("../../test/rdb/testdata")];
-    folders.extend(std::env::var_os("HOLDFAST_RDB_FIXTURES").map(PathBuf::from));
+    let third_party = std::env::var_os("HOLDFAST_RDB_FIXTURES").filter(|path| !path.is_empty());
+    folders.extend(third_party.map(PathBuf::from));
     while let Some(at) = folders.pop() {
         for path in fs::read_dir(&at)
             .expect("the fixture folder is readable")
