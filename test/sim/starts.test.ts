@@ -2,6 +2,7 @@
 import { readFileSync, rmSync, truncateSync, utimesSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Attempt } from '../../src/cluster/members/repair.js';
+import type { DriverStatus } from '../../src/cluster/protocol.js';
 import { openingPids } from '../../src/cluster/sharing/presence.js';
 import { shardDirectory } from '../../src/disk/identity.js';
 import { listSnapshots } from '../../src/disk/snapshot-files.js';
@@ -85,6 +86,18 @@ describe('a start', UNTIMED, () => {
     const process = restart(a);
     world.scheduler.after(10_000, process.holdBack());
     expect(await finish(process)).toEqual(openedAfter(/^this process is replaying the log/));
+  });
+
+  it('counts its replay from the snapshot that it loaded, although it has compacted its log since', async () => {
+    const { stage, a, finish, standbyOf } = await cluster({ peers: 1, ...SHARED });
+    const process = standbyOf(a);
+    const loaded = statusOf(a)?.snapshotIndex as number;
+    await finish(process);
+    await stage.write(a, 30, 500).then(() => stage.wait(500));
+    const status = process.worker.status()[0] as DriverStatus;
+    expect(status.snapshotIndex).toBeGreaterThan(loaded);
+    const work = process.worker.work([{ ...status, commit: status.applied + 1 }], true);
+    expect(work).toMatchObject([{ done: status.applied - loaded }]);
   });
 
   it('counts the bytes of the log that it has read', async () => {

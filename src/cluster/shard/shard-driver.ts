@@ -109,6 +109,8 @@ export class ShardDriver {
   readonly raft: Raft;
   readonly observer: Observer;
   hooks: ShardHooks;
+  /** The applied index when this driver started or last loaded a snapshot. Compaction does not move it. */
+  replayStart: LogIndex;
   readonly #deps: ShardDriverDeps;
   readonly #clock: Clock;
   readonly #own: OwnCalls;
@@ -136,7 +138,7 @@ export class ShardDriver {
     this.observer =
       deps.kept?.observer ?? new Observer(deps.shard, (event) => deps.post({ type: 'event', event }));
     this.#longEntries = new LongEntries(deps);
-    this.#seenApplied = this.applied;
+    this.#seenApplied = this.replayStart = this.applied;
   }
 
   /** Whether this peer has caught up since it started. */
@@ -331,6 +333,7 @@ export class ShardDriver {
     { time, configuration }: Pick<MachineState, 'time'> & { readonly configuration: Configuration },
   ): void {
     const now = this.#clock.now();
+    this.replayStart = entryId.index;
     this.raft.snapshotInstalled(now, entryId, configuration);
     // The snapshot may contain requests of this process. Their entries are never applied here, so the replies
     // come from the sessions in the snapshot (rule X2).

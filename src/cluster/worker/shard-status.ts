@@ -68,12 +68,12 @@ const LONG_COMMAND_MS = 1_000;
  */
 export function replayOf(
   { driver }: OpenedShard,
-  { shard, applied, commit, snapshotIndex, lastIndex }: DriverStatus,
+  { shard, applied, commit, lastIndex }: DriverStatus,
   { leaderCommit, isOpening }: { readonly leaderCommit: number; readonly isOpening: boolean },
 ): Work | undefined {
   const end = Math.max(commit, leaderCommit);
   if (applied >= end || lastIndex === 0 || !driver.raft.hosting.hasState) return undefined;
-  const start = Math.min(applied, snapshotIndex);
+  const start = Math.min(applied, driver.replayStart);
   const amount = { shard, done: applied - start, total: end - start };
   if (!driver.ready) return { step: 'replay', ...amount, position: applied, endsByItself: driver.applying };
   const endsByItself = driver.applyingMs > LONG_COMMAND_MS;
