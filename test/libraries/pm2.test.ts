@@ -9,6 +9,7 @@ import { open, type StoreStatus } from 'holdfast';
 import { createClient } from 'redis';
 import { expect, onTestFailed, onTestFinished, test, vi } from 'vitest';
 import { Client } from '../console/support.js';
+import { has } from '../support/capabilities.js';
 import { IS_LONG, repetitions } from '../support/effort.js';
 import { ROOT } from '../support/markdown.js';
 import { isAlive } from '../support/processes.js';
@@ -27,37 +28,43 @@ async function withPm2(): Promise<{ guide: Guide; port: number }> {
   return { guide, port: await guide.usePm2() };
 }
 
-test('PM2 starts workers that share a store, which survives kills, and no request fails in a reload', {
-  timeout: 180_000,
-}, async () => {
-  const { guide, port } = await withPm2();
-  const pids = async () => (await guide.run('pm2 pid app')).trim().split('\n');
-  const page = 'deploy/one-machine.md';
-  // The project already contains `deploy/node`, and the page must show exactly those files.
-  for (const name of ['app.mjs', 'ecosystem.config.cjs'])
-    expect(filesOf(page).get(name)).toBe(readFileSync(join(guide.cwd, name), 'utf8'));
-  const steps = ['Start it', 'Deploy new code', 'Kill it', 'Stop it'];
-  for (const line of steps.flatMap((heading) => commandsOf(heading, page))) {
-    if (!/^pm2 (reload|sendSignal) /.test(line)) {
+test.runIf(has('curl'))(
+  'PM2 starts workers that share a store, which survives kills, and no request fails in a reload',
+  {
+    timeout: 180_000,
+  },
+  async () => {
+    const { guide, port } = await withPm2();
+    const pids = async () => (await guide.run('pm2 pid app')).trim().split('\n');
+    const page = 'deploy/one-machine.md';
+    // The project already contains `deploy/node`, and the page must show exactly those files.
+    for (const name of ['app.mjs', 'ecosystem.config.cjs'])
+      expect(filesOf(page).get(name)).toBe(readFileSync(join(guide.cwd, name), 'utf8'));
+    const steps = ['Start it', 'Deploy new code', 'Kill it', 'Stop it'];
+    for (const line of steps.flatMap((heading) => commandsOf(heading, page))) {
+      if (!/^pm2 (reload|sendSignal) /.test(line)) {
+        await guide.run(line);
+        continue;
+      }
+      const before = await pids();
       await guide.run(line);
-      continue;
+      if (line.includes('reload')) expect(guide.pm2Output('error')).not.toMatch(/holdfast: (failover|peer)/);
+      if (line.includes('SIGKILL'))
+        await expect
+          .poll(() => before.map(Number).filter((pid) => pid > 0 && isAlive(pid)), WAIT)
+          .toEqual([]);
+      else expect((await pids()).filter((pid) => before.includes(pid))).toEqual([]);
     }
-    const before = await pids();
-    await guide.run(line);
-    if (line.includes('reload')) expect(guide.pm2Output('error')).not.toMatch(/holdfast: (failover|peer)/);
-    if (line.includes('SIGKILL'))
-      await expect.poll(() => before.map(Number).filter((pid) => pid > 0 && isAlive(pid)), WAIT).toEqual([]);
-    else expect((await pids()).filter((pid) => before.includes(pid))).toEqual([]);
-  }
-  await expect(visit(port)).rejects.toMatchObject({ code: 'ECONNREFUSED' });
+    await expect(visit(port)).rejects.toMatchObject({ code: 'ECONNREFUSED' });
 
-  await guide.run('pm2 start ecosystem.config.cjs');
-  await expect.poll(() => visit(port), WAIT).toBe('5\n');
-  await whileCounting(
-    () => visit(port),
-    () => guide.run('pm2 reload app'),
-  );
-});
+    await guide.run('pm2 start ecosystem.config.cjs');
+    await expect.poll(() => visit(port), WAIT).toBe('5\n');
+    await whileCounting(
+      () => visit(port),
+      () => guide.run('pm2 reload app'),
+    );
+  },
+);
 
 test.each([
   ['app.mjs', 'deploy/one-machine.md'],

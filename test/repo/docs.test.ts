@@ -7,6 +7,7 @@ import { spawnSync } from 'node:child_process';
 import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
+import { has } from '../support/capabilities.js';
 import { type Block, blocksOf, makeProject, ROOT } from '../support/markdown.js';
 
 const DOCS = join(ROOT, 'docs');
@@ -68,7 +69,9 @@ class Page {
 }
 
 describe.each(pages)('%s', (name) => {
-  test('prints what it shows', { timeout: TIMEOUT_MS }, () => {
+  const canRun = name !== 'operations/security.md' || has('openssl');
+
+  test.runIf(canRun)('prints what it shows', { timeout: TIMEOUT_MS }, () => {
     const path = join(DOCS, name);
     const markdown = readFileSync(path, 'utf8');
     const page = new Page();

@@ -346,6 +346,8 @@ const RULES: readonly Rule[] = [
       'const row = { isMissing: !existsSync(path) };',
       "test('a', ({ skip }) => skip());",
       "test.skip('a', run);",
+      'beforeEach((context) => context.skip());',
+      'beforeEach((context) => context.skip(!existsSync(path)));',
     ].map((text) => file('test/new.test.ts', text)),
     kept: [file('test/new.test.ts', "const can = has('tini');\ntest.runIf(IS_LONG && can)('a', run);")],
   },

@@ -39,6 +39,7 @@ export const PROBES = {
   'redis-benchmark': 'redis-benchmark --version',
   'redis-py': () => existsSync(PYTHONPATH),
   openssl: 'openssl version | grep "^OpenSSL [3-9]"',
+  curl: 'curl --retry-all-errors --version',
   promtool: 'promtool --version',
   'systemd-analyze': 'systemd-analyze --version',
   'Docker Compose': 'docker compose version || docker-compose version',

@@ -1,10 +1,15 @@
 /** Certificates for tests, created by `openssl` at run time. */
 import { execFileSync } from 'node:child_process';
 import { appendFileSync, mkdtempSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
+import { devNull } from 'node:os';
 import { join } from 'node:path';
+import { has } from './capabilities.js';
 
 export const DAY_MS = 86_400_000;
 export const LOCAL_NAMES = 'DNS:localhost,IP:127.0.0.1';
+/** Without OpenSSL, certificates are empty, so that a file which issues them while it loads can still report its tests as skipped. */
+const HAS_OPENSSL = has('openssl');
+const EMPTY = { certFile: devNull, keyFile: devNull, caFile: devNull };
 const NEW_KEY = '-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes';
 const CONFIG = `[ca]
 default_ca = own
@@ -47,7 +52,8 @@ export class Authority {
     this.#dir = dir;
     for (const [name, text] of Object.entries({ config: CONFIG, index: '', serial: '01' }))
       writeFileSync(join(dir, name), text);
-    if (issuer === undefined) {
+    if (!HAS_OPENSSL) this.#own = EMPTY;
+    else if (issuer === undefined) {
       this.#openssl(`req -x509 ${NEW_KEY} -keyout ca.key -out ca.crt -days 30 -subj /CN=${dir.slice(-9)}`);
       this.#own = { certFile: join(dir, 'ca.crt'), keyFile: join(dir, 'ca.key') };
     } else this.#own = issuer.#sign('intermediate', 'basicConstraints=critical,CA:true', profile);
@@ -68,6 +74,7 @@ export class Authority {
   }
 
   #sign(commonName: string, extensions: string, profile: Profile, key = NEW_KEY): Files {
+    if (!HAS_OPENSSL) return EMPTY;
     const { fromMs = Date.now() - 2 * DAY_MS, untilMs = Date.now() + DAY_MS } = profile;
     const name = ++this.#issued;
     const [from, until] = [fromMs, untilMs].map((ms) => new Date(ms).toJSON().replace(/[-T:]|\.\d+/g, ''));

@@ -19,6 +19,7 @@ import { checkOpenOptions, workerSettingsOf } from '../../../src/options/open.js
 import { helloOf } from '../../net/hello.js';
 import { keysOf } from '../../net/keys.js';
 import { makePeer, until } from '../../net/links.js';
+import { has } from '../../support/capabilities.js';
 import { Authority, pemOf } from '../../support/certificates.js';
 import { temporaryDirectory } from '../../support/cluster.js';
 import { freePort } from '../../support/ports.js';
@@ -215,18 +216,21 @@ describe('the probes', () => {
     expect(list.targets()).toEqual([]);
   });
 
-  test('accept a certificate for peerName, but not one for just the IP address', async () => {
-    using dir = temporaryDirectory();
-    const authority = new Authority(dir.path);
-    const tlsOf = (names: string) => ({ ...pemOf(authority.issue({ names })), peerName: 'holdfast-peer' });
-    const [peer, stranger] = [await freeAddress(), await freeAddress()];
-    const tls = tlsOf('DNS:holdfast-peer');
-    await processAt(peer, 2, { tls });
-    await processAt(stranger, 3, { tls: tlsOf('IP:127.0.0.1') });
-    const list = listOf(() => [peer, stranger], { credentials: () => ({ tls }) });
-    await expect.poll(() => list.errorAt(stranger)).toContain('DNS:holdfast-peer');
-    await expect.poll(() => list.targets()).toEqual([{ name: 'b', address: peer, id: 2 }]);
-  });
+  test.runIf(has('openssl'))(
+    'accept a certificate for peerName, but not one for just the IP address',
+    async () => {
+      using dir = temporaryDirectory();
+      const authority = new Authority(dir.path);
+      const tlsOf = (names: string) => ({ ...pemOf(authority.issue({ names })), peerName: 'holdfast-peer' });
+      const [peer, stranger] = [await freeAddress(), await freeAddress()];
+      const tls = tlsOf('DNS:holdfast-peer');
+      await processAt(peer, 2, { tls });
+      await processAt(stranger, 3, { tls: tlsOf('IP:127.0.0.1') });
+      const list = listOf(() => [peer, stranger], { credentials: () => ({ tls }) });
+      await expect.poll(() => list.errorAt(stranger)).toContain('DNS:holdfast-peer');
+      await expect.poll(() => list.targets()).toEqual([{ name: 'b', address: peer, id: 2 }]);
+    },
+  );
 
   test('are limited for a long list, and close() aborts them and the in-flight call', async () => {
     const sockets = new Set<Socket>();

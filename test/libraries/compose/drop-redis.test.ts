@@ -20,7 +20,8 @@ const EXAMPLE = join(ROOT, 'examples/compose');
 const DEPLOY = 'docker compose up -d --build';
 const TARBALL = process.env.HOLDFAST_TEST_DOCKER_TARBALL;
 const canRun =
-  TARBALL !== undefined || (has('root', 'tini') && redisVersion() !== undefined && Machines.areSupported());
+  TARBALL !== undefined ||
+  (has('root', 'tini', 'curl') && redisVersion() !== undefined && Machines.areSupported());
 const diffs = diffsOf(PAGE);
 
 const save = ({ cwd }: Guide, name: string, text: string) => writeFileSync(join(cwd, name), text);

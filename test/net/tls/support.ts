@@ -1,12 +1,15 @@
 import type { Store, StoreEvents } from 'holdfast';
-import { afterAll } from 'vitest';
+import { afterAll, beforeEach } from 'vitest';
+import { has } from '../../support/capabilities.js';
 import { Authority } from '../../support/certificates.js';
 import { temporaryDirectory } from '../../support/cluster.js';
 
 export const WITHIN = { timeout: 90_000 };
 
-/** Returns a directory for a test file, and two authorities in it. */
+/** Returns a directory for a test file, and two authorities in it. Without OpenSSL, it skips the file's tests. */
 export function authorities() {
+  const hasOpenssl = has('openssl');
+  beforeEach((context) => context.skip(!hasOpenssl));
   const { path: dir, remove } = temporaryDirectory();
   afterAll(remove);
   return { dir, authority: new Authority(dir), other: new Authority(dir) };

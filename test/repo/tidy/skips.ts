@@ -30,7 +30,7 @@ const NOT_APPLICABLE = [
 ];
 
 const CONDITION = new RegExp(
-  String.raw`\.(?:skipIf|runIf)(${ARGS})|[^(]\b(?:skip|isMissing): ((?:${ARGS}|[^,}\n])+)`,
+  String.raw`(?:\.skipIf|\.runIf|\bcontext\.skip)(${ARGS})|[^(]\b(?:skip|isMissing): ((?:${ARGS}|[^,}\n])+)`,
   'g',
 );
 
@@ -52,7 +52,9 @@ function isChecked(condition: string, text: string): boolean {
 export function uncheckedSkips({ path, text }: SourceFile): string[] {
   if (!/^test\/(?!repo\/tidy).*\.ts$/.test(path)) return [];
   const conditions = [...text.matchAll(CONDITION)].map(([, call, option = '']) => call ?? option);
-  const direct = NOT_APPLICABLE.includes(path) ? null : text.match(/\.(skip|todo)\b|\bskip\b[\w, ]*\}\) =>/g);
+  const direct = NOT_APPLICABLE.includes(path)
+    ? null
+    : text.match(/(?<!\bcontext)\.(skip|todo)\b|\.skip\((?!!)|\bskip\b[\w, ]*\}\) =>/g);
   return [...conditions.filter((condition) => !isChecked(condition, text)), ...(direct ?? [])].map(
     (found) => `${path}: "${found}" can skip unnoticed; use runIf with has() of test/support/capabilities.ts`,
   );

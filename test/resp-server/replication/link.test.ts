@@ -9,6 +9,7 @@ import { test as anyTest, describe, expect, onTestFinished } from 'vitest';
 import { loadFile } from '../../../dist/rdb/index.js';
 import { saveDemoData } from '../../../examples/demo/data.js';
 import { start } from '../../cli/run-cli.js';
+import { has } from '../../support/capabilities.js';
 import { Authority, LOCAL_NAMES } from '../../support/certificates.js';
 import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
 import { repetitions } from '../../support/effort.js';
@@ -121,7 +122,8 @@ describe.for(repetitions(['redis-server'], SERVERS))('%s', { timeout: 60_000 }, 
     expect(await infoOf(replica.source)).toMatchObject({ sync_full: '1' });
   });
 
-  test('follows a port with TLS', async () => {
+  test('follows a port with TLS', async (context) => {
+    context.skip(!has('openssl'));
     using dir = temporaryDirectory();
     const tls = new Authority(dir.path).issue({ names: LOCAL_NAMES });
     await using store = await open({ resp: { port: 0, tls } });

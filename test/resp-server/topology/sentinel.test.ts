@@ -7,6 +7,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { checkOpenOptions } from '../../../dist/options/open.js';
 import { start } from '../../cli/run-cli.js';
 import { openProxy } from '../../net/proxies.js';
+import { has } from '../../support/capabilities.js';
 import { Authority, LOCAL_NAMES, pemOf } from '../../support/certificates.js';
 import { freePeers, TestCluster, temporaryDirectory } from '../../support/cluster.js';
 import { nodesOf, PATIENT, shapeOf } from '../../support/discovery.js';
@@ -171,7 +172,7 @@ test('a replica is no sentinel, and a member forwards for a leader without a por
   expect(await masterOf(createRedis(cluster.store('a')))).toEqual(['127.0.0.1', String(portOf(b))]);
 });
 
-test('clients with TLS are only sent to ports with TLS', async () => {
+test.runIf(has('openssl'))('clients with TLS are only sent to ports with TLS', async () => {
   using dir = temporaryDirectory();
   const files = new Authority(dir.path).issue({ names: LOCAL_NAMES });
   await using cluster = await openPeers({ resp: { tls: { ...files, caFile: undefined } } });

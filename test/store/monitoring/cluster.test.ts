@@ -64,7 +64,7 @@ test('metrics follow a failover, a lost majority and its return', LONG, async ()
   expect((await clusterOf(returned))?.snapshotLoad.count).toBeGreaterThan(0);
 });
 
-describe('the text for Prometheus', () => {
+describe.runIf(has('openssl'))('the text for Prometheus', () => {
   const promtool = (args: string[], input = '') => spawnSync('promtool', args, { input, encoding: 'utf8' });
   const read = (file: string) => readFileSync(`${ROOT}docs/operations/${file}`, 'utf8');
   let text: string;

@@ -3,6 +3,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
+import { has } from '../../support/capabilities.js';
 import { freePeers } from '../../support/cluster.js';
 import { freePort } from '../../support/ports.js';
 import { isAlive } from '../../support/processes.js';
@@ -18,7 +19,7 @@ async function workersOf(primary: Terminal, count: number): Promise<number[]> {
   return pids();
 }
 
-test(
+test.runIf(has('curl'))(
   'the primary replaces a worker, keeps the data after Ctrl-C, and never restarts without the directory',
   LONG,
   async () => {

@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { open } from 'holdfast';
 import { expect, test } from 'vitest';
+import { has } from '../../support/capabilities.js';
 import { commandsOf, filesOf, visit, WAIT, whileCounting } from './guide.js';
 import { Laptop } from './laptop.js';
 
@@ -42,29 +43,39 @@ class Recipe extends Laptop {
   }
 }
 
-test('named peers survive a kill, and no call fails in a rolling restart', LONG, async () => {
-  const page = 'deploy/named-peers.md';
-  await using recipe = new Recipe();
-  await recipe.save(page);
-  for (const heading of ['Start it', 'Kill it']) await recipe.follow(heading, page);
+test.runIf(has('curl'))(
+  'named peers survive a kill, and no call fails in a rolling restart',
+  LONG,
+  async () => {
+    const page = 'deploy/named-peers.md';
+    await using recipe = new Recipe();
+    await recipe.save(page);
+    for (const heading of ['Start it', 'Kill it']) await recipe.follow(heading, page);
 
-  const restartEach = async () => {
-    for (const [index, name] of ['a', 'b', 'c'].entries()) {
-      await recipe.paste(`npx holdfast status --wait-safe --peer 127.0.0.1:${7601 + index}`);
-      await recipe.paste(`kill $(cat ${name}.pid)`);
-      await recipe.paste(commandsOf('Start it', page)[index] ?? '');
-      await expect.poll(() => visit(Number(recipe.localize(`${3001 + index}`))), WAIT).toBe(`${5 + index}\n`);
-    }
-  };
-  const connect = [6381, 6382, 6383].map((port) => recipe.localize(`127.0.0.1:${port}`));
-  await using client = await open({ connect });
-  await whileCounting(() => client.incr('calls'), restartEach);
-  await recipe.follow('Stop it', page);
-});
+    const restartEach = async () => {
+      for (const [index, name] of ['a', 'b', 'c'].entries()) {
+        await recipe.paste(`npx holdfast status --wait-safe --peer 127.0.0.1:${7601 + index}`);
+        await recipe.paste(`kill $(cat ${name}.pid)`);
+        await recipe.paste(commandsOf('Start it', page)[index] ?? '');
+        await expect
+          .poll(() => visit(Number(recipe.localize(`${3001 + index}`))), WAIT)
+          .toBe(`${5 + index}\n`);
+      }
+    };
+    const connect = [6381, 6382, 6383].map((port) => recipe.localize(`127.0.0.1:${port}`));
+    await using client = await open({ connect });
+    await whileCounting(() => client.incr('calls'), restartEach);
+    await recipe.follow('Stop it', page);
+  },
+);
 
-test('identical processes survive a kill, and restore the archive after all are killed', LONG, async () => {
-  const page = 'deploy/identical-processes.md';
-  await using recipe = new Recipe();
-  await recipe.save(page);
-  for (const heading of ['Start it', 'Kill it', 'Stop it']) await recipe.follow(heading, page);
-});
+test.runIf(has('curl'))(
+  'identical processes survive a kill, and restore the archive after all are killed',
+  LONG,
+  async () => {
+    const page = 'deploy/identical-processes.md';
+    await using recipe = new Recipe();
+    await recipe.save(page);
+    for (const heading of ['Start it', 'Kill it', 'Stop it']) await recipe.follow(heading, page);
+  },
+);

@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { has } from '../../support/capabilities.js';
 import { blocksOf, ROOT } from '../../support/markdown.js';
 import { commandsOf, Guide, type Terminal, WAIT } from './guide.js';
 
@@ -45,23 +46,27 @@ class Tutorial extends Guide {
   }
 }
 
-test('the leaderboard survives the loss of its leader and of the majority', {
-  timeout: 120_000,
-}, async () => {
-  await using tutorial = new Tutorial();
-  const blocks = blocksOf(readFileSync(join(ROOT, 'docs', PAGE), 'utf8'));
-  let program = blocks.find(({ language }) => language === 'ts')?.text ?? '';
-  for (const port of Object.values(PORTS)) await tutorial.movePort(Number(port));
-  for (const port of [7601, 7602, 7603])
-    program = program.replace(String(port), String(await tutorial.movePort(port)));
-  writeFileSync(join(tutorial.cwd, 'server.mjs'), program);
+test.runIf(has('curl'))(
+  'the leaderboard survives the loss of its leader and of the majority',
+  {
+    timeout: 120_000,
+  },
+  async () => {
+    await using tutorial = new Tutorial();
+    const blocks = blocksOf(readFileSync(join(ROOT, 'docs', PAGE), 'utf8'));
+    let program = blocks.find(({ language }) => language === 'ts')?.text ?? '';
+    for (const port of Object.values(PORTS)) await tutorial.movePort(Number(port));
+    for (const port of [7601, 7602, 7603])
+      program = program.replace(String(port), String(await tutorial.movePort(port)));
+    writeFileSync(join(tutorial.cwd, 'server.mjs'), program);
 
-  await tutorial.follow('Run three peers');
-  const leaders = tutorial.peers.get('a')?.output.match(/(?<=the leader is )[abc]$/gm) ?? [];
-  expect(leaders).not.toEqual([]);
-  tutorial.firstLeader = leaders.at(-1) ?? '';
-  await tutorial.follow('Kill the leader');
-  expect([...tutorial.peers.values()].map(({ output }) => output).join('')).toContain('failover after');
-  await tutorial.follow('Lose the majority');
-  for (const peer of tutorial.peers.values()) expect(await peer.signal('SIGTERM'), peer.output).toBe(0);
-});
+    await tutorial.follow('Run three peers');
+    const leaders = tutorial.peers.get('a')?.output.match(/(?<=the leader is )[abc]$/gm) ?? [];
+    expect(leaders).not.toEqual([]);
+    tutorial.firstLeader = leaders.at(-1) ?? '';
+    await tutorial.follow('Kill the leader');
+    expect([...tutorial.peers.values()].map(({ output }) => output).join('')).toContain('failover after');
+    await tutorial.follow('Lose the majority');
+    for (const peer of tutorial.peers.values()) expect(await peer.signal('SIGTERM'), peer.output).toBe(0);
+  },
+);

@@ -15,7 +15,7 @@ const WITHIN_MS = 60_000;
 
 const temporary = new Temporary();
 // The server and redis-cli are both built with TLS, or neither is.
-const isReady = redisVersion() !== undefined && has('Redis with TLS');
+const isReady = redisVersion() !== undefined && has('Redis with TLS', 'openssl');
 afterAll(() => temporary[Symbol.dispose]());
 
 describe.skipIf(!isReady)('a Redis behind TLS', () => {
