@@ -126,6 +126,8 @@ function diagnose(opening: Opening): Diagnosis {
       'this process has the data, and is waiting until the active process of its directory is ready',
       'see the log of that process',
     ];
+  const needsNoVote = peers.some(({ id, hasVote, isReplica }) => id === opening.id && (hasVote || isReplica));
+  if (work !== undefined && awaited.length === 0 && needsNoVote) return diagnoseWork(work);
   const reason = hasData
     ? 'this peer has the data, and is waiting for the cluster to accept it as a voter'
     : 'this peer is waiting for data from the leader';

@@ -100,6 +100,47 @@ describe('a start', UNTIMED, () => {
     expect(work).toMatchObject([{ done: status.applied - loaded }]);
   });
 
+  it.each(['standby', 'returning peer'])(
+    'of a %s also applies the writes that arrived while it loaded',
+    async (kind) => {
+      const slowly = { apply: { slowChance: 1, slowMs: 20 }, snapshotLogBytes: 10_000 };
+      const { world, stage, a, outdated, restart, standbyOf } = await cluster({ ...slowly, ...SHARED });
+      const peer = kind === 'standby' ? a : await outdated();
+      await stage.wait(2_000);
+      world.openTimeoutMs = 60_000;
+      peer.disk.snapshotSeconds = 8;
+      const process = kind === 'standby' ? standbyOf(peer) : restart(peer);
+      const reasons = new Set<string>();
+      for (const endMs = world.scheduler.now + 60_000; !process.isOpen && world.scheduler.now < endMs; ) {
+        if (process.engine.work?.step === 'catchUp') reasons.add(process.engine.reasonOfWaiting());
+        await stage.write(a, 1).then(() => stage.wait(40, () => process.isOpen));
+      }
+      expect([...reasons].join()).toMatch(
+        /^this process is applying the latest writes(?!.*accept it as a voter)/,
+      );
+      expect(process.isOpen).toBe(true);
+      // Twenty writes arrive per second.
+      expect(Number(lengthIn(a.process)) - Number(lengthIn(process))).toBeLessThan(25);
+    },
+  );
+
+  it('of a standby ends even if it stops gaining on the leader', async () => {
+    const { stage, a, standbyOf } = await cluster({
+      peers: 1,
+      ...SHARED,
+      apply: { slowChance: 1, slowMs: 20 },
+    });
+    await stage.wait(2_000);
+    a.disk.snapshotSeconds = 2;
+    const process = standbyOf(a);
+    for (let writes = 0; writes < 2_000 && !process.engine.peer.shards.isReady; writes++)
+      await stage.write(a, 1);
+    process.holdBack();
+    expect(process.isOpen).toBe(false);
+    await stage.write(a, 500);
+    expect(process.isOpen).toBe(true);
+  });
+
   it('counts the bytes of the log that it has read', async () => {
     const { stage, a, restart } = await cluster({ peers: 1 });
     a.disk.syncMs = 5_000;

@@ -11,6 +11,7 @@ import { failureOf } from '../failure.js';
 import { joined, type LifeCycleDeps, leave } from '../members/life-cycle.js';
 import type {
   ApplicationCalls,
+  DriverStatus,
   Failure,
   ToShard,
   UnsafeClose,
@@ -18,6 +19,7 @@ import type {
   WorkerSetup,
 } from '../protocol.js';
 import { type Prepared, preparePromotion } from '../sharing/preparation.js';
+import { catchUp } from './catch-up.js';
 import { layoutOf } from './layout.js';
 import type { WorkerPlatform } from './platform.js';
 import { type Lasting, Run } from './run.js';
@@ -129,22 +131,31 @@ export class PeerWorker {
       ...this.run.setup.settings,
       clock: this.run.platform.clock,
       rules: this.#lasting.layout.voteRules,
-      status: async () => {
-        if (this.#postponed !== undefined)
-          await new Promise<void>((resolve) => this.#postponed?.push(resolve));
-        // Abort the caller's polling loop, which would otherwise keep this thread alive.
-        if (this.run.hasEnded) throw storeClosed();
-        return this.run.worker.status();
-      },
+      status: () => this.#status(),
       peers: () => this.run.peers,
       mesh: () => this.run.network.mesh,
       ask: (request) => this.#changeMembers(request),
     };
   }
 
+  async #status(): Promise<readonly DriverStatus[]> {
+    if (this.#postponed !== undefined) await new Promise<void>((resolve) => this.#postponed?.push(resolve));
+    // Abort the caller's polling loop, which would otherwise keep this thread alive.
+    if (this.run.hasEnded) throw storeClosed();
+    return this.run.worker.status();
+  }
+
   async joined(standbys: number): Promise<void> {
     this.run.identity?.caughtUp();
     await Promise.all([joined(this.#lifeCycle), this.#archiveLoaded]);
+    await catchUp({
+      clock: this.run.platform.clock,
+      openTimeoutMs: this.run.setup.settings.openTimeoutMs,
+      backlogs: () => this.#status().then((statuses) => this.run.worker.backlogs(statuses)),
+      work: () => this.run.network.work,
+    });
+    // While this process caught up, a vote may have become vacant, or a connection between voters may have failed.
+    await joined(this.#lifeCycle);
     await this.#lasting.subscribers.untilReported(() => {
       const { roster } = this.run.network;
       const connected = roster.processes?.filter(({ hasLock }) => !hasLock) ?? [];

@@ -44,6 +44,7 @@ import type { ShardDriver } from '../shard/shard-driver.js';
 import type { KeptShard } from '../sharing/promotion.js';
 import { LogBudget } from '../snapshot/log-budget.js';
 import type { Network } from '../transport.js';
+import type { Backlog } from './catch-up.js';
 import { diskOptionsOf } from './disk-options.js';
 import { DiskWaits } from './disk-waits.js';
 import { LogDriver } from './log-driver.js';
@@ -385,6 +386,15 @@ export class ShardWorker {
     });
     const ofOpening = [...this.#opening.values()].map((sample) => sample());
     return [this.backups.restore.work, ...ofOpening, ...ofOpened].filter((work) => work !== undefined);
+  }
+
+  /** Returns the backlogs of the shards that this process reads from its own memory. */
+  backlogs(statuses: readonly DriverStatus[]): Backlog[] {
+    return statuses.flatMap((status) => {
+      const { shard, applied } = status;
+      const commit = Math.max(status.commit, this.#leaderReport(status)?.commit ?? 0);
+      return this.#shards.get(shard)?.driver.ready && applied < commit ? { shard, applied, commit } : [];
+    });
   }
 
   #stateOf({ driver, members, versions }: OpenedShard): DriverStatus {
