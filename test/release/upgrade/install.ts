@@ -24,6 +24,11 @@ export interface Release {
 
 export const run = promisify(execFile);
 
+export function installPm2(signal: AbortSignal): Promise<unknown> {
+  const code = "import('./tools/install.mjs').then(({ install }) => install('test/libraries'))";
+  return run(process.execPath, ['--eval', code], { cwd: ROOT, signal });
+}
+
 export function checkoutRelease(temporary: string): Promise<Release> {
   return probe({ label: 'this checkout', project: ROOT, packageDir: ROOT }, temporary);
 }
@@ -33,15 +38,16 @@ export async function installRelease(
   tarball: string,
   temporary: string,
   signal: AbortSignal,
+  morePackages: readonly string[] = [],
 ): Promise<Release> {
   const project = join(temporary, 'other');
   mkdirSync(project);
   writeFileSync(join(project, 'package.json'), '{ "private": true }');
-  await run('npm', ['install', '--prefix', project, ...NPM_FLAGS, tarball], { signal }).catch(
-    ({ stderr }) => {
-      throw new Error(`npm cannot install ${tarball}:\n${stderr}`);
-    },
-  );
+  await run('npm', ['install', '--prefix', project, ...NPM_FLAGS, tarball, ...morePackages], {
+    signal,
+  }).catch(({ stderr }) => {
+    throw new Error(`npm cannot install ${tarball}:\n${stderr}`);
+  });
   const packageDir = join(project, 'node_modules/holdfast');
   if (!existsSync(packageDir)) throw new Error(`${tarball} does not contain the package holdfast`);
   for (const file of PEER_FILES) cpSync(join(ROOT, file), join(project, file));

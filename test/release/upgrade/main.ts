@@ -1,10 +1,10 @@
 /** `npm run test:upgrade`: checks that this checkout and another release can replace each other. */
-import { mkdtempSync, rmSync, statSync } from 'node:fs';
-import { constants, tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { Command, Option } from 'commander';
-import { ROOT } from '../../support/markdown.js';
-import { checkoutRelease, installRelease, run } from './install.js';
+import { stopOnSignals, tarballOf } from './command.js';
+import { checkoutRelease, installPm2, installRelease } from './install.js';
 import {
   refuseNewerData,
   reloadWorkers,
@@ -33,23 +33,13 @@ const program = new Command('npm run test:upgrade --')
   .showHelpAfterError()
   .parse();
 const { only } = program.opts<{ only?: string }>();
-// npm runs scripts in the root of the package, wherever the user is.
-const tarball = resolve(process.env.INIT_CWD ?? '', program.args[0] ?? '');
-if (!statSync(tarball, { throwIfNoEntry: false })?.isFile()) program.error(`error: ${tarball} is not a file`);
+const tarball = tarballOf(program);
 
 // All temporary files go here, including those of an interrupted step. PM2's sockets need a short path.
 const temporary = mkdtempSync(join(tmpdir(), 'upgrade-'));
 process.env.TMPDIR = temporary;
-const stopping = new AbortController();
+const { stopping, stopped } = stopOnSignals();
 const { signal } = stopping;
-for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
-  process.on(name, () => {
-    process.exitCode = 128 + constants.signals[name];
-    stopping.abort(new Error(`stopped by ${name}`));
-  });
-const stopped = new Promise<never>((_, reject) =>
-  signal.addEventListener('abort', () => reject(signal.reason)),
-);
 
 let lastTitle = '';
 const step: Step = (title, work) => {
@@ -60,16 +50,11 @@ const step: Step = (title, work) => {
   return Promise.race([stopped, work()]).finally(() => clearTimeout(timer));
 };
 
-function installPm2(): Promise<unknown> {
-  const code = "import('./tools/install.mjs').then(({ install }) => install('test/libraries'))";
-  return run(process.execPath, ['--eval', code], { cwd: ROOT, signal });
-}
-
 async function main(): Promise<void> {
   const [other, own] = await step(`install ${tarball}`, () =>
     Promise.all([installRelease(tarball, temporary, signal), checkoutRelease(temporary)]),
   );
-  await step('install PM2', installPm2);
+  await step('install PM2', () => installPm2(signal));
   const [older, newer] = other.clusterVersion <= own.clusterVersion ? [other, own] : [own, other];
   const isSameVersion = older.clusterVersion === newer.clusterVersion;
   for (const [name, scenario] of Object.entries(SCENARIOS)) {

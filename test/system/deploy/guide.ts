@@ -145,9 +145,9 @@ export class Guide implements AsyncDisposable {
 }
 
 /** Returns the body of a request to `app.mjs`, over a new connection. */
-export async function visit(port: number): Promise<string> {
+export async function visit(port: number, path = '/'): Promise<string> {
   const signal = AbortSignal.timeout(WAIT.timeout);
-  const [response] = await once(get({ host: '127.0.0.1', port, agent: false, signal }), 'response');
+  const [response] = await once(get({ host: '127.0.0.1', port, path, agent: false, signal }), 'response');
   return text(response);
 }
 
