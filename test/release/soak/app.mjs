@@ -7,7 +7,7 @@ import { createServer } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Queue, Worker } from 'bullmq';
 import { createRedis, redisOptions } from 'holdfast/ioredis';
-import { PROFILES, randomValue, store } from './store.mjs';
+import { PROFILES, randomProfile, randomValue, store } from './store.mjs';
 
 const SESSION_SECONDS = 120;
 const PAGES = 500;
@@ -29,7 +29,7 @@ async function visit(id) {
   if ((await redis.get(profile)) === null) throw new Error(`${profile} is lost`);
   await Promise.all([
     redis.set(`session:${id}`, randomValue(500), 'EX', SESSION_SECONDS),
-    redis.set(profile, randomValue(randomInt(500, 1_500))),
+    redis.set(profile, randomProfile()),
     redis.set(`page:${id % PAGES}`, randomValue(randomInt(60_000))),
     queue.add('welcome', { id }, { delay: id % 11 === 0 ? 5_000 : 0 }),
   ]);

@@ -19,7 +19,7 @@ const PACKAGES = ['bullmq', 'ioredis', '@aws-sdk/client-s3'].map(
 
 const program = new Command('npm run test:soak --')
   .description(
-    'Runs sessions and BullMQ on four PM2 workers and a resident process, with an S3 backup, through nine deploys and kills. By default, it needs 12 GB of memory and 20 GB of disk.',
+    'Runs sessions and BullMQ on four PM2 workers and a resident process, with an S3 backup, through nine deploys and kills. By default, it needs 14 GB of memory and 20 GB of disk.',
   )
   .argument('<tarball>', 'from `npm run package`')
   .option(
