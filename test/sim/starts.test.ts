@@ -1,6 +1,6 @@
 /** Starts that take much longer than `openTimeoutMs`, and what they load (rules S4, and S7 to S9). */
 import { readFileSync, rmSync, truncateSync, utimesSync, writeFileSync } from 'node:fs';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Attempt } from '../../src/cluster/members/repair.js';
 import type { DriverStatus } from '../../src/cluster/protocol.js';
 import { openingPids } from '../../src/cluster/sharing/presence.js';
@@ -18,6 +18,7 @@ import type { Swarm } from './swarm.js';
 import { World } from './world.js';
 
 const SHARED = { sharing: { waiting: 0, isGentle: true } };
+const SLOW_APPLY = { apply: { slowChance: 1, slowMs: 20 }, snapshotLogBytes: 10_000 };
 const COPIES = { shards: 2, partialMode: { copies: 3, zones: 0, membersMax: 3 } };
 
 /** Opens a cluster that peer 1 leads, and in which each peer has a snapshot. Later starts time out after 3 s. */
@@ -103,8 +104,7 @@ describe('a start', UNTIMED, () => {
   it.each(['standby', 'returning peer'])(
     'of a %s also applies the writes that arrived while it loaded',
     async (kind) => {
-      const slowly = { apply: { slowChance: 1, slowMs: 20 }, snapshotLogBytes: 10_000 };
-      const { world, stage, a, outdated, restart, standbyOf } = await cluster({ ...slowly, ...SHARED });
+      const { world, stage, a, outdated, restart, standbyOf } = await cluster({ ...SLOW_APPLY, ...SHARED });
       const peer = kind === 'standby' ? a : await outdated();
       await stage.wait(2_000);
       world.openTimeoutMs = 60_000;
@@ -115,14 +115,32 @@ describe('a start', UNTIMED, () => {
         if (process.engine.work?.step === 'catchUp') reasons.add(process.engine.reasonOfWaiting());
         await stage.write(a, 1).then(() => stage.wait(40, () => process.isOpen));
       }
-      expect([...reasons].join()).toMatch(
-        /^this process is applying the latest writes(?!.*accept it as a voter)/,
-      );
+      expect([...reasons].join()).toMatch(/^this process is applying the latest writes(?!.*is waiting)/);
       expect(process.isOpen).toBe(true);
       // Twenty writes arrive per second.
       expect(Number(lengthIn(a.process)) - Number(lengthIn(process))).toBeLessThan(25);
     },
   );
+
+  it('of a voter waits for a connection that failed while it applied those writes', async () => {
+    const { world, stage, a, outdated, restart, finish } = await cluster(SLOW_APPLY);
+    const peer = await outdated();
+    await stage.wait(2_000);
+    world.openTimeoutMs = 60_000;
+    peer.disk.snapshotSeconds = 8;
+    const process = restart(peer);
+    await stage.wait(1_000, () => process.run !== undefined);
+    const polls = vi.spyOn(process.worker, 'backlogs').mock.calls;
+    for (let writes = 0; writes < 1_000 && polls.length === 0; writes++)
+      await stage.write(a, 1).then(() => stage.wait(40));
+    world.network.cut(2, 3);
+    world.network.cut(3, 2);
+    await stage.wait(30_000);
+    expect([process.isOpen, lengthIn(process)]).toEqual([false, lengthIn(a.process)]);
+    expect(process.engine.reasonOfWaiting()).toMatch(/not connected to p3, although other peers are/);
+    world.network.heal();
+    expect(await finish(process)).toMatchObject({ outcome: 'open' });
+  });
 
   it('of a standby ends even if it stops gaining on the leader', async () => {
     const { stage, a, standbyOf } = await cluster({

@@ -3,6 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { openWithProgress } from '../../dist/cli/serve/life-cycle.js';
 import { PeerEngine } from '../../dist/cluster/app/peer-engine.js';
+import { catchUp } from '../../dist/cluster/worker/catch-up.js';
 import { untilDone } from '../../dist/engine/members.js';
 import { Health } from '../../dist/index.js';
 import { ProgressWatch } from '../../dist/status/progress.js';
@@ -15,6 +16,28 @@ test('a peer that the leader outruns makes no progress, although it applies entr
   const lags = [10, 9, 20, 30, 40, 50, 45, 60, 55, 39];
   expect(lags.map((lag, at) => advances(100 * at, lag))).toEqual([1, 1, 0, 0, 0, 0, 0, 0, 0, 1]);
 });
+
+test.each([
+  { gaining: 0, waitMs: 20_000 },
+  { gaining: 1, waitMs: 5_000 },
+])(
+  'a start waits $waitMs ms for the backlog of shard 0 while shard $gaining gains',
+  async ({ gaining, waitMs }) => {
+    let nowMs = 0;
+    const after = (ms: number, run: () => void) => {
+      nowMs += ms;
+      run();
+      return () => {};
+    };
+    await catchUp({
+      clock: { now: () => nowMs, after },
+      openTimeoutMs: 60_000,
+      backlogs: async () => (nowMs < 20_000 ? [{ shard: 0, applied: 0, commit: 1 }] : []),
+      work: () => [{ step: 'catchUp', shard: gaining, done: nowMs, total: 20_000 }],
+    });
+    expect(nowMs).toBe(waitMs);
+  },
+);
 
 test('adding a member times out only when its copy stops', async () => {
   let asked = 0;
