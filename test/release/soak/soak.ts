@@ -49,8 +49,8 @@ export class Soak {
   /** Returns the problems that it has found. */
   async run(durationMs: number): Promise<string[]> {
     await this.#checkJobs(await this.#runTraffic(durationMs));
-    if (this.#deployment.log.includes('open() failed'))
-      this.#fail('open() failed in a worker, which PM2 then restarted');
+    const { crashes } = this.#deployment;
+    if (crashes !== 0) this.#fail(`PM2 has restarted ${crashes} crashed workers`);
     await this.#checkDigests();
     return this.#problems;
   }
