@@ -15,7 +15,8 @@ function isFrozen() {
 }
 
 function* problems() {
-  if (tag !== `v${version}`) yield `the tag is ${tag}, but package.json has version ${version}`;
+  if (tag !== `v${version}`)
+    yield `the tag is ${tag}, but package.json has version ${version}, whose tag is v${version}`;
   if (!/^\d+\.\d+\.\d+(-rc\.\d+)?$/.test(version)) yield 'the version must look like 1.2.3 or 1.2.3-rc.1';
   if (WORKFLOW_REPOSITORY && WORKFLOW_REPOSITORY !== REPOSITORY)
     yield `npm would reject the provenance: set "repository" in package.json to ${WORKFLOW_REPOSITORY}`;

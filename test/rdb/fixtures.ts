@@ -18,6 +18,8 @@ const foreign = process.env.HOLDFAST_RDB_FIXTURES ?? '';
 
 /** Whether third-party dumps were requested. If their folder is missing or incomplete, the tests fail. */
 export const hasForeignFixtures = foreign !== '';
+if (hasForeignFixtures && !existsSync(join(foreign, 'MANIFEST.tsv')))
+  throw new Error(`HOLDFAST_RDB_FIXTURES names ${foreign}, which has no MANIFEST.tsv`);
 
 const roots = hasForeignFixtures ? [OWN_FIXTURES, foreign] : [OWN_FIXTURES];
 

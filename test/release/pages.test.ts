@@ -30,7 +30,8 @@ afterAll(copy.remove);
 test('the README leads with npm install, and links to the site', () => {
   const [introduction = ''] = released('README.md').split('\n## ');
   expect(blocksOf(introduction)[0]?.text).toBe('npm install holdfast\n');
-  expect(introduction).toContain('](https://owner.github.io/name/)');
+  // From the first release on, the checkout's README already links to the real site.
+  expect(introduction).toMatch(/\[Docs\]\(https:\/\/[a-z\d-]+\.github\.io\/[^)]*\)/);
 });
 
 test.each(pages)('no recipe in $path needs Rust', ({ path }) => {

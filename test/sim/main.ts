@@ -1,14 +1,11 @@
 import { Command, InvalidArgumentError } from 'commander';
+import { wholeNumber } from '../../src/cli/common/arguments.js';
 import { BREAKS, type Break, isBreak } from './breaks.js';
 import { FLAVOUR_NAMES, FLAVOURS, type Flavour, isFlavour } from './flavours.js';
 import { type Report, runSchedule } from './schedule.js';
 import { replayOf } from './search.js';
 
-function whole(text: string): number {
-  const value = Number(text);
-  if (!Number.isSafeInteger(value) || value < 0) throw new InvalidArgumentError('not an integer.');
-  return value;
-}
+const whole = wholeNumber(0, Number.MAX_SAFE_INTEGER);
 
 function breakName(text: string): Break {
   if (isBreak(text)) return text;
