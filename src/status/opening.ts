@@ -121,15 +121,16 @@ function diagnose(opening: Opening): Diagnosis {
       `this peer is not connected to ${unreached}, although other peers are, so stopping one more peer could stop the cluster`,
       `check the DNS records and the firewall between this peer and ${unreached}`,
     ];
-  const needsNoVote = peers.some(({ id, hasVote, isReplica }) => id === opening.id && (hasVote || isReplica));
-  // A standby also sees the work of its active process, which has a `peer`.
-  const isOnlyWorkLeft = opening.isStandby ? work?.peer === undefined : needsNoVote;
-  if (work !== undefined && awaited.length === 0 && isOnlyWorkLeft) return diagnoseWork(work);
+  // Under load, a standby has a short backlog even while it only waits for its active process.
+  if (hasData && opening.isStandby && work !== undefined)
+    return [workText(work), 'if this persists, see the log of the active process of this directory'];
   if (hasData && opening.isStandby)
     return [
       'this process has the data, and is waiting until the active process of its directory is ready',
       'see the log of that process',
     ];
+  const needsNoVote = peers.some(({ id, hasVote, isReplica }) => id === opening.id && (hasVote || isReplica));
+  if (work !== undefined && awaited.length === 0 && needsNoVote) return diagnoseWork(work);
   const reason = hasData
     ? 'this peer has the data, and is waiting for the cluster to accept it as a voter'
     : 'this peer is waiting for data from the leader';

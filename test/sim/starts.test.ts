@@ -122,7 +122,7 @@ describe('a start', UNTIMED, () => {
     },
   );
 
-  it('of a voter waits for a connection that failed while it applied those writes', async () => {
+  it('of a voter waits for a connection that failed while it caught up', async () => {
     const { world, stage, a, outdated, restart, finish } = await cluster(SLOW_APPLY);
     const peer = await outdated();
     await stage.wait(2_000);

@@ -33,7 +33,7 @@ export interface CatchUpDeps {
  *
  * A worker may need a minute to load a large store, and the other workers keep writing meanwhile. If it opened right
  * after the load, its first calls would wait for that minute of writes, and could time out. A process that does not gain
- * stops waiting, because it has the data, and its backlog would not get any shorter.
+ * on the leader stops waiting, because it has the data, and its backlog would not get any shorter.
  */
 export async function catchUp(deps: CatchUpDeps): Promise<void> {
   const { clock } = deps;
