@@ -15,8 +15,7 @@ function isFrozen() {
 }
 
 function* problems() {
-  if (tag !== `v${version}`)
-    yield `the tag is ${tag}, but package.json has version ${version}, whose tag is v${version}`;
+  if (tag !== `v${version}`) yield `the tag is ${tag}, but the version in package.json requires v${version}`;
   if (!/^\d+\.\d+\.\d+(-rc\.\d+)?$/.test(version)) yield 'the version must look like 1.2.3 or 1.2.3-rc.1';
   if (WORKFLOW_REPOSITORY && WORKFLOW_REPOSITORY !== REPOSITORY)
     yield `npm would reject the provenance: set "repository" in package.json to ${WORKFLOW_REPOSITORY}`;
@@ -28,6 +27,8 @@ function* problems() {
   const [, heading, note] = /^## (\S+)(.*)/m.exec(read('CHANGELOG.md')) ?? [];
   if (heading !== stable) yield `CHANGELOG.md must start with a section for ${stable}`;
   else if (!candidate && note.includes('unreleased')) yield `CHANGELOG.md still calls ${stable} unreleased`;
+  else if (candidate && !note.startsWith(' (unreleased'))
+    yield `for a release candidate, keep "## ${stable} (unreleased)" in CHANGELOG.md`;
 }
 
 const found = [...problems()];

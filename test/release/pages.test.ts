@@ -22,6 +22,9 @@ const released = (path: string) => readFileSync(join(copy.path, path), 'utf8');
 beforeAll(() => {
   for (const path of ['README.md', 'docs', 'deploy', 'release', ...DOCKERFILES])
     cpSync(join(ROOT, path), join(copy.path, path), { recursive: true });
+  // From the first release on, the checkout's README already links to the real site.
+  const readme = released('README.md').replace(/\[Docs\]\([^)]*\)/, '[Docs](docs/README.md)');
+  writeFileSync(join(copy.path, 'README.md'), readme);
   writeFileSync(join(copy.path, 'package.json'), '{ "version": "90.1.0", "repository": "Owner/name" }');
   run('git init --quiet && git add . && node release/version.mjs');
 });
@@ -30,8 +33,7 @@ afterAll(copy.remove);
 test('the README leads with npm install, and links to the site', () => {
   const [introduction = ''] = released('README.md').split('\n## ');
   expect(blocksOf(introduction)[0]?.text).toBe('npm install holdfast\n');
-  // From the first release on, the checkout's README already links to the real site.
-  expect(introduction).toMatch(/\[Docs\]\(https:\/\/[a-z\d-]+\.github\.io\/[^)]*\)/);
+  expect(introduction).toContain('](https://owner.github.io/name/)');
 });
 
 test.each(pages)('no recipe in $path needs Rust', ({ path }) => {

@@ -90,7 +90,7 @@ afterAll(async () => {
 });
 
 test('a tag is refused until the checklist is done', async () => {
-  await expect(check(CANDIDATE)).rejects.toThrow('but package.json has version');
+  await expect(check(CANDIDATE)).rejects.toThrow('the version in package.json requires');
   amend(checkout, { version: '90.1.0', repository: 'another/name' });
   await expect(check('90.1.0')).rejects.toThrow(/provenance.*compose\.yaml.*a section for 90\.1\.0/s);
   amend(checkout, { repository: undefined });
@@ -98,6 +98,9 @@ test('a tag is refused until the checklist is done', async () => {
   await expect(check('90.1.0')).rejects.toThrow('still calls 90.1.0 unreleased');
 
   await run(['npm', 'version', CANDIDATE, '--no-git-tag-version']);
+  writeFileSync(join(checkout, 'CHANGELOG.md'), '## 90.1.0\n');
+  await expect(check(CANDIDATE)).rejects.toThrow('keep "## 90.1.0 (unreleased)"');
+  writeFileSync(join(checkout, 'CHANGELOG.md'), '## 90.1.0 (unreleased)\n');
   expect(await check(CANDIDATE)).toContain('is ready');
   await expect(run(['git', 'grep', 'not on npm'])).rejects.toMatchObject({ code: 1, stdout: '' });
   await run(['node', 'release/package.mjs', '--split', '--out', 'tarballs'], checkout, process.env);

@@ -50,7 +50,7 @@ export class Soak {
   async run(durationMs: number): Promise<string[]> {
     await this.#checkJobs(await this.#runTraffic(durationMs));
     const { crashes } = this.#deployment;
-    if (crashes !== 0) this.#fail(`PM2 has restarted ${crashes} crashed workers`);
+    if (crashes !== 0) this.#fail(`unexpected worker exits: ${crashes}`);
     await this.#checkDigests();
     return this.#problems;
   }
