@@ -136,6 +136,9 @@ test('ioredis leaves a leader that is cut off from the other peers, but not from
   const localId = await local.client('ID');
   await expect.poll(async () => (await infoOf(writer)).blocked_clients, PATIENT).toBe('1');
   expect(await servingPeer(writer)).toBe('c');
+  // A client counts as blocked before its first attempt to pop has committed. If the partition interrupted that attempt,
+  // BLPOP would rightly fail. This write commits after it.
+  await writer.set('n', 0);
 
   for (const proxy of [toA, toB]) proxy.block('"name":"c"');
   await toC.close();
