@@ -126,6 +126,8 @@ describe('a follower that is partitioned until it needs a snapshot', () => {
       ['gone', 'xreadgroupBlocking', 'g', 'c', { gone: '>' }],
     ];
     for (const wait of waits) await follower.ask('begin', ...wait);
+    // Once this write has committed, so have the first attempts to pop. XREAD bypasses the log.
+    await follower.ask('call', 'DEL', 'unused');
     await sleep(200);
     const stoppedAt = (await shardOf(follower))?.lastIndex ?? 0;
     follower.signal('SIGSTOP');
