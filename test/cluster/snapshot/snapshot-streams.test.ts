@@ -377,7 +377,8 @@ test('a new snapshot retains the log that follows the previous one', async () =>
     leader.snapshots.send(id);
     await loaded(replica);
   }
-  expect(leader.events).toEqual(['sent 2', 'sent 3']);
+  // The leader receives the last acknowledgement only after the replica has loaded the snapshot.
+  await expect.poll(() => leader.events, LONG).toEqual(['sent 2', 'sent 3']);
 });
 
 /** Lets time pass until the next tick has reported for which followers writes may slow down. */
