@@ -45,6 +45,7 @@ jobs:
             platform: linux-x64-gnu
             builder: ubuntu-24.04
             runner: ubuntu-24.04
+            image: '' # actionlint needs a row with this key, even if the Alpine rows are removed.
           - target: aarch64-unknown-linux-gnu
             suffix: .2.17
             platform: linux-arm64-gnu
