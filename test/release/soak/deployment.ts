@@ -33,8 +33,8 @@ export class Deployment extends Guide {
   /** The port of the workers, and the port of the resident process. */
   readonly ports: number[] = [];
   #resident: Terminal | undefined;
-  /** How many workers the test itself has killed or reloaded. */
-  #stopped = 0;
+  #killedWorkers = 0;
+  #reloadedWorkers = 0;
 
   /** Fills the store and starts all processes, with the packages of `project`. */
   async launch(project: string, env: NodeJS.ProcessEnv): Promise<void> {
@@ -67,10 +67,12 @@ export class Deployment extends Guide {
     return `${this.pm2Output('error')}\nThe resident process:\n${this.#resident?.output ?? ''}`;
   }
 
-  /** How many workers have exited by themselves, for example during a promotion or because `open()` failed. */
+  /** How many workers have exited by themselves, for example because `open()` failed, or have failed to close in a deploy. */
   get crashes(): number {
-    const exits = readFileSync(join(this.cwd, 'pm2/pm2.log'), 'utf8').match(/ exited with code /g) ?? [];
-    return exits.length - this.#stopped;
+    const exits = readFileSync(join(this.cwd, 'pm2/pm2.log'), 'utf8').match(/ exited with code .*/g) ?? [];
+    // PM2 reports SIGINT for every exit that no signal caused.
+    const clean = exits.filter((exit) => exit.endsWith('[0] via signal [SIGINT]'));
+    return exits.length - this.#killedWorkers - Math.min(clean.length, this.#reloadedWorkers);
   }
 
   /** Returns 0 for a worker that PM2 is restarting. */
@@ -109,14 +111,14 @@ export class Deployment extends Guide {
 
   async deploy(): Promise<void> {
     await this.run('pm2 reload app');
-    this.#stopped += WORKERS;
+    this.#reloadedWorkers += WORKERS;
     await this.#waitFor(() => this.workerPids());
   }
 
   /** Kills workers, and waits until their replacements serve. */
   async kill(pids: readonly number[]): Promise<void> {
     killAll(pids);
-    this.#stopped += pids.length;
+    this.#killedWorkers += pids.length;
     await this.#waitFor(() => this.workerPids());
   }
 
