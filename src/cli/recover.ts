@@ -12,6 +12,7 @@ import {
 import { DirectoryLock } from '../disk/directory-lock.js';
 import { syncDirectory } from '../disk/durable-file.js';
 import {
+  checkSegmentNames,
   IDENTITY_FILE,
   RECOVERY_STAGING,
   readBootstrap,
@@ -47,6 +48,7 @@ export interface RecoverCommandOptions extends CredentialFlags, SurvivorArchiveF
 /** Recovers the directory, and prints what may be lost. */
 export async function recoverCommand(dir: string, options: RecoverCommandOptions): Promise<void> {
   const { timeoutMs, rdb, before, list } = options;
+  checkSegmentNames(dir);
   if (list !== undefined) return printLine(entryTable(lastEntries(dir, list)));
   const name = options.name ?? readName(dir);
   if (name === undefined) throw noStore(dir);

@@ -7,6 +7,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { attempt } from '../base/attempt.js';
 import { HoldfastError } from '../base/errors.js';
 import { codeOf } from '../base/kinds.js';
 import { SHORTAGE_RETRY_MS, shortageOf } from '../base/shortage.js';
@@ -36,6 +37,7 @@ import {
 import { refuseNewer, type VersionRange } from './entry-version.js';
 import { LogFile, readWatermark } from './log-file.js';
 import { lostName, moveLostFiles } from './lost-files.js';
+import { refuseOldSegments } from './old-segments.js';
 
 /** The directory inside a data directory into which `holdfast recover` loads an RDB file. */
 export const RECOVERY_STAGING = 'recovering';
@@ -148,6 +150,11 @@ export function storeFiles(dir: string): string[] {
     : [];
 }
 
+/** See {@link refuseOldSegments}. A directory that cannot be listed fails in a later step. */
+export function checkSegmentNames(dir: string): void {
+  refuseOldSegments(dir, attempt(() => storeFiles(dir)) ?? []);
+}
+
 /** Whether a data directory has the file with the identity. */
 export function hasIdentity(dir: string): boolean {
   return existsSync(join(dir, IDENTITY_FILE));
@@ -190,6 +197,7 @@ export class Identity {
    */
   static open(dir: string, options: IdentityOptions): Identity {
     refuseUnfinishedRecovery(dir);
+    checkSegmentNames(dir);
     const path = join(dir, IDENTITY_FILE);
     const found = readRecord(path);
     const { bootId = readBootId(), versions = native.clusterVersions } = options;
@@ -230,6 +238,7 @@ export class Identity {
     dir: string,
     { name, incarnation, bootstrap, nowMs }: Replacement,
   ): { identity: Identity; lostPath: string } {
+    checkSegmentNames(dir);
     const path = join(dir, IDENTITY_FILE);
     const before = readableBootstrap(path);
     // Only `logId` is compared. If the cluster was recovered from another survivor, it has a new cluster id,

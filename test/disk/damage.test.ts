@@ -121,7 +121,7 @@ describe.each(['crashed', 'closed'] as const)('the directory of a store that %s'
   }
 
   test('has several log files and a snapshot', () => {
-    expect([...files.keys()].filter((path) => path.endsWith('.log')).length).toBeGreaterThan(2);
+    expect([...files.keys()].filter((path) => path.endsWith('.wal')).length).toBeGreaterThan(2);
     expect([...files.keys()].filter((path) => path.endsWith('.rdb'))).toHaveLength(1);
     expect(whole).toContain('entry 14');
   });

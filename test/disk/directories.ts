@@ -42,5 +42,5 @@ export function openLog(dir: string, options: LogFileOptions): LoadedLog {
 
 /** Returns the path of a segment file. */
 export function segmentPath(dir: string, sequence: number): string {
-  return join(dir, `${String(sequence).padStart(16, '0')}.log`);
+  return join(dir, `${String(sequence).padStart(16, '0')}.wal`);
 }

@@ -190,7 +190,7 @@ describe('log on a failing disk', () => {
     }
     const dir = emptyDirectory();
     open(dir).log.close();
-    expect(readFileSync(join(dir, '0000000000000001.log')).subarray(0, 8).toString()).toBe('HOLDFLOG');
+    expect(readFileSync(join(dir, '0000000000000001.wal')).subarray(0, 8).toString()).toBe('HOLDFLOG');
   });
 });
 

@@ -17,7 +17,7 @@ import { entry, vote } from './records.js';
 const options: LogFileOptions = { shard: 0, clusterId: 'c1'.repeat(16) };
 const open = (dir: string, fields: Partial<LogFileOptions> = {}): LoadedLog =>
   openLog(dir, { ...options, ...fields });
-const only = '0000000000000001.log';
+const only = '0000000000000001.wal';
 
 /** What a reader of the log sees: term, vote, base, entries. */
 function seen(opened: LoadedLog): string {
@@ -111,7 +111,7 @@ describe('a log after a crash', { timeout: 60_000 }, () => {
         `cut at ${cut}`,
       ).toMatchObject({
         code: 'CORRUPT',
-        message: expect.stringMatching(/0000000000000001\.log, offset \d+: /),
+        message: expect.stringMatching(/0000000000000001\.wal, offset \d+: /),
       });
     }
     expect(caught(() => open(withFile(whole, undefined)))).toMatchObject({ code: 'CORRUPT' });
@@ -169,7 +169,7 @@ describe('a log after a crash', { timeout: 60_000 }, () => {
           `bit ${bit}`,
         ).toMatchObject({
           code: 'CORRUPT',
-          message: expect.stringMatching(/0000000000000001\.log, offset \d+: /),
+          message: expect.stringMatching(/0000000000000001\.wal, offset \d+: /),
         });
         expect(readFileSync(path).equals(damaged), `bit ${bit}`).toBe(true);
       }
@@ -290,7 +290,7 @@ describe('a multi-file log', { timeout: 60_000 }, () => {
       expect.objectContaining({
         code: 'CORRUPT',
         message: expect.stringMatching(
-          /0000000000000001\.log, offset 0: the log file is missing, with the entries from 1;/,
+          /0000000000000001\.wal, offset 0: the log file is missing, with the entries from 1;/,
         ),
       }),
     );
@@ -302,7 +302,7 @@ describe('a multi-file log', { timeout: 60_000 }, () => {
       expect.objectContaining({ code: 'FOREIGN', message: expect.stringMatching(/cluster c1c1/) }),
     );
     expect(() => open(dir, { shard: 1 })).toThrow(expect.objectContaining({ code: 'FOREIGN' }));
-    writeFileSync(join(dir, '0000000000000099.log.tmp'), 'half a header');
+    writeFileSync(join(dir, '0000000000000099.wal.tmp'), 'half a header');
     expect(open(dir).entries).toHaveLength(20);
     expect(readdirSync(dir).sort()).toEqual(names);
   });

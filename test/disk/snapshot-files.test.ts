@@ -18,7 +18,7 @@ describe('snapshot files', () => {
     publish(files, 10, 1_000, 'bb');
     publish(files, 3, 1_000, 'c');
     writeFileSync(join(dir, 'snapshot-1-x.rdb'), 'not one of them');
-    writeFileSync(join(dir, '0000000000000001.log'), 'nor this');
+    writeFileSync(join(dir, '0000000000000001.wal'), 'nor this');
     expect(files.list()).toEqual([
       { path: join(dir, 'snapshot-10-1000.rdb'), entryId: { term: 10, index: 1_000 } },
       { path: join(dir, 'snapshot-3-1000.rdb'), entryId: { term: 3, index: 1_000 } },

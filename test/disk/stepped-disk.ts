@@ -97,6 +97,6 @@ export class SteppedDisk extends DiskThread {
 }
 
 export const failing =
-  (failed: 'write' | 'sync', code: Code, part = '.log'): SteppedDisk['fails'] =>
+  (failed: 'write' | 'sync', code: Code, part = '.wal'): SteppedDisk['fails'] =>
   (call, path) =>
     call === failed && path.includes(part) ? code : undefined;

@@ -177,6 +177,6 @@ export class VirtualDiskThread extends DiskThread {
   }
 
   #logOf(path: string): WatchedLog | undefined {
-    return path.endsWith('.log') ? this.#watched.get(dirname(path)) : undefined;
+    return path.endsWith('.wal') ? this.#watched.get(dirname(path)) : undefined;
   }
 }

@@ -366,7 +366,7 @@ it('close() finishes replacing a damaged log file', UNTIMED, async () => {
     snapshotLogBytes: 1e9,
     limits: { memoryBytesMax: 1_000 },
   });
-  const reports = damage(a, () => flip(`${shardDirectory(a.disk.dir, 0)}/0000000000000001.log`));
+  const reports = damage(a, () => flip(`${shardDirectory(a.disk.dir, 0)}/0000000000000001.wal`));
   a.disk.snapshotSeconds = 5;
   restart(world.join('new'));
   await stage.wait(3_000, () => reports.length > 0);

@@ -309,7 +309,7 @@ impl Damage {
 }
 
 fn segment_name(sequence: u64) -> String {
-    format!("{sequence:016}.log")
+    format!("{sequence:016}.wal")
 }
 
 /// The CRC-32 of zlib, continued from `before`.

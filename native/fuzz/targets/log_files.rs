@@ -150,7 +150,7 @@ fn assert_refusal(error: &Error) {
 fn has_free_sequences(dir: &Path) -> bool {
     let limit = COUNT_MAX - HEADROOM;
     let (segments, _) = log_files(dir).expect("the directory can be listed");
-    segments.last() < Some(&dir.join(format!("{limit:016}.log")))
+    segments.last() < Some(&dir.join(format!("{limit:016}.wal")))
         && !read_watermark(dir).is_ok_and(|watermark| watermark.position.sequence >= limit)
 }
 

@@ -1,4 +1,5 @@
-//! The files of a log: `0000000000000001.log`, `0000000000000002.log` and so on.
+//! The files of a log: `0000000000000001.wal`, `0000000000000002.wal` and so on. They are not named `*.log`, because
+//! people free disk space by deleting or truncating all such files.
 //!
 //! The header of a segment contains the state after all previous ones, so earlier segments can be removed. It also says
 //! where the previous segment ends. With `always`, that segment was durable when this one was created. With `everysec`, the
@@ -179,12 +180,12 @@ pub fn random_seed() -> u64 {
 
 /// Returns the path of the segment with this sequence number.
 pub fn segment_path(dir: &Path, sequence: u64) -> PathBuf {
-    dir.join(format!("{sequence:0SEQUENCE_DIGITS$}.log"))
+    dir.join(format!("{sequence:0SEQUENCE_DIGITS$}.wal"))
 }
 
 /// Returns the name that a segment has while it is created or removed. A crash can leave a file with this name.
 pub fn draft_path(dir: &Path, sequence: u64) -> PathBuf {
-    segment_path(dir, sequence).with_extension("log.tmp")
+    segment_path(dir, sequence).with_extension("wal.tmp")
 }
 
 /// The sequence numbers of the files in a directory, in ascending order.
@@ -206,8 +207,8 @@ impl Listing {
                 continue;
             };
             match (digits.parse().ok().filter(|_| !digits.starts_with('+')), ending) {
-                (Some(sequence), ".log") => listing.segments.push(sequence),
-                (Some(sequence), ".log.tmp") => listing.drafts.push(sequence),
+                (Some(sequence), ".wal") => listing.segments.push(sequence),
+                (Some(sequence), ".wal.tmp") => listing.drafts.push(sequence),
                 _ => {}
             }
         }

@@ -173,7 +173,7 @@ fn write_compact_and_close(tick_interval: Duration) {
     for (queue, location) in driver.queues.iter().zip(&driver.locations) {
         assert_eq!((queue.finished(), queue.queued_bytes()), (queue.added(), 0));
         let (segments, _) = log_files(&location.dir).unwrap();
-        assert!(!segments[0].ends_with("0000000000000001.log"), "{segments:?}");
+        assert!(!segments[0].ends_with("0000000000000001.wal"), "{segments:?}");
     }
     driver.request(|| DiskRequest::Close);
     driver.expect_closed();

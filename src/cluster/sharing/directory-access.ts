@@ -10,6 +10,7 @@ import { delay } from '../../base/wait.js';
 import { DirectoryLock, type Lock } from '../../disk/directory-lock.js';
 import { unlessCorrupt } from '../../disk/durable-file.js';
 import {
+  checkSegmentNames,
   hasIdentity,
   readBootstrap,
   readIdentity,
@@ -105,6 +106,7 @@ export class DirectoryAccess {
     this.compareOptions();
     if (this.#settings.copies !== undefined) return `${inUse}, ${NO_SHARING_WITH_COPIES}`;
     checkSocketPath(this.#dir);
+    checkSegmentNames(this.#dir);
     return identity;
   }
 

@@ -26,7 +26,7 @@ function flipBit(path: string): void {
 /** Damages a directory, and returns a file that must be kept. */
 const damages: Readonly<Record<string, (dir: string) => string>> = {
   'a flipped bit in a log': (dir) => {
-    const path = newest(join(dir, 'shard-1'), '.log');
+    const path = newest(join(dir, 'shard-1'), '.wal');
     flipBit(path);
     return path;
   },
@@ -37,7 +37,7 @@ const damages: Readonly<Record<string, (dir: string) => string>> = {
   },
   'a missing shard': (dir) => {
     rmSync(join(dir, 'shard-1'), { recursive: true });
-    return newest(join(dir, 'shard-0'), '.log');
+    return newest(join(dir, 'shard-0'), '.wal');
   },
 };
 

@@ -29,7 +29,7 @@ test('a store reopens without the entry that was running when its process was ki
 
   const identity = readFileSync(join(dir.path, 'identity'));
   // The list takes no lock, so a running peer could be about to rename this file.
-  const draft = join(shardDirectory(dir.path, 0), '0000000000000009.log.tmp');
+  const draft = join(shardDirectory(dir.path, 0), '0000000000000009.wal.tmp');
   writeFileSync(draft, '');
   const { stdout } = await run(['recover', dir.path, '--name', 'a', '--list', '5']);
   expect(existsSync(draft)).toBe(true);

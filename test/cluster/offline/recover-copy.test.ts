@@ -111,7 +111,7 @@ test('keeps all writes made before tar started, and reports what is missing', as
 });
 
 test.each([
-  ['the older snapshot and all entries', /\.log$|watermark/, 'all'],
+  ['the older snapshot and all entries', /\.wal$|watermark/, 'all'],
   ['the older log, and the newer snapshot', /\.rdb$/, 'up to the snapshot'],
 ] as const)(
   'a copy made while a snapshot was being written continues from %s',
@@ -144,7 +144,7 @@ async function withSnapshot(dir: string): Promise<void> {
 }
 
 test.each([
-  ['a log entry that the snapshot covers', '.log', 0.25],
+  ['a log entry that the snapshot covers', '.wal', 0.25],
   ['a snapshot whose entries are still in the log', '.rdb', 0.9],
 ])('a flipped bit in %s loses nothing', async (_, ending, fraction) => {
   using temporary = temporaryDirectory();
@@ -160,7 +160,7 @@ test('recover changes nothing and says why, if the snapshot and the start of the
   const dir = temporary.path;
   await withSnapshot(dir);
   flipBit(dir, '.rdb', 0.9);
-  flipBit(dir, '.log', 0.005);
+  flipBit(dir, '.wal', 0.005);
   const before = filesIn(join(dir, 'shard-0'));
   const { stderr } = await run(['recover', dir]);
   expect(stderr).toContain('neither an intact snapshot nor the start of its log');

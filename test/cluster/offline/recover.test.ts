@@ -83,10 +83,10 @@ test('changes no log if another one is damaged', TIMEOUT, async () => {
   const copy = `${cluster.dir('a')}-copy`;
   cpSync(cluster.dir('a'), copy, { recursive: true });
   const shard = join(cluster.dir('a'), 'shard-1');
-  const log = join(shard, readdirSync(shard).find((name) => name.endsWith('.log')) ?? '');
-  renameSync(log, `${copy}.log`);
+  const log = join(shard, readdirSync(shard).find((name) => name.endsWith('.wal')) ?? '');
+  renameSync(log, `${copy}.wal`);
   await expect(recover(cluster, 'a')).rejects.toMatchObject({ code: 'CORRUPT' });
-  renameSync(`${copy}.log`, log);
+  renameSync(`${copy}.wal`, log);
   expect(await recover(cluster, 'a')).toEqual(await recover(cluster, 'a', copy));
 });
 

@@ -39,7 +39,7 @@ describe('a standby that cannot be promoted', () => {
       const second = await a.start();
       await second.ask('call', 'SET', 'k', 'v');
       first.signal('SIGSTOP');
-      const segment = readdirSync(join(a.dir, 'shard-0')).find((name) => name.endsWith('.log')) ?? '';
+      const segment = readdirSync(join(a.dir, 'shard-0')).find((name) => name.endsWith('.wal')) ?? '';
       const path = damaged === 'log' ? join(a.dir, 'shard-0', segment) : join(a.dir, 'identity');
       writeFileSync(path, readFileSync(path).fill('x', 20, 40));
       await a.end(first, 'kill');

@@ -17,7 +17,7 @@ test.each([false, true])(
     // The data stays larger than the log, or rule S6 would send a snapshot anyway.
     await store.setrange('large', 8_000_000, 'x');
     for (let i = 0; i < 100; i++) await store.set(`k${i}`, Buffer.alloc(100_000, i));
-    const segment = join(workers.dir, 'shard-0', '0000000000000001.log');
+    const segment = join(workers.dir, 'shard-0', '0000000000000001.wal');
     if (isDamaged)
       writeFileSync(segment, readFileSync(segment).subarray(0, 50_000).fill('!', 49_000), { flag: 'r+' });
     await workers.end(first, 'close');

@@ -109,7 +109,7 @@ describe('the current recording', () => {
 
   it('has a sample of each log record, and of each request that exists only in the log', () => {
     const segments = Object.entries(recording.files).flatMap(([path, content]) =>
-      path.endsWith('.log') ? [bytesOf(content)] : [],
+      path.endsWith('.wal') ? [bytesOf(content)] : [],
     );
     const types = new Set(segments.flatMap((segment) => [...recordTypesIn(segment)]));
     expect(tableOf('logRecord').filter(([, code]) => !types.has(Number(code)))).toEqual([]);

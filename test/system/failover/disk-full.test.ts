@@ -89,7 +89,7 @@ describe.skipIf(!has('mounts'))('a full disk (needs unshare)', { timeout: 60_000
     await using disk = await SmallDisk.create();
     const { peer, dir, root } = disk;
     await peer.ask('open', { dir });
-    const log = () => statSync(join(root, dir, 'shard-0/0000000000000001.log')).size;
+    const log = () => statSync(join(root, dir, 'shard-0/0000000000000001.wal')).size;
     while (log() < BLOCK_BYTES - 128) await peer.ask('call', 'SET', 'k', 'v');
     disk.fill();
     await peer.ask('close');

@@ -32,7 +32,7 @@ async function inDirectory(run: (dir: string) => Promise<void>): Promise<void> {
 const shardOf = (dir: string): string => join(dir, 'shard-0');
 
 function lastLogFile(dir: string): string {
-  const names = readdirSync(shardOf(dir)).filter((name) => name.endsWith('.log'));
+  const names = readdirSync(shardOf(dir)).filter((name) => name.endsWith('.wal'));
   return join(shardOf(dir), names.sort().at(-1) ?? '');
 }
 
@@ -83,7 +83,7 @@ describe('a store without peers', () => {
       for (let attempt = 0; attempt < 2; attempt++) {
         await expect(open({ dir })).rejects.toMatchObject({
           code: 'CORRUPT',
-          message: expect.stringMatching(/\.log, offset \d+: .* RDB file/),
+          message: expect.stringMatching(/\.wal, offset \d+: .* RDB file/),
         });
       }
     }),

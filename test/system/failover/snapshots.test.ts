@@ -44,7 +44,7 @@ test('snapshots free the disk space of old log entries', async () => {
   for (let i = 0; i < 40; i++) await store.set('k', Buffer.alloc(1_000_000, i));
   const shard = join(directory.path, 'shard-0');
   const logBytes = () => {
-    const logs = readdirSync(shard).filter((name) => name.endsWith('.log'));
+    const logs = readdirSync(shard).filter((name) => name.endsWith('.wal'));
     return logs.reduce((sum, name) => sum + statSync(join(shard, name)).size, 0);
   };
   await expect.poll(logBytes, { timeout: 10_000 }).toBeLessThan(10_000_000);

@@ -40,7 +40,7 @@ export function readLog(dir: string): object {
 
 /** Opens the log as a promoted standby does. The first block is damaged meanwhile, so only `checkpoint` can succeed. */
 export async function readFromCheckpoint(dir: string, disk: SteppedDisk): Promise<object> {
-  const first = join(dir, '0000000000000001.log');
+  const first = join(dir, '0000000000000001.wal');
   const intact = readFileSync(first);
   writeFileSync(
     first,
