@@ -10,7 +10,7 @@ import {
   refuseMajority,
 } from '../cluster/offline/recover.js';
 import { DirectoryLock } from '../disk/directory-lock.js';
-import { syncDirectory } from '../disk/durable-file.js';
+import { syncDirectory, unlessCorrupt } from '../disk/durable-file.js';
 import {
   checkSegmentNames,
   IDENTITY_FILE,
@@ -20,6 +20,7 @@ import {
   readName,
   storeFiles,
 } from '../disk/identity.js';
+import { readRescue } from '../disk/rescue-file.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
 import { renameSync } from '../platform/files.js';
 import { mkdirPrivateSync } from '../platform/private-files.js';
@@ -50,7 +51,7 @@ export async function recoverCommand(dir: string, options: RecoverCommandOptions
   const { timeoutMs, rdb, before, list } = options;
   checkSegmentNames(dir);
   if (list !== undefined) return printLine(entryTable(lastEntries(dir, list)));
-  const name = options.name ?? readName(dir);
+  const name = options.name ?? unlessCorrupt(() => readName(dir)) ?? readRescue(dir)?.name ?? readName(dir);
   if (name === undefined) throw noStore(dir);
   const peer = { dir, name, timeoutMs, before, ...(await readCredentials(options)) };
   // An operator who drops entries goes back on purpose.
@@ -84,10 +85,21 @@ async function ofSurvivor(peer: RecoverOptions): Promise<string> {
   });
   const table = tableOf(rows, { head: ['shard', 'last entry', 'written'] });
   const lost = `Writes that ${peer.name} did not receive before it stopped are lost.`;
-  return [table, ...shards.flatMap(salvageLine), lost].join('\n');
+  const rescues = shards.flatMap(({ shard, rescue }) =>
+    rescue ? `Shard ${shard} ${RESCUE_TEXTS[rescue]}.` : [],
+  );
+  return [table, ...shards.flatMap(salvageLine), ...(rescues.length > 0 ? rescues : [lost])].join('\n');
 }
 
-function salvageLine({ shard, salvage }: RecoveredShard): string[] {
+const RESCUE_TEXTS: Readonly<Record<NonNullable<RecoveredShard['rescue']>, string>> = {
+  complete: 'was restored from the rescue file, and no write is missing',
+  partial: 'was restored from the rescue file. The last writes before the fault may be missing',
+  outdated: 'did not need the rescue file, because its log reaches at least as far',
+  unusable:
+    'could not use the rescue file, which is damaged or belongs to another store. Writes may be missing',
+};
+
+function salvageLine({ shard, salvage, rescue }: RecoveredShard): string[] {
   if (salvage === undefined) return [];
   const { base, entries, missingBytes, keptIn } = salvage;
   const last = base.index + entries.length;
@@ -95,8 +107,9 @@ function salvageLine({ shard, salvage }: RecoveredShard): string[] {
     missingBytes > 0
       ? `All writes after entry ${last} are missing: at least ${missingBytes} bytes of the log`
       : `All writes up to entry ${last} are kept, and the files show no later ones`;
+  const isRescued = rescue === 'complete' || rescue === 'partial';
   return [
-    `The files of shard ${shard} were damaged or incomplete. ${missing}. The previous files are in ${keptIn}.`,
+    `The files of shard ${shard} were damaged or incomplete.${isRescued ? '' : ` ${missing}.`} The previous files are in ${keptIn}.`,
   ];
 }
 

@@ -105,14 +105,23 @@ export interface WorkerCalls {
    * otherwise to the reason why it is not.
    */
   leave(timeoutMs: number): Promise<UnsafeClose | undefined>;
-  /** Polled on close: samples the replacement of damaged files (rule S9). Empty once each has succeeded or failed. */
+  /** Polled on close: samples the search for damaged files and their replacement (rules S9, S10), until both are over. */
   replaceDamage(isFirst: boolean): readonly Work[];
+  /** Polled after a fault: the first call starts saving the memory into the rescue file in `dir` (rule S11). */
+  rescue(dir: string): RescueProgress;
   /** Uploads the last writes to the archive on close (rule B8). Resolves to the reason if the upload is incomplete. */
   flush(timeoutMs: number, isLastCopy: boolean): Promise<string | undefined>;
   /** Faults the store because another thread has failed. */
-  fault(failure: Failure): void;
+  fault(failure: Fault): void;
   /** Shuts the worker down. The worker posts `stopped` before it exits. */
   stop(): void;
+}
+
+/** How much of the rescue file is written. */
+export interface RescueProgress {
+  readonly bytes: number;
+  /** Set once the rescue has succeeded or failed. */
+  readonly outcome?: { readonly failure: string | undefined };
 }
 
 /** Why the cluster still needs a process that is about to exit. */

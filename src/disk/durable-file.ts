@@ -80,6 +80,11 @@ export function beyondRepair(description: string): HoldfastError {
   return new HoldfastError('CORRUPT', `${description}; ${ADVICE}`);
 }
 
+/** Returns only the description from the message of {@link damaged}, {@link beyondRepair} or {@link movedError}. */
+export function withoutAdvice(message: string): string {
+  return message.split(/; no file was changed|, so new writes would be lost/)[0] ?? message;
+}
+
 /** Returns the result of `read`, or undefined if the file is damaged. */
 export function unlessCorrupt<T>(read: () => T): T | undefined {
   try {

@@ -41,6 +41,8 @@ import { refuseOldSegments } from './old-segments.js';
 
 /** The directory inside a data directory into which `holdfast recover` loads an RDB file. */
 export const RECOVERY_STAGING = 'recovering';
+/** See `rescue-file.ts`. */
+export const RESCUE_FILE = 'rescue';
 
 /** The bootstrap record: what the peers agreed on when the cluster was bootstrapped. Only `historyId` is added later. */
 export interface BootstrapRecord {
@@ -143,10 +145,12 @@ const FORMAT = 1;
 export const IDENTITY_FILE = 'identity';
 const shardName = /^shard-[0-9]+$/;
 
-/** Returns the names of the identity and of the shards in a data directory, which need not exist. */
+/** Returns the names of the identity, the rescue file and the shards in a data directory, which need not exist. */
 export function storeFiles(dir: string): string[] {
   return existsSync(dir)
-    ? readdirSync(dir).filter((name) => name === IDENTITY_FILE || shardName.test(name))
+    ? readdirSync(dir).filter(
+        (name) => name === IDENTITY_FILE || name === RESCUE_FILE || shardName.test(name),
+      )
     : [];
 }
 
@@ -198,6 +202,7 @@ export class Identity {
   static open(dir: string, options: IdentityOptions): Identity {
     refuseUnfinishedRecovery(dir);
     checkSegmentNames(dir);
+    if (!options.isLossy) refuseRescued(dir);
     const path = join(dir, IDENTITY_FILE);
     const found = readRecord(path);
     const { bootId = readBootId(), versions = native.clusterVersions } = options;
@@ -404,7 +409,8 @@ export class Identity {
     const { bootstrap } = this.#record;
     if (!clean || bootstrap === null) return;
     try {
-      if (readRecord(this.#path)?.incarnation !== this.incarnation) return;
+      // A damaged file is replaced, because the next start would refuse it.
+      if (unlessCorrupt(() => readRecord(this.#path)?.incarnation !== this.incarnation)) return;
       const { dir } = this;
       const ends = shardsOf(bootstrap).map((shard) => readWatermark(shardDirectory(dir, shard)).position);
       writeRecord(this.#path, { ...this.#record, ends, settledTerms });
@@ -517,6 +523,27 @@ function refuseUnfinishedRecovery(dir: string): void {
   if (!existsSync(staging)) return;
   const text = `${staging} exists, so \`holdfast recover --rdb\` has not finished`;
   throw new HoldfastError('IO', `${text}: rerun that command, or use an empty directory`);
+}
+
+/** Tells the operator what to do about a rescue file. */
+export function rescueAdvice(dir: string): string {
+  const text = `The data in memory was saved in ${join(dir, RESCUE_FILE)}`;
+  return `${text}: stop the application, run \`holdfast recover ${dir}\`, and start it again`;
+}
+
+/** Even logs that look intact may be older than the rescue file, and new writes would make the two diverge (rule S11). */
+function refuseRescued(dir: string): void {
+  if (!existsSync(join(dir, RESCUE_FILE))) return;
+  const text = `the store in ${dir} has stopped because of damaged files; no file was changed`;
+  throw new HoldfastError('CORRUPT', `${text}. ${rescueAdvice(dir)}`);
+}
+
+/** Replaces a damaged or missing identity for `holdfast recover`, which then makes the new incarnation the only voter. */
+export function restoreIdentity(dir: string, { name, bootstrap, members }: Omit<StoredIdentity, 'id'>): void {
+  const path = join(dir, IDENTITY_FILE);
+  if (unlessCorrupt(() => readRecord(path)) !== undefined) return;
+  const made = newRecord({ name, incarnation: randomBytes(16).toString('hex'), bootId: readBootId() });
+  writeRecord(path, { ...made, bootstrap, members, version: bootstrap.version });
 }
 
 /**

@@ -1,8 +1,7 @@
 /** The directories in which a repair or a recovery keeps the files that it replaces. */
 import { join } from 'node:path';
 import { renameSync } from '../platform/files.js';
-import { mkdirPrivateSync } from '../platform/private-files.js';
-import { fileError, syncDirectory } from './durable-file.js';
+import { fileError, makeDirectory, syncDirectory } from './durable-file.js';
 
 /** Matches the name of such a directory. */
 export const lostName = /^lost-[0-9TZ]+$/;
@@ -20,7 +19,7 @@ export function lostDirectory(dir: string, nowMs: number): string {
 export function moveLostFiles(dir: string, names: string[], nowMs: number): string {
   const lost = lostDirectory(dir, nowMs);
   try {
-    mkdirPrivateSync(lost);
+    makeDirectory(lost);
     for (const name of names.sort()) {
       renameSync(join(dir, name), join(lost, name));
       syncDirectory(lost);

@@ -73,7 +73,11 @@ export interface NativeShardLog extends NativeLog {
   newestHeader(): Buffer;
   /** Returns the size of the entries in memory. */
   memoryBytes(): number;
-  /** Returns why the entry at `index` cannot be read, until the log is compacted up to the entry `until`. */
+  /** S10: asks the disk thread to check the log files now, ahead of any waiting writes. */
+  inspectFiles(): void;
+  /** Whether {@link damage} does not have the result of that check yet. */
+  isInspectingFiles(): boolean;
+  /** Describes a damaged file, which a compaction up to `until` removes. `index` is an entry that a reader needs, or 0. */
   damage(): {
     readonly index: number;
     readonly until: number;

@@ -1,4 +1,5 @@
 /** Which failures end the application's process, and which do not. */
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { freePeers, temporaryDirectory } from '../support/cluster.js';
@@ -49,6 +50,21 @@ describe('a fault', LONG, () => {
       await faulted;
       await store.close()`);
     expect(await ended).toMatchObject(threw('FAULTED'));
+  });
+
+  test.each([
+    ['', true],
+    ['panic()', false],
+  ])('saves a rescue file only if no invariant is broken (%s)', async (action, isSaved) => {
+    const dir = newDirectory();
+    const program = `
+      const store = await open({ dir });
+      rmSync(dir + '/shard-0', { recursive: true });
+      const closed = store.close();
+      ${action};
+      await closed`;
+    expect(await start(program, dir).ended).toMatchObject({ exitCode: 0 });
+    expect(existsSync(join(dir, 'rescue'))).toBe(isSaved);
   });
 
   test('ends a peer whose directory was moved, because the other peers have the data', async () => {

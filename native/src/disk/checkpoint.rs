@@ -141,7 +141,7 @@ fn decode(fields: &mut Fields<'_>, shard: u16) -> Option<Tail> {
         segments,
         key: SegmentKey { shard, salt },
         end,
-        damaged: 0,
+        damaged: None,
     })
 }
 

@@ -90,6 +90,14 @@ impl OpenFile {
         }
     }
 
+    /// Whether the path still leads to this file.
+    pub(super) fn is_in_place(&self) -> Result<bool> {
+        match platform::is_at(&self.file, &self.path) {
+            Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(false),
+            result => result.trying_to("find", &self.path),
+        }
+    }
+
     pub(super) fn write_all(&self, device: &mut dyn Device, mut bytes: &[u8], mut offset: u64) -> Result<()> {
         while !bytes.is_empty() {
             let written = match device.write(self, bytes, offset) {

@@ -1,6 +1,7 @@
 //! The open log of one shard. All calls block, and come from one thread. `background` has the work that does not block.
 
 mod background;
+mod inspection;
 
 use super::block::{Change, encode_block};
 use super::checkpoint::Checkpoints;
@@ -8,8 +9,7 @@ use super::device::{Device, OpenFile, change_directory, read_file};
 use super::error::{Context, Error, Result, SYNC};
 use super::recovery::{Repairs, recover};
 use super::segment::{
-    Header, Segment, create_segment, create_unsynced_segment, draft_path, remove_leftover, segment_bytes,
-    segment_path,
+    Header, Segment, create_segment, create_unsynced_segment, draft_path, remove_leftover, segment_path,
 };
 use super::state::LogState;
 use super::tail::Tail;
@@ -18,6 +18,7 @@ use super::{Id, Location, Position, Recovered, Watermark, read_watermark};
 use crate::log::{EntryId, Index, Reads, Record};
 use crate::platform;
 use background::{Background, Rollover};
+use inspection::Inspection;
 use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::Arc;
@@ -52,6 +53,7 @@ pub struct LogFile {
     /// The log is durable up to here.
     synced: Position,
     background: Background,
+    inspection: Inspection,
     /// Set until [`LogFile::start`] has succeeded.
     repairs: Option<Repairs>,
     failure: Option<Error>,
@@ -82,6 +84,7 @@ impl LogFile {
         let log = LogFile {
             file: OpenFile::open(segment_path(&location.dir, tail.end.sequence))?.into(),
             background: Background::default(),
+            inspection: Inspection::default(),
             synced: tail.end,
             repairs: Some(repairs),
             failure: None,
@@ -202,9 +205,7 @@ impl LogFile {
             return Ok(());
         }
         assert!(self.repairs.is_none(), "a log is started before it is written");
-        // A damaged segment is closed early, because compaction never removes the newest one.
-        let is_due =
-            self.tail.end.bytes >= self.options.segment_bytes || self.tail.damaged == self.tail.end.sequence;
+        let is_due = self.tail.end.bytes >= self.options.segment_bytes;
         // Recovery accepts only one unsynced rollover, so a segment grows further until the previous one is durable.
         if is_due && self.background.rollover.is_none() {
             self.start_segment(device)?;
@@ -215,8 +216,10 @@ impl LogFile {
                 .apply(change)
                 .map_err(|reason| Error::Invalid(self.file.path.clone(), reason))?;
         }
-        let (tail, mut block) = (&mut self.tail, Vec::new());
-        let crc = encode_block(&mut block, tail.key, tail.end.crc, changes);
+        let mut block = Vec::new();
+        let crc = encode_block(&mut block, self.tail.key, self.tail.end.crc, changes);
+        self.check_length();
+        let tail = &mut self.tail;
         self.file.write_all(device, &block, tail.end.bytes)?;
         tail.state = state;
         let page_bytes = self.options.page_bytes;
@@ -231,7 +234,8 @@ impl LogFile {
         if self.options.is_unsynced {
             // While the last rollover was unsynced, an attempt to write the next block here may have met a full disk.
             let dir = &self.location.dir;
-            if segment_bytes(dir, self.tail.end.sequence)? > self.tail.end.bytes {
+            let metadata = self.file.file.metadata().trying_to("inspect", &self.file.path)?;
+            if metadata.len() > self.tail.end.bytes {
                 self.file.truncate(self.tail.end.bytes)?;
             }
             let folder = platform::Folder::open(dir).trying_to("open", dir)?.into();
@@ -245,6 +249,7 @@ impl LogFile {
             self.file = create_segment(device, &self.location.dir, end.sequence, &header)?.into();
             self.synced = end;
         }
+        self.seal(self.tail.end.sequence, self.tail.end.bytes);
         self.tail.add_segment(key, end);
         self.advance_watermark(device)
     }
@@ -303,29 +308,6 @@ impl LogFile {
 
     fn unsynced_boot(&self) -> Option<Id> {
         self.options.is_unsynced.then_some(self.options.boot)
-    }
-
-    /// Fails if the log was removed from its directory. Writes to the open file would still succeed and be acknowledged,
-    /// but the next start would not find them.
-    pub fn check_directory(&mut self) -> Result<()> {
-        self.attempt(|log| {
-            let OpenFile { file, path } = &*log.file;
-            let is_there = match platform::is_at(file, path) {
-                Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
-                    Ok(false)
-                }
-                result => result.trying_to("find", path),
-            };
-            let error = match is_there {
-                Ok(true) => return Ok(()),
-                Ok(false) => Error::Moved(path.clone()),
-                // A shortage proves nothing about the file, and the next check follows in a second.
-                Err(error) if error.shortage().is_some() => return Ok(()),
-                Err(error) => error,
-            };
-            log.is_abandoned = true;
-            Err(error)
-        })
     }
 
     /// Removes the segments that contain only entries up to `index` and up to the base. Term and vote remain, because each

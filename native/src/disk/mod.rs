@@ -14,6 +14,7 @@
 //! - `shard_writer` and `writer` decide when to write, sync and acknowledge. They have no thread and no timer, so the
 //!   simulator runs them with its own [`Device`]. `thread` runs them in a real process.
 //! - `log_file/background` turns the syncs and removals that no write waits for into a [`Task`] for another thread.
+//! - `log_file/inspection` notices what other programs do to the files.
 
 mod block;
 mod checkpoint;

@@ -11,7 +11,7 @@ use crate::log::{EntryId, HardState, Index, Outline, StoredEntry};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The size of all segments that this process has read to open logs. While it rises, a start is progressing (rule S7).
+/// The size of all segments that this process has read to open or verify logs. It shows the progress of either (rule S7).
 pub static RECOVERED_BYTES: AtomicU64 = AtomicU64::new(0);
 
 /// How much of a segment is read at a time.
@@ -100,6 +100,30 @@ pub fn scan_log(location: &Location, boot: Option<Id>) -> Result<Recovered> {
 /// Like [`scan_log`], but reads all entries into memory.
 pub fn read_log(location: &Location, boot: Option<Id>) -> Result<Content> {
     scan_log(location, boot)?.load()
+}
+
+/// Verifies the checksums of one segment of an open log. The newest one is still growing, and is read up to `end`.
+pub fn verify_segment(dir: &Path, sequence: u64, end: Option<Position>) -> Result<()> {
+    let path = &segment_path(dir, sequence);
+    let mut reader = SegmentReader::open(path)?;
+    let Header { key, end: mut at, .. } = reader.header()?;
+    // If the next header is unreadable, the repair of that segment removes this one too.
+    let next = SegmentReader::open(&segment_path(dir, sequence + 1)).and_then(|mut next| next.header());
+    let expected = end.or(next.ok().map(|header| header.previous));
+    while Some(at) != end {
+        let (rest, offset) = (reader.bytes_from(at.bytes), at.bytes);
+        let rest_bytes = rest.len() as u64;
+        if let Some(block) = Block::parse(rest, offset, key).filter(|block| block.previous == at.crc) {
+            RECOVERED_BYTES.fetch_add(block.end - offset, Ordering::Relaxed);
+            (at.bytes, at.crc) = (block.end, block.crc);
+        } else if !reader.read_more(offset, READ_BYTES.max(rest_bytes))? {
+            if rest_bytes == 0 && expected.is_none_or(|expected| expected == at) {
+                break;
+            }
+            return Err(Error::corrupt(path, offset, "the log file is damaged"));
+        }
+    }
+    Ok(())
 }
 
 type Outcome = (Recovered, Tail, Repairs, Checkpoints);

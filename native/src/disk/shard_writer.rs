@@ -278,18 +278,24 @@ impl ShardWriter {
         }
     }
 
-    /// Checks the directory, and schedules the periodic syncs.
+    /// Inspects the files, and schedules the periodic syncs.
     pub fn tick(&mut self) {
         let is_idle = !std::mem::take(&mut self.is_busy);
         self.maintain(|file| {
             file.tick(is_idle);
-            file.check_directory()
+            file.inspect(false)
         });
     }
 
     /// Adds the background work that is due to `tasks`.
     pub fn start_tasks(&mut self, device: &mut dyn Device, tasks: &mut Vec<Arc<Task>>) {
+        if self.reads.begin_inspection() {
+            self.maintain(|file| file.inspect(true));
+        }
         self.maintain(|file| file.start_tasks(device, tasks));
+        if let Some(file) = self.file.as_ref().filter(|_| !self.has_failed) {
+            self.reads.report_files(file.damage(), file.is_verifying());
+        }
         self.send_reports();
     }
 

@@ -27,8 +27,8 @@ pub struct Tail {
     /// The key of the last segment.
     pub key: SegmentKey,
     pub end: Position,
-    /// The newest segment in which a read has failed, or 0.
-    pub damaged: u64,
+    /// The newest segment that is known to be damaged, and what is wrong with it.
+    pub damaged: Option<(u64, Fault)>,
 }
 
 impl Tail {
@@ -46,7 +46,7 @@ impl Tail {
             segments: Vec::new(),
             key: *key,
             end: *previous,
-            damaged: 0,
+            damaged: None,
         }
     }
 
@@ -62,7 +62,9 @@ impl Tail {
     /// Called when this many of the oldest segments have been removed.
     pub fn forget_segments(&mut self, count: usize) {
         self.segments.drain(..count);
-        self.pages.start_at(self.segments[0].sequence);
+        let oldest = self.segments[0].sequence;
+        self.pages.start_at(oldest);
+        self.damaged.take_if(|(sequence, _)| *sequence < oldest);
     }
 
     /// Moves past a block with this CRC that ends at the offset `end`. The caller has applied `changes` to the state.
@@ -108,7 +110,11 @@ impl Tail {
             let found = match page.read(location) {
                 Ok(found) => found.into_iter(),
                 Err(error) if may_pass(&error, read) => return None,
-                Err(error) => return Some(Err(self.note_damage(index, page.start.sequence, error))),
+                Err(error) => {
+                    let fault = self.mark_damaged(page.start.sequence, error);
+                    let until = self.max_index_until(page.start.sequence);
+                    return Some(Err(Damage { index, until, fault }));
+                }
             };
             for entry in found.filter(|entry| read.range.contains(&entry.entry_id.index)) {
                 bytes += entry.data.len();
@@ -137,26 +143,44 @@ impl Tail {
         }
     }
 
-    fn note_damage(&mut self, index: Index, sequence: u64, error: Error) -> Damage {
-        self.damaged = self.damaged.max(sequence);
+    /// The newest damaged segment, or 0.
+    pub fn damaged_sequence(&self) -> u64 {
+        self.damaged.as_ref().map_or(0, |(sequence, _)| *sequence)
+    }
+
+    /// Describes that segment.
+    pub fn damage(&self) -> Option<Damage> {
+        let (sequence, fault) = self.damaged.clone()?;
+        let (index, until) = (0, self.max_index_until(sequence));
+        Some(Damage { index, until, fault })
+    }
+
+    /// Returns how far the log must be compacted to remove a segment.
+    fn max_index_until(&self, sequence: u64) -> Index {
         let obsolete = self
             .segments
             .iter()
             .filter(|segment| segment.sequence <= sequence);
-        let until = obsolete.map(|segment| segment.max_index).max().unwrap_or(0);
+        obsolete.map(|segment| segment.max_index).max().unwrap_or(0)
+    }
+
+    pub fn mark_damaged(&mut self, sequence: u64, error: Error) -> Fault {
         let (code, message) = match error {
             Error::Corrupt { path, offset, reason } => (
                 "CORRUPT",
                 format!("{}, offset {offset}: {reason}", path.display()),
             ),
+            Error::Io(_, path, error) if error.kind() == ErrorKind::NotFound => {
+                ("CORRUPT", format!("{} is missing", path.display()))
+            }
             Error::Io(verb, path, error) => ("IO", format!("cannot {verb} {}: {error}", path.display())),
             other => ("CORRUPT", format!("{other:?}")),
         };
-        Damage {
-            index,
-            until,
-            fault: Fault { code, message },
+        let fault = Fault { code, message };
+        if sequence > self.damaged_sequence() {
+            self.damaged = Some((sequence, fault.clone()));
         }
+        fault
     }
 }
 

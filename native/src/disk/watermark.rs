@@ -142,6 +142,11 @@ impl WatermarkFile {
         Ok(())
     }
 
+    /// See [`OpenFile::is_in_place`].
+    pub fn is_in_place(&self) -> Result<bool> {
+        self.file.is_in_place()
+    }
+
     /// Whether a sync has begun since the last write.
     pub fn is_synced(&self) -> bool {
         self.is_synced

@@ -188,7 +188,7 @@ impl Writer {
         }
     }
 
-    /// Schedules a sync of all logs, and checks that they are still in their directories.
+    /// Schedules a sync of all logs, and inspects their files.
     pub fn tick(&mut self) {
         self.logs.iter_mut().for_each(ShardWriter::tick);
     }

@@ -39,7 +39,7 @@ impl Read {
 /// A part of the log files that cannot be read.
 #[derive(Clone, Debug)]
 pub struct Damage {
-    /// The entry that could not be read, or 0 if a compaction has removed it.
+    /// The entry that could not be read, or 0 if no reader needs one.
     pub index: Index,
     /// Compacting the log up to this entry removes the damaged file.
     pub until: Index,
@@ -47,10 +47,21 @@ pub struct Damage {
     pub fault: Fault,
 }
 
+/// How far the inspection has come that the driver requests before it closes the log (rule S10).
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Inspection {
+    #[default]
+    Idle,
+    Requested,
+    Running,
+}
+
 /// The reads of one log. They bypass its queue of writes, because a store must be able to replay on a full disk.
 pub struct Reads {
     waiting: Mutex<Vec<Weak<Read>>>,
     damage: Mutex<Option<Damage>>,
+    damaged_file: Mutex<Option<Damage>>,
+    inspection: Mutex<Inspection>,
     has_results: AtomicBool,
     /// Wakes the disk thread.
     signal: Arc<Signal>,
@@ -68,6 +79,8 @@ impl Reads {
         Reads {
             waiting: Mutex::default(),
             damage: Mutex::default(),
+            damaged_file: Mutex::default(),
+            inspection: Mutex::default(),
             has_results: AtomicBool::new(false),
             signal,
         }
@@ -117,9 +130,43 @@ impl Reads {
         damage.fault
     }
 
-    /// The damage that reaches furthest into the log.
-    pub fn damage(&self) -> Option<Damage> {
-        self.damage.lock().clone()
+    /// Returns the furthest damage that a read has found after the entry `base`, or else a damaged file that is left.
+    pub fn damage(&self, base: Index) -> Option<Damage> {
+        let of_read = self.damage.lock().clone().filter(|damage| damage.until > base);
+        of_read.or_else(|| self.damaged_file.lock().clone())
+    }
+
+    /// Asks the disk thread to check the files now.
+    pub fn inspect(&self) {
+        *self.inspection.lock() = Inspection::Requested;
+        self.signal.raise();
+    }
+
+    /// Whether [`Reads::damage`] does not have the result of [`Reads::inspect`] yet.
+    pub fn is_inspecting(&self) -> bool {
+        *self.inspection.lock() != Inspection::Idle
+    }
+
+    /// For the disk thread: returns whether an inspection was requested since the last call.
+    pub fn begin_inspection(&self) -> bool {
+        self.advance_inspection(Inspection::Requested, Inspection::Running)
+    }
+
+    /// For the disk thread: publishes what it knows about the files.
+    pub fn report_files(&self, damage: Option<Damage>, is_verifying: bool) {
+        *self.damaged_file.lock() = damage;
+        if !is_verifying {
+            self.advance_inspection(Inspection::Running, Inspection::Idle);
+        }
+    }
+
+    fn advance_inspection(&self, from: Inspection, to: Inspection) -> bool {
+        let mut inspection = self.inspection.lock();
+        let is_due = *inspection == from;
+        if is_due {
+            *inspection = to;
+        }
+        is_due
     }
 
     /// Returns whether a read has finished since the last call.

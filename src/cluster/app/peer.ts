@@ -16,7 +16,7 @@ import { ProgressWatch } from '../../status/progress.js';
 import type { StoreStatus } from '../../status/status.js';
 import type { Clock } from '../clock.js';
 import { serveListPeers } from '../discovery/function-reader.js';
-import { failureOf } from '../failure.js';
+import { failureOf, isDamage } from '../failure.js';
 import { newId } from '../members/bootstrap.js';
 import { hasSuccessor } from '../members/life-cycle.js';
 import { LOST_CODES } from '../members/repair.js';
@@ -42,6 +42,7 @@ import type { ShardClient } from './client.js';
 import { LocalShards } from './local-shards.js';
 import { PeerState, type Role } from './peer-state.js';
 import type { PeerPlatform } from './platform.js';
+import { rescue } from './rescue.js';
 import { portsOf, Threads } from './threads.js';
 import { WorkerLink } from './worker-link.js';
 
@@ -93,6 +94,8 @@ export class Peer {
   readonly ended: AbortSignal = this.#ending.signal;
   #isDiskFull = false;
   #stopping: Promise<void> | undefined;
+  /** Set if the fault has had to wait for a rescue (rule S11). Resolves once the application knows of it. */
+  #rescued: Promise<void> | undefined;
   /** Cancels the timer of `#tryLock` or `#releaseWhenWanted`. */
   #cancelPoll: (() => void) | undefined;
 
@@ -135,7 +138,7 @@ export class Peer {
     // A new process can get the lock ahead of the standbys that the previous active process has left.
     await this.worker.call('joined', standby ? 0 : (this.directory?.presence.countOpenOthers() ?? 0));
     if (!this.isStandby) await this.directory?.removeLeftRdbFiles();
-    if (!this.state.isIn('opening')) return;
+    if (!this.state.isIn('opening')) return this.#rescued?.then(() => this.ended.throwIfAborted());
     this.state.setPhase('open');
     this.directory?.opened(() => this.#upkeep());
     this.#upkeep();
@@ -250,6 +253,7 @@ export class Peer {
     }
     const setup = this.#newSetup();
     const failure = await this.worker.callWith(portsOf(setup), 'promote', setup);
+    if (this.state.isIn('faulted')) return;
     if (failure !== undefined) return this.#decline(standby, failure);
     this.#become({ name: 'active', promotedAtMs: this.clock.now() });
     this.#event({ event: 'directory', hasLock: true });
@@ -264,7 +268,7 @@ export class Peer {
    */
   #decline(standby: Standby, failure: Failure): void {
     if (FINAL_CODES.has(failure.code) || (LOST_CODES.has(failure.code) && this.isAlone)) {
-      standby.directory.release();
+      if (!this.#needsRescue(failure)) standby.directory.release();
       this.#fault(failure);
       return;
     }
@@ -288,7 +292,7 @@ export class Peer {
 
   /** Returns whether the directory is intact, and this process is settled in it. */
   #restoreFiles(): boolean {
-    if (this.state.isIn('closing', 'promoting', 'handingOver', 'withdrawn')) return false;
+    if (this.#rescued || this.state.isIn('closing', 'promoting', 'handingOver', 'withdrawn')) return false;
     return attempt(() => this.directory?.restoreFiles(() => this.worker.tell('restoreIdentity'))) === true;
   }
 
@@ -306,6 +310,7 @@ export class Peer {
       const setup = this.#newSetup(standby);
       this.#event({ event: 'directory', hasLock: false });
       await this.worker.callWith(portsOf(setup), 'handOver', setup);
+      if (this.state.isIn('faulted')) return;
       standby.handOver();
       this.#become({ name: 'standby', standby });
     });
@@ -335,6 +340,7 @@ export class Peer {
     await within(drained, limits.closeDrainMs, { clock: this.clock }).catch(() => {});
     const notPromoted = await this.#settleRole();
     await this.#replaceDamage();
+    await this.#rescued;
     const deadlineMs = this.clock.now() + this.#options.closeTimeoutMs;
     const unsafe = this.isStandby ? notPromoted : await this.#leave();
     const { isLastCopy = false } = unsafe ?? {};
@@ -342,6 +348,7 @@ export class Peer {
     const isArchived = isLastCopy && this.#options.backup?.readOnly === false;
     if (unsafe !== undefined && !isArchived) this.#deps.onUnsafeClose(unsafe);
     await this.#flush(deadlineMs, isLastCopy);
+    if (this.#rescued) await this.#rescued;
     this.state.setPhase('closed');
     this.#refuse(error);
     await this.#stopThreads();
@@ -366,7 +373,7 @@ export class Peer {
   }
 
   /**
-   * Waits until damaged files are replaced (rule S9). Memory may hold the only good copy, so `closeTimeoutMs` limits only the
+   * Waits until damaged files are replaced (rules S9, S10). Memory may hold the only good copy, so `closeTimeoutMs` limits only the
    * time without progress.
    */
   async #replaceDamage(): Promise<void> {
@@ -422,14 +429,34 @@ export class Peer {
     return this.#stopping;
   }
 
-  #fault({ code, message, isMoved }: Fault): undefined {
+  #fault(fault: Fault): undefined {
     if (this.state.isIn('faulted', 'closed')) return;
-    const error = new HoldfastError(code, message);
     this.state.setPhase('faulted');
     this.#withdraw();
     this.shards.revokeLeases();
     // If another thread has failed, the worker must stop too.
-    this.worker.tell('fault', { code, message });
+    this.worker.tell('fault', fault);
+    if (this.#needsRescue(fault)) this.#rescued = this.#rescue(fault);
+    else this.#reportFault(fault);
+  }
+
+  /** Whether this process has the only good copy of the data, and may write it down. `recover` cannot use one with `copies`. */
+  #needsRescue(fault: Fault): boolean {
+    const { peerKind, copies } = this.#options;
+    const hasOnlyCopy = this.isAlone && this.shards.isReady && peerKind === 'member' && copies === undefined;
+    return isDamage(fault) && hasOnlyCopy && this.directory?.isInPlace === true;
+  }
+
+  /** Pending calls keep waiting meanwhile, because an unhandled rejection would end the process too. */
+  async #rescue(fault: Fault): Promise<void> {
+    const { dir = '' } = this.#options;
+    const isInPlace = () => this.directory?.isInPlace === true;
+    const poll = () => this.worker.call('rescue', dir);
+    this.#reportFault(await rescue(fault, { dir, clock: this.clock, isInPlace, poll }));
+  }
+
+  #reportFault({ code, message, isMoved }: Fault): void {
+    const error = new HoldfastError(code, message);
     this.#refuse(error);
     this.#deps.onFault(error, isMoved === true);
     if (this.directory?.isLocked) this.#releaseWhenWanted(this.directory);
@@ -439,7 +466,8 @@ export class Peer {
 
   /** The application may never close a faulted store, which must not keep the lock from other processes (rule W7). */
   #releaseWhenWanted(directory: DirectoryAccess): void {
-    if (directory.isWanted) {
+    // `holdfast recover` needs the lock too, but does not announce itself.
+    if (directory.isWanted || this.#rescued) {
       this.#event({ event: 'directory', hasLock: false });
       void this.#stopThreads();
     } else

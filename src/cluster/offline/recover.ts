@@ -8,11 +8,25 @@ import { HoldfastError } from '../../base/errors.js';
 import { codeOf } from '../../base/kinds.js';
 import { DirectoryLock } from '../../disk/directory-lock.js';
 import { beyondRepair, isPresent, unlessCorrupt } from '../../disk/durable-file.js';
-import { type BootstrapRecord, checkLogEnd, Identity, shardDirectory } from '../../disk/identity.js';
-import { LogFile } from '../../disk/log-file.js';
+import {
+  type BootstrapRecord,
+  checkLogEnd,
+  Identity,
+  RESCUE_FILE,
+  restoreIdentity,
+  shardDirectory,
+} from '../../disk/identity.js';
+import { LogFile, readWatermark } from '../../disk/log-file.js';
 import { readSalvage, type Salvaged, writeSalvage } from '../../disk/log-salvage.js';
-import { lostDirectory } from '../../disk/lost-files.js';
-import { snapshotPath } from '../../disk/snapshot-files.js';
+import { lostDirectory, moveLostFiles } from '../../disk/lost-files.js';
+import {
+  publishChunks,
+  type RescuedShard,
+  readRescue,
+  readRescued,
+  rescuePath,
+} from '../../disk/rescue-file.js';
+import { SnapshotFiles, snapshotPath } from '../../disk/snapshot-files.js';
 import { native } from '../../native/addon.js';
 import type { LogPosition } from '../../native/addon-disk.js';
 import { probePeer } from '../../net/status-client.js';
@@ -68,6 +82,11 @@ export interface RecoveredShard {
   readonly unlistedCount: number;
   /** Set if the files were damaged or incomplete: the part that is kept, and the directory with the previous files. */
   readonly salvage?: Salvaged & { readonly keptIn: string };
+  /**
+   * Set if the directory had a rescue file. `complete`: together with the log, it has every write that reached the disk.
+   * `partial`: the log may have had later ones. `outdated`: the other files reach at least as far.
+   */
+  readonly rescue?: 'complete' | 'partial' | 'outdated' | 'unusable' | undefined;
 }
 
 /**
@@ -81,6 +100,8 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
   const { dir, name } = options;
   const lock = DirectoryLock.acquire(dir);
   try {
+    const rescued = readRescue(dir);
+    if (rescued !== undefined) restoreIdentity(dir, rescued);
     const identity = Identity.open(dir, { name, isLossy: true });
     const { bootstrap } = identity;
     if (bootstrap === undefined) throw new HoldfastError('NOT_FOUND', `${dir} belongs to no cluster`);
@@ -93,10 +114,12 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
     const unknown = [...(options.before?.keys() ?? [])].find((shard) => shard >= bootstrap.shards);
     if (unknown !== undefined)
       throw new HoldfastError('NOT_FOUND', `${dir} has no shard ${unknown}: check --before`);
-    const lost = lostDirectory(dir, native.wallMs());
+    const nowMs = native.wallMs();
+    const lost = lostDirectory(dir, nowMs);
     const shards: RecoveredShard[] = [];
     for (let shard = 0; shard < bootstrap.shards; shard++) {
-      const log = await readLog({ dir, shard, bootstrap, closedAt: identity.ends[shard], lost });
+      const saved = rescued?.bootstrap.logId === bootstrap.logId ? rescued.shards[shard] : undefined;
+      const log = await readLog({ dir, shard, bootstrap, closedAt: identity.ends[shard], lost, saved });
       shards.push(readEnd(dir, shard, log, options.before?.get(shard)));
     }
     const tables = await tablesOf(options, bootstrap, members, id);
@@ -107,6 +130,7 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
     for (const end of shards)
       changeMembers(dir, end, bootstrap, { members, outgoing: [], ...(end.shard === 0 && tables) });
     identity.close(true);
+    if (isPresent(rescuePath(dir))) moveLostFiles(dir, [RESCUE_FILE], nowMs);
     return shards;
   } finally {
     lock.release();
@@ -151,7 +175,7 @@ export async function refuseMajority(members: readonly Member[], options: Recove
 }
 
 /** The content of a log, or what is left of it. */
-interface ReadLog extends Pick<Salvaged, 'base' | 'entries'>, Pick<RecoveredShard, 'salvage'> {}
+interface ReadLog extends Pick<Salvaged, 'base' | 'entries'>, Pick<RecoveredShard, 'salvage' | 'rescue'> {}
 
 interface ReadLogOptions {
   readonly dir: string;
@@ -161,24 +185,50 @@ interface ReadLogOptions {
   readonly closedAt: LogPosition | undefined;
   /** The directory in which the original files of a damaged log will be kept. */
   readonly lost: string;
+  /** The shard's snapshot in the rescue file. */
+  readonly saved: RescuedShard | undefined;
 }
 
 /**
- * Reads the log of a shard, or its intact part if a normal start would refuse it. Changes no log file and no snapshot.
+ * Reads the log of a shard, or its intact part if a normal start would refuse it. Changes no log file.
+ *
+ * If the log is damaged or shorter, the snapshot in the rescue file joins the shard's other snapshots. The salvage starts from
+ * the newest intact one and adds the entries that continue it, so the result reaches at least as far as either source.
  */
-async function readLog({ dir, shard, bootstrap, closedAt, lost }: ReadLogOptions): Promise<ReadLog> {
+async function readLog({ dir, shard, bootstrap, closedAt, lost, saved }: ReadLogOptions): Promise<ReadLog> {
   const location = { dir: shardDirectory(dir, shard), shard, clusterId: bootstrap.logId };
   const log = unlessCorrupt(() => {
     checkLogEnd(location.dir, closedAt);
     return LogFile.read(location, readBootId());
   });
-  if (log && (log.base.index === 0 || (await isIntact(snapshotPath(location.dir, log.base))))) return log;
+  const isWhole = log && (log.base.index === 0 || (await isIntact(snapshotPath(location.dir, log.base))));
+  const isBehind = log && saved && log.entries.lastIndex < saved.entryId.index;
+  if (isWhole && saved && !isBehind) return { ...log, rescue: 'outdated' };
+  const isExtracted = saved !== undefined && (await extract(dir, location.dir, saved));
+  let rescue: ReadLog['rescue'] = isPresent(rescuePath(dir)) ? 'unusable' : undefined;
+  if (isWhole && !isExtracted) return { ...log, rescue };
   const refuse = (reason: string) => beyondRepair(`${location.dir} is damaged or incomplete, and ${reason}`);
   if (bootstrap.copies !== undefined)
     throw refuse('with the copies option, its missing entries may have moved the shard to another member');
   const salvaged = await readSalvage(location, closedAt, isIntact);
   if (salvaged === undefined) throw refuse('has neither an intact snapshot nor the start of its log');
-  return { ...salvaged, salvage: { ...salvaged, keptIn: shardDirectory(lost, shard) } };
+  if (isExtracted) {
+    const isEndKnown = !isBehind && unlessCorrupt(() => readWatermark(location.dir)) !== undefined;
+    if (salvaged.base.index > saved.entryId.index) rescue = 'outdated';
+    else rescue = isEndKnown && salvaged.missingBytes === 0 ? 'complete' : 'partial';
+  }
+  return { ...salvaged, rescue, salvage: { ...salvaged, keptIn: shardDirectory(lost, shard) } };
+}
+
+/** Copies a snapshot from the rescue file into the directory of its shard. Resolves to false if it is damaged. */
+function extract(dir: string, shardDir: string, saved: RescuedShard): Promise<boolean> {
+  const files = SnapshotFiles.open(shardDir);
+  return publishChunks(
+    readRescued(dir, saved),
+    files.draftPath(saved.entryId),
+    files.path(saved.entryId),
+    isIntact,
+  );
 }
 
 async function isIntact(snapshot: string): Promise<boolean> {
@@ -196,7 +246,7 @@ async function isIntact(snapshot: string): Promise<boolean> {
 function readEnd(
   dir: string,
   shard: number,
-  { entries, base, salvage }: ReadLog,
+  { entries, base, salvage, rescue }: ReadLog,
   before: number | undefined,
 ): RecoveredShard {
   const endIndex = entries.lastIndex;
@@ -220,6 +270,7 @@ function readEnd(
     dropped,
     unlistedCount: endIndex - (dropped[LISTED_MAX - 1]?.index ?? endIndex),
     ...(salvage && { salvage }),
+    ...(rescue && { rescue }),
   };
 }
 

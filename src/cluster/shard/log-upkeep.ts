@@ -1,6 +1,8 @@
 import { limits } from '../../base/limits.js';
+import { native } from '../../native/addon.js';
 import { Field } from '../../raft/native-log.js';
 import type { LogIndex } from '../../raft/types.js';
+import type { Work } from '../../status/progress.js';
 import type { Failure } from '../protocol.js';
 import type { LogStorage } from './log-storage.js';
 import type { ReplicatedLog } from './replicated-log.js';
@@ -22,13 +24,11 @@ export interface LogUpkeepDeps {
   readonly fault: (failure: Failure) => void;
 }
 
-/** The periodic work for a log whose older entries are only on disk (rule R11). */
+/** The periodic work for a log whose older entries are only on disk (rules R11, S10). */
 export class LogUpkeep {
   readonly #deps: LogUpkeepDeps;
-  /** The end of the damage that was reported last. */
-  #reportedUntil: LogIndex = 0;
-  /** The end of the damage whose file has been removed. */
-  #removedUntil: LogIndex = -1;
+  #lastDamage: ReturnType<ReplicatedLog['native']['damage']> = null;
+  #isRemoving = false;
 
   constructor(deps: LogUpkeepDeps) {
     this.#deps = deps;
@@ -38,8 +38,18 @@ export class LogUpkeep {
 
   /** What is wrong with a log file that has not been replaced yet. */
   get damage(): string | undefined {
-    const damage = this.#deps.replicated.native.damage();
-    return damage !== null && damage.until > this.#removedUntil ? damage.message : undefined;
+    return this.#deps.replicated.native.damage()?.message;
+  }
+
+  /** Called when the store closes, which is the last chance to notice a damaged file. */
+  hurry(): void {
+    this.#deps.replicated.native.inspectFiles();
+  }
+
+  /** How far the inspection of {@link hurry} has come, until it has finished. */
+  get work(): Work | undefined {
+    if (!this.#deps.replicated.native.isInspectingFiles()) return undefined;
+    return { step: 'read', done: native.recoveredLogBytes(), total: 0 };
   }
 
   tick(): void {
@@ -52,28 +62,37 @@ export class LogUpkeep {
   }
 
   /**
-   * Replaces a log file that cannot be read by a snapshot. The keyspace has the effects of its entries, so nothing is
+   * Replaces a damaged or missing log file by a snapshot. The keyspace has the effects of its entries, so nothing is
    * lost, but the next start would refuse the file. Followers and the archive then get a snapshot instead of the entries.
    */
   #replaceDamage(): void {
     const { replicated, log, snapshots, failed, fault } = this.#deps;
     const damage = replicated.native.damage();
+    const before = this.#lastDamage;
+    this.#lastDamage = damage;
     if (damage === null) return;
     const { message } = damage;
     const code = damage.code === 'IO' ? 'IO' : 'CORRUPT';
     // No snapshot can cover an entry whose commit needs the follower that it cannot be sent to.
     if (damage.index > replicated.get(Field.commit)) return void fault({ code, message });
-    const isNew = damage.until !== this.#reportedUntil;
-    this.#reportedUntil = damage.until;
-    if (isNew) failed({ code: 'CORRUPT', message: `${message}. A snapshot replaces it; check the disk` });
+    const isNew = damage.until !== before?.until;
+    if (isNew && message !== before?.message)
+      failed({ code: 'CORRUPT', message: `${message}. A snapshot replaces it; check the disk` });
     replicated.compact(Math.min(log.base.index, damage.until));
-    if (log.base.index >= damage.until) {
-      this.#removedUntil = damage.until;
-      log.compact(damage.until);
-      if (damage.until === log.base.index) log.compact(Number.POSITIVE_INFINITY);
-    } else if (isNew || replicated.applied >= damage.until) {
+    if (log.base.index >= damage.until) void this.#remove(damage.until);
+    else if (isNew || replicated.applied >= damage.until) {
       // The first snapshot does not wait for the file's last entry, whose commit may need the follower that is stuck.
       snapshots.request();
     }
+  }
+
+  /** Runs on each tick until the file is gone, because the disk thread cannot remove it while it is the newest one. */
+  async #remove(until: LogIndex): Promise<void> {
+    if (this.#isRemoving) return;
+    this.#isRemoving = true;
+    this.#deps.log.compact(until);
+    // A failed log reports its own error.
+    await this.#deps.log.drained().catch(() => {});
+    this.#isRemoving = false;
   }
 }

@@ -157,6 +157,15 @@ export class DirectoryAccess {
     return attempt(() => hasNoLog() || (joined && !this.#belongsTo(joined))) === true;
   }
 
+  /** Whether this process holds the lock of the directory that is now at its path, and that has not been emptied. */
+  get isInPlace(): boolean {
+    const isSame = () => {
+      this.#lock?.checkDirectory();
+      return hasIdentity(this.#dir);
+    };
+    return this.isLocked && attempt(isSame) === true;
+  }
+
   /** Called when this process becomes the active one, whose options apply to all (rule I7). */
   activate(): void {
     this.options.lockAcquired(this.#lock?.previousOptions);

@@ -22,6 +22,7 @@ import { type Prepared, preparePromotion } from '../sharing/preparation.js';
 import { catchUp } from './catch-up.js';
 import { layoutOf } from './layout.js';
 import type { WorkerPlatform } from './platform.js';
+import { Rescue } from './rescue.js';
 import { type Lasting, Run } from './run.js';
 
 /** In a handover: the timeout for the leadership transfers, and again for the final backup upload. */
@@ -41,6 +42,7 @@ export class PeerWorker {
   #postponed: (() => void)[] | undefined;
   /** Created when `close()` starts. Resolves once leadership is transferred where possible and no request is pending. */
   #drained: Deferred | undefined;
+  #rescue: Rescue | undefined;
 
   constructor(setup: WorkerSetup, port: MessagePort, platformOf: (setup: WorkerSetup) => WorkerPlatform) {
     const { respPort } = setup;
@@ -93,6 +95,10 @@ export class PeerWorker {
       return this.#drained.promise;
     },
     replaceDamage: (isFirst) => this.run.worker.replaceDamage(isFirst),
+    rescue: (dir) => {
+      this.#rescue ??= new Rescue(this.run, dir);
+      return this.#rescue.progress;
+    },
     leave: (timeoutMs) => this.leave(timeoutMs),
     flush: (timeoutMs, isLastCopy) => this.run.worker.backups.flush(timeoutMs, isLastCopy),
     fault: (failure) => this.run.worker.fault(failure),
@@ -258,6 +264,7 @@ export class PeerWorker {
 
   async #stop(): Promise<void> {
     closePreloadedArchive();
+    await this.#rescue?.close();
     await this.run.stop();
     this.#callers.post({ type: 'stopped', damage: this.run.worker.damage });
     for (const port of this.#ports) port?.close();

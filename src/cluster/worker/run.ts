@@ -165,6 +165,11 @@ export class Run {
     return suspended;
   }
 
+  /** Returns the log that has applied the last entry of a shard. That is the previous run's if this one could not open it. */
+  logOf(shard: number): KeptShard['replicated'] | undefined {
+    return this.worker.logOf(shard) ?? this.#kept?.[shard]?.replicated;
+  }
+
   /** Ends the last run. */
   async stop(): Promise<void> {
     this.hasEnded = true;

@@ -19,7 +19,7 @@ import { diskStallOf } from '../../status/disk-stall.js';
 import type { Work } from '../../status/progress.js';
 import { Backups } from '../backup/backups.js';
 import { decodeDigestReport } from '../comparison.js';
-import { failureOf } from '../failure.js';
+import { failureOf, isDamage } from '../failure.js';
 import { transfereeOf } from '../followers.js';
 import { LeaderReports } from '../leader-reports.js';
 import { firstLedBy } from '../members/bootstrap.js';
@@ -101,6 +101,8 @@ export class ShardWorker {
   #starting: Promise<void> = Promise.resolve();
   #stopping = false;
   #faulted = false;
+  /** Why the keys may match no log index since the fault. */
+  #doubt: string | undefined;
   readonly #diskWaits: DiskWaits;
   /** `Clock.now` minus `Clock.awake`, as of the last tick. An increase means that the system was suspended. */
   #clockGapMs: number;
@@ -471,11 +473,21 @@ export class ShardWorker {
 
   /** See `WorkerCalls.replaceDamage`. */
   replaceDamage(isFirst: boolean): Work[] {
-    const shards = [...this.#shards.values()];
-    if (isFirst) for (const { snapshots } of shards) snapshots.hurry();
+    const shards = this.#faulted ? [] : [...this.#shards.values()];
+    if (isFirst)
+      for (const { snapshots, upkeep } of shards) for (const part of [snapshots, upkeep]) part.hurry();
+    // Sample the inspections first. In the other order, one could find damage and finish between the two samples.
+    const inspections =
+      this.#diskWaits.own === 'hung' ? [] : shards.flatMap(({ upkeep }) => upkeep.work ?? []);
     const pending = shards.filter((one) => damageOf(one) && one.snapshots.failure === undefined);
     if (pending.length > 0) this.alarm.changed();
-    return pending.map(({ snapshots }) => snapshots.progress);
+    return [...inspections, ...pending.map(({ snapshots }) => snapshots.progress)];
+  }
+
+  /** After a fault: frees the keys for the snapshots of a rescue, or throws if they cannot be trusted (rule S11). */
+  prepareRescue(): void {
+    if (this.#doubt !== undefined) throw new HoldfastError('FAULTED', this.#doubt);
+    for (const { snapshots } of this.#shards.values()) void snapshots.close();
   }
 
   /** Why the next start may refuse the directory. A fault has reported its own reason. */
@@ -591,6 +603,9 @@ export class ShardWorker {
   fault(failure: Failure): void {
     if (this.#faulted) return;
     this.#faulted = true;
+    if (!isDamage(failure)) this.#doubt = failure.message;
+    else if ([...this.#shards.values()].some(({ snapshots }) => snapshots.isReceiving))
+      this.#doubt = 'this process was still loading a snapshot';
     void this.backups.close();
     this.alarm.stop();
     this.logDriver.stop();

@@ -59,7 +59,7 @@ async function countedIn(dir: string): Promise<number> {
 
 /** Returns a digest of each file with data. */
 function filesIn(dir: string): Record<string, string> {
-  const names = readdirSync(dir).filter((name) => /\.(log|rdb)$|^watermark$/.test(name));
+  const names = readdirSync(dir).filter((name) => /\.(wal|rdb)$|^watermark$/.test(name));
   return Object.fromEntries(names.map((name) => [name, hash('sha1', readFileSync(join(dir, name)))]));
 }
 

@@ -9,7 +9,7 @@ use super::super::runtime::guard::{Refused, finalize, guarded};
 use super::super::state_machine::{FAULTED, encoded};
 use super::copied;
 use super::raft::ShardLog;
-use crate::log::{Damage, EntryId, Excerpt, Read, Record, StoredEntry};
+use crate::log::{Damage, EntryId, Excerpt, Read, Reads, Record, StoredEntry};
 use napi::Env;
 use napi::bindgen_prelude::BufferSlice;
 use napi_derive::napi;
@@ -130,6 +130,16 @@ impl ShardLog {
             log.entries.read_back(after as u64, until, bytes_max as usize)
         })?;
         Ok(read.map(|read| LogRead { read: Some(read) }))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn inspect_files(&self) -> Result<(), Refused> {
+        self.read(|log| log.entries.reads().map_or((), Reads::inspect))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn is_inspecting_files(&self) -> Result<bool, Refused> {
+        self.read(|log| log.entries.reads().is_some_and(Reads::is_inspecting))
     }
 
     #[napi(catch_unwind)]

@@ -53,6 +53,13 @@ pub struct Background {
     cleanup: Option<Cleanup>,
 }
 
+impl Background {
+    /// How many of the oldest segments the cleanup in flight removes.
+    pub fn removed_segments(&self) -> usize {
+        self.cleanup.as_ref().map_or(0, |cleanup| cleanup.segments)
+    }
+}
+
 impl LogFile {
     /// Records the time of a write, for [`LogFile::is_sync_late`].
     pub fn note_write(&mut self, now: Ms) {
@@ -96,10 +103,7 @@ impl LogFile {
     pub fn is_settled(&self) -> bool {
         let background = &self.background;
         let is_compacting = (background.is_cleanup_due && background.compact_to.is_some())
-            || background
-                .cleanup
-                .as_ref()
-                .is_some_and(|cleanup| cleanup.segments > 0);
+            || background.removed_segments() > 0;
         self.synced >= background.awaited && !is_compacting
     }
 
@@ -113,6 +117,8 @@ impl LogFile {
     /// Adds the work that is due to `tasks`. The caller must run them, even after an error.
     pub fn start_tasks(&mut self, device: &mut dyn Device, tasks: &mut Vec<Arc<Task>>) -> Result<()> {
         self.attempt(|log| {
+            tasks.extend(log.next_verification());
+            log.leave_damaged_segment(device)?;
             tasks.extend(log.start_sync());
             tasks.extend(log.start_cleanup(device)?);
             Ok(())

@@ -200,12 +200,14 @@ impl Entries {
         self.reads.as_ref().is_some_and(|reads| reads.take_news())
     }
 
-    /// Returns the damage that a read has found, until the log is compacted past it.
+    /// Returns what is wrong with the files, until the damaged one has been removed.
     pub fn damage(&self) -> Option<Damage> {
-        self.reads
-            .as_ref()?
-            .damage()
-            .filter(|damage| damage.until > self.base().index)
+        self.reads()?.damage(self.base().index)
+    }
+
+    /// `None` without a directory.
+    pub fn reads(&self) -> Option<&Reads> {
+        self.reads.as_deref()
     }
 
     /// The size of the entries in memory.

@@ -22,6 +22,7 @@ export const JSON_FORMATS: Readonly<Record<string, Source>> = {
   processUsers: ['resp-server/users/shared-users.ts', 'UsersMessage'],
   // The data directory.
   identity: ['disk/identity.ts', 'IdentityRecord'],
+  rescue: ['disk/rescue-file.ts', 'RescueRecord'],
   storeOptions: ['cluster/sharing/option-watch.ts', 'OptionRecord'],
   processOptions: ['cluster/sharing/option-watch.ts', 'Published'],
   // Log entries and snapshots.

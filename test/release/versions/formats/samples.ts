@@ -1,10 +1,11 @@
 /** The part `samples` of a recording. */
 import { lightClient } from './light-client.js';
 import { auxFields, comparison, eventItems, hintRecords } from './machine.js';
+import { rescue } from './rescue.js';
 import type { Parts } from './sample.js';
 import { claim, processFiles } from './sharing.js';
 
-const SAMPLES = { auxFields, claim, comparison, eventItems, hintRecords, lightClient, processFiles };
+const SAMPLES = { auxFields, claim, comparison, eventItems, hintRecords, lightClient, processFiles, rescue };
 type Kind = keyof typeof SAMPLES;
 
 export type RecordedSample = readonly [kind: Kind, meaning: object, parts: Parts];

@@ -1,0 +1,45 @@
+/** Delays the fault of a store without peers until its memory is saved, because the fault ends the process (rule S11). */
+import { messageOf } from '../../base/kinds.js';
+import { delay, within } from '../../base/wait.js';
+import { withoutAdvice } from '../../disk/durable-file.js';
+import { rescueAdvice } from '../../disk/identity.js';
+import type { Clock } from '../clock.js';
+import type { Fault, RescueProgress } from '../protocol.js';
+import { POLL_MS } from '../sharing/directory-access.js';
+
+/** How long a rescue may write nothing. It may first have to wait for a long command, or for a save by the application. */
+const STALL_MS = 30_000;
+/** After a whole log has disappeared, how long an `rm -rf` gets to remove the rest. A new file would make it fail. */
+const REMOVAL_MS = 1_000;
+
+export interface RescueDeps {
+  readonly dir: string;
+  readonly clock: Clock;
+  /** Whether `dir` still is this store's directory. */
+  readonly isInPlace: () => boolean;
+  /** See `WorkerCalls.rescue`. */
+  readonly poll: () => Promise<RescueProgress>;
+}
+
+/** Resolves to the fault that the application gets. Never rejects. */
+export async function rescue(fault: Fault, deps: RescueDeps): Promise<Fault> {
+  const { dir, clock, isInPlace } = deps;
+  if (fault.isMoved) await delay(clock, REMOVAL_MS);
+  if (!isInPlace()) return fault;
+  const failure = await untilSaved(deps).catch(messageOf);
+  const advice =
+    failure === undefined
+      ? rescueAdvice(dir)
+      : `The data in memory could not be saved (${failure}), and no file was deleted. Restore the files or a backup, or run \`holdfast recover ${dir}\` to keep what is intact`;
+  return { ...fault, message: `${withoutAdvice(fault.message)}. ${advice}` };
+}
+
+/** Resolves to the reason if the rescue has failed or stalled. */
+async function untilSaved({ clock, poll }: RescueDeps): Promise<string | undefined> {
+  for (let [bytes, sinceMs] = [0, clock.now()]; ; await delay(clock, POLL_MS)) {
+    const progress = await within(poll(), STALL_MS, { clock });
+    if (progress?.outcome !== undefined) return progress.outcome.failure;
+    if (progress !== undefined && progress.bytes > bytes) [bytes, sinceMs] = [progress.bytes, clock.now()];
+    else if (clock.now() - sinceMs >= STALL_MS) return `nothing was written for ${STALL_MS / 1_000} s`;
+  }
+}

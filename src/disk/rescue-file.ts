@@ -1,0 +1,135 @@
+/**
+ * The file `rescue`, in which a store without peers saves its memory before it faults because of damaged files (rule S11).
+ * It contains a snapshot of each shard, one after the other, and then a line of JSON that describes them.
+ */
+import { closeSync, fstatSync, readSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { attempt } from '../base/attempt.js';
+import { digestOf } from '../base/digest.js';
+import { fsyncDirectory, removeLeftover, rename } from '../platform/files.js';
+import { ofFile, writeAll } from '../platform/new-file.js';
+import { openPrivate, openPrivateSync } from '../platform/private-files.js';
+import type { EntryId } from '../raft/types.js';
+import { fileError, isPresent, newerFormat } from './durable-file.js';
+import { RESCUE_FILE, type StoredIdentity } from './identity.js';
+
+const FORMAT = 1;
+/** The size of each read. The last line always fits into one. */
+export const CHUNK_BYTES = 1024 * 1024;
+/** A single sync of a large file would look like a stall. */
+const SYNC_BYTES = 16 * 1024 * 1024;
+
+/** Where the snapshot of a shard is in the file. */
+export interface RescuedShard {
+  readonly entryId: EntryId;
+  readonly offset: number;
+  readonly bytes: number;
+}
+
+/** Describes a rescue file. It repeats the identity, whose file may be among the damaged ones. */
+export interface RescueRecord extends Omit<StoredIdentity, 'id'> {
+  readonly shards: readonly RescuedShard[];
+}
+
+export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+
+export const rescuePath = (dir: string): string => join(dir, RESCUE_FILE);
+
+/**
+ * Returns undefined if the file is missing, or its last line is damaged. Each snapshot has a checksum of its own.
+ *
+ * @throws HoldfastError `IO`, `VERSION`
+ */
+export function readRescue(dir: string): RescueRecord | undefined {
+  if (!isPresent(rescuePath(dir))) return undefined;
+  const end = Buffer.concat([...readRescued(dir)]);
+  const line = end.subarray(end.lastIndexOf('\n') + 1).toString();
+  const { format, checksum, rescue } = attempt(() => JSON.parse(line)) ?? {};
+  if (checksum !== digestOf([format, rescue])) return undefined;
+  if (format !== FORMAT) throw newerFormat(rescuePath(dir), format);
+  return rescue;
+}
+
+/** Yields the snapshot of a shard, or without `shard` the end of the file. */
+export function* readRescued(dir: string, shard?: RescuedShard): Generator<Buffer> {
+  let fd: number | undefined;
+  try {
+    fd = openPrivateSync(rescuePath(dir), 'r');
+    const end = shard ? shard.offset + shard.bytes : fstatSync(fd).size;
+    for (
+      let at = shard?.offset ?? Math.max(0, end - CHUNK_BYTES), bytes = 1;
+      at < end && bytes > 0;
+      at += bytes
+    ) {
+      const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, end - at));
+      bytes = readSync(fd, chunk, 0, chunk.length, at);
+      yield chunk.subarray(0, bytes);
+    }
+  } catch (error) {
+    throw fileError('read', rescuePath(dir), error);
+  } finally {
+    if (fd !== undefined) closeSync(fd);
+  }
+}
+
+/** Replaces the rescue file atomically. `onProgress` receives the bytes written so far, and may throw to abort. */
+export async function writeRescue(
+  dir: string,
+  { name, bootstrap, members }: Omit<RescueRecord, 'shards'>,
+  snapshots: readonly { readonly entryId: EntryId; readonly chunks: Chunks }[],
+  onProgress: (bytes: number) => void,
+): Promise<void> {
+  async function* content(): AsyncGenerator<Uint8Array> {
+    const shards: RescuedShard[] = [];
+    let end = 0;
+    for (const { entryId, chunks } of snapshots) {
+      const offset = end;
+      for await (const chunk of chunks) {
+        yield chunk;
+        end += chunk.length;
+        onProgress(end);
+      }
+      shards.push({ entryId, offset, bytes: end - offset });
+    }
+    const rescue: RescueRecord = { name, bootstrap, members, shards };
+    yield Buffer.from(
+      `\n${JSON.stringify({ format: FORMAT, checksum: digestOf([FORMAT, rescue]), rescue })}`,
+    );
+  }
+  await publishChunks(content(), `${rescuePath(dir)}.tmp`, rescuePath(dir));
+}
+
+/** Writes the private file `draft`, and durably renames it to `path` if it `isValid`. Resolves to whether it was. */
+export async function publishChunks(
+  chunks: Chunks,
+  draft: string,
+  path: string,
+  isValid = async (_draft: string) => true,
+): Promise<boolean> {
+  try {
+    await ofFile(draft, () => writeChunks(chunks, draft));
+    if (!(await isValid(draft))) return false;
+    await ofFile(path, () => rename(draft, path).then(() => fsyncDirectory(dirname(path))));
+    return true;
+  } finally {
+    attempt(() => removeLeftover(draft));
+  }
+}
+
+async function writeChunks(chunks: Chunks, path: string): Promise<void> {
+  removeLeftover(path);
+  const file = await openPrivate(path, 'w');
+  try {
+    let unsyncedBytes = 0;
+    for await (const chunk of chunks) {
+      await writeAll(file, chunk);
+      unsyncedBytes += chunk.length;
+      if (unsyncedBytes < SYNC_BYTES) continue;
+      unsyncedBytes = 0;
+      await file.sync();
+    }
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}

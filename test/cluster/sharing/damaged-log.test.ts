@@ -1,0 +1,213 @@
+/** While a process has the data in memory, damaged log files do not lose it (rules S10 and S11). */
+import { execSync } from 'node:child_process';
+import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { type HoldfastError, type OpenOptions, open, type Store } from 'holdfast';
+import { describe, expect, test, vi } from 'vitest';
+import { readIdentity } from '../../../dist/disk/identity.js';
+import { readRescue } from '../../../dist/disk/rescue-file.js';
+import { run } from '../../cli/run-cli.js';
+import { HARMS, segmentsIn } from '../../disk/harms.js';
+import { freePeers } from '../../support/cluster.js';
+import { variants } from '../../support/effort.js';
+import type { PeerProcess } from '../../support/processes.js';
+import { firstShard, SOON, Workers } from './workers.js';
+
+vi.setConfig({ testTimeout: 60_000 });
+
+const KEYS = Array.from({ length: 20 }, (_, n) => `k${n}`);
+
+async function fill(store: Store, value = 'v'): Promise<void> {
+  for (const key of KEYS) await store.set(key, value);
+}
+
+async function expectKeys(options: OpenOptions, value = 'v'): Promise<void> {
+  await using store = await open(options);
+  expect(await Promise.all(KEYS.map((key) => store.get(key)))).toEqual(KEYS.map(() => value));
+  await store.set('written', 'afterwards');
+}
+
+async function recover(dir: string): Promise<string> {
+  const { stdout, stderr } = await run(['recover', dir]);
+  expect([stderr, existsSync(join(dir, 'rescue'))]).toEqual(['', false]);
+  return stdout;
+}
+
+const faultOf = (store: Store) => new Promise<HoldfastError>((resolve) => store.on('fault', resolve));
+const untilFault = (worker: PeerProcess) => expect.poll(() => worker.ask('fault'), SOON).toBeDefined();
+
+/** Harms the files at a moment when the active process cannot repair them, and resolves to the fault of its standby. */
+async function crash(workers: Workers, harm: () => void, options: OpenOptions = {}): Promise<HoldfastError> {
+  const active = await workers.start(options);
+  await using standby = await open({ ...options, dir: workers.dir });
+  const fault = faultOf(standby);
+  await fill(standby);
+  active.signal('SIGSTOP');
+  harm();
+  await workers.end(active, 'kill');
+  return await fault;
+}
+
+describe.each(Object.entries(HARMS))('segments that are %s', (how, harm) => {
+  test('are replaced by close()', async () => {
+    await using workers = new Workers();
+    const options = { dir: workers.dir, shards: 2 };
+    for (const isFirst of [true, false]) {
+      const codes: string[] = [];
+      const store = await open({ ...options, on: { snapshotFailed: ({ code }) => codes.push(code) } });
+      if (isFirst) await fill(store);
+      segmentsIn(workers.dir).forEach(harm);
+      await store.close();
+      expect(codes).toEqual(['CORRUPT', 'CORRUPT']);
+    }
+    await expectKeys(options);
+  });
+
+  test('make the standby of a killed process save a rescue file', async () => {
+    await using workers = new Workers();
+    const { dir } = workers;
+    const options = { dir, name: 'shop', shards: 2 };
+    const named = { code: 'CORRUPT', message: expect.stringContaining(`\`holdfast recover ${dir}\``) };
+    expect(await crash(workers, () => segmentsIn(dir).forEach(harm), options)).toMatchObject(named);
+    expect(statSync(join(dir, 'rescue')).mode & 0o777).toBe(0o600);
+    await expect(open(options)).rejects.toMatchObject(named);
+    expect(await recover(dir)).toContain(how === 'overwritten' ? 'no write is missing' : 'may be missing');
+    expect(readIdentity(dir)?.name).toBe('shop');
+    await expectKeys(options);
+  });
+});
+
+test.each(variants(['always'], ['everysec']))(
+  'a running store replaces its deleted segments each time, and then survives a kill (%s)',
+  async (fsync) => {
+    await using workers = new Workers({ fsync });
+    const worker = await workers.start();
+    for (const key of KEYS) await worker.ask('call', 'SET', key, 'v');
+    const isRepaired = () =>
+      readdirSync(join(workers.dir, 'shard-0')).filter((name) => /(wal|rdb)$/.test(name)).length === 2;
+    for (let round = 0; round < 2; round++) {
+      segmentsIn(workers.dir).forEach(HARMS.deleted);
+      await expect.poll(isRepaired, SOON).toBe(true);
+      await expect.poll(async () => (await firstShard(worker)).damage, SOON).toBeUndefined();
+    }
+    await workers.end(worker, 'kill');
+    await expectKeys({ dir: workers.dir });
+  },
+);
+
+test('close() replaces a damaged identity', async () => {
+  await using workers = new Workers();
+  const store = await open({ dir: workers.dir });
+  await fill(store);
+  HARMS.truncated(join(workers.dir, 'identity'));
+  await store.close();
+  await expectKeys({ dir: workers.dir });
+});
+
+describe('a rescue file', () => {
+  const deleteSegments =
+    ({ dir }: Workers) =>
+    () =>
+      segmentsIn(dir).forEach(HARMS.deleted);
+
+  test('is saved by close() if a whole log is gone, and outranks an older copy of that log', async () => {
+    await using workers = new Workers();
+    const { dir } = workers;
+    const store = await open({ dir });
+    await fill(store, 'old');
+    cpSync(join(dir, 'shard-0'), `${dir}-copy`, { recursive: true });
+    await fill(store);
+    rmSync(join(dir, 'shard-0'), { recursive: true });
+    await store.close();
+    renameSync(`${dir}-copy`, join(dir, 'shard-0'));
+    await expect(open({ dir })).rejects.toThrow('holdfast recover');
+    await recover(dir);
+    await expectKeys({ dir });
+  });
+
+  test('keeps the identity and the ownership of the archive', async () => {
+    await using workers = new Workers();
+    const { dir } = workers;
+    const options = { dir, name: 'shop', backup: { archive: `${dir}-archive` } };
+    mkdirSync(options.backup.archive);
+    await crash(workers, () => [join(dir, 'identity'), ...segmentsIn(dir)].forEach(HARMS.truncated), options);
+    await recover(dir);
+    await expectKeys(options);
+    rmSync(dir, { recursive: true });
+    await using restored = await open({ ...options, on: { restore() {} } });
+    expect(await restored.dbsize()).toBe(KEYS.length + 1);
+  });
+
+  /** Leaves two paused standbys and no log. Only `later` has the last writes, which the files in `DIR-copy` have too. */
+  async function twoStandbys(workers: Workers) {
+    const active = await workers.start();
+    const [earlier, later] = (await workers.startTogether(2)) as [PeerProcess, PeerProcess];
+    earlier.signal('SIGSTOP');
+    // The socket of the paused process takes only a part of this.
+    await later.ask('setLong', 'long', 4_000_000);
+    for (const key of KEYS) await later.ask('call', 'SET', key, 'v');
+    later.signal('SIGSTOP');
+    await workers.end(active, 'kill');
+    cpSync(join(workers.dir, 'shard-0'), `${workers.dir}-copy`, { recursive: true });
+    deleteSegments(workers)();
+    return { earlier, later };
+  }
+
+  test.each([true, false])('is replaced only by a later state (%s)', async (isLaterLast) => {
+    await using workers = new Workers();
+    const { earlier, later } = await twoStandbys(workers);
+    const indexes = new Set<unknown>();
+    for (const standby of isLaterLast ? [earlier, later] : [later, earlier]) {
+      standby.signal('SIGCONT');
+      await untilFault(standby);
+      await workers.end(standby, 'kill');
+      indexes.add(readRescue(workers.dir)?.shards[0]?.entryId.index);
+    }
+    expect(indexes.size).toBe(isLaterLast ? 2 : 1);
+    await recover(workers.dir);
+    await expectKeys({ dir: workers.dir });
+  });
+
+  test.each([
+    ['did not need the rescue file', () => {}],
+    ['could not use the rescue file', HARMS.truncated],
+  ])('gives way to a log that reaches further (%s)', async (text, harm) => {
+    await using workers = new Workers();
+    const { earlier } = await twoStandbys(workers);
+    earlier.signal('SIGCONT');
+    await untilFault(earlier);
+    for (const worker of workers.running) await workers.end(worker, 'kill');
+    cpSync(`${workers.dir}-copy`, join(workers.dir, 'shard-0'), { recursive: true });
+    harm(join(workers.dir, 'rescue'));
+    expect(await recover(workers.dir)).toContain(text);
+    await expectKeys({ dir: workers.dir });
+  });
+
+  test('that cannot be written is reported by the fault', async () => {
+    await using workers = new Workers();
+    const { message } = await crash(workers, () => {
+      segmentsIn(workers.dir).forEach(HARMS.overwritten);
+      mkdirSync(join(workers.dir, 'rescue.tmp', 'obstacle'), { recursive: true });
+    });
+    expect(message).toMatch(/could not be saved \(.*rescue\.tmp.*no file was deleted/);
+    expect([existsSync(join(workers.dir, 'rescue')), segmentsIn(workers.dir).length]).toEqual([false, 1]);
+  });
+});
+
+test.each(['old', 'mixed'])('%s segment names are refused, with a remedy that works', async (names) => {
+  await using workers = new Workers();
+  const { dir } = workers;
+  const options = { dir, name: 'a', shards: 2 };
+  await open(options).then((store) => fill(store).finally(() => store.close()));
+  expect(readdirSync(dir, { recursive: true }).join('\n')).not.toMatch(/\.log$/m);
+  for (const path of segmentsIn(dir).slice(names === 'old' ? 0 : 1))
+    renameSync(path, path.replace(/wal$/, 'log'));
+  const { code, message } = await open(options).catch((error) => error);
+  expect([code, (await run(['recover', dir])).stderr]).toEqual(['VERSION', expect.stringContaining(message)]);
+  // Without its identity, a peer would begin a repair.
+  renameSync(join(dir, 'identity'), `${dir}-identity`);
+  await expect(open({ ...options, peers: await freePeers(['a', 'b', 'c']) })).rejects.toThrow(message);
+  renameSync(`${dir}-identity`, join(dir, 'identity'));
+  execSync(message.split('`')[1], { cwd: dir });
+  await expectKeys(options);
+});

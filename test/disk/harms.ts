@@ -1,0 +1,35 @@
+/** What clean-up jobs and careless commands do to files. */
+import {
+  closeSync,
+  copyFileSync,
+  openSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeSync,
+} from 'node:fs';
+import { join } from 'node:path';
+
+export const HARMS = {
+  deleted: (path: string) => rmSync(path),
+  truncated: (path: string) => truncateSync(path),
+  overwritten(path: string) {
+    const fd = openSync(path, 'r+');
+    writeSync(fd, '!!!!!!', statSync(path).size >> 1);
+    closeSync(fd);
+  },
+};
+
+/** As `rsync` does. */
+export function replaceByCopy(path: string): void {
+  copyFileSync(path, `${path}.copy`);
+  renameSync(`${path}.copy`, path);
+}
+
+/** Returns the segments in a data directory or in that of a shard, in order. */
+export function segmentsIn(dir: string): string[] {
+  const names = readdirSync(dir, { recursive: true, encoding: 'utf8' });
+  return names.flatMap((name) => (name.endsWith('.wal') ? join(dir, name) : [])).sort();
+}

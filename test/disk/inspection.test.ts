@@ -1,0 +1,133 @@
+/** What the disk thread makes of other programs' changes to its segments (rule S10). */
+import {
+  appendFileSync,
+  chmodSync,
+  existsSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  utimesSync,
+} from 'node:fs';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import type { FsyncMode } from '../../src/disk/log-content.js';
+import { LogFile } from '../../src/disk/log-file.js';
+import { native } from '../../src/native/addon.js';
+import { steppedLog } from '../raft/stepped-log.js';
+import { HARMS, replaceByCopy, segmentsIn } from './harms.js';
+import { entry } from './records.js';
+import { clusterId, SteppedDisk } from './stepped-disk.js';
+
+const COUNT = 100;
+
+/** Opens a log with several segments, or takes over the one in `existing` as a promoted standby does. */
+async function start(fsync: FsyncMode, existing?: string) {
+  const disk = new SteppedDisk({ fsync, segmentBytes: 4_000, pageBytes: 100 });
+  const { dir, writer, content, errors } = await disk.openLog(0, existing, existing ? COUNT : undefined);
+  const { log, logs } = steppedLog({}, undefined, [], writer.queue);
+  onTestFinished(() => logs.close());
+  log.native.recoverStored(content.entries.native);
+  let last = content.entries.lastIndex;
+  const append = () => {
+    writer.append([entry(++last, 1, 'x'.repeat(100))]);
+    disk.run();
+  };
+  while (last < COUNT) append();
+  const damage = () => log.native.damage()?.message;
+  return {
+    ...{ disk, dir, errors, append, segments: segmentsIn(dir) },
+    afterTicks(count = 2) {
+      for (let tick = 0; tick < count; tick++) disk.tick();
+      return damage();
+    },
+    atClose() {
+      log.native.inspectFiles();
+      expect(log.native.isInspectingFiles()).toBe(true);
+      disk.run();
+      expect(log.native.isInspectingFiles()).toBe(false);
+      return damage();
+    },
+    expectRepair() {
+      writer.setBase({ index: last, term: 1 });
+      writer.compact(log.native.damage()?.until ?? 0);
+      disk.run();
+      const { base } = LogFile.read({ dir, shard: 0, clusterId }, undefined);
+      expect([damage(), errors, base.index]).toEqual([undefined, [], last]);
+    },
+  };
+}
+
+describe.each(['always', 'everysec'] as const)('with fsync: %s', (fsync) => {
+  describe.each(Object.entries(HARMS))('a segment that is %s', (_, harm) => {
+    test.each([0, 1, -1])('is noticed within two ticks, and removed by a compaction (%i)', async (at) => {
+      const { segments, afterTicks, expectRepair } = await start(fsync);
+      const path = segments.at(at) ?? '';
+      // The harm could otherwise fall into the same tick of the file system's clock as the last write.
+      utimesSync(segments.at(-1) ?? '', 1, 1);
+      expect(afterTicks()).toBeUndefined();
+      harm(path);
+      expect(afterTicks()).toContain(path);
+      expectRepair();
+    });
+
+    test.each([0, -1])('is noticed at close, even behind a later write (%i)', async (at) => {
+      const { segments, append, atClose, expectRepair } = await start(fsync);
+      harm(segments.at(at) ?? '');
+      append();
+      expect(atClose()).toContain(segments.at(at));
+      expectRepair();
+    });
+  });
+
+  test('a truncation is noticed although later writes restore the size', async () => {
+    const { segments, append, afterTicks } = await start(fsync);
+    const path = segments.at(-1) ?? '';
+    truncateSync(path, statSync(path).size - 20);
+    for (let n = 0; n < COUNT; n++) append();
+    expect(afterTicks()).toContain(path);
+  });
+
+  test('bytes after a complete segment, and a copy in place of the open one, are damage too', async () => {
+    const { segments, afterTicks } = await start(fsync);
+    appendFileSync(segments[0] ?? '', '\n');
+    expect(afterTicks()).toContain(segments[0]);
+    replaceByCopy(segments.at(-1) ?? '');
+    expect(afterTicks()).toContain(segments.at(-1));
+  });
+
+  test('changed metadata costs one verification, and untouched files are never read', async () => {
+    const { segments, afterTicks, append } = await start(fsync);
+    const readsAnything = () => {
+      const before = native.recoveredLogBytes();
+      append();
+      expect(afterTicks(3)).toBeUndefined();
+      return native.recoveredLogBytes() > before;
+    };
+    expect(readsAnything()).toBe(false);
+    for (const path of segments) chmodSync(path, 0o640);
+    for (const path of segments) utimesSync(path, 1.5, 1.5);
+    replaceByCopy(segments[0] ?? '');
+    expect([readsAnything(), readsAnything()]).toEqual([true, false]);
+  });
+
+  test.each([false, true])(
+    'a promoted standby reads only what was modified before (%s)',
+    async (isHarmed) => {
+      const { disk, dir, segments } = await start(fsync);
+      disk.kill();
+      if (isHarmed) HARMS.overwritten(segments[0] ?? '');
+      const { afterTicks } = await start(fsync, dir);
+      const before = native.recoveredLogBytes();
+      expect([afterTicks() !== undefined, native.recoveredLogBytes() > before]).toEqual([isHarmed, isHarmed]);
+    },
+  );
+
+  test('a tick in the middle of rm -rf creates no file', async () => {
+    const { dir, segments, errors, afterTicks } = await start(fsync);
+    for (const path of segments) rmSync(path);
+    const left = readdirSync(dir);
+    expect([afterTicks(1), readdirSync(dir)]).toEqual([undefined, left]);
+    rmSync(dir, { recursive: true });
+    expect([afterTicks(), existsSync(dir), errors]).toMatchObject([undefined, false, [{ code: 'IO' }]]);
+  });
+});
