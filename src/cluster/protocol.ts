@@ -391,6 +391,8 @@ export interface Failure {
 export interface Fault extends Failure {
   /** Set if the directory or an open file is no longer at its path. */
   readonly isMoved?: true;
+  /** See `DamageError.description`. */
+  readonly description?: string;
 }
 
 /** The code of a {@link Failure} after which `open()` starts over from the files (rule S8). The application never sees it. */

@@ -55,6 +55,17 @@ const UNPACKED =
   'If you have unpacked a backup over existing files, unpack it into an empty directory instead';
 const ADVICE = `no file was changed. ${UNPACKED}. Otherwise restore this file, or ${GO_ON}`;
 
+/** A file of a data directory is damaged or missing. */
+export class DamageError extends HoldfastError {
+  /** The message without the advice, which a rescue replaces by its own (rule S11). */
+  readonly description: string;
+
+  constructor(code: string, description: string, advice: string) {
+    super(code, description + advice);
+    this.description = description;
+  }
+}
+
 /** Creates the error for a damaged or missing file of a data directory. Acknowledged data may be lost. */
 export function corrupt(path: string, offset: number, reason: string): HoldfastError {
   return damaged(`${path}, offset ${offset}: ${reason}`);
@@ -72,17 +83,12 @@ export function freeBytesIn({ blocks, bavail, bsize }: StatsFs): number {
 
 /** As {@link corrupt}, with a description that contains the path. */
 export function damaged(description: string): HoldfastError {
-  return new HoldfastError('CORRUPT', `${description}; ${ADVICE}, ${SALVAGE}`);
+  return new DamageError('CORRUPT', description, `; ${ADVICE}, ${SALVAGE}`);
 }
 
 /** As {@link damaged}, for damage that `holdfast recover` cannot repair. */
 export function beyondRepair(description: string): HoldfastError {
-  return new HoldfastError('CORRUPT', `${description}; ${ADVICE}`);
-}
-
-/** Returns only the description from the message of {@link damaged}, {@link beyondRepair} or {@link movedError}. */
-export function withoutAdvice(message: string): string {
-  return message.split(/; no file was changed|, so new writes would be lost/)[0] ?? message;
+  return new DamageError('CORRUPT', description, `; ${ADVICE}`);
 }
 
 /** Returns the result of `read`, or undefined if the file is damaged. */
@@ -163,7 +169,7 @@ export function isStillThere({ path, fd }: OpenFile): boolean {
 }
 
 /** See {@link movedError}. */
-export class MovedError extends HoldfastError {}
+export class MovedError extends DamageError {}
 
 /** Creates the error for an open file that is no longer at `path`. Later writes would be lost when the file is closed. */
 export function movedError(path: string): HoldfastError {
@@ -172,7 +178,8 @@ export function movedError(path: string): HoldfastError {
   const text = `${lost} was removed, moved or replaced while the store was open, so new writes would be lost`;
   return new MovedError(
     'IO',
-    `${text}. Close the store, bring back the directory and open it again, or ${GO_ON}`,
+    text,
+    `. Close the store, bring back the directory and open it again, or ${GO_ON}`,
   );
 }
 

@@ -28,6 +28,7 @@ import { type BootstrapLimits, differingLimit } from './bootstrap-limits.js';
 import {
   beyondRepair,
   corrupt,
+  DamageError,
   fileError,
   newerFormat,
   replaceFile,
@@ -162,6 +163,11 @@ export function checkSegmentNames(dir: string): void {
 /** Whether a data directory has the file with the identity. */
 export function hasIdentity(dir: string): boolean {
   return existsSync(join(dir, IDENTITY_FILE));
+}
+
+/** Whether a data directory has a rescue file, and so refuses every start until `holdfast recover` has run. */
+export function hasRescue(dir: string): boolean {
+  return existsSync(join(dir, RESCUE_FILE));
 }
 
 /** Returns the directory of a shard inside a data directory. */
@@ -471,6 +477,11 @@ export function readName(dir: string): string | undefined {
   return readRecord(join(dir, IDENTITY_FILE))?.name;
 }
 
+/** Whether the last active process of a data directory has finished `close()` without a fault. Needs no lock. */
+export function isClosedCleanly(dir: string): boolean {
+  return attempt(() => readRecord(join(dir, IDENTITY_FILE)))?.settledTerms !== undefined;
+}
+
 /** The member of a data directory, as a process without the lock sees it. */
 export interface StoredIdentity extends Pick<Member, 'name' | 'id'> {
   readonly bootstrap: BootstrapRecord;
@@ -533,9 +544,9 @@ export function rescueAdvice(dir: string): string {
 
 /** Even logs that look intact may be older than the rescue file, and new writes would make the two diverge (rule S11). */
 function refuseRescued(dir: string): void {
-  if (!existsSync(join(dir, RESCUE_FILE))) return;
-  const text = `the store in ${dir} has stopped because of damaged files; no file was changed`;
-  throw new HoldfastError('CORRUPT', `${text}. ${rescueAdvice(dir)}`);
+  if (!hasRescue(dir)) return;
+  const text = `the store in ${dir} has stopped because of damaged files`;
+  throw new DamageError('CORRUPT', text, `. ${rescueAdvice(dir)}`);
 }
 
 /** Replaces a damaged or missing identity for `holdfast recover`, which then makes the new incarnation the only voter. */

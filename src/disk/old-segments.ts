@@ -15,7 +15,7 @@ export function refuseOldSegments(dir: string, folders: readonly string[]): void
     if (old === undefined) continue;
     const text = `${join(dir, folder, old)} is from an earlier build of holdfast; no file was changed`;
     const rename = `for f in shard-*/*.log; do mv -n "$f" "\${f%.log}.wal"; done`;
-    const remedy = `Stop all processes, and rename the *.log files to *.wal: run \`${rename}\` in ${dir}`;
+    const remedy = `Stop all processes, and rename the *.log files to *.wal, for example with \`${rename}\` in ${dir}`;
     const mixed =
       'If you have unpacked a backup over *.wal files, first unpack it into an empty directory instead';
     throw new HoldfastError('VERSION', `${text}. ${remedy}. ${mixed}`);

@@ -33,7 +33,7 @@ export interface RescueRecord extends Omit<StoredIdentity, 'id'> {
 
 export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
-export const rescuePath = (dir: string): string => join(dir, RESCUE_FILE);
+const rescuePath = (dir: string): string => join(dir, RESCUE_FILE);
 
 /**
  * Returns undefined if the file is missing, or its last line is damaged. Each snapshot has a checksum of its own.

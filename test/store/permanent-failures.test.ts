@@ -60,10 +60,14 @@ describe('a fault', LONG, () => {
     const program = `
       const store = await open({ dir });
       rmSync(dir + '/shard-0', { recursive: true });
-      const closed = store.close();
+      // Local reads stop with the fault of the shard worker, a second before the save begins.
+      const isServing = () => { try { return store.local.get('k') === null } catch {} };
+      while (isServing()) await new Promise((resolve) => setTimeout(resolve, 5));
       ${action};
-      await closed`;
-    expect(await start(program, dir).ended).toMatchObject({ exitCode: 0 });
+      await faulted;
+      await store.get('k')`;
+    const { stderr } = await start(program, dir).ended;
+    expect([stderr.includes('was saved'), stderr.includes('DIRECTORY_LOST')]).toEqual([isSaved, !isSaved]);
     expect(existsSync(join(dir, 'rescue'))).toBe(isSaved);
   });
 

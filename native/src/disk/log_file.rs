@@ -368,6 +368,7 @@ impl LogFile {
         self.failure = None;
         self.check_directory()?;
         self.sync(device)?;
+        self.attempt(|log| log.watermark.restore(&log.location.dir))?;
         // All writes are durable now. Without the boot id, a later reboot does not count as a loss.
         self.attempt(|log| log.store_watermark(device, None))?;
         // If a pending compaction fails here, the next run removes its files.

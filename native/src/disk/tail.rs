@@ -148,7 +148,7 @@ impl Tail {
         self.damaged.as_ref().map_or(0, |(sequence, _)| *sequence)
     }
 
-    /// Describes that segment.
+    /// Describes the newest damaged segment.
     pub fn damage(&self) -> Option<Damage> {
         let (sequence, fault) = self.damaged.clone()?;
         let (index, until) = (0, self.max_index_until(sequence));

@@ -10,7 +10,7 @@ use std::time::Instant;
 
 type Work = Box<dyn FnOnce(&mut dyn Device) -> Result<()> + Send>;
 
-/// A sync or a removal of files. A log creates it and polls for its result, and the caller of the writer runs it.
+/// A sync, a removal or a verification. A log creates it and polls for its result, and the caller of the writer runs it.
 pub struct Task {
     work: Mutex<Option<Work>>,
     /// Contains `None` after a panic.

@@ -8,7 +8,7 @@
 //! The file fits into one disk sector, so a crash during a write leaves either the old or the new content.
 
 use super::block::{Fields, crc32, put_counts};
-use super::device::{Device, OpenFile, read_file};
+use super::device::{Device, OpenFile, change_directory, read_file};
 use super::error::{Context, Error, Result};
 use super::{Id, Position};
 use crate::platform;
@@ -145,6 +145,19 @@ impl WatermarkFile {
     /// See [`OpenFile::is_in_place`].
     pub fn is_in_place(&self) -> Result<bool> {
         self.file.is_in_place()
+    }
+
+    /// If another program has deleted, replaced or damaged the file, makes the next write start it anew.
+    pub fn restore(&mut self, dir: &Path) -> Result<()> {
+        if !self.is_in_place()? {
+            *self = WatermarkFile::lock(dir, OpenFile::open_or_create(path_in(dir))?)?;
+            change_directory(dir, &self.file.file, || Ok(()))?;
+        }
+        if let Err(Error::Corrupt { .. }) = read_watermark(dir) {
+            self.written = None;
+            self.file.truncate(0)?;
+        }
+        Ok(())
     }
 
     /// Whether a sync has begun since the last write.

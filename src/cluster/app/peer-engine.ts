@@ -5,6 +5,7 @@ import { within } from '../../base/wait.js';
 import { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import type { Executor } from '../../commands/executor.js';
 import type { Bulk } from '../../commands/variants.js';
+import { hasRescue } from '../../disk/identity.js';
 import {
   type Cluster,
   type Engine,
@@ -253,6 +254,7 @@ export class PeerEngine implements Engine, Cluster {
     return (
       isAlone &&
       this.kind === 'member' &&
+      !(this.dir !== undefined && hasRescue(this.dir)) &&
       (this.#isMoved || directory?.isLost(state.standby?.member) === true)
     );
   }

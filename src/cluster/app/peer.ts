@@ -50,6 +50,10 @@ import { WorkerLink } from './worker-link.js';
 const FINAL_CODES: ReadonlySet<unknown> = new Set(['FOREIGN', 'VERSION']);
 /** How often a faulted process checks whether another process wants its lock. */
 const WANTED_EVERY_MS = 100;
+/** How long a closing standby waits for the lock of an active process that has disconnected, and may only be paused. */
+const ORPHAN_WAIT_MS = 1_000;
+/** How long a repair in `close()` may show no progress even with a shorter `closeTimeoutMs`. A sync shows none. */
+const REPAIR_STALL_MS_MIN = 5_000;
 
 /** The options of the store, and what a {@link Peer} needs beyond them. The callbacks must not throw. */
 export interface PeerDeps {
@@ -274,7 +278,7 @@ export class Peer {
     }
     const isNews = standby.decline(failure);
     this.#become({ name: 'standby', standby });
-    if (isNews) this.#event({ event: 'directoryFailed', ...failure });
+    if (isNews) this.#event({ event: 'directoryFailed', code: failure.code, message: failure.message });
   }
 
   /** Recreates deleted files and compares options. Returns false if the next round must retry, as after a lack of descriptors. */
@@ -338,21 +342,37 @@ export class Peer {
     // A standby keeps polling the lock during the drain: pending calls may get no leader unless it is promoted.
     const drained = this.worker.call('drain').then(() => this.worker.deferredReads.drain());
     await within(drained, limits.closeDrainMs, { clock: this.clock }).catch(() => {});
+    await this.#inheritFiles();
     const notPromoted = await this.#settleRole();
     await this.#replaceDamage();
     await this.#rescued;
-    const deadlineMs = this.clock.now() + this.#options.closeTimeoutMs;
+    const checkedAtMs = this.clock.now();
+    const deadlineMs = checkedAtMs + this.#options.closeTimeoutMs;
     const unsafe = this.isStandby ? notPromoted : await this.#leave();
     const { isLastCopy = false } = unsafe ?? {};
     // With backups, exiting with the last copy of the data loses nothing, unless the final upload fails.
     const isArchived = isLastCopy && this.#options.backup?.readOnly === false;
     if (unsafe !== undefined && !isArchived) this.#deps.onUnsafeClose(unsafe);
     await this.#flush(deadlineMs, isLastCopy);
+    if (this.isAlone && this.clock.now() - checkedAtMs > limits.logCheckMs) await this.#replaceDamage();
     if (this.#rescued) await this.#rescued;
     this.state.setPhase('closed');
     this.#refuse(error);
     await this.#stopThreads();
     this.shards.close();
+  }
+
+  /**
+   * If the active process of a store without peers has just died, gives this closing standby the time to be promoted. Only
+   * that reveals damaged files while memory still has the data (rule S11).
+   */
+  async #inheritFiles(): Promise<void> {
+    const { state, clock, directory } = this;
+    const deadlineMs = clock.now() + ORPHAN_WAIT_MS;
+    const isOrphaned = () =>
+      state.isIn('standby') && this.#hasOnlyCopy && !state.standby?.reachesActive(this.peers);
+    while (isOrphaned() && directory?.isLeftUnchecked && clock.now() < deadlineMs)
+      await delay(clock, POLL_MS);
   }
 
   /** Makes a closing standby end up `active` or `withdrawn`. Resolves to a warning if it was due for promotion, but failed. */
@@ -378,12 +398,9 @@ export class Peer {
    */
   async #replaceDamage(): Promise<void> {
     if (!this.directory?.isLocked || this.id === 0) return;
-    const [{ clock }, { closeTimeoutMs }, watch] = [this, this.#options, new ProgressWatch()];
-    for (
-      let isFirst = true, sinceMs = clock.now();
-      clock.now() - sinceMs <= closeTimeoutMs;
-      isFirst = false
-    ) {
+    const [{ clock }, watch] = [this, new ProgressWatch()];
+    const stallMs = Math.max(this.#options.closeTimeoutMs, REPAIR_STALL_MS_MIN);
+    for (let isFirst = true, sinceMs = clock.now(); clock.now() - sinceMs <= stallMs; isFirst = false) {
       const work = await this.threads.unlessHung(this.worker.call('replaceDamage', isFirst), 0);
       if (typeof work !== 'object' || work.length === 0) return;
       if (watch.advancing(work).length > 0) sinceMs = clock.now();
@@ -440,11 +457,14 @@ export class Peer {
     else this.#reportFault(fault);
   }
 
-  /** Whether this process has the only good copy of the data, and may write it down. `recover` cannot use one with `copies`. */
-  #needsRescue(fault: Fault): boolean {
+  /** Whether this process has the data, and no other member does. With `copies`, `recover` could not use a rescue file. */
+  get #hasOnlyCopy(): boolean {
     const { peerKind, copies } = this.#options;
-    const hasOnlyCopy = this.isAlone && this.shards.isReady && peerKind === 'member' && copies === undefined;
-    return isDamage(fault) && hasOnlyCopy && this.directory?.isInPlace === true;
+    return this.isAlone && this.shards.isReady && peerKind === 'member' && copies === undefined;
+  }
+
+  #needsRescue(fault: Fault): boolean {
+    return isDamage(fault) && this.#hasOnlyCopy && this.directory?.isInPlace === true;
   }
 
   /** Pending calls keep waiting meanwhile, because an unhandled rejection would end the process too. */

@@ -1,7 +1,6 @@
 /** Delays the fault of a store without peers until its memory is saved, because the fault ends the process (rule S11). */
 import { messageOf } from '../../base/kinds.js';
 import { delay, within } from '../../base/wait.js';
-import { withoutAdvice } from '../../disk/durable-file.js';
 import { rescueAdvice } from '../../disk/identity.js';
 import type { Clock } from '../clock.js';
 import type { Fault, RescueProgress } from '../protocol.js';
@@ -31,7 +30,7 @@ export async function rescue(fault: Fault, deps: RescueDeps): Promise<Fault> {
     failure === undefined
       ? rescueAdvice(dir)
       : `The data in memory could not be saved (${failure}), and no file was deleted. Restore the files or a backup, or run \`holdfast recover ${dir}\` to keep what is intact`;
-  return { ...fault, message: `${withoutAdvice(fault.message)}. ${advice}` };
+  return { ...fault, message: `${fault.description ?? fault.message}. ${advice}` };
 }
 
 /** Resolves to the reason if the rescue has failed or stalled. */

@@ -11,6 +11,7 @@ import { beyondRepair, isPresent, unlessCorrupt } from '../../disk/durable-file.
 import {
   type BootstrapRecord,
   checkLogEnd,
+  hasRescue,
   Identity,
   RESCUE_FILE,
   restoreIdentity,
@@ -19,13 +20,7 @@ import {
 import { LogFile, readWatermark } from '../../disk/log-file.js';
 import { readSalvage, type Salvaged, writeSalvage } from '../../disk/log-salvage.js';
 import { lostDirectory, moveLostFiles } from '../../disk/lost-files.js';
-import {
-  publishChunks,
-  type RescuedShard,
-  readRescue,
-  readRescued,
-  rescuePath,
-} from '../../disk/rescue-file.js';
+import { publishChunks, type RescuedShard, readRescue, readRescued } from '../../disk/rescue-file.js';
 import { SnapshotFiles, snapshotPath } from '../../disk/snapshot-files.js';
 import { native } from '../../native/addon.js';
 import type { LogPosition } from '../../native/addon-disk.js';
@@ -65,7 +60,7 @@ export interface RecoverOptions extends PeerCredentials {
    * later entries of the shard are dropped.
    */
   readonly before?: ReadonlyMap<number, number> | undefined;
-  /** Called before anything is modified. Rejects to veto recovering from these logs. */
+  /** Called before any log is modified. Rejects to veto recovering from these logs. */
   readonly check?: (bootstrap: BootstrapRecord, shards: readonly RecoveredShard[]) => Promise<void>;
 }
 
@@ -94,7 +89,7 @@ export interface RecoveredShard {
  * a vote, and each rejoins when it is started with an empty directory.
  *
  * @throws HoldfastError `HAS_QUORUM` if a majority is still available; `IO`, `CORRUPT` or `FOREIGN` if the directory
- * cannot be used. Nothing has been modified then, unless a write failed. An interrupted call must be run again.
+ * cannot be used. No log has been modified then, unless a write failed. An interrupted call must be run again.
  */
 export async function recoverCluster(options: RecoverOptions): Promise<readonly RecoveredShard[]> {
   const { dir, name } = options;
@@ -130,7 +125,7 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
     for (const end of shards)
       changeMembers(dir, end, bootstrap, { members, outgoing: [], ...(end.shard === 0 && tables) });
     identity.close(true);
-    if (isPresent(rescuePath(dir))) moveLostFiles(dir, [RESCUE_FILE], nowMs);
+    if (hasRescue(dir)) moveLostFiles(dir, [RESCUE_FILE], nowMs);
     return shards;
   } finally {
     lock.release();
@@ -205,7 +200,7 @@ async function readLog({ dir, shard, bootstrap, closedAt, lost, saved }: ReadLog
   const isBehind = log && saved && log.entries.lastIndex < saved.entryId.index;
   if (isWhole && saved && !isBehind) return { ...log, rescue: 'outdated' };
   const isExtracted = saved !== undefined && (await extract(dir, location.dir, saved));
-  let rescue: ReadLog['rescue'] = isPresent(rescuePath(dir)) ? 'unusable' : undefined;
+  let rescue: ReadLog['rescue'] = hasRescue(dir) ? 'unusable' : undefined;
   if (isWhole && !isExtracted) return { ...log, rescue };
   const refuse = (reason: string) => beyondRepair(`${location.dir} is damaged or incomplete, and ${reason}`);
   if (bootstrap.copies !== undefined)

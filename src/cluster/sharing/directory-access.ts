@@ -12,6 +12,7 @@ import { unlessCorrupt } from '../../disk/durable-file.js';
 import {
   checkSegmentNames,
   hasIdentity,
+  isClosedCleanly,
   readBootstrap,
   readIdentity,
   type StoredIdentity,
@@ -268,6 +269,11 @@ export class DirectoryAccess {
     this.#cancelUpkeep?.();
     this.#cancelUpkeep = undefined;
     this.presence.beginClose();
+  }
+
+  /** Whether no `close()` has checked the files, and no other standby stays that would check them in its promotion. */
+  get isLeftUnchecked(): boolean {
+    return !isClosedCleanly(this.#dir) && !this.presence.hasOpenOthers();
   }
 
   /** Whether the active process has left the transfer of its vote to the last process, and that is this one (W7). */

@@ -47,12 +47,15 @@ export class Standby {
   /** How long to wait before the next {@link tryLock}. */
   delayMs(peers: readonly PeerInfo[]): number {
     const nowMs = this.#clock.now();
-    const isConnected = peers.some((peer) => peer.isConnected && peer.id === this.member.id);
     // Only a failed attempt clears `#vacancy`, and `close()` may be waiting for that.
-    const isTaken = isConnected && !this.#vacancy.isHandedOver && !this.hasDeclined;
+    const isTaken = this.reachesActive(peers) && !this.#vacancy.isHandedOver && !this.hasDeclined;
     const calmMs = isTaken ? TRY_EVERY_MS.connected : TRY_EVERY_MS.unconnected;
     const everyMs = nowMs - this.#alertedAtMs < ALERT_MS ? TRY_EVERY_MS.alert : calmMs;
     return Math.max(everyMs, (this.#vacancy.declined?.retryAtMs ?? 0) - nowMs);
+  }
+
+  reachesActive(peers: readonly PeerInfo[]): boolean {
+    return peers.some((peer) => peer.isConnected && peer.id === this.member.id);
   }
 
   /** Why the last promotion has failed. */

@@ -37,6 +37,7 @@ import { StreamQueue } from './stream-queue.js';
 
 /** The backoff after a failed snapshot, for example on a full disk. */
 const RETRY_MS = 10_000;
+const CLOSING_RETRY_MS = 1_000;
 /** Jitter: a shard's snapshot threshold is randomly up to this fraction below the log budget. */
 const LIMIT_SPREAD = 0.25;
 /** By how much the logs may exceed their budget while an upload to the archive delays a snapshot. */
@@ -73,6 +74,7 @@ export class Snapshots {
   #failure = { reason: '', informed: new Set<MemberId>() };
   /** A failed transfer to this peer is retried several times a second, but not reported again before this time. */
   #quietUntilMs = 0;
+  #retryMs = RETRY_MS;
   #limitedAtMs = 0;
   readonly #usage: LogUsage;
   /** The applied index at which `LogUsage.dataBytes` was last updated, and when the next update may happen. */
@@ -168,12 +170,20 @@ export class Snapshots {
   hurry(): void {
     this.inspect();
     this.health.resetBackoff();
+    this.#retryMs = CLOSING_RETRY_MS;
     this.#retryAtMs = Math.min(this.#retryAtMs, this.#deps.clock.now());
   }
 
   /** Why the last snapshot has failed, until the next attempt is due. */
   get failure(): string | undefined {
     return this.#deps.clock.now() < this.#retryAtMs ? this.#failure.reason : undefined;
+  }
+
+  /** Like {@link failure}, but also while the next attempt begins. */
+  get lastFailure(): string | undefined {
+    return this.#deps.clock.now() < this.#retryAtMs + RETRY_MS
+      ? this.#failure.reason || undefined
+      : undefined;
   }
 
   /** A replica's lag counts towards the retained log, but must not throttle writes, even in another shard (rule C9). */
@@ -614,9 +624,12 @@ export class Snapshots {
       const message = `a snapshot of shard ${this.#deps.shard}: ${messageOf(error)}`;
       if (code === 'FAULTED') this.#deps.fault({ code, message });
       else {
-        this.#retryAtMs = this.#deps.clock.now() + RETRY_MS;
+        this.#retryAtMs = this.#deps.clock.now() + this.#retryMs;
         this.#failure = { reason: messageOf(error), informed: new Set() };
-        this.#deps.failed({ code: 'IO', message: `${message}; the next attempt is in ${RETRY_MS / 1000} s` });
+        this.#deps.failed({
+          code: 'IO',
+          message: `${message}; the next attempt is in ${this.#retryMs / 1000} s`,
+        });
       }
     });
   }

@@ -52,8 +52,8 @@ export function shardStatusOf(
 /** Returns why the next start may refuse the files of a shard, and why they could not be replaced (rule S9). */
 export function damageOf({ snapshots, upkeep }: OpenedShard): string | undefined {
   const damage = snapshots.health.suspicion?.reason ?? upkeep.damage;
-  return damage && snapshots.failure
-    ? `${damage}, and a new snapshot has failed (${snapshots.failure})`
+  return damage && snapshots.lastFailure
+    ? `${damage}, and a new snapshot has failed (${snapshots.lastFailure})`
     : damage;
 }
 

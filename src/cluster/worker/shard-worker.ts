@@ -479,7 +479,9 @@ export class ShardWorker {
     // Sample the inspections first. In the other order, one could find damage and finish between the two samples.
     const inspections =
       this.#diskWaits.own === 'hung' ? [] : shards.flatMap(({ upkeep }) => upkeep.work ?? []);
-    const pending = shards.filter((one) => damageOf(one) && one.snapshots.failure === undefined);
+    // Without other members, a failed snapshot is retried until `close()` gives up, because a shortage may pass.
+    const isAlone = this.#network.members?.members.length === 1;
+    const pending = shards.filter((one) => damageOf(one) && (isAlone || one.snapshots.failure === undefined));
     if (pending.length > 0) this.alarm.changed();
     return [...inspections, ...pending.map(({ snapshots }) => snapshots.progress)];
   }

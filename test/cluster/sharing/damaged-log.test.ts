@@ -2,7 +2,9 @@
 import { execSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type HoldfastError, type OpenOptions, open, type Store } from 'holdfast';
+import { checkRdb } from 'holdfast/rdb';
 import { describe, expect, test, vi } from 'vitest';
 import { readIdentity } from '../../../dist/disk/identity.js';
 import { readRescue } from '../../../dist/disk/rescue-file.js';
@@ -11,7 +13,7 @@ import { HARMS, segmentsIn } from '../../disk/harms.js';
 import { freePeers } from '../../support/cluster.js';
 import { variants } from '../../support/effort.js';
 import type { PeerProcess } from '../../support/processes.js';
-import { firstShard, SOON, Workers } from './workers.js';
+import { firstShard, SOON, threeMembers, Workers } from './workers.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 
@@ -95,13 +97,39 @@ test.each(variants(['always'], ['everysec']))(
   },
 );
 
-test('close() replaces a damaged identity', async () => {
+test.each([
+  ['identity', 'truncated'],
+  ['shard-0/watermark', 'truncated'],
+  ['shard-0/watermark', 'deleted'],
+] as const)('close() replaces %s if it is %s', async (name, how) => {
   await using workers = new Workers();
   const store = await open({ dir: workers.dir });
   await fill(store);
-  HARMS.truncated(join(workers.dir, 'identity'));
+  HARMS[how](join(workers.dir, name));
   await store.close();
   await expectKeys({ dir: workers.dir });
+});
+
+test('close() outlasts a shortage of descriptors, even with a tiny closeTimeoutMs', async () => {
+  await using workers = new Workers({ closeTimeoutMs: 1 });
+  const worker = await workers.start();
+  for (const key of KEYS) await worker.ask('call', 'SET', key, 'v');
+  await worker.ask('hoardDescriptors');
+  segmentsIn(workers.dir).forEach(HARMS.truncated);
+  await Promise.all([workers.end(worker, 'close'), sleep(500).then(() => worker.ask('freeDescriptors'))]);
+  await expectKeys({ dir: workers.dir });
+});
+
+test('peers that have all lost their segments restart without a repair', async () => {
+  await using cluster = await threeMembers();
+  const members = [cluster.a, cluster.b, cluster.c];
+  const first = await Promise.all(members.map((member) => member.start()));
+  await first[0]?.ask('call', 'SET', 'k', 'v');
+  members.flatMap(({ dir }) => segmentsIn(dir)).forEach(HARMS.deleted);
+  await Promise.all(first.map((peer) => peer.ask('close')));
+  for (const peer of await Promise.all(members.map((member) => member.start())))
+    expect(await peer.ask('call', 'GET', 'k')).toBe('v');
+  expect(members.flatMap(({ dir }) => readdirSync(dir)).join()).not.toMatch(/lost-|rescue/);
 });
 
 describe('a rescue file', () => {
@@ -125,6 +153,21 @@ describe('a rescue file', () => {
     await expectKeys({ dir });
   });
 
+  test('is saved by a standby that closes as the active process dies', async () => {
+    await using workers = new Workers();
+    const active = await workers.start();
+    const standby = await open({ dir: workers.dir });
+    await fill(standby);
+    active.signal('SIGSTOP');
+    deleteSegments(workers)();
+    const closed = new Promise((resolve) =>
+      standby.on('peer', ({ isConnected }) => isConnected || resolve(standby.close())),
+    );
+    await Promise.all([workers.end(active, 'kill'), closed]);
+    await recover(workers.dir);
+    await expectKeys({ dir: workers.dir });
+  });
+
   test('keeps the identity and the ownership of the archive', async () => {
     await using workers = new Workers();
     const { dir } = workers;
@@ -133,9 +176,8 @@ describe('a rescue file', () => {
     await crash(workers, () => [join(dir, 'identity'), ...segmentsIn(dir)].forEach(HARMS.truncated), options);
     await recover(dir);
     await expectKeys(options);
-    rmSync(dir, { recursive: true });
-    await using restored = await open({ ...options, on: { restore() {} } });
-    expect(await restored.dbsize()).toBe(KEYS.length + 1);
+    await run(['backups', 'export', options.backup.archive, `${dir}.rdb`]);
+    expect((await checkRdb(`${dir}.rdb`)).keys).toBe(KEYS.length + 1);
   });
 
   /** Leaves two paused standbys and no log. Only `later` has the last writes, which the files in `DIR-copy` have too. */

@@ -20,7 +20,8 @@ test.each([false, true])(
     const segment = join(workers.dir, 'shard-0', '0000000000000001.wal');
     if (isDamaged)
       writeFileSync(segment, readFileSync(segment).subarray(0, 50_000).fill('!', 49_000), { flag: 'r+' });
-    await workers.end(first, 'close');
+    // `close()` would repair the damage itself.
+    await workers.end(first, isDamaged ? 'kill' : 'close');
     await store.set('promoted', 'yes');
     const digest = await store.digest();
     const joined = await workers.start();

@@ -9,7 +9,7 @@
 use super::LogFile;
 use crate::disk::error::{Error, Result};
 use crate::disk::recovery::verify_segment;
-use crate::disk::segment::segment_path;
+use crate::disk::segment::{segment_bytes, segment_path};
 use crate::disk::{Device, OpenFile, Task};
 use crate::log::Damage;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,6 +18,8 @@ use std::io::{ErrorKind, Seek, SeekFrom};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
+
+const TRUNCATED: &str = "the log file is truncated";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Stamp {
@@ -119,7 +121,7 @@ impl LogFile {
         if let Ok(bytes) = { file }.seek(SeekFrom::End(0))
             && bytes < end.bytes
         {
-            let error = Error::corrupt(path, bytes, "the log file is truncated");
+            let error = Error::corrupt(path, bytes, TRUNCATED);
             self.tail.mark_damaged(end.sequence, error);
         }
     }
@@ -165,13 +167,25 @@ impl LogFile {
         }
         let (dir, file) = (self.location.dir.clone(), self.file.clone());
         let end = Some(self.tail.end).filter(|end| end.sequence == sequence);
+        let last_page = self
+            .tail
+            .pages
+            .0
+            .iter()
+            .rfind(|page| page.start.sequence == sequence);
+        let bytes_min = end.map(|end| end.bytes).or(last_page.map(|page| page.end));
         let task = Task::new(move |_| {
+            // These two checks need no file descriptor, so a shortage cannot hide their findings from `close()`.
             if end.is_some() && !file.is_in_place()? {
                 return Err(Error::corrupt(
                     &file.path,
                     0,
                     "the log file was deleted or replaced",
                 ));
+            }
+            let bytes = segment_bytes(&dir, sequence)?;
+            if Some(bytes) < bytes_min {
+                return Err(Error::corrupt(&segment_path(&dir, sequence), bytes, TRUNCATED));
             }
             verify_segment(&dir, sequence, end)
         });
