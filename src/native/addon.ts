@@ -486,6 +486,8 @@ export interface Native
   testTimeMs(id: number): number | null;
   /** Whether the kernel reports the wall clock as synchronized. */
   isWallSynchronized(): boolean;
+  /** Whether a seccomp filter may kill this process for a system call that hardened services forbid, such as `chown`. */
+  filterMayKill(): boolean;
   /**
    * Takes a snapshot of keyspaces at a single point in time. Returns `null` if a snapshot of any of them
    * exists. Throws `ERR` for a key that the RDB version cannot store.

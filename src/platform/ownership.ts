@@ -19,6 +19,7 @@ import { dirname, join } from 'node:path';
 import { attempt } from '../base/attempt.js';
 import { HoldfastError, ioError } from '../base/errors.js';
 import { codeOf } from '../base/kinds.js';
+import { native } from '../native/addon.js';
 import { userId } from './files.js';
 import { openPrivate, openPrivateSync } from './private-files.js';
 
@@ -51,12 +52,24 @@ export function isGranted({ uid, gid, mode }: Stats, writer: number): boolean {
 export async function shareWithGroup(path: string, gid: number): Promise<void> {
   const file = await openPrivate(path, 'r');
   try {
-    const { mode } = await file.stat();
-    await file.chown(-1, gid);
+    const { mode, gid: current } = await file.stat();
+    if (current !== gid) {
+      if (native.filterMayKill()) throw noChownError(gid);
+      await file.chown(-1, gid);
+    }
     await file.chmod((mode & 0o7700) | ((mode & 0o700) >> 3));
   } finally {
     await file.close();
   }
+}
+
+/** Skipping the call silently would leave files that the group's other users cannot read. */
+function noChownError(gid: number): HoldfastError {
+  const problem = `new files must belong to group ${gid}, but a system call filter may kill this process for chown`;
+  return new HoldfastError(
+    'IO',
+    `${problem}. Run chmod g+s on the directory and all its folders, so that files inherit that group`,
+  );
 }
 
 /** Returns the alternative to `chown`, which a restricted pod cannot run. Empty for root, which no group admits. */

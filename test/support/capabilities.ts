@@ -22,11 +22,18 @@ export const externalAddress = (): string | undefined =>
 
 const UNSHARE = 'unshare --user --map-root-user';
 
+/** A command prefix that applies `SystemCallFilter` as a systemd unit does. */
+export function underFilter(filter: string): string[] {
+  return ['env', 'INVOCATION_ID=1', 'python3', join(import.meta.dirname, 'syscall-filter.py'), filter];
+}
+
 /** A command line must succeed. For anything that a kernel or a sandbox can forbid, it performs the operation itself. */
 export const PROBES = {
   mounts: `${UNSHARE} --mount sh -c 'mount -t tmpfs tmpfs /tmp && nsenter --target=$$ --mount true'`,
   'network namespaces': `${UNSHARE} --net --mount sh -c 'mount -t tmpfs tmpfs /run && ip netns add a && ip link add type veth && nft add table ip a'`,
   'pid namespaces': `${UNSHARE} --pid --fork true`,
+  'time namespaces': `${UNSHARE} --time --fork true`,
+  seccomp: `'${underFilter('@system-service').join("' '")}' true`,
   root: 'unshare --pid --fork --mount-proc setpriv --reuid=4321 true',
   'file permissions': [...UNPRIVILEGED, 'true'].join(' '),
   Linux: () => process.platform === 'linux' && existsSync('/proc/net/tcp'),

@@ -283,6 +283,12 @@ pub fn is_wall_synchronized() -> bool {
     clock::is_wall_synchronized()
 }
 
+/// See [`crate::platform::filter_may_kill`].
+#[napi(catch_unwind)]
+pub fn filter_may_kill() -> bool {
+    crate::platform::filter_may_kill()
+}
+
 /// Adds a function to the exports. `_body` must be a function name, not a closure with variables.
 fn add<const N: usize, F>(env: napi_env, exports: napi_value, name: &CStr, _body: F) -> Result<(), Failure>
 where

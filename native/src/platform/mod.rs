@@ -22,6 +22,6 @@ pub use system::files::{
 };
 pub use system::private::{copy_permissions, create_private, make_private};
 pub use system::process::{
-    FORK_COPIES_PAGE_TABLES, exclude_from_fork, lower_priority, map, stay_loaded, unmap,
+    FORK_COPIES_PAGE_TABLES, exclude_from_fork, filter_may_kill, lower_priority, map, stay_loaded, unmap,
 };
 pub use system::waker::{ReadEnd, Waker, into_descriptor};

@@ -20,7 +20,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { names } from '../../../dist/cluster/archive/layout.js';
 import { grantIdOf } from '../../../dist/cluster/archive/one-writer.js';
 import { openStorage } from '../../../dist/cluster/archive/storage/index.js';
-import { has } from '../../support/capabilities.js';
+import { has, underFilter } from '../../support/capabilities.js';
 import { copyAddon } from '../../support/cargo.js';
 import { temporaryDirectory } from '../../support/cluster.js';
 import { PeerProcess } from '../../support/processes.js';
@@ -58,8 +58,8 @@ describe.runIf(has('root'))('another user (needs root)', () => {
   }, 60_000);
   afterAll(() => release.remove());
 
-  async function openAs(uid: number, options: OpenOptions): Promise<PeerProcess> {
-    const prefix = ['setpriv', `--reuid=${uid}`, `--regid=${uid}`, `--groups=${GROUP}`];
+  async function openAs(uid: number, options: OpenOptions, unit: string[] = []): Promise<PeerProcess> {
+    const prefix = [...unit, 'setpriv', `--reuid=${uid}`, `--regid=${uid}`, `--groups=${GROUP}`];
     const peer = new PeerProcess('/tmp', prefix, release.path);
     onTestFinished(() => peer.kill());
     await peer.ask('open', options);
@@ -181,6 +181,28 @@ describe.runIf(has('root'))('another user (needs root)', () => {
       if (round === 0) grant(archive);
     }
   });
+
+  test.runIf(has('seccomp'))(
+    'a unit that forbids chown shares an archive whose folders pass on their group',
+    async () => {
+      const archive = directoryOf(0, 0o770);
+      const options = { backup: { archive } };
+      await (await openAs(SERVICE, options)).ask('close');
+      grant(archive);
+      // On a busy machine, the timeout can come before the first write to the archive.
+      let openTimeoutMs = 500;
+      await vi.waitFor(() => {
+        openTimeoutMs *= 2;
+        const opening = openAs(COLLEAGUE, { ...options, openTimeoutMs }, underFilter('~@chown'));
+        return expect(opening).rejects.toThrow('chmod g+s');
+      }, SOON);
+      execFileSync('find', [archive, '-type', 'd', '-exec', 'chmod', 'g+s', '{}', '+']);
+      const hardened = await openAs(COLLEAGUE, options, underFilter('~@chown'));
+      await hardened.ask('call', 'SET', 'k', 'v');
+      await hardened.ask('close');
+      expect(await (await openAs(SERVICE, options)).ask('call', 'GET', 'k')).toBe('v');
+    },
+  );
 
   test('denied access to an archived object brings no advice to give up data', async () => {
     const [dir, archive] = [directoryOf(SERVICE), directoryOf(SERVICE)];

@@ -57,9 +57,12 @@ pub fn wall_time() -> (i64, i64) {
     (time.tv_sec, time.tv_nsec)
 }
 
-/// Whether the kernel reports the wall clock as synchronized.
+/// Whether the kernel reports the wall clock as synchronized. False if it is not safe to ask.
 #[cfg(target_os = "linux")]
 pub fn is_wall_synchronized() -> bool {
+    if super::process::filter_may_kill() {
+        return false;
+    }
     // SAFETY: zeroes are a valid `timex`. They request the state without a change.
     let mut state: libc::timex = unsafe { std::mem::zeroed() };
     // The C library's function can use `clock_adjtime`, which some containers forbid.

@@ -21,11 +21,18 @@ pub fn make_private(_: &Path) -> io::Result<()> {
 
 /// Copies owner and mode. Ignores errors: only root may change the owner, and some file systems have none.
 pub fn copy_permissions(_: &Path, old: &Metadata, new: &Path) {
+    let set_owner = |user, group| {
+        if !super::process::filter_may_kill() {
+            drop(chown(new, user, group));
+        }
+    };
     // In this order, no additional user can read the file. The mode must be set before the owner changes.
-    drop(chown(new, None, Some(old.gid())));
-    drop(fs::set_permissions(
-        new,
-        Permissions::from_mode(old.mode() & 0o777),
-    ));
-    drop(chown(new, Some(old.uid()), None));
+    set_owner(None, Some(old.gid()));
+    let mut mode = old.mode() & 0o777;
+    if fs::metadata(new).is_ok_and(|new| new.gid() != old.gid()) {
+        // The access was granted to another group, so this group gets only what everybody has.
+        mode &= 0o707 | (mode << 3);
+    }
+    drop(fs::set_permissions(new, Permissions::from_mode(mode)));
+    set_owner(Some(old.uid()), None);
 }

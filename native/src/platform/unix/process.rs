@@ -42,12 +42,37 @@ pub unsafe fn exclude_from_fork(start: *mut c_void, bytes: usize) {
     }
 }
 
+/// Whether a seccomp filter may kill this process for a call outside of systemd's `@system-service`, or in its
+/// `@privileged` or `@resources`. Ours are `adjtimex`, `setpriority` and `chown`, and each of them must check this first.
+///
+/// A process cannot read its filter, so every filter counts, except for that of a container engine, which returns errors.
+#[cfg(target_os = "linux")]
+pub fn filter_may_kill() -> bool {
+    /// The kernel's `PROC_PID_INIT_INO`.
+    const HOST_NAMESPACE: &str = "pid:[4026531836]";
+    static IS_PLAIN_CONTAINER: std::sync::LazyLock<bool> = std::sync::LazyLock::new(|| {
+        // A systemd unit can have a pid namespace too, in LXC or with `PrivatePIDs`. The variable alone would not do,
+        // because a launcher in the unit can replace the environment.
+        std::fs::read_link("/proc/self/ns/pid").is_ok_and(|name| name.as_os_str() != HOST_NAMESPACE)
+            && std::env::var_os("INVOCATION_ID").is_none()
+    });
+    // SAFETY: this request has no arguments, and changes nothing.
+    let mode = unsafe { libc::prctl(libc::PR_GET_SECCOMP) };
+    mode > 0 && !*IS_PLAIN_CONTAINER
+}
+
+/// Returns false, because only Linux has seccomp.
+#[cfg(not(target_os = "linux"))]
+pub fn filter_may_kill() -> bool {
+    false
+}
+
 /// Lowers the priority of the calling thread on Linux. On macOS, the same call would affect the whole process.
 pub fn lower_priority() {
     /// With this value, a thread gets a tenth of the time of others if there are not enough processors. A higher
     /// value could suspend it for long while it holds a lock.
     const NICE: libc::c_int = 10;
-    if cfg!(target_os = "linux") {
+    if cfg!(target_os = "linux") && !filter_may_kill() {
         // SAFETY: this only changes the priority of a thread. 0 means the calling thread.
         unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, NICE) };
     }

@@ -33,6 +33,11 @@ pub unsafe fn unmap(pointer: *mut u8, _bytes: usize) {
 /// The function is only unsafe on Unix.
 pub unsafe fn exclude_from_fork(_start: *mut c_void, _bytes: usize) {}
 
+/// Returns false, because only Linux has seccomp.
+pub fn filter_may_kill() -> bool {
+    false
+}
+
 /// Does nothing. Windows runs a thread with a lower priority only if a processor is idle, or after it has waited for
 /// seconds. Commands would wait as long for a lock that this thread holds.
 pub fn lower_priority() {}
