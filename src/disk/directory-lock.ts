@@ -11,7 +11,7 @@ import { isLockTaken, lockUnlessTaken } from '../native/file-lock.js';
 import { OPEN_OR_CREATE } from '../platform/files.js';
 import { accessError } from '../platform/ownership.js';
 import { openPrivateSync, readPrivateSync } from '../platform/private-files.js';
-import { pidNamespace } from '../platform/system.js';
+import { pidNamespace, processStart } from '../platform/system.js';
 import {
   enterDataDirectory,
   fileError,
@@ -277,13 +277,11 @@ function writeNote(fd: number, note: string): void {
 }
 
 /**
- * Returns the name of this process. Two containers can have the same pid and host name. So on Linux, a second line contains
- * the namespace of the pid.
+ * Returns the name of this process. The second line makes it unique: two containers can have the same pid and host name, and
+ * after a reboot, a worker often gets the pid of the process whose note is still in the lock file.
  */
 export function ownNote(pid = process.pid): string {
-  const owner = `process ${pid} on ${hostname()}\n`;
-  const namespace = pidNamespace();
-  return namespace === undefined ? owner : `${owner}${namespace}\n`;
+  return `process ${pid} on ${hostname()}\nstarted ${processStart()} ${pidNamespace() ?? ''}\n`;
 }
 
 function readNote(path: string): string {
@@ -295,12 +293,15 @@ function readNote(path: string): string {
   }
 }
 
+/** Another thread of this process has the directory open. */
+export class OtherThreadError extends HoldfastError {}
+
 /** Returns the error for a second store of this process in `dir`. */
 export function openedTwice(dir: string, isSameThread: boolean): HoldfastError {
   const advice = isSameThread
     ? "this process; close that store first, or, if a development server loads the module again, use openShared('app', options) instead of open()"
     : 'another thread of this process; open that store with resp: { path }, and use open({ connect: path }) in other threads, such as sandboxed BullMQ processors: see "Sandboxed processors" in docs/guides/light-clients.md';
-  return new HoldfastError('IO', `${dir} is in use by ${advice}`);
+  return new (isSameThread ? HoldfastError : OtherThreadError)('IO', `${dir} is in use by ${advice}`);
 }
 
 function noLocks(path: string, errno: number): HoldfastError {

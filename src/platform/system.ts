@@ -6,6 +6,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { readFileSync, readlinkSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { attempt } from '../base/attempt.js';
+import { performance } from '../base/timers.js';
 
 export const isLinux = process.platform === 'linux';
 export const isMacOs = process.platform === 'darwin';
@@ -29,7 +30,7 @@ export const NAME_FILES = isWindows
  * Returns the result of `read`, or undefined if it fails or this is not Linux. On Windows, `/proc` would name an ordinary
  * folder, which any user can create.
  */
-function onLinux(read: () => string): string | undefined {
+function onLinux<T>(read: () => T): T | undefined {
   return isLinux ? attempt(read) : undefined;
 }
 
@@ -38,8 +39,12 @@ function onLinux(read: () => string): string | undefined {
  * an id, each call returns a new one, as if the system had restarted.
  */
 export function readBootId(): string {
+  return kernelBootId() ?? randomBytes(16).toString('hex');
+}
+
+function kernelBootId(): string | undefined {
   const id = onLinux(() => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8'));
-  return id?.replaceAll(/[^0-9a-f]/g, '') ?? randomBytes(16).toString('hex');
+  return id?.replaceAll(/[^0-9a-f]/g, '');
 }
 
 /**
@@ -60,9 +65,23 @@ export function pidNamespace(): string | undefined {
   return onLinux(() => readlinkSync('/proc/self/ns/pid'));
 }
 
+/** Returns the fields of the main thread's `stat` file. Field n of proc(5) has the index n - 2. */
+function mainThreadColumns(): string[] | undefined {
+  const stat = onLinux(() => readFileSync(`/proc/self/task/${process.pid}/stat`, 'latin1'));
+  return stat?.slice(stat.lastIndexOf(')')).split(' ');
+}
+
+/**
+ * Tells this process from earlier ones with the same pid, and is equal in all its threads. The kernel's start time is preferred,
+ * because in Bun each thread has its own `timeOrigin`.
+ */
+export function processStart(): string {
+  const [boot, ticks] = [kernelBootId(), mainThreadColumns()?.[20]];
+  return boot && ticks ? `${boot}/${ticks}` : String(performance.timeOrigin);
+}
+
 /** Returns the CPU time of the main thread. Only Linux reports it. */
 export function mainThreadSeconds(): { readonly system: number; readonly user: number } | undefined {
-  const stat = onLinux(() => readFileSync(`/proc/self/task/${process.pid}/stat`, 'latin1'));
-  const columns = stat?.slice(stat.lastIndexOf(')')).split(' ');
+  const columns = mainThreadColumns();
   return columns && { system: Number(columns[13]) / 100, user: Number(columns[12]) / 100 };
 }

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
@@ -31,6 +31,35 @@ describe('the directory lock', { timeout: 20_000 }, () => {
       .then(({ openShared }) => openShared('app', { dir: ${JSON.stringify(dir)} }))`;
     const [error] = await once(new Worker(code, { eval: true }), 'error').finally(() => lock.release());
     expect(error.message).toMatch(/is in use by another thread of this process; (?!.*openShared).* connect/);
+  });
+
+  it('lets a thread wait for another thread that is about to release the lock', async () => {
+    const dir = emptyDirectory();
+    const lock = DirectoryLock.acquire(dir);
+    // The lock is released only after the thread has found it taken.
+    const code = `const load = (path) => import(new URL(path, '${new URL('../../dist/', import.meta.url)}'));
+      Promise.all([load('index.js'), load('disk/directory-lock.js')]).then(async ([{ open }, { DirectoryLock }]) => {
+        const { otherProcess } = DirectoryLock.prototype;
+        DirectoryLock.prototype.otherProcess = function () {
+          try { return otherProcess.call(this); } finally { require('node:worker_threads').parentPort.postMessage('taken'); }
+        };
+        await (await open({ dir: ${JSON.stringify(dir)} })).close();
+      })`;
+    const thread = new Worker(code, { eval: true }).once('message', () => lock.release());
+    expect(await once(thread, 'exit')).toEqual([0]);
+    expect(lock.isHeld).toBe(false);
+  });
+
+  it('does not mistake a dead process with the same pid for this one', async () => {
+    const dir = emptyDirectory();
+    const { child } = await lockElsewhere(dir);
+    await kill(child);
+    const leftNote = readFileSync(join(dir, 'lock'), 'utf8').replace(`${child.pid}`, `${process.pid}`);
+    // A sibling has the lock, but has not replaced the note yet.
+    const sibling = DirectoryLock.acquire(dir);
+    writeFileSync(join(dir, 'lock'), leftNote);
+    expect(() => DirectoryLock.acquire(dir)).toThrow(refused(dir, `process ${process.pid} on ${hostname()}`));
+    sibling.release();
   });
 
   it('is released when its process exits', async () => {

@@ -7,7 +7,7 @@ import { stat } from 'node:fs/promises';
 import { attempt } from '../../base/attempt.js';
 import { HoldfastError } from '../../base/errors.js';
 import { delay } from '../../base/wait.js';
-import { DirectoryLock, type Lock } from '../../disk/directory-lock.js';
+import { DirectoryLock, type Lock, OtherThreadError } from '../../disk/directory-lock.js';
 import { unlessCorrupt } from '../../disk/durable-file.js';
 import {
   checkSegmentNames,
@@ -36,6 +36,8 @@ export const POLL_MS = 20;
 const UPKEEP_EVERY_MS = 500;
 /** After a promotion, how long a process that waits to replace this member may need to reconnect. */
 const RECONNECT_MS = 3_000;
+/** How long `open()` waits for another thread's store. Nitro's development server starts a thread while the old one closes. */
+const OTHER_THREAD_MS = 3_000;
 
 /** The locks, and the file operations that take real time. */
 export interface DirectoryPlatform {
@@ -62,6 +64,7 @@ export class DirectoryAccess {
   readonly #settings: CheckedOptions;
   readonly #platform: DirectoryPlatform;
   #lock: Lock | undefined;
+  #otherThreadSeenAtMs: number | undefined;
   /** Set from {@link opened} until {@link beginClose}. */
   #cancelUpkeep: (() => void) | undefined;
 
@@ -97,6 +100,18 @@ export class DirectoryAccess {
    * @throws HoldfastError `IO` if this process already has the directory open. `FOREIGN` if the options contradict it.
    */
   findActive(activeWait: ActiveWait): StoredIdentity | string {
+    try {
+      return this.#findActive(activeWait);
+    } catch (error) {
+      if (!(error instanceof OtherThreadError)) throw error;
+      const nowMs = this.#platform.clock.now();
+      this.#otherThreadSeenAtMs ??= nowMs;
+      if (nowMs - this.#otherThreadSeenAtMs >= OTHER_THREAD_MS) throw error;
+      return error.message;
+    }
+  }
+
+  #findActive(activeWait: ActiveWait): StoredIdentity | string {
     const inUse = this.#inUse();
     const identity = this.readIdentity();
     const wait = activeWait.read(identity === undefined ? this.#lock?.message('wait') : undefined);
