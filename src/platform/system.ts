@@ -3,7 +3,7 @@
  * folder from asking for the platform.
  */
 import { createHash, randomBytes } from 'node:crypto';
-import { readFileSync, readlinkSync, statSync } from 'node:fs';
+import { readFileSync, readlinkSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { attempt } from '../base/attempt.js';
 import { performance } from '../base/timers.js';
@@ -58,6 +58,13 @@ export function directoryId(dir: string): string | undefined {
   } catch {
     return undefined;
   }
+}
+
+const OVERLAYFS_SUPER_MAGIC = 0x794c7630;
+
+/** Whether `path` is on an overlay mount, as the files of a container are unless they are on a volume. */
+export function isOnOverlay(path: string): boolean {
+  return onLinux(() => statfsSync(path).type) === OVERLAYFS_SUPER_MAGIC;
 }
 
 /** Returns the name of the namespace in which `process.pid` is unique. Only Linux has several. */

@@ -27,12 +27,20 @@ export function underFilter(filter: string): string[] {
   return ['env', 'INVOCATION_ID=1', 'python3', join(import.meta.dirname, 'syscall-filter.py'), filter];
 }
 
+/** Returns a command line that runs `script` in `folder/root`, an overlay mount that only the script can see. */
+export function onOverlay(folder: string, script: string): string {
+  const layers = `mount -t tmpfs tmpfs ${folder} && cd ${folder} && mkdir lower upper work root`;
+  const mount = 'mount -t overlay -o lowerdir=lower,upperdir=upper,workdir=work overlay root';
+  return `${UNSHARE} --mount sh -c '${layers} && ${mount} && cd root && ${script}'`;
+}
+
 /** A command line must succeed. For anything that a kernel or a sandbox can forbid, it performs the operation itself. */
 export const PROBES = {
   mounts: `${UNSHARE} --mount sh -c 'mount -t tmpfs tmpfs /tmp && nsenter --target=$$ --mount true'`,
   'network namespaces': `${UNSHARE} --net --mount sh -c 'mount -t tmpfs tmpfs /run && ip netns add a && ip link add type veth && nft add table ip a'`,
   'pid namespaces': `${UNSHARE} --pid --fork true`,
   'time namespaces': `${UNSHARE} --time --fork true`,
+  'overlay mounts': onOverlay('/tmp', 'true'),
   seccomp: `'${underFilter('@system-service').join("' '")}' true`,
   root: 'unshare --pid --fork --mount-proc setpriv --reuid=4321 true',
   'file permissions': [...UNPRIVILEGED, 'true'].join(' '),

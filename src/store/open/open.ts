@@ -18,6 +18,7 @@ import type { StoreEvents } from '../../status/events.js';
 import { Health } from '../../status/health.js';
 import { StoreEmitter } from '../monitoring/emitter.js';
 import { Store } from '../store.js';
+import { warnOfContainerStorage } from './container-storage.js';
 import { OpenPromise } from './open-promise.js';
 import { warnOfPrivateStore } from './private-store.js';
 import { warnOfRelativePaths } from './relative-paths.js';
@@ -129,5 +130,6 @@ async function openChecked(checked: CheckedOptions, attempt: Attempt, isShared: 
     if (next === undefined) throw error;
     return openChecked(checked, next, isShared);
   }
+  if (engine.cluster?.hasLock) warnOfContainerStorage(checked);
   return store;
 }

@@ -82,6 +82,12 @@ test.each(['redis.cjs', 'compose.yaml'])('the diff of %s applies to the example'
   expect(diffs.get(name)?.before).toBe(readFileSync(join(EXAMPLE, name), 'utf8'));
 });
 
+test("a service's own volumes and environment, which replace those of x-app, cannot hide the store", () => {
+  const { services } = parse(`${diffs.get('compose.yaml')?.after}`, { merge: false });
+  expect(services).toMatchObject({ web: { volumes: ['store:/data'] }, worker: { volumes: ['store:/data'] } });
+  expect(filesOf(PAGE).get('Dockerfile')).toContain('ENV DATA_DIR=/data/');
+});
+
 test.runIf(canRun)(
   'sessions, a cache and jobs survive the move from Redis, a kill, a deploy, a restore and the way back (needs root)',
   { timeout: 600_000 },

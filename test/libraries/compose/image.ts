@@ -14,6 +14,8 @@ export interface Image {
   readonly root: string;
   readonly workdir: string;
   readonly user: string;
+  /** Each as `NAME=value`. */
+  readonly variables: readonly string[];
 }
 
 /** Creates an image with only users and empty directories. The layers on top of it become siblings of `root`. */
@@ -26,7 +28,7 @@ export async function baseImage(root: string): Promise<Image> {
     ln -s usr/bin usr/lib usr/lib64 .
     printf 'root:x:0:0::/root:\\nnode:x:${NODE_USER}:${NODE_USER}::/tmp:\\n' > etc/passwd
     printf 'root:x:0:\\nnode:x:${NODE_USER}:\\n' > etc/group`);
-  return { root, workdir: '/', user: 'root' };
+  return { root, workdir: '/', user: 'root', variables: [] };
 }
 
 /** Returns a command that runs its arguments as process 1 in `image`. `mounts` maps paths there to paths on the host. */
@@ -80,6 +82,7 @@ export async function build(base: Image, context: string, dockerfile: string): P
     if (instruction === 'WORKDIR')
       image = await addLayer({ ...image, workdir: argument }, line, ({ root }) => `mkdir ${root}${argument}`);
     else if (instruction === 'USER') image = { ...image, user: argument };
+    else if (instruction === 'ENV') image = { ...image, variables: [...image.variables, argument] };
     else if (instruction === 'COPY') image = await copy(image, context, argument.replace(/ \.\/?$/, ''));
     else if (instruction === 'RUN') image = await run(image, argument);
     else if (instruction !== 'FROM') throw new Error(`the tests do not know ${line}`);

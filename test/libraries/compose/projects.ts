@@ -142,7 +142,7 @@ export class NamespaceProject extends Guide {
     const variables = Object.entries({ npm_config_update_notifier: false, ...environment }).map((pair) =>
       pair.join('='),
     );
-    return `${this.#onNetwork(host)} env -i ${variables.join(' ')} ${enter({ ...image, root }, volumes)} ${init ? 'tini --' : ''}`;
+    return `${this.#onNetwork(host)} env -i ${[...image.variables, ...variables].join(' ')} ${enter({ ...image, root }, volumes)} ${init ? 'tini --' : ''}`;
   }
 
   async #imageOf(name: string): Promise<Image> {
