@@ -26,6 +26,8 @@ export class Attempt {
    * already sent. The executor sets this function.
    */
   withdraw: () => void = () => {};
+  /** Set once the caller no longer waits for the reply to a read. */
+  isIgnored = false;
 }
 
 /** A command to run. */
@@ -163,8 +165,12 @@ export interface EncodedExecutor {
   };
   /** Set under partial replication. The keyspace of a shard in this process is then empty unless the process holds it. */
   readonly leaderReads?: LeaderReads | undefined;
-  /** With a log: the option `timeoutMs`. */
-  readonly timeoutMs?: number;
+  /** With a log: the option `timeoutMs`, unless {@link isPatient} is set. */
+  readonly timeoutMs?: number | undefined;
+  /** Whether requests wait out an outage instead of timing out (rule X8). */
+  readonly isPatient?: boolean;
+  /** With a log: returns the executor for one patient connection. `hasGone` returns whether that connection is closed. */
+  patient?(hasGone: () => boolean): EncodedExecutor;
   /** Runs a command. Returns the reply without a promise if it is available at once. */
   execute(request: Request, encoding: ReplyEncoding, strategy: ReadStrategy): Encoded | Promise<Encoded>;
   /** With a log: sends requests, and resolves to their replies. Returns `undefined` if the shard refuses requests. */

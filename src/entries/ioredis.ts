@@ -34,7 +34,8 @@ export interface StoreConnectionOptions {
  * @param store - A store, or the promise from `open()`, so that a module can export its client at import time. Commands
  * wait until the store is open. If `open()` fails, the client emits an error with that `cause`, rejects its commands
  * with it, and ends. Unless the application handles the promise itself, the failure is also an uncaught exception.
- * @param options - Options of ioredis, such as `keyPrefix`. `host`, `port` and `path` are ignored.
+ * @param options - Options of ioredis, such as `keyPrefix`. `host`, `port` and `path` are ignored. With
+ * `maxRetriesPerRequest: null`, commands wait out an outage, as with {@link redisOptions}.
  * @throws TypeError if `store` is neither a store nor a promise, or if `options` is not an object, for example a URL.
  * @throws HoldfastError `NEEDS_PACKAGE` if the installed ioredis is older than version 5.
  * @example
@@ -52,7 +53,7 @@ export function createRedis(
   // Not checked at the import, because `redisOptions` serves libraries that have their own copy of ioredis.
   checkPackageVersion('ioredis', 'createRedis');
   const target = new ClientTarget(store);
-  return yieldAfterEnd(new Client({ ...optionsFor(target), ...options }), target);
+  return yieldAfterEnd(new Client({ ...optionsFor(target, false), ...options }), target);
 }
 
 /**
@@ -79,6 +80,9 @@ function yieldAfterEnd(client: Redis, target: ClientTarget): Redis {
  * `new Queue('mail', { connection: redisOptions(store) })`. The clients connect and disconnect like those from
  * {@link createRedis}, and `store` can also be the promise from `open()`.
  *
+ * During an outage, commands wait instead of failing after `timeoutMs`, unless the store has `failFast` or is a light
+ * client. So do BullMQ's `queue.add()` and `worker.close()`. `store.close()` ends the wait.
+ *
  * @throws TypeError if `store` is neither a store nor a promise.
  * @example
  * const connection = redisOptions(store); // for BullMQ: new Queue('mail', { connection })
@@ -86,13 +90,17 @@ function yieldAfterEnd(client: Redis, target: ClientTarget): Redis {
 export function redisOptions(store: Store | PromiseLike<Store>): StoreConnectionOptions;
 export function redisOptions(store: Store | PromiseLike<Store>, surplus?: unknown): StoreConnectionOptions {
   refuseSurplus(surplus, 'redisOptions', '{ ...redisOptions(store), db: 2 }');
-  return optionsFor(new ClientTarget(store));
+  return optionsFor(new ClientTarget(store), true);
 }
 
-function optionsFor(target: ClientTarget): StoreConnectionOptions {
+/**
+ * `maxRetriesPerRequest: null` is how an ioredis client asks to wait out an outage. BullMQ sets it only on its blocking
+ * connection, but would record a timeout on the other one as the job's failure. So libraries are always patient.
+ */
+function optionsFor(target: ClientTarget, isForLibrary: boolean): StoreConnectionOptions {
   class Connector extends StoreConnector {
     constructor(options: RedisOptions) {
-      super(target, options);
+      super(target, options, isForLibrary || options.maxRetriesPerRequest === null);
     }
   }
   return {
@@ -105,6 +113,7 @@ function optionsFor(target: ClientTarget): StoreConnectionOptions {
 class StoreConnector {
   readonly #target: ClientTarget;
   readonly #options: RedisOptions;
+  readonly #isPatient: boolean;
   #stream: Duplex | undefined;
   #isWanted = false;
   /** `open()` can take minutes, so `disconnect()` also ends the wait for it. */
@@ -112,9 +121,10 @@ class StoreConnector {
   /** ioredis emits this error if `connect` returns a destroyed stream. */
   firstError: unknown;
 
-  constructor(target: ClientTarget, options: RedisOptions) {
+  constructor(target: ClientTarget, options: RedisOptions, isPatient: boolean) {
     this.#target = target;
     this.#options = options;
+    this.#isPatient = isPatient;
   }
 
   /** Accepts every role, because each peer accepts writes. */
@@ -131,7 +141,10 @@ class StoreConnector {
       await this.#openWait.wait();
       if (!this.#isWanted) return new Socket().destroy();
     }
-    this.#stream = await this.#target.connect().catch(this.#failedStream).finally(this.#deferErrors);
+    this.#stream = await this.#target
+      .connect({ isPatient: this.#isPatient })
+      .catch(this.#failedStream)
+      .finally(this.#deferErrors);
     this.#stream.once('close', this.#deferErrors);
     if (!this.#isWanted) this.#stream.destroy();
     return this.#stream;

@@ -102,8 +102,10 @@ export interface NativeShardLog extends NativeLog {
   setReadLease(until: number, bound: number | undefined): void;
   /** Lets the requests leave that have waited because of the condition `reportsRequests`. */
   releaseRequests(): void;
-  /** Abandons the requests with a deadline up to `until`, with `TIMEOUT` or else `NO_QUORUM`. */
+  /** Abandons the requests with a deadline up to `until`, with `TIMEOUT` or else `NO_QUORUM`. Spares patient ones. */
   expire(until: number, hasQuorum: boolean): void;
+  /** X8: abandons the patient requests that `expire` has spared, with `TIMEOUT`. */
+  expirePatient(): void;
   /** Abandons those of the caller's requests that were never sent. */
   withdraw(caller: number, ids: readonly number[]): void;
   takeAbandoned(): NativeAbandoned[];
@@ -180,6 +182,7 @@ export interface NativeLogCaller {
     bytes: Uint8Array,
     length: number,
     continues: boolean,
+    isPatient: boolean,
   ): void;
   /** F8: requests the outcome `reply` when reads from before the time `at` may run, or else `gone`. */
   waitAsLeaseholder(shard: number, id: number, at: number): void;

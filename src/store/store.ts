@@ -451,11 +451,11 @@ export class Store extends ServerCommands implements AsyncDisposable {
     this.#faults.opened(isShared);
   }
 
-  /** @internal Opens a connection for a Redis client of this thread. For `wantsGoodbye`, see `RemoteData.dial`. */
-  async connectClient(wantsGoodbye = false): Promise<Duplex> {
+  /** @internal Opens a connection for a Redis client of this thread. For `wantsGoodbye`, see `RemoteData.dial`; for `isPatient`, rule X8. */
+  async connectClient(wantsGoodbye = false, isPatient = false): Promise<Duplex> {
     if (!this.#resp.acceptsConnections) throw storeClosed();
     this.#faults.check();
-    return this.#engine.remote?.dial(wantsGoodbye) ?? trackConnect(this.#resp.connect());
+    return this.#engine.remote?.dial(wantsGoodbye) ?? trackConnect(this.#resp.connect(isPatient));
   }
 
   /** @internal Returns the connections that {@link close} drains, and how long their commands may wait for a peer. */

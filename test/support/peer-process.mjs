@@ -85,6 +85,10 @@ const answers = {
     await transaction.exec();
   },
   setLong: (key, bytes) => store.set(key, Buffer.alloc(bytes, 'x')),
+  async callPatiently(...argv) {
+    const { createRedis } = await import('holdfast/ioredis');
+    return createRedis(store, { maxRetriesPerRequest: null }).call(...argv);
+  },
   respPort: () => store.respAddress.port,
   status: () => store.status(),
   leaseReads: async () =>

@@ -258,6 +258,7 @@ impl Driver {
                 first_id: 2 * number,
                 count: 2,
                 requests: sized(&request(choice)).repeat(2),
+                is_patient: number.is_multiple_of(3),
             })]),
             Step::Wait(root) => self.now += f64::from(u32::from(root).pow(3)) / 10.0,
             Step::NextTerm { leads } => self.next_term(leads)?,

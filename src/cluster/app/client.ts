@@ -82,7 +82,7 @@ export interface Channel {
   readonly caller: CallerId;
   readonly post: Post;
   /** Copies a chunk of writes to the worker. `continues` is true for every part of a large request but the last. */
-  submit(shard: ShardId, firstId: number, chunk: RequestWriter, continues: boolean): void;
+  submit(shard: ShardId, firstId: number, chunk: RequestWriter, continues: boolean, isPatient: boolean): void;
   /**
    * Requests a reply to `id` once reads issued before the time `at` may run under this process's read lease (rule F8).
    */
@@ -111,6 +111,8 @@ export class ShardClient {
   #pendingBytes = 0;
   #lastId = 0;
   #flushing = false;
+  /** Whether the requests in `writer` keep waiting after `timeoutMs` (rule X8). */
+  #isPatient = false;
   /** Ids of requests that their callers have cancelled. */
   #cancelled: number[] = [];
   readonly #barriers: ReadBarriers;
@@ -140,29 +142,34 @@ export class ShardClient {
   }
 
   /** Runs a command through the log. `decode` converts its reply. */
-  request<T>(argv: readonly Argument[], decode: Decode<T>, attempt?: Attempt): Promise<T> {
-    return this.#enqueue(decode, () => this.writer.write(argv), attempt);
+  request<T>(argv: readonly Argument[], decode: Decode<T>, attempt?: Attempt, isPatient = false): Promise<T> {
+    return this.#enqueue(decode, () => this.writer.write(argv), isPatient, attempt);
   }
 
   /** Runs commands atomically through the log. `decode` converts the array of their replies. */
-  transaction<T>(requests: readonly (readonly Argument[])[], decode: Decode<T>): Promise<T> {
-    return this.#enqueue(decode, () => this.writer.writeTransaction(requests));
+  transaction<T>(
+    requests: readonly (readonly Argument[])[],
+    decode: Decode<T>,
+    isPatient = false,
+  ): Promise<T> {
+    return this.#enqueue(decode, () => this.writer.writeTransaction(requests), isPatient);
   }
 
   /** Runs a request that is already encoded as RESP. */
   encoded(resp: Uint8Array): Promise<ReplyValue> {
-    return this.#enqueue(decodeText, () => this.writer.writeEncoded(resp));
+    return this.#enqueue(decodeText, () => this.writer.writeEncoded(resp), false);
   }
 
   /**
    * Runs a batch of already encoded requests. Returns `undefined` without sending anything if the client is closed, out
    * of space or at its limit of pending requests, where requests have to be rejected individually.
    */
-  batch(batch: RequestBatch, decode: Decode<Encoded>): Promise<Encoded[]> | undefined {
+  batch(batch: RequestBatch, decode: Decode<Encoded>, isPatient = false): Promise<Encoded[]> | undefined {
     const { requests, count } = batch;
     const isFull =
       this.#pending.size + count > limits.pendingCallsMax || this.#pendingBytes >= limits.pendingBytesMax;
     if (isFull || this.isOutOfSpace || this.#refusal !== undefined) return undefined;
+    this.#setPatient(isPatient);
     this.writer.writeChunk(requests, count);
     return new Promise((resolve) => {
       const pending = new PendingBatch(batch, decode, resolve);
@@ -234,7 +241,7 @@ export class ShardClient {
     }
   }
 
-  #enqueue<T>(decode: Decode<T>, write: () => void, attempt?: Attempt): Promise<T> {
+  #enqueue<T>(decode: Decode<T>, write: () => void, isPatient: boolean, attempt?: Attempt): Promise<T> {
     if (this.#refusal !== undefined) return Promise.reject(copyError(this.#refusal));
     if (this.isOutOfSpace) return this.#rejectForSpace();
     if (this.#pending.size >= limits.pendingCallsMax) {
@@ -245,6 +252,7 @@ export class ShardClient {
       const text = `${this.#pendingBytes} bytes of requests are already pending; this one was not sent`;
       return Promise.reject(new HoldfastError('BUSY', text));
     }
+    this.#setPatient(isPatient);
     const { bytes, count } = this.writer;
     const error = this.#tryWrite(write);
     const sizeBytes = this.writer.bytes - bytes;
@@ -261,6 +269,13 @@ export class ShardClient {
     });
     this.#written();
     return promise;
+  }
+
+  /** A chunk times out as a whole, so patient requests never share one with others. */
+  #setPatient(isPatient: boolean): void {
+    if (isPatient === this.#isPatient) return;
+    this.#flush();
+    this.#isPatient = isPatient;
   }
 
   #rejectForSpace(): Promise<never> {
@@ -350,7 +365,7 @@ export class ShardClient {
   protected submit(chunk: RequestWriter, continues: boolean): boolean {
     const firstId = this.#lastId - chunk.count + 1;
     try {
-      this.channel.submit(this.shard, firstId, chunk, continues);
+      this.channel.submit(this.shard, firstId, chunk, continues, this.#isPatient);
       return true;
     } catch {
       for (let id = firstId; id <= this.#lastId; id++) this.#remove(id)?.reject(noMemory());

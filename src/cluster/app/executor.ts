@@ -9,6 +9,7 @@ import { copyError, HoldfastError } from '../../base/errors.js';
 import { stopwatchMs } from '../../base/histogram.js';
 import type { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import {
+  type Attempt,
   addressedArgv,
   copyArgv,
   type EncodedExecutor,
@@ -35,6 +36,7 @@ import { withSameTouch } from '../../native/no-touch.js';
 import { timeSlice } from '../../native/time-slice.js';
 import { type Decode, decodeBytes, decodeText, type ShardClient } from './client.js';
 import type { DeferredReads } from './deferred-reads.js';
+import { PatientReads } from './patient-reads.js';
 import { loadOnOtherShards } from './script-loads.js';
 
 /** Longer encoded replies are returned as Buffers, shorter ones as strings. */
@@ -52,6 +54,10 @@ export interface ExecutorDeps {
   readonly deferredReads: DeferredReads;
   readonly blockedClients: BlockedClients;
   readonly readPath: ReadPath;
+  /** The option `failFast`, which asks for errors even on connections that would be patient. */
+  readonly failFast?: boolean;
+  /** Set in the executor of a patient connection (rule X8). */
+  readonly patientReads?: PatientReads;
 }
 
 /** The strategy by which a store runs linearizable reads. */
@@ -61,7 +67,10 @@ export interface ReadPath {
   /** The {@link ShardClient} subclass that `read` requires. */
   readonly Client?: typeof ShardClient;
   /** Returns the interface for forwarding reads to shard leaders. Only set with partial replication. */
-  leaderReadsOf?(clients: readonly ShardClient[]): EncodedExecutor['leaderReads'];
+  leaderReadsOf?(
+    clients: readonly ShardClient[],
+    patientReads?: PatientReads,
+  ): EncodedExecutor['leaderReads'];
 }
 
 /** A request or a transaction. `R` is the type of its reply. */
@@ -125,7 +134,8 @@ export function sendToLog<R>(deps: ExecutorDeps, operation: Operation<R>, writes
   // A refusal promises that the request has no effect, so no other shard may run it.
   const refusing = clients.find(isOutOfSpace);
   if (refusing !== undefined) return operation.send(refusing);
-  if (deps.clients.length > 1) loadOnOtherShards(deps.clients, requests, route);
+  if (deps.clients.length > 1)
+    loadOnOtherShards(deps.clients, requests, route, deps.patientReads !== undefined);
   const replies = clients.map((client) => operation.send(client));
   if (writes) deps.blockedClients.follow(requests);
   const [first] = replies;
@@ -163,8 +173,10 @@ async function afterBarrier<R>(
   route: Route,
   read: () => R | Promise<R>,
   asksLeader = false,
+  attempt?: Attempt,
 ): Promise<R> {
-  await Promise.all(clientsOf(deps, route).map((client) => client.barrier(asksLeader)));
+  const barriers = () => Promise.all(clientsOf(deps, route).map((client) => client.barrier(asksLeader)));
+  await (deps.patientReads?.run(barriers, { attempt }) ?? barriers());
   timeSlice.note(stopwatchMs());
   return read();
 }
@@ -174,7 +186,7 @@ function readAfterBarrier<R>(deps: ExecutorDeps, operation: Operation<R>, asksLe
   // copied now.
   const requests = operation.requests.map((request) => ({ ...request, argv: copyArgv(request.argv) }));
   const read = withSameTouch(() => ifReady(readLocally(deps, deps.afterBarrier, { ...operation, requests })));
-  return afterBarrier(deps, operation.route, read, asksLeader);
+  return afterBarrier(deps, operation.route, read, asksLeader, requests[0]?.attempt);
 }
 
 /** Throws if a read after a barrier was refused. */
@@ -287,11 +299,18 @@ export class ReplicatedExecutor implements Executor {
 /** Runs the commands of Redis clients. Replies stay encoded. */
 export class ReplicatedEncodedExecutor implements EncodedExecutor {
   readonly leaderReads: EncodedExecutor['leaderReads'];
+  readonly isPatient: boolean;
   readonly #deps: ExecutorDeps;
 
   constructor(deps: ExecutorDeps) {
     this.#deps = deps;
-    this.leaderReads = deps.readPath.leaderReadsOf?.(deps.clients);
+    this.leaderReads = deps.readPath.leaderReadsOf?.(deps.clients, deps.patientReads);
+    this.isPatient = deps.patientReads !== undefined;
+  }
+
+  patient(hasGone: () => boolean): EncodedExecutor {
+    if (this.#deps.failFast) return this;
+    return new ReplicatedEncodedExecutor({ ...this.#deps, patientReads: new PatientReads(hasGone) });
   }
 
   get blockedClients(): BlockedClients {
@@ -302,8 +321,8 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
     return this.#deps.linearizable;
   }
 
-  get timeoutMs(): number {
-    return this.#deps.deferredReads.timeoutMs;
+  get timeoutMs(): number | undefined {
+    return this.isPatient ? undefined : this.#deps.deferredReads.timeoutMs;
   }
 
   refuses(requests: readonly Request[]): boolean {
@@ -315,7 +334,7 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
   }
 
   batch(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined {
-    return this.#deps.clients[shard]?.batch(batch, encodeReplyAs(encoding));
+    return this.#deps.clients[shard]?.batch(batch, encodeReplyAs(encoding), this.isPatient);
   }
 
   afterBarrier<R>(shard: number, read: (reader: PipelineReader) => R | Promise<R>): Promise<R> {
@@ -336,7 +355,7 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
       requests: [request],
       isTransaction: false,
       route: routeOf(argv, command, this.#deps.clients.length),
-      send: (client) => client.request(logArgv(this.#deps, request), decode, attempt),
+      send: (client) => client.request(logArgv(this.#deps, request), decode, attempt, this.isPatient),
       decode,
       read: (handle, [own = request]) => handle.callEncoded(addressedArgv(own), encoding),
     };
@@ -358,6 +377,7 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
         client.transaction(
           requests.map((request) => logArgv(this.#deps, request)),
           decode,
+          this.isPatient,
         ),
       decode,
       read: (handle, own) => handle.transactionEncoded(own.map(addressedArgv), encoding),

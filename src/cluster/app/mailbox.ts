@@ -60,9 +60,9 @@ export class Mailbox implements Channel {
    * Only the wake-up is deferred, never the enqueue. A caller can block the event loop, for example by spinning until
    * it reads its own write. The worker then still finds the request when its next frame or timer wakes it.
    */
-  submit(shard: ShardId, firstId: number, chunk: RequestWriter, continues: boolean): void {
+  submit(shard: ShardId, firstId: number, chunk: RequestWriter, continues: boolean, isPatient = false): void {
     const { count } = chunk;
-    this.#native.submit(shard, firstId, count, chunk.memory, chunk.bytes, continues);
+    this.#native.submit(shard, firstId, count, chunk.memory, chunk.bytes, continues, isPatient);
     if (!continues) this.#wakeFor(count);
   }
 

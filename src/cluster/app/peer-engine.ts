@@ -210,6 +210,7 @@ export class PeerEngine implements Engine, Cluster {
       linearizable: this.#held(lifetime, deferredReads.attach('linearizable', bytes)),
       blockedClients: this.#blockedClients,
       readPath: this.readPath,
+      failFast: this.options.failFast,
     };
   }
 

@@ -10,7 +10,7 @@ import type { ShardClient } from './client.js';
 
 const REMEMBERED_MAX = 10_000;
 
-/** The SHA-1 digests of the scripts already sent to each shard. */
+/** The SHA-1 digests of the scripts already sent to each shard, and whether each load was patient. */
 const sentTo = new WeakMap<ShardClient, Set<string>>();
 
 /**
@@ -22,19 +22,23 @@ export function loadOnOtherShards(
   clients: readonly ShardClient[],
   requests: readonly Request[],
   route: Route,
+  isPatient: boolean,
 ): void {
   for (const request of requests) {
     // The request may be `SCRIPT FLUSH`, after which each script has to be loaded again.
     if (request.command.name === 'script') for (const client of clients) sentTo.delete(client);
     const [name, source] = runsScript(request) ? withoutCaller(request) : [];
     if (name !== 'eval' || (typeof source !== 'string' && typeof source !== 'object')) continue;
-    const sha = createHash('sha1').update(source).digest('hex');
+    // A patient connection cannot rely on another caller's load, which may still time out.
+    const load = `${createHash('sha1').update(source).digest('hex')} ${isPatient}`;
     for (const [shard, client] of clients.entries()) {
       const sent = sentTo.get(client) ?? new Set();
-      if (shard === route || sent.has(sha)) continue;
+      if (shard === route || sent.has(load)) continue;
       if (sent.size >= REMEMBERED_MAX) sent.clear();
-      sentTo.set(client, sent.add(sha));
-      client.request(['HOLDFAST.CACHE', source], () => null).catch(() => sent.delete(sha));
+      sentTo.set(client, sent.add(load));
+      client
+        .request(['HOLDFAST.CACHE', source], () => null, undefined, isPatient)
+        .catch(() => sent.delete(load));
     }
   }
 }

@@ -225,6 +225,12 @@ export class ShardDriver {
     this.flush();
   }
 
+  /** Fails the patient requests that are past their deadline, because full disks block them (rule X8). */
+  expirePatient(): void {
+    this.#deps.replicated.native.expirePatient();
+    this.flush();
+  }
+
   /** Accepts a `propose` frame with a peer's requests. Returns their session, or 0. Throws `PROTOCOL` if malformed. */
   proposal(from: MemberId, body: Uint8Array): SessionId {
     const { replicated, logDriver } = this.#deps;

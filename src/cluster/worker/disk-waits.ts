@@ -41,7 +41,10 @@ export class DiskWaits {
 
   /** Tells the calling threads when they have to start or stop refusing a shard's writes (rule X7). */
   checkSpace(driver: ShardDriver): void {
-    this.#post(driver.shard, this.#blockingFullDisk(driver));
+    const fullDisk = this.#blockingFullDisk(driver);
+    this.#post(driver.shard, fullDisk);
+    // A patient write would otherwise hold up the reads of its connection until there is space.
+    if (fullDisk !== undefined) driver.expirePatient();
   }
 
   /** Called before another worker takes over, which assumes that no writes are being refused. */

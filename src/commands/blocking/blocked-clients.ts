@@ -295,6 +295,7 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
     if (this.#id === undefined) return;
     const id = this.#id;
     this.#id = undefined;
+    if (this.#attempt !== undefined) this.#attempt.isIgnored = true;
     this.#timer?.clear();
     this.#repetition?.clear();
     if (this.#signal !== undefined) unwatchAbort(this.#signal, this.#aborted);

@@ -44,7 +44,8 @@ export function blockedRequest(
   const { protocol, database } = client;
   const runner: AttemptRunner<Encoded> = {
     handle: executor.handle,
-    format: `RESP${protocol}`,
+    // A client that took over a patient attempt would lose its timeout.
+    format: `RESP${protocol}${executor.isPatient ? ' patient' : ''}`,
     database,
     nothing: protocol === 2 ? '*-1\r\n' : '_\r\n',
     run: (attempt) => executor.execute({ ...attempt, database }, protocol, 'quickest'),

@@ -35,6 +35,8 @@ const latestTimeouts = new WeakMap<Executor, Timeouts>();
  *
  * So no request sits through more than two timeouts. Its age alone would not do: the age of unread input is unknown, and
  * requests rightly wait for long in a bulk load, behind `BLPOP`, or during `CLIENT PAUSE`.
+ *
+ * A patient connection (rule X8) has its own executor without `timeoutMs`, so it neither records nor inherits a stall.
  */
 export class StallWatch {
   readonly #timeoutMs: number;

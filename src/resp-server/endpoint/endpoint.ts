@@ -22,7 +22,7 @@ import type { ValueMemory } from '../shared/shared-value.js';
 import { SharedUsers } from '../users/shared-users.js';
 import type { Users } from '../users/users.js';
 import { MemorySocket, sharedImmediate } from './memory-socket.js';
-import { RespServer, type SharedSetup } from './server.js';
+import { patientDispatcher, RespServer, type SharedSetup } from './server.js';
 
 /** The RESP server's address. */
 export interface RespAddress {
@@ -204,10 +204,11 @@ export class Endpoint {
   }
 
   /** Opens an in-process connection, and returns the end of the client. */
-  connect(): Duplex {
+  connect(isPatient: boolean): Duplex {
     const [client, server] = MemorySocket.pair(this.#cluster && this.#atEndOfTurn);
     const remote = `in-process:${++this.#connections}`;
-    client.server = this.#server.accept(server, remote, 'in-process:0', 'in-process');
+    const dispatcherOf = isPatient ? patientDispatcher(server) : undefined;
+    client.server = this.#server.accept(server, remote, 'in-process:0', 'in-process', dispatcherOf);
     return client;
   }
 

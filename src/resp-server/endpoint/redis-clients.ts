@@ -106,9 +106,9 @@ export class RedisClients {
   }
 
   /** Opens an in-process connection, and returns the end of the client. */
-  connect(): Promise<Duplex> {
+  connect(isPatient: boolean): Promise<Duplex> {
     return this.#use(
-      (endpoint) => endpoint.connect(),
+      (endpoint) => endpoint.connect(isPatient),
       () => this.acceptsConnections,
     );
   }

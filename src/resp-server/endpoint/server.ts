@@ -51,10 +51,16 @@ export interface RespDependencies extends SharedSetup {
   readonly recentTopology?: ServerContext['recentTopology'];
 }
 
-const plainDispatcher = (client: Client, server: ServerContext): Dispatcher =>
+const plainDispatcher = (client: Client, server: ServerContext, executor = server.executor): Dispatcher =>
   server.distribution === FULL_COPIES
-    ? new Dispatcher(server.executor, client, server)
-    : new PartialModeDispatcher(client, server);
+    ? new Dispatcher(executor, client, server)
+    : new PartialModeDispatcher(executor, client, server);
+
+/** For a connection whose data commands wait out an outage (rule X8). Server commands such as `CONFIG SET` still time out. */
+export function patientDispatcher(socket: Duplex): typeof plainDispatcher {
+  const hasGone = () => socket.destroyed;
+  return (client, server) => plainDispatcher(client, server, server.executor.patient?.(hasGone));
+}
 
 /** The server for the Redis clients of one thread. It supports RESP2 and RESP3. */
 export class RespServer {

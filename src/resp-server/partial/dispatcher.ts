@@ -29,11 +29,10 @@ const GUESS_BYTES_MIN = limits.respPendingBytesMax / 32;
 export class PartialModeDispatcher extends Dispatcher {
   declare protected readonly budget: GuessingBudget;
 
-  constructor(client: Client, server: ServerContext) {
-    const budget = new GuessingBudget(server.executor);
-    const newPipelines = (mayStart: MayStart) =>
-      new PartialModePipelines(server.executor, client, mayStart, budget);
-    super(server.executor, client, server, { budget, newPipelines });
+  constructor(executor: EncodedExecutor, client: Client, server: ServerContext) {
+    const budget = new GuessingBudget(executor);
+    const newPipelines = (mayStart: MayStart) => new PartialModePipelines(executor, client, mayStart, budget);
+    super(executor, client, server, { budget, newPipelines });
   }
 
   /**

@@ -54,13 +54,15 @@ export class ClientTarget {
    * With `followsRestarts`, the connection of a light client moves to the next peer when its peer closes. node-redis needs
    * that, because it rejects pending commands after a disconnect. ioredis resends them itself, and has to see the
    * reconnect: it assumes that a script stays loaded for the life of a connection.
+   *
+   * With `isPatient`, commands wait out an outage (rule X8), except in a light client.
    */
-  async connect({ followsRestarts = false } = {}): Promise<Duplex> {
+  async connect({ followsRestarts = false, isPatient = false } = {}): Promise<Duplex> {
     if (this.opening !== undefined) await this.opening;
     const store = this.#store;
     if (store === undefined) throw this.failure;
     const { clients, timeoutMs } = store.inProcessClients();
-    const dial = () => store.connectClient(followsRestarts);
+    const dial = () => store.connectClient(followsRestarts, isPatient);
     const inMemory = (stream: Duplex) =>
       stream instanceof MemorySocket ? stream : relay(stream, { dial, timeoutMs });
     return clients.addPending(dial().then(inMemory)).catch((error) => {

@@ -1,5 +1,6 @@
 /** The sending side of a session. The test controls when requests can be sent, and their outcomes. */
 import { describe, expect, it } from 'vitest';
+import { decodeText } from '../../../src/cluster/app/client.js';
 import { RequestWriter } from '../../../src/cluster/entry-payload.js';
 import { CallerId } from '../../../src/cluster/protocol.js';
 import { Field } from '../../../src/raft/native-log.js';
@@ -24,6 +25,14 @@ class Session {
   /** Adds a chunk with a request for each name. */
   add(...names: string[]): Promise<void> {
     return this.peer.submit(...names.map((name) => [name]));
+  }
+
+  /** Adds a patient request in this turn, and resolves to its reply or error code. */
+  addPatient(name: string): Promise<unknown> {
+    return this.peer
+      .client()
+      .request([name], decodeText, undefined, true)
+      .catch(({ code }) => code);
   }
 
   /** Connects the leader for a moment after `laterMs`, and returns the runs that it receives. */
@@ -359,5 +368,53 @@ describe('a session', () => {
       { names: ['HOLDFAST.SESSION OPEN 101 1'] },
       { session: 101, firstSeq: 1, names: ['B'] },
     ]);
+  });
+});
+
+describe('a patient request (X8)', () => {
+  it('keeps its number and gets its reply, while later requests time out and are dropped', async () => {
+    const session = await newSession();
+    const sent = session.addPatient('SENT');
+    await session.add('A');
+    session.takeBatches();
+    for (let i = 0; i < 1_100; i++) await session.add('B');
+    const unsent = session.addPatient('UNSENT');
+    await session.add('C');
+    expect(session.expire(0, 'NO_QUORUM')).toHaveLength(1_102);
+    expect(session.expire(0, 'NO_QUORUM')).toEqual([]);
+    session.resend();
+    expect(session.takeBatches().at(-1)).toMatchObject({
+      session: 100,
+      firstSeq: 1,
+      names: ['SENT', 'A', 'UNSENT'],
+    });
+    for (const seq of [1, 2, 3]) session.settle('reply', seq, `:${seq}\r\n`);
+    await session.peer.turn();
+    expect([await sent, await unsent]).toEqual([1, 3]);
+  });
+
+  it('is dropped once it is withdrawn', async () => {
+    const session = await newSession();
+    for (let id = 1; id <= 1_100; id++) {
+      void session.addPatient('POP');
+      await session.peer.turn();
+      session.expire(0, 'NO_QUORUM');
+      expect(session.withdraw([id])).toMatchObject([{ code: 'WITHDRAWN' }]);
+    }
+    expect(session.pending).toBeLessThan(100);
+  });
+
+  it('moves to a new session only if it was never sent', async () => {
+    const session = await newSession();
+    void session.addPatient('SENT');
+    await session.add('A');
+    session.takeBatches();
+    void session.addPatient('UNSENT');
+    await session.add('B');
+    session.expire(0, 'NO_QUORUM');
+    expect(session.settle('forgotten', 1)).toEqual([
+      { firstId: 1, count: 1, code: 'SESSION_EXPIRED', mayTakeEffect: true },
+    ]);
+    expect(session.takeBatches().at(-1)).toMatchObject({ session: 101, firstSeq: 1, names: ['UNSENT'] });
   });
 });

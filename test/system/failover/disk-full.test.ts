@@ -35,6 +35,16 @@ describe.skipIf(!has('mounts'))('a full disk (needs unshare)', { timeout: 60_000
     expect(await peer.ask('diskEvents')).toEqual([{ isFull: true, shortage: 'space' }, { isFull: false }]);
   });
 
+  test('fails the writes of a patient connection too', async () => {
+    await using disk = await SmallDisk.create();
+    await disk.peer.ask('open', { dir: disk.dir, timeoutMs: 500 });
+    await disk.peer.ask('callPatiently', 'SET', 'k', 'v');
+    disk.fill();
+    const write = () => disk.peer.ask('callPatiently', 'SET', 'late', value);
+    await expect(write()).rejects.toThrow(/^TIMEOUT .* the disk is full/);
+    await expect(write()).rejects.toThrow(/^MISCONF /);
+  });
+
   test('lets Redis clients and standbys read between their refused writes', async () => {
     await using disk = await SmallDisk.create();
     const standby = disk.startPeer();

@@ -47,6 +47,7 @@ impl LogCaller {
     /// Copies the request chunk in the first `length` of `bytes` into the mailbox. Without memory for it, the earlier
     /// parts of the same request are dropped, too.
     #[napi(catch_unwind)]
+    #[allow(clippy::too_many_arguments, reason = "an object would slow down every write")]
     pub fn submit(
         &mut self,
         shard: u32,
@@ -55,6 +56,7 @@ impl LogCaller {
         bytes: &[u8],
         length: u32,
         continues: bool,
+        is_patient: bool,
     ) -> Result<(), Refused> {
         let requests =
             guarded(|| Ok(heap::copy(&bytes[..length as usize]))).inspect_err(|_| self.parts.clear())?;
@@ -64,6 +66,7 @@ impl LogCaller {
             first_id: first_id as u64,
             count: count.into(),
             requests,
+            is_patient,
         });
         if !continues {
             self.mailbox.requests.add(self.parts.drain(..).map(Call::Write));

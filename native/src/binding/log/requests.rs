@@ -129,6 +129,11 @@ impl ShardLog {
     }
 
     #[napi(catch_unwind)]
+    pub fn expire_patient(&self) -> Result<(), Refused> {
+        self.run(|log| log.own.session.expire_patient())
+    }
+
+    #[napi(catch_unwind)]
     pub fn withdraw(&self, caller: u32, ids: Vec<f64>) -> Result<(), Refused> {
         self.run(|log| log.own.session.withdraw(caller as usize, integers(ids)))
     }

@@ -30,6 +30,8 @@ pub struct Submission {
     pub count: u64,
     /// The requests, each as length-prefixed RESP.
     pub requests: Vec<u8>,
+    /// Whether the requests keep waiting after their deadline (rule X8).
+    pub is_patient: bool,
 }
 
 /// A message from a caller to the shard worker.

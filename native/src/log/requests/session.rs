@@ -18,8 +18,8 @@ const PLACEHOLDER: &[u8] = b"*1\r\n$4\r\nPING\r\n";
 const BATCH_BYTES_MAX: usize = 256 * 1024;
 /// The maximum size of the requests in flight to the leader, unless a single chunk is larger.
 const WINDOW_BYTES_MAX: usize = 8 * 1024 * 1024;
-/// Chunks whose callers have stopped waiting stay queued, to keep the sequence numbers contiguous. Above this many, a
-/// new session is started in order to drop them.
+/// Chunks whose callers have stopped waiting stay queued, to keep the sequence numbers contiguous. Above this many,
+/// they are dropped.
 const ABANDONED_MAX: usize = 1024;
 /// How often an idle session sends a keep-alive, so that it does not expire.
 const TOUCH_AFTER_MS: Ms = 120_000.0;
@@ -62,6 +62,8 @@ struct Chunk {
     deadline: Ms,
     /// How often the chunk was sent: an upper bound on how many log entries contain it in the current session.
     times_sent: u32,
+    /// Whether the caller no longer waits for any of the requests, as after a timeout.
+    is_abandoned: bool,
     /// The ids of the requests that the caller has withdrawn. The replies to the no-ops that replace them must not
     /// reach the caller, because they could overtake the notification of the withdrawal.
     withdrawn: BTreeSet<u64>,
@@ -120,9 +122,10 @@ pub struct ClientSession {
     /// How many chunks at the front have been sent to the current leader, and their total size.
     sent_chunks: usize,
     sent_bytes: usize,
-    /// How many chunks at the front have already failed for their callers, as after a timeout. They stay queued, so
-    /// that the sequence numbers have no gap.
-    abandoned_chunks: usize,
+    /// How many chunks at the front are known to be past their deadline. Each is either abandoned or patient.
+    overdue_chunks: usize,
+    /// By how many the abandoned chunks have grown since they were last dropped.
+    newly_abandoned: usize,
     /// The sequence number in the last `Gap` result (a request never reached the log) that triggered a resend.
     gap_seq: u64,
     used_at: Ms,
@@ -146,7 +149,8 @@ impl ClientSession {
             chunks: VecDeque::new(),
             sent_chunks: 0,
             sent_bytes: 0,
-            abandoned_chunks: 0,
+            overdue_chunks: 0,
+            newly_abandoned: 0,
             gap_seq: 0,
             used_at: 0.0,
         }
@@ -172,7 +176,7 @@ impl ClientSession {
 
     /// When the next request times out.
     pub fn deadline(&self) -> Ms {
-        let first = self.chunks.get(self.abandoned_chunks);
+        let first = self.chunks.get(self.overdue_chunks);
         first.map_or(NEVER, |chunk| chunk.deadline)
     }
 
@@ -189,13 +193,11 @@ impl ClientSession {
 
     /// Whether no request of this session has left the process.
     pub fn is_unused(&self) -> bool {
-        !self.is_open && !self.has_left(0)
+        !self.is_open && !self.has_left()
     }
 
-    fn has_left(&self, position: usize) -> bool {
-        self.chunks
-            .get(position)
-            .is_some_and(|chunk| chunk.times_sent > 0)
+    fn has_left(&self) -> bool {
+        self.chunks.front().is_some_and(|chunk| chunk.times_sent > 0)
     }
 
     /// Adds a request chunk. `deadline` must not be before that of the previous one.
@@ -205,6 +207,7 @@ impl ClientSession {
             first_seq: self.end_seq(),
             deadline,
             times_sent: 0,
+            is_abandoned: false,
             withdrawn: BTreeSet::new(),
         });
     }
@@ -275,7 +278,7 @@ impl ClientSession {
     /// before sending: the session may have expired while this process was suspended, and the next requests would then
     /// risk `SESSION_EXPIRED`.
     pub fn renew(&mut self, now: Ms) {
-        if self.is_open && !self.has_left(0) && now - self.used_at >= RENEW_AFTER_MS {
+        if self.is_open && !self.has_left() && now - self.used_at >= RENEW_AFTER_MS {
             self.restart();
         }
     }
@@ -306,7 +309,7 @@ impl ClientSession {
             return;
         }
         self.forget_before(outcome.seq);
-        if let Some(chunk) = self.chunks.front().filter(|_| self.abandoned_chunks == 0) {
+        if let Some(chunk) = self.chunks.front().filter(|chunk| !chunk.is_abandoned) {
             let id = chunk.id_of(outcome.seq);
             if !chunk.withdrawn.contains(&id) {
                 replies.add(chunk.submission.caller, Outcome { seq: id, ..outcome });
@@ -347,53 +350,87 @@ impl ClientSession {
                 self.sent_chunks -= 1;
                 self.sent_bytes -= chunk.bytes();
             }
-            self.abandoned_chunks = self.abandoned_chunks.saturating_sub(1);
+            self.overdue_chunks = self.overdue_chunks.saturating_sub(1);
+            self.newly_abandoned = self.newly_abandoned.saturating_sub(chunk.is_abandoned.into());
         }
     }
 
-    /// Fails the requests whose deadline is at or before `until`.
+    /// Fails the requests whose deadline is at or before `until`, except for patient ones (rule X8).
     pub fn expire(&mut self, until: Ms, code: AbandonCode) {
-        self.abandon_while(code, |chunk| chunk.deadline <= until);
-        // Timed-out requests stay queued to keep the sequence numbers contiguous, so they pile up without a quorum. A
-        // new session drops them, but only if no live request has been sent, because that request would fail too.
-        if self.abandoned_chunks > ABANDONED_MAX && !self.has_left(self.abandoned_chunks) {
-            self.restart();
+        while let Some(chunk) = self.chunks.get(self.overdue_chunks)
+            && chunk.deadline <= until
+        {
+            if !chunk.submission.is_patient {
+                self.abandon(self.overdue_chunks, code);
+            }
+            self.overdue_chunks += 1;
+        }
+        if self.newly_abandoned > ABANDONED_MAX {
+            self.drop_abandoned();
         }
     }
 
-    /// Fails the oldest chunks with `code`, for as long as `is_due` returns true. Requests that were never sent are
-    /// replaced with no-ops. Those that were sent may still take effect.
-    fn abandon_while(&mut self, code: AbandonCode, is_due: impl Fn(&Chunk) -> bool) {
-        while let Some(chunk) = self
-            .chunks
-            .get_mut(self.abandoned_chunks)
-            .filter(|chunk| is_due(chunk))
-        {
-            let (seq, may_take_effect) = (chunk.first_seq.max(self.pending_seq), chunk.times_sent > 0);
-            if !may_take_effect {
-                chunk.cancel(|_| true);
-            }
-            self.abandoned_chunks += 1;
-            self.abandoned.push(Abandoned {
-                caller: chunk.submission.caller,
-                first_id: chunk.id_of(seq),
-                count: chunk.end_seq() - seq,
-                code,
-                may_take_effect,
-            });
+    /// Fails the patient requests that [`Self::expire`] has spared.
+    pub fn expire_patient(&mut self) {
+        (0..self.overdue_chunks).for_each(|position| self.abandon(position, AbandonCode::Timeout));
+    }
+
+    /// Fails a chunk with `code`. Requests that were never sent are replaced with no-ops. Those that were sent may
+    /// still take effect.
+    fn abandon(&mut self, position: usize, code: AbandonCode) {
+        let chunk = &mut self.chunks[position];
+        if std::mem::replace(&mut chunk.is_abandoned, true) {
+            return;
         }
+        let (seq, may_take_effect) = (chunk.first_seq.max(self.pending_seq), chunk.times_sent > 0);
+        if !may_take_effect {
+            chunk.cancel(|_| true);
+        }
+        self.newly_abandoned += 1;
+        self.abandoned.push(Abandoned {
+            caller: chunk.submission.caller,
+            first_id: chunk.id_of(seq),
+            count: chunk.end_seq() - seq,
+            code,
+            may_take_effect,
+        });
+    }
+
+    /// Drops the abandoned chunks, which pile up without a quorum. Dropping those that were sent takes a new session,
+    /// which would fail every sent request. So they stay while a caller awaits one, and the send window bounds them.
+    fn drop_abandoned(&mut self) {
+        let sent = self.chunks.partition_point(|chunk| chunk.times_sent > 0);
+        if self.chunks.range(..sent).all(|chunk| chunk.is_abandoned) {
+            self.restart();
+        } else {
+            self.renumber(sent, self.chunks[sent - 1].end_seq());
+        }
+    }
+
+    /// Drops the abandoned chunks from `position` on, and numbers the others from `seq`. None of the others may have
+    /// been executed, or still be executed under its old number.
+    fn renumber(&mut self, position: usize, mut seq: u64) {
+        let rest = self.chunks.split_off(position);
+        for mut chunk in rest.into_iter().filter(|chunk| !chunk.is_abandoned) {
+            (chunk.first_seq, chunk.times_sent) = (seq, 0);
+            seq = chunk.end_seq();
+            self.chunks.push_back(chunk);
+        }
+        (self.overdue_chunks, self.newly_abandoned) = (self.overdue_chunks.min(position), 0);
     }
 
     /// Cancels those of the caller's requests `ids` that were never sent. Requests already sent are unaffected.
     pub fn withdraw(&mut self, caller: usize, mut ids: Vec<u64>) {
         ids.sort_unstable();
-        let waiting = self.chunks.range_mut(self.abandoned_chunks..);
+        let waiting = self.chunks.iter_mut().filter(|chunk| !chunk.is_abandoned);
         for chunk in waiting.filter(|chunk| chunk.times_sent == 0 && chunk.submission.caller == caller) {
             let position_of = |seq| ids.partition_point(|id| *id < chunk.id_of(seq));
             let ids = &ids[position_of(chunk.first_seq)..position_of(chunk.end_seq())];
             if !ids.is_empty() {
                 chunk.cancel(|id| ids.binary_search(&id).is_ok());
                 chunk.withdrawn.extend(ids);
+                chunk.is_abandoned = chunk.withdrawn.len() as u64 == chunk.submission.count;
+                self.newly_abandoned += usize::from(chunk.is_abandoned);
             }
             self.abandoned.extend(ids.iter().map(|&first_id| Abandoned {
                 caller,
@@ -413,13 +450,10 @@ impl ClientSession {
     /// Starts a new session. Fails the oldest requests with `SessionExpired`, because they may have been executed. From
     /// the first chunk for which `had_no_effect` holds, requests are kept and renumbered.
     fn restart_with(&mut self, had_no_effect: impl Fn(&Chunk) -> bool) {
-        self.abandon_while(AbandonCode::SessionExpired, |chunk| !had_no_effect(chunk));
-        self.chunks.drain(..std::mem::take(&mut self.abandoned_chunks));
-        let mut seq = 1;
-        for chunk in &mut self.chunks {
-            (chunk.first_seq, chunk.times_sent) = (seq, 0);
-            seq = chunk.end_seq();
-        }
+        let is_kept = |chunk: &Chunk| !chunk.is_abandoned && had_no_effect(chunk);
+        let failed = self.chunks.iter().take_while(|chunk| !is_kept(chunk)).count();
+        (0..failed).for_each(|position| self.abandon(position, AbandonCode::SessionExpired));
+        self.renumber(0, 1);
         (self.id, self.is_open, self.pending_seq) = (new_id(&mut self.random), false, 1);
         self.resend();
     }

@@ -1,9 +1,10 @@
 /** The read path under partial replication. Reads that no lease allows locally go to the leader (rule H2). */
 
-import type { HoldfastError } from '../../../base/errors.js';
-import type { ReadStrategy, Request } from '../../../commands/executor.js';
+import { HoldfastError } from '../../../base/errors.js';
+import type { Attempt, ReadStrategy, Request, RequestBatch } from '../../../commands/executor.js';
 import type { LeaderReads } from '../../../commands/partial-reads.js';
-import { decodeBytes, decodeText, ShardClient } from '../../app/client.js';
+import type { Encoded } from '../../../native/addon.js';
+import { type Decode, decodeBytes, decodeText, ShardClient } from '../../app/client.js';
 import {
   clientsOf,
   type ExecutorDeps,
@@ -12,12 +13,18 @@ import {
   type ReadPath,
   sendToLog,
 } from '../../app/executor.js';
+import type { PatientReads } from '../../app/patient-reads.js';
 import { asBuffer, type RequestWriter } from '../../entry-payload.js';
 import type { FromWorker } from '../../protocol.js';
 import { readAllShards } from './all-shards.js';
 
 /** Up to this size, copying a request chunk to the worker is faster than transferring its memory. */
 const COPIED_BYTES_MAX = 4 * 1024;
+/**
+ * How often in a row a patient read may time out although there is a leader. That leader may still be replaying its log.
+ * But the read itself may also be too slow, and unlimited retries would then keep the leader busy forever.
+ */
+const PATIENT_TIMEOUTS_MAX = 30;
 
 /** The client of a shard that this process may or may not host. */
 export class PartialModeClient extends ShardClient {
@@ -84,7 +91,9 @@ export const LEADER_READS: ReadPath = {
     if (route === 'all') return readAll(deps, operation, strategy);
     if (strategy === 'log') return sendToLog(deps, operation, false);
     const reply = strategy === 'quickest' ? operation.read(deps.linearizable, requests) : undefined;
-    return reply === undefined ? operation.send(readerOf(deps.clients, route === 'any' ? 0 : route)) : reply;
+    if (reply !== undefined) return reply;
+    const reader = readerOf(deps.clients, route === 'any' ? 0 : route);
+    return forward(() => operation.send(reader), deps.patientReads, requests[0]?.attempt);
   },
   Client: PartialModeClient,
   leaderReadsOf,
@@ -100,17 +109,43 @@ function readAll<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadS
   if (reply !== undefined) return reply;
   const clients = clientsOf(deps, 'all', request.shards);
   const readers = strategy === 'log' ? clients : clients.map(({ shard }) => readerOf(deps.clients, shard));
-  return readAllShards(request, readers, decode);
+  return forward(() => readAllShards(request, readers, decode), deps.patientReads);
+}
+
+/** Calls `send`, and retries for a patient connection. */
+function forward<R>(send: () => Promise<R>, patientReads?: PatientReads, attempt?: Attempt): Promise<R> {
+  return patientReads?.run(send, { attempt, timeoutsMax: PATIENT_TIMEOUTS_MAX }) ?? send();
+}
+
+/** Like `reader.batch`, but rejects if a read gets no reply. */
+async function wholeBatch(
+  reader: ShardClient,
+  batch: RequestBatch,
+  decode: Decode<Encoded>,
+): Promise<Encoded[]> {
+  let error: unknown;
+  const failure = (cause: unknown): Encoded => {
+    error ??= cause;
+    return '';
+  };
+  const replies = await reader.batch({ ...batch, failure }, decode);
+  if (replies !== undefined && error === undefined) return replies;
+  throw error ?? new HoldfastError('BUSY', 'too many reads are already pending, or the store is closing');
 }
 
 const readerOf = (clients: readonly ShardClient[], shard: number) =>
   partialModeClientOf(clients, shard).reads;
 
-export function leaderReadsOf(clients: readonly ShardClient[]): LeaderReads {
+export function leaderReadsOf(clients: readonly ShardClient[], patientReads?: PatientReads): LeaderReads {
   return {
     request: async (shard, argv) => readerOf(clients, shard).request(argv, decodeText),
     requestBytes: async (shard, argv) => readerOf(clients, shard).request(argv, decodeBytes),
     lacks: (shard) => shard !== 0 && shard in clients && !partialModeClientOf(clients, shard).isHosted,
-    batch: (shard, batch, encoding) => readerOf(clients, shard).batch(batch, encodeReplyAs(encoding)),
+    batch(shard, batch, encoding) {
+      const [reader, decode] = [readerOf(clients, shard), encodeReplyAs(encoding)];
+      if (patientReads === undefined) return reader.batch(batch, decode);
+      const failAll = (error: unknown) => new Array(batch.count).fill(batch.failure(error));
+      return forward(() => wholeBatch(reader, batch, decode), patientReads).catch(failAll);
+    },
   };
 }
