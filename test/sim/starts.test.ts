@@ -352,6 +352,24 @@ describe('a damaged snapshot', UNTIMED, () => {
   });
 });
 
+it.each([0, 1e9])(
+  'a new process gets the previous snapshot while new ones fail (%#)',
+  UNTIMED,
+  async (joinReplayBytesMin) => {
+    const { world, stage, a, restart } = await cluster({ peers: 1, limits: { joinReplayBytesMin } });
+    await compact(stage, a);
+    await stage.write(a, 1);
+    await stage.wait(500);
+    const onFailed = vi.fn();
+    a.process?.store.on('snapshotFailed', onFailed);
+    a.disk.trouble = 'full';
+    await compact(stage, a);
+    const late = restart(world.join('new'));
+    await stage.wait(2_000);
+    expect([lengthIn(late), onFailed.mock.calls.length]).toEqual([31, 1]);
+  },
+);
+
 it('neither a promotion nor a restart verifies an untouched snapshot', UNTIMED, async () => {
   const { stage, a, kill, restart, finish, standbyOf } = await cluster({ peers: 1, ...SHARED });
   await finish(standbyOf(a));

@@ -70,6 +70,8 @@ export class Snapshots {
   /** For each connected replica, the last term in which this leader has begun to retain the log for it. */
   readonly #replicaTerms = new Map<MemberId, Term>();
   #retryAtMs = 0;
+  /** The end of the backoff after an error in a transfer itself, for example a lack of file descriptors. */
+  #resendAtMs = 0;
   /** Why the last snapshot has failed, and the followers that have been told. */
   #failure = { reason: '', informed: new Set<MemberId>() };
   /** A failed transfer to this peer is retried several times a second, but not reported again before this time. */
@@ -346,7 +348,7 @@ export class Snapshots {
     // A transfer in flight covers this request too. When it ends, the Raft core probes the follower and decides again.
     if (this.#closed || this.outgoing.has(to)) return;
     // A snapshot has just failed, probably on a full disk. Followers must not trigger a retry during the backoff.
-    if (this.failure !== undefined && !isEnding(this.#deps)) {
+    if (this.failure !== undefined && !this.#maySendFile(to) && !isEnding(this.#deps)) {
       this.#refuse(to);
       return;
     }
@@ -354,7 +356,20 @@ export class Snapshots {
     this.sent.delete(to);
     const outgoing = new OutgoingTransfer(++this.#transfers, to, this.#deps.clock);
     this.outgoing.set(to, outgoing);
-    this.runReporting(this.#send(outgoing));
+    const sending = this.#send(outgoing);
+    sending.catch(() => {
+      this.#resendAtMs = this.#deps.clock.now() + RETRY_MS;
+    });
+    this.runReporting(sending);
+  }
+
+  /** S6: whether the existing file will do for this follower, so that the backoff need not delay it. */
+  #maySendFile(to: MemberId): boolean {
+    const { log, store, clock } = this.#deps;
+    const isRecentEnough = log.base.index >= Math.max(1, this.oldestIndexFor(to));
+    return (
+      store.isDurable && isRecentEnough && this.health.damage === undefined && clock.now() >= this.#resendAtMs
+    );
   }
 
   /** Declines to send a snapshot now, and tells the follower why. The Raft core asks again. */
@@ -517,7 +532,7 @@ export class Snapshots {
     const indexMin = this.oldestIndexFor(outgoing.to);
     // A peer without a directory compacts its log without a file, so it takes the snapshot only now.
     if (!store.isDurable) return this.#streams.open(outgoing, indexMin);
-    if (log.base.index > 0 && logExceedsData(this.#deps, log.base.index)) {
+    if (log.base.index > 0 && this.failure === undefined && logExceedsData(this.#deps, log.base.index)) {
       // S6: if a newer snapshot fails, for example on a full disk, the follower can still use the previous one.
       const refreshed = this.#take().then(() => {});
       this.runReporting(refreshed);
