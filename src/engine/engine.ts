@@ -131,6 +131,12 @@ export interface SiblingRequest {
   readonly value?: unknown;
 }
 
+/** Stands in for the answer of a process that has not replied in time. Real answers are never empty. */
+export const NO_REPLY = {};
+
+/** Whether `answer` is not {@link NO_REPLY}, or a copy of it. */
+export const isReply = (answer: unknown): boolean => Object.keys(answer as object).length > 0;
+
 /** The part that this process has in a log. A store with only `dir` is a cluster of one peer. */
 export interface Cluster {
   /** The data directory, or `undefined` if the log is only in memory. */
@@ -165,7 +171,7 @@ export interface Cluster {
   metrics(status?: StoreStatus): Promise<ClusterMetrics>;
   /** Sets the function that answers the other processes of the directory on one topic. */
   answerSiblings(topic: string, answer: (value: unknown) => Promise<unknown>): void;
-  /** Returns the answers of those processes, as far as they reply in time. Never rejects. */
+  /** Returns the answers of those processes, with {@link NO_REPLY} for any that are late or unreachable. Never rejects. */
   askSiblings(request: SiblingRequest): Promise<readonly unknown[]>;
   /** Advertises the RESP server's address to the other peers. `undefined` withdraws it. */
   announceResp(resp: RespPort | undefined): void;

@@ -18,7 +18,7 @@ import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from '../
 import { COMPUTATIONS } from '../commands/json/computations.js';
 import { checkNames, checkPath } from '../commands/options.js';
 import type { Flag } from '../commands/variants.js';
-import type { Engine, StoreReads } from '../engine/engine.js';
+import { type Engine, isReply, type StoreReads } from '../engine/engine.js';
 import { checkLoadArguments, type LoadOptions, type LoadResult } from '../engine/load.js';
 import { Members, untilDone } from '../engine/members.js';
 import { memoryUsage } from '../engine/memory-usage.js';
@@ -34,6 +34,7 @@ import type { RespAddress } from '../resp-server/endpoint/endpoint.js';
 import type { InProcessClients } from '../resp-server/endpoint/in-process-clients.js';
 import { RedisClients } from '../resp-server/endpoint/redis-clients.js';
 import type { AclSetup } from '../resp-server/users/setup.js';
+import type { OpenLimits } from '../resp-server/users/shared-users.js';
 import { EVENTS, type StoreEvents } from '../status/events.js';
 import { Health } from '../status/health.js';
 import type { DiagnosedStatus, RemoteStatus } from '../status/problems.js';
@@ -275,10 +276,11 @@ export class Store extends ServerCommands implements AsyncDisposable {
    * const text = formatPrometheus(await store.metrics()); // the body of a reply to GET /metrics
    */
   async metrics(): Promise<StoreMetrics> {
-    const [own, others = []] = await Promise.all([
+    const [own, answers = []] = await Promise.all([
       this.#ownMetrics(),
       this.#engine.cluster?.askSiblings({ topic: 'metrics' }),
     ]);
+    const others = answers.filter(isReply);
     this.#wasShared ||= others.length > 0;
     return this.#wasShared ? { ...own, otherProcesses: others as StoreMetrics[] } : own;
   }
@@ -442,7 +444,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /** @internal Prepares for Redis clients, and opens their addresses. */
-  listen(config: StoreConfig, acl?: AclSetup): Promise<void> {
+  listen(config: StoreConfig & OpenLimits, acl?: AclSetup): Promise<void> {
     return this.#resp.listen(config, acl);
   }
 

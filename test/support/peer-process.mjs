@@ -102,6 +102,12 @@ const answers = {
     const digest = native.digest(firstId + 1 + shard);
     return digest === emptyDigest ? null : digest;
   },
+  // Blocks the event loop after this reply, until the file `path` exists.
+  blockUntil(path) {
+    setImmediate(() => {
+      while (!existsSync(path)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
+    });
+  },
   hasLock: () => hasLock,
   failedPromotions: () => failedPromotions,
   optionWarnings: () => optionWarnings,

@@ -10,6 +10,7 @@ import {
   type Cluster,
   type Engine,
   type LocalData,
+  NO_REPLY,
   type SiblingRequest,
   StoreReads,
   type Why,
@@ -293,7 +294,7 @@ export class PeerEngine implements Engine, Cluster {
   async askSiblings(request: SiblingRequest): Promise<readonly unknown[]> {
     const { worker, peers, id, isStandby } = this.peer;
     if (!isStandby && !peers.some((peer) => peer.id === id && peer.processes)) return [];
-    return (await within(worker.call('askSiblings', request), STATUS_MS).catch(() => [])) ?? [];
+    return (await within(worker.call('askSiblings', request), STATUS_MS).catch(() => [])) ?? [NO_REPLY];
   }
 
   announceResp(resp: RespPort | undefined): void {

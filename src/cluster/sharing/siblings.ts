@@ -4,7 +4,7 @@
  */
 import { anything, count, listOf, objectOf, optional, string } from '../../base/json-shape.js';
 import { deferred, within } from '../../base/wait.js';
-import type { SiblingRequest } from '../../engine/engine.js';
+import { NO_REPLY, type SiblingRequest } from '../../engine/engine.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
 import type { MemberId } from '../../raft/types.js';
@@ -48,10 +48,11 @@ export class Siblings {
     this.#deps = deps;
   }
 
-  /** Resolves to the answers of the other processes that reply in time. Never rejects. */
+  /** Resolves to the answers of the other processes, with {@link NO_REPLY} for any that are late or unreachable. Never rejects. */
   async ask(request: SiblingRequest, except?: MemberId): Promise<readonly unknown[]> {
-    const timeoutMs = this.#deps.active() === undefined ? REPLY_MS.direct : REPLY_MS.relayed;
-    const asked = this.#neighbours().filter((id) => id !== except);
+    const active = this.#deps.active();
+    const timeoutMs = active === undefined ? REPLY_MS.direct : REPLY_MS.relayed;
+    const asked = (active === undefined ? this.#neighbours() : [active]).filter((id) => id !== except);
     return (await Promise.all(asked.map((id) => this.#ask(id, request, timeoutMs)))).flat();
   }
 
@@ -63,9 +64,9 @@ export class Siblings {
     else void this.#reply(from, id, request);
   }
 
-  /** Resolves the pending requests to a disconnected process with no answers. */
+  /** Resolves the pending requests to a disconnected process. */
   down(peer: MemberId): void {
-    for (const { to, end } of this.#pending.values()) if (to === peer) end([]);
+    for (const { to, end } of this.#pending.values()) if (to === peer) end([NO_REPLY]);
   }
 
   /** The processes of this directory to which this one has a connection. */
@@ -78,10 +79,10 @@ export class Siblings {
   async #ask(to: MemberId, request: SiblingRequest, timeoutMs: number): Promise<readonly unknown[]> {
     const { network, clock } = this.#deps;
     const id = ++this.#lastId;
-    if (!network.send(to, 'control', encodeJson(FrameKind.siblings, { id, request }))) return [];
+    if (!network.send(to, 'control', encodeJson(FrameKind.siblings, { id, request }))) return [NO_REPLY];
     const { promise, resolve: end } = deferred<readonly unknown[]>();
     this.#pending.set(id, { to, end });
-    const answers = await within(promise, timeoutMs, { clock, onLate: () => [] });
+    const answers = await within(promise, timeoutMs, { clock, onLate: () => [NO_REPLY] });
     this.#pending.delete(id);
     return answers;
   }
@@ -89,7 +90,7 @@ export class Siblings {
   async #reply(to: MemberId, id: number, request: SiblingRequest): Promise<void> {
     const { network, clock, answer } = this.#deps;
     const [own, others] = await Promise.all([
-      within(answer(request), REPLY_MS.direct, { clock }).catch(() => undefined),
+      within(answer(request), REPLY_MS.direct, { clock, onLate: () => NO_REPLY }).catch(() => undefined),
       this.ask(request, to),
     ]);
     const answers = own === undefined ? others : [own, ...others];

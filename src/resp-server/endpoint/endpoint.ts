@@ -19,7 +19,7 @@ import type { StoreServices } from '../client.js';
 import { sharedClientSettings } from '../client-settings.js';
 import { SharedCounters } from '../shared/shared-counters.js';
 import type { ValueMemory } from '../shared/shared-value.js';
-import { SharedUsers } from '../users/shared-users.js';
+import { type OpenLimits, SharedUsers } from '../users/shared-users.js';
 import type { Users } from '../users/users.js';
 import { MemorySocket, sharedImmediate } from './memory-socket.js';
 import { patientDispatcher, RespServer, type SharedSetup } from './server.js';
@@ -103,7 +103,11 @@ export class Endpoint {
   }
 
   /** Starts the worker, which has no address until {@link listen}. `onFault` is called if the worker fails. */
-  async start(addresses: CheckedRespOptions, onFault: (error: HoldfastError) => void): Promise<void> {
+  async start(
+    addresses: CheckedRespOptions,
+    limits: OpenLimits,
+    onFault: (error: HoldfastError) => void,
+  ): Promise<void> {
     const { maxClients, maxInputBytes } = addresses;
     this.#clientSettings.update((settings) => ({ ...settings, maxClients, maxInputBytes }));
     const { keyspaces } = this.#shared;
@@ -138,7 +142,7 @@ export class Endpoint {
     const { tls } = addresses;
     // The call fails if the worker has ended, which `onFault` reports.
     if (tls !== undefined) tls.onChange = (material) => void link.call('setTls', material).catch(() => {});
-    await Promise.all([link.call('loaded'), this.sharedUsers?.send({ isJoining: true })]);
+    await Promise.all([link.call('loaded'), this.sharedUsers?.join(limits)]);
   }
 
   /**

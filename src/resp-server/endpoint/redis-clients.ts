@@ -9,6 +9,7 @@ import type { StoreEvents } from '../../status/events.js';
 import type { StoreServices } from '../client.js';
 import type { StoreConfig } from '../commands/config.js';
 import type { AclSetup } from '../users/setup.js';
+import type { OpenLimits } from '../users/shared-users.js';
 import type { Endpoint, RespAddress } from './endpoint.js';
 import { InProcessClients } from './in-process-clients.js';
 
@@ -44,7 +45,7 @@ export class RedisClients {
   }
 
   /** Opens the addresses of the option `resp`. Of the processes that share a directory, only the one with the lock has them (rule W3). */
-  async listen(config: StoreConfig, acl: AclSetup | undefined): Promise<void> {
+  async listen(config: StoreConfig & OpenLimits, acl: AclSetup | undefined): Promise<void> {
     const { store, cluster, events, isFaulted } = this.#deps;
     const { resp } = config;
     this.#config = config;
@@ -58,7 +59,7 @@ export class RedisClients {
       }
     };
     // A process that waits for the lock starts the worker as well, because its code may be missing during a promotion.
-    const started = resp && this.use((endpoint) => endpoint.start(resp, onFault));
+    const started = resp && this.use((endpoint) => endpoint.start(resp, config, onFault));
     const start = async (onUnusable?: (error: HoldfastError) => void): Promise<void> => {
       await started;
       if (resp !== undefined) await this.use((endpoint) => endpoint.listen(resp, onUnusable));

@@ -4,7 +4,10 @@
  * wins. Nothing is stored, so the directory never contains the digest of a password.
  */
 import { digestOf } from '../../base/digest.js';
-import type { Cluster } from '../../engine/engine.js';
+import { HoldfastError } from '../../base/errors.js';
+import { sleep } from '../../base/timers.js';
+import { untilAborted } from '../../base/wait.js';
+import { type Cluster, isReply } from '../../engine/engine.js';
 import { native } from '../../native/addon.js';
 import { describeUser, type User } from './rules.js';
 import { readUsers } from './setup.js';
@@ -12,6 +15,14 @@ import type { Users } from './users.js';
 
 /** How many deleted users are remembered for a process that has missed the deletion, besides configured ones. */
 const DELETED_MAX = 1_000;
+/** The pause before a new process asks for the users again. */
+const JOIN_RETRY_MS = 250;
+
+/** The options that end a wait in `open()`. */
+export interface OpenLimits {
+  readonly openTimeoutMs: number;
+  readonly signal?: AbortSignal | undefined;
+}
 
 /** The newest known state of one name. */
 interface Version {
@@ -29,7 +40,7 @@ interface Version {
 /** What a process sends to the others. */
 export interface UsersMessage {
   readonly versions: readonly Version[];
-  /** Whether the sender has just started, so that the receivers must send their versions too. */
+  /** Whether the sender may not know the changes from before its start yet. The receivers answer with their versions. */
   readonly isJoining: boolean;
 }
 
@@ -46,6 +57,7 @@ export class SharedUsers {
   readonly #versions = new Map<string, Version>();
   /** The users that `#versions` were last compared with. */
   #seen: readonly User[];
+  #isJoining = true;
 
   constructor(users: Users, cluster: Cluster, disconnectDenied: () => Promise<unknown>) {
     this.#users = users;
@@ -54,22 +66,49 @@ export class SharedUsers {
     this.#seen = users.setup.initial.users;
     for (const user of this.#seen)
       this.#versions.set(user.name, { name: user.name, user, atMs: 0, configured: fingerprintOf(user) });
-    cluster.answerSiblings('users', (message) => this.#receive(message as UsersMessage));
+    cluster.answerSiblings('users', async (value) => {
+      const message = value as UsersMessage;
+      await this.#receive(message);
+      return message.isJoining ? this.#message : undefined;
+    });
+  }
+
+  get #message(): UsersMessage {
+    return { versions: [...this.#versions.values()], isJoining: this.#isJoining };
+  }
+
+  /**
+   * Fetches the changes from before this process's start. Any process that has joined can tell them. Failing that, all
+   * must reply, because one with a blocked event loop may know that a configured user has been revoked.
+   */
+  async join({ openTimeoutMs, signal }: OpenLimits): Promise<void> {
+    const deadlineMs = native.boottimeMs() + openTimeoutMs;
+    for (;;) {
+      const answers = await this.send();
+      const replies = answers.filter(isReply) as UsersMessage[];
+      for (const reply of replies) await this.#receive(reply);
+      if (replies.length === answers.length || replies.some(({ isJoining }) => !isJoining)) break;
+      if (native.boottimeMs() >= deadlineMs) {
+        const text = `the other processes that use ${this.#cluster.dir} have not sent their ACL users within ${openTimeoutMs} ms, the value of openTimeoutMs. Check whether their event loops are blocked, or stop them`;
+        throw new HoldfastError('TIMEOUT', text);
+      }
+      await untilAborted(sleep(JOIN_RETRY_MS), signal);
+    }
+    this.#isJoining = false;
   }
 
   /** Resolves once the other processes have these users. One that is blocked for over a second gets them later. Never rejects. */
-  async send({ isJoining = false } = {}): Promise<void> {
-    const value: UsersMessage = { versions: [...this.#versions.values()], isJoining };
-    await this.#cluster.askSiblings({ topic: 'users', value });
+  send(): Promise<readonly unknown[]> {
+    return this.#cluster.askSiblings({ topic: 'users', value: this.#message });
   }
 
   /** Sends the effect of a command in this process to the others. */
-  changed(change: UsersChange): Promise<void> {
+  async changed(change: UsersChange): Promise<void> {
     this.#record(this.#users.all);
     for (const { name, user, configured } of change === 'set' ? [] : this.#versions.values())
       if (change === 'load' || configured !== fingerprintOf(user))
         this.#stamp(name, user, fingerprintOf(user));
-    return this.send();
+    await this.send();
   }
 
   /**
@@ -92,14 +131,13 @@ export class SharedUsers {
     void this.send();
   }
 
-  async #receive({ versions, isJoining }: UsersMessage): Promise<void> {
+  async #receive({ versions }: UsersMessage): Promise<void> {
     await this.#apply(() => {
       for (const other of versions) {
         const own = this.#versionOf(other.name);
         this.#versions.set(other.name, this.#supersedes(other, own) ? other : own);
       }
     });
-    if (isJoining) await this.send();
   }
 
   /**

@@ -72,6 +72,25 @@ test('a new process inherits the changes, except for a user that it configures d
   expect(await admin.acl('USERS')).toEqual(['default', 'rotated']);
 });
 
+test('a new process opens only once a running one has told it the users', async () => {
+  using root = temporaryDirectory();
+  const resp = { port: await freePort(), password: 'pw', users: { deleted: ALL } };
+  await using workers = new Workers({ resp });
+  const [active, standby] = [await workers.start(), await workers.start()];
+  await adminOf(resp.port).acl('DELUSER', 'deleted');
+  await active.ask('blockUntil', join(root.path, 'never'));
+  await standby.ask('blockUntil', join(root.path, 'resume'));
+  // The two new processes answer each other, which must not count.
+  const opening = open({ dir: workers.dir, resp });
+  await expect(workers.start({ openTimeoutMs: 5_000 })).rejects.toMatchObject({
+    code: 'TIMEOUT',
+    message: expect.stringContaining('ACL users'),
+  });
+  writeFileSync(join(root.path, 'resume'), '');
+  await using store = await opening;
+  expect(await (await consoleOf(store, as('default'))).run('ACL USERS')).toEqual(['default']);
+});
+
 test('a promotion applies an edit of the ACL file to the other standbys', async () => {
   using root = temporaryDirectory();
   const resp = { port: await freePort(), password: 'pw', aclFile: join(root.path, 'users.acl') };
