@@ -19,12 +19,19 @@ const RUN_BYTES: u64 = 8 * 1024;
 pub struct Reserve {
     path: PathBuf,
     is_used: bool,
+    /// Whether space was freed for an election record that is still not written. If another program takes all freed space,
+    /// the retries must not empty the file.
+    pub awaits_election: bool,
 }
 
 impl Reserve {
     pub fn new(dir: &Path) -> Reserve {
         let path = dir.join("reserve");
-        Reserve { path, is_used: false }
+        Reserve {
+            path,
+            is_used: false,
+            awaits_election: false,
+        }
     }
 
     /// Restores the size of the file, if the disk has enough space.
@@ -44,11 +51,22 @@ impl Reserve {
 
     /// Frees the part of this run. Returns false if it was used before, or if the file is empty.
     pub fn release(&mut self) -> bool {
+        !std::mem::replace(&mut self.is_used, true) && self.shorten(RUN_BYTES)
+    }
+
+    /// Frees space for an election after commands have used up the part of this run. The log is written in order, so the
+    /// `backlog_bytes` before the vote must fit too. At least half of the file stays, for this peer's own restart.
+    pub fn release_for_election(&mut self, backlog_bytes: u64) -> bool {
+        let bytes = (backlog_bytes + RUN_BYTES / 2).next_multiple_of(RUN_BYTES);
+        bytes <= self.bytes() / 2
+            && !std::mem::replace(&mut self.awaits_election, true)
+            && self.shorten(bytes)
+    }
+
+    fn shorten(&self, bytes: u64) -> bool {
         let before = self.bytes();
-        let shorten = |file: OpenFile| file.truncate(before.saturating_sub(RUN_BYTES));
-        !std::mem::replace(&mut self.is_used, true)
-            && before > 0
-            && OpenFile::open(self.path.clone()).and_then(shorten).is_ok()
+        let truncate = |file: OpenFile| file.truncate(before.saturating_sub(bytes));
+        before > 0 && OpenFile::open(self.path.clone()).and_then(truncate).is_ok()
     }
 
     fn bytes(&self) -> u64 {

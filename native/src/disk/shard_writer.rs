@@ -172,7 +172,7 @@ impl ShardWriter {
         let error = self.carry_out(device, now).err()?;
         if let Some((shortage, file)) = error.shortage().zip(self.file.as_mut()) {
             file.resume();
-            if shortage == Shortage::Space && self.reserve.release() {
+            if shortage == Shortage::Space && (self.reserve.release() || self.release_for_election()) {
                 return self.carry_out_or_wait(device, now);
             }
             // Only a log that is in use waits. A start reports the shortage instead of hanging.
@@ -185,6 +185,19 @@ impl ShardWriter {
             self.release();
         }
         None
+    }
+
+    /// Draws on the reserve if a vote, the start of a term or a membership change is among the waiting records.
+    fn release_for_election(&mut self) -> bool {
+        let queued = self.requests.iter().filter_map(|request| match request {
+            DiskRequest::Append(record) => Some(record),
+            _ => None,
+        });
+        let waiting = self.block.iter().chain(queued);
+        waiting.clone().any(Record::needs_sync)
+            && self
+                .reserve
+                .release_for_election(waiting.map(Record::bytes).sum())
     }
 
     /// Removes the request only if it has succeeded.
@@ -202,6 +215,7 @@ impl ShardWriter {
             for record in self.block.drain(..) {
                 done.requests += 1;
                 done.bytes += record.bytes();
+                self.reserve.awaits_election &= !record.needs_sync();
             }
             return Ok(());
         }

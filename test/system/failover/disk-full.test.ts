@@ -3,10 +3,11 @@ import { join } from 'node:path';
 import { open, type StoreStatus } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import { limits } from '../../../dist/base/limits.js';
+import { firstShard } from '../../cluster/sharing/workers.js';
 import { repliesOf } from '../../resp-server/raw-client.js';
 import { has } from '../../support/capabilities.js';
 import { freePeers, temporaryDirectory } from '../../support/cluster.js';
-import { variants } from '../../support/effort.js';
+import { repetitions, variants } from '../../support/effort.js';
 import { PeerProcess } from '../../support/processes.js';
 import { SmallDisk } from '../../support/small-disk.js';
 
@@ -128,6 +129,30 @@ describe.skipIf(!has('mounts'))('a full disk (needs unshare)', { timeout: 60_000
       expect(await disk.peer.ask('call', 'KEYS', '*')).toEqual(['k']);
     },
   );
+
+  test('on every peer does not prevent the election after a restart of the leader', async () => {
+    await using a = await SmallDisk.create();
+    await using b = await SmallDisk.create();
+    await using c = await SmallDisk.create();
+    const disks = Object.entries({ a, b, c });
+    const peers = await freePeers(['a', 'b', 'c']);
+    const start = (name: string, { peer, dir }: SmallDisk) =>
+      peer.ask('open', { name, peers, dir, timeoutMs: 2_000, closeTimeoutMs: 500 });
+    await Promise.all(disks.map(([name, disk]) => start(name, disk)));
+    await a.peer.ask('call', 'SET', 'k', 'v');
+    for (const [, disk] of disks) disk.fill();
+    for (const end of repetitions(['close'], ['close', 'crash', 'close'])) {
+      const write = () => a.peer.ask('setLong', 'filler', 500).catch(({ code }) => code);
+      await expect.poll(write, { ...PATIENT, interval: 1 }).toBe('DISK_FULL');
+      const { leader } = await firstShard(a.peer);
+      const [name, disk] = disks.find(([name]) => name === leader) ?? expect.fail('no leader');
+      if (end === 'close') await disk.peer.ask('close');
+      await disk.restart();
+      await start(name, disk);
+      for (const [, { peer }] of disks)
+        await expect.poll(() => peer.ask('call', 'GET', 'k'), PATIENT).toBe('v');
+    }
+  });
 
   test('prevents the first start, with an error', async () => {
     await using disk = await SmallDisk.create();
