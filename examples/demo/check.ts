@@ -176,7 +176,10 @@ export interface PeerFindings {
 }
 
 /** Combines the peers' results, taking the highest count for each kind of error. */
-export function judge(peers: readonly PeerFindings[]): Verdict & { ok: boolean; digestsEqual: boolean } {
+export function judge(
+  peers: readonly PeerFindings[],
+  acknowledged: number,
+): Verdict & { ok: boolean; digestsEqual: boolean } {
   const worst = (flaw: Flaw) => Math.max(0, ...peers.map(({ verdict }) => verdict[flaw]));
   const flaws = {
     lost: worst('lost'),
@@ -187,5 +190,6 @@ export function judge(peers: readonly PeerFindings[]): Verdict & { ok: boolean; 
   const digestsEqual = new Set(peers.map(({ digest }) => digest)).size === 1;
   const examples = peers.flatMap(({ name, verdict }) => verdict.examples.map((text) => `${name}: ${text}`));
   if (!digestsEqual) examples.push('the digests differ');
+  if (acknowledged === 0) examples.push('no write was acknowledged');
   return { ok: examples.length === 0, digestsEqual, examples, ...flaws };
 }

@@ -240,7 +240,7 @@ export class Demo {
     const peers = await this.#interruptible(Promise.all(PEER_NAMES.map(ask)));
     const { acknowledged, unknown, refused } = this.#ledger.totals();
     return {
-      ...judge(peers),
+      ...judge(peers, acknowledged),
       rdb: this.#options.rdb ?? DEMO_RDB,
       shards: this.#options.shards,
       acknowledged,

@@ -63,6 +63,7 @@ test('BullMQ loses no job when the leader is killed during a job', { timeout: 18
   const completed = (await queue.getCompleted()).map(({ name }) => name);
   const started = all(survivors, 'started');
   expect(all(peers, 'error')).toEqual([]);
+  expect(all(peers, 'added')).not.toEqual([]);
   expect(
     all(peers, 'added').filter((name) => !completed.includes(name)),
     'lost jobs',

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { BREAKS, type Break } from './breaks.js';
 import { type Report, runSchedule } from './schedule.js';
-import { explain, search, UNTIMED } from './search.js';
+import { UNTIMED } from './search.js';
 
 /** The intact protocol meets faults for this much longer than the broken one has lasted. */
 const MARGIN_MS = 300;
@@ -26,6 +26,6 @@ describe('a protocol that is broken on purpose', UNTIMED, () => {
     const report = await findSymptom(broken);
     // Without the defect, the same schedule finds nothing. Its faults end early, but it makes all final checks.
     const intact = { broken, isIntact: true, faultsMsMax: report.simulatedMs + MARGIN_MS };
-    expect(explain(await search(report.seed, 1, intact))).toBe('nothing');
+    expect((await runSchedule(report.seed, intact)).failure).toBeUndefined();
   });
 });

@@ -110,7 +110,9 @@ export class Client {
           ? [await client?.request(request, decodeText)]
           : await client?.transaction([request, ['SET', 'v', 'x'.repeat(valueBytes)]], decodeText);
       const [length] = reply as [number, ...unknown[]];
-      if (!this.#isOutdated) list.executed(push, Number(length), scheduler.now);
+      if (this.#isOutdated) return;
+      list.executed(push, Number(length), scheduler.now);
+      this.#world.writes++;
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
       this.#failed(error, this.#process.isOpen && scheduler.now < beganAt + limits.closeDrainMs);

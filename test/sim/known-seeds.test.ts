@@ -18,22 +18,28 @@ const PINNED: Readonly<Record<number, Flavour>> = {
 
 describe('simulated clusters', UNTIMED, () => {
   it('keep every promise in schedules with known seeds', async () => {
-    for (let seed = 1; seed <= repetitions(2, 30); seed++)
-      expect(explain(await runSchedule(seed, { flavour: PINNED[seed] ?? 'randomFaults' }))).toBe('nothing');
+    for (let seed = 1, writes = 0; seed <= repetitions(2, 30); seed++) {
+      const report = await runSchedule(seed, { flavour: PINNED[seed] ?? 'randomFaults' });
+      writes += report.writes;
+      expect(explain(report, writes)).toBe('nothing');
+    }
   });
 
   it('lose nothing when standbys take over their directories (W3 to W5)', async () => {
     let promotions = 0;
     let handOvers = 0;
+    let writes = 0;
     for (let seed = 1; seed <= repetitions(2, 30); seed++) {
       const report = await runSchedule(seed, {
         flavour: 'sharedDirectory',
         faultsMsMax: repetitions(1_500, 3_000),
       });
       expect(report.failure).toBeUndefined();
+      writes += report.writes;
       promotions += report.promotions;
       handOvers += report.handOvers;
     }
+    expect(writes).toBeGreaterThan(0);
     expect(promotions).toBeGreaterThan(0);
     expect(handOvers).toBeGreaterThan(0);
   });

@@ -67,6 +67,7 @@ const total = {
   events: 0,
   elections: 0,
   calls: 0,
+  writes: 0,
   leaseReads: 0,
   replaced: 0,
   promotions: 0,
@@ -86,6 +87,7 @@ function add(report: Report): void {
   total.events += report.events;
   total.elections += report.elections;
   total.calls += report.calls;
+  total.writes += report.writes;
   total.leaseReads += report.leaseReads;
   total.rollCalls += report.rollCalls;
   total.restores += report.restores;
@@ -106,6 +108,7 @@ function status(): string {
     `${total.events} events`,
     `${total.elections} elections`,
     `${total.calls} calls`,
+    `${total.writes} acknowledged writes`,
     `${total.leaseReads} reads under a read lease`,
     `${total.replaced} replaced peers`,
     `${total.promotions} promotions`,
@@ -147,5 +150,9 @@ while (
     saidAt = performance.now();
     console.log(`sim: ${status()}`);
   }
+}
+if (total.writes === 0) {
+  console.log(`sim: undecided after ${summary()}`);
+  process.exit(1);
 }
 console.log(`sim: nothing found in ${summary()}`);

@@ -27,6 +27,8 @@ export interface Report {
   readonly events: number;
   readonly elections: number;
   readonly calls: number;
+  /** Acknowledged writes. Faults can prevent all of them, and the schedule then says nothing about losses. */
+  readonly writes: number;
   /** Reads that were served under a read lease. */
   readonly leaseReads: number;
   /** Voters that lost their data and were replaced. */
@@ -178,6 +180,7 @@ export async function reportOf(seed: number, world: World, schedule: () => Promi
     events: world.scheduler.events,
     elections: world.truths.reduce((sum, { elections }) => sum + elections.count, 0),
     calls: world.clients.reduce((sum, client) => sum + client.finished, 0),
+    writes: world.writes,
     leaseReads: world.leaseReads,
     replaced: world.replaced,
     promotions: world.sharing?.promotions ?? 0,

@@ -8,17 +8,20 @@ import type { WorldOptions } from './world.js';
  */
 export const UNTIMED = { timeout: 0 } as const;
 
-/** Runs schedules until one of them finds something. */
+/** Runs schedules until one of them finds something. If none has an acknowledged write, returns the last one. */
 export async function search(
   first: number,
   schedules: number,
   options: WorldOptions = {},
 ): Promise<Report | undefined> {
+  let report: Report | undefined;
+  let writes = 0;
   for (let seed = first; seed < first + schedules; seed++) {
-    const report = await runSchedule(seed, options);
+    report = await runSchedule(seed, options);
     if (report.failure !== undefined) return report;
+    writes += report.writes;
   }
-  return undefined;
+  return writes === 0 ? report : undefined;
 }
 
 /** Returns the command that replays a schedule, which was run with `options`. */
@@ -29,9 +32,14 @@ export function replayOf(report: Report, { broken, flavour }: WorldOptions = {})
   return `npm run sim -- --seed ${report.seed} --schedules 1 ${flags} --trace`;
 }
 
-/** Describes what a schedule or a search has found, and how to replay it. */
-export function explain(report: Report | undefined): string {
-  return report?.failure === undefined ? 'nothing' : `${report.failure.message}; replay: ${replayOf(report)}`;
+/**
+ * Describes what a schedule or a search has found, and how to replay it. A run without writes does not pass.
+ *
+ * @param writes - In a series, the total so far, because faults can prevent all writes of a single schedule.
+ */
+export function explain(report: Report | undefined, writes = report?.writes ?? 0): string {
+  if (report === undefined || (report.failure === undefined && writes > 0)) return 'nothing';
+  return `${report.failure?.message ?? 'no write was acknowledged'}; replay: ${replayOf(report)}`;
 }
 
 /**

@@ -82,7 +82,14 @@ describe('simulated clusters', UNTIMED, () => {
   it('keep every promise in schedules with new seeds', async () => {
     const first = Math.floor(Math.random() * 2 ** 31);
     console.log(`sim: new seeds from ${first}`);
-    expect(explain(await search(first, repetitions(1, 20)))).toBe('nothing');
+    // An arbitrary schedule may rightly acknowledge no write.
+    const found = await search(first, repetitions(1, 20));
+    expect(found?.failure, explain(found)).toBeUndefined();
+  });
+
+  it('do not pass without an acknowledged write', async () => {
+    const swarm = { ...FAULTLESS, clients: 0, faultsMs: 500 };
+    expect(explain(await search(1, 1, { flavour: 'randomFaults', swarm }))).toMatch(/^no write was/);
   });
 
   it('lose nothing while their members change', async () => {
@@ -137,14 +144,16 @@ describe('simulated clusters', UNTIMED, () => {
       ],
     ),
   )('lose nothing with partial replication: %s', async (flavour, faultsMsMax) => {
-    // A schedule can end without a move, for example if all of its requests are refused.
-    let moves = 0;
+    // A schedule can end without a move or a write, for example if all of its requests are refused.
+    let [moves, writes] = [0, 0];
     for (let seed = flavour === 'nonHostCalls' ? 1 : 2; seed < 10; seed++) {
       const report = await runSchedule(seed, { flavour, faultsMsMax });
       expect(report.failure).toBeUndefined();
+      writes += report.writes;
       moves += report.moves;
-      if (moves > 0 || flavour === 'nonHostCalls') break;
+      if (writes > 0 && (moves > 0 || flavour === 'nonHostCalls')) break;
     }
+    expect(writes).toBeGreaterThan(0);
     expect(moves > 0).toBe(flavour !== 'nonHostCalls');
   });
 

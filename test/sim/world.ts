@@ -102,6 +102,8 @@ export class World {
   replaced = 0;
   /** Reads that were served under a read lease, and compared with the newest state. */
   leaseReads = 0;
+  /** Acknowledged writes that the checkers follow. */
+  writes = 0;
   /** The last phase: nothing new goes wrong. */
   isCalm = false;
   /** The first broken promise. Code of a shard may catch the error itself. */

@@ -152,6 +152,7 @@ const answers = {
         try {
           await store.multi().incr(key).rpush(list, id).exec();
           hammer.acknowledged.push(id);
+          process.send({ acknowledged: id });
           const now = performance.now();
           hammer.gaps.push(now - hammer.lastMs);
           hammer.lastMs = now;

@@ -1,5 +1,6 @@
 /** Peers in processes of their own, which a test can kill, stop and start again. */
 
+import assert from 'node:assert/strict';
 import type { ChildProcess } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,6 +21,31 @@ export interface HammerResult {
   readonly longestMs: number;
 }
 
+/**
+ * Throws unless each writer has had a write acknowledged, and `stored` has all of those writes, and no id twice. Other ids
+ * are allowed, because a write that was in flight at a kill may have taken effect.
+ */
+export function assertNothingLost(
+  stored: readonly string[],
+  writers: readonly Pick<HammerResult, 'acknowledged'>[],
+): void {
+  const lists = writers.map(({ acknowledged }) => acknowledged);
+  assert(lists.length > 0 && lists.every((ids) => ids.length > 0), 'a writer has no acknowledged write');
+  const distinct = new Set(stored);
+  const lost = lists.flat().filter((id) => !distinct.has(id));
+  assert(lost.length === 0, `${lost.length} acknowledged writes are lost, such as ${lost[0]}`);
+  assert(distinct.size === stored.length, 'a write is repeated');
+}
+
+/** Like {@link assertNothingLost}, for hammers that were stopped. No call may have failed, and `stored` has no other ids. */
+export function assertEachWriteOnce(stored: readonly string[], hammers: readonly HammerResult[]): void {
+  const [failed] = hammers.flatMap(({ unknown, refused }) => [...unknown, ...refused]);
+  assert(failed === undefined, `a call has failed: ${failed}`);
+  assertNothingLost(stored, hammers);
+  const { length } = hammers.flatMap(({ acknowledged }) => acknowledged);
+  assert(stored.length === length, 'a stored write was never acknowledged');
+}
+
 /** The wait for a stopped process blocks the thread, so the time limit of a test cannot end it. */
 const STOP_MS_MAX = 30_000;
 
@@ -36,6 +62,8 @@ export function isAlive(pid: number): boolean {
 /** A process of `peer-process.mjs`. */
 export class PeerProcess extends Script<Record<string, (...args: unknown[]) => unknown>> {
   readonly #closed = new Promise((resolve) => this.process.once('close', resolve));
+  /** The acknowledged writes of all hammers in this process. Each is reported immediately, so this outlasts a kill. */
+  readonly acknowledged: string[] = [];
   /** Receives the events of the process. */
   onRecord: (record: unknown) => void = () => {};
 
@@ -47,9 +75,13 @@ export class PeerProcess extends Script<Record<string, (...args: unknown[]) => u
   constructor(temporary: string, prefix: readonly string[] = [], release = ROOT) {
     const script = pathToFileURL(join(release, 'test/support/peer-process.mjs'));
     super(script, { prefix, env: { TMPDIR: temporary }, stdout: 'inherit' });
-    this.process.on('message', ({ records = [] }: { records?: unknown[] }) => {
-      for (const record of records) this.onRecord(record);
-    });
+    this.process.on(
+      'message',
+      ({ records = [], acknowledged }: { records?: unknown[]; acknowledged?: string }) => {
+        if (acknowledged !== undefined) this.acknowledged.push(acknowledged);
+        for (const record of records) this.onRecord(record);
+      },
+    );
   }
 
   /** Like `call`, for a result of the type `T`. */

@@ -85,6 +85,7 @@ test('keeps all writes made before tar started, and reports what is missing', as
     mkdirSync(copy);
     await count(store, 10);
     const acknowledged = await store.llen('numbers');
+    expect(acknowledged).toBeGreaterThan(0);
     // The order of a directory depends on the file system. The copy is refused if the watermark is read after the log.
     const files = [
       'identity',

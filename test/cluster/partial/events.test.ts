@@ -261,6 +261,7 @@ async function observe(store: Store, name: string): Promise<(rounds: number) => 
     ]);
     results.catch(() => {});
     return async (rounds: number) => {
+      expect(rounds).toBeGreaterThan(0);
       const numbers = Array.from({ length: rounds }, (_, n) => String(n));
       expect(await results).toEqual([numbers, numbers]);
       await expectBytes(subscriber, [...numbers, 'end'].map((text) => smessage(tag, text)).join(''));

@@ -2,7 +2,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StoreEvents, StoreStatus } from 'holdfast';
 import { expect, test, vi } from 'vitest';
-import { type HammerResult, type PeerProcess, ProcessCluster } from '../../support/processes.js';
+import {
+  assertEachWriteOnce,
+  type HammerResult,
+  type PeerProcess,
+  ProcessCluster,
+} from '../../support/processes.js';
 
 vi.setConfig({ testTimeout: 90_000 });
 const SOON = { timeout: 30_000 };
@@ -37,10 +42,9 @@ test("a survivor's writes take effect exactly once across two roll calls, and no
     await Promise.all(['a', 'b'].map((name) => cluster.peer(name).kill()));
     await Promise.all(['a', 'b'].map((name) => cluster.start(name)));
   }
-  const { acknowledged, unknown, refused } = await survivor.ask<HammerResult>('stopHammer');
-  expect([...unknown, ...refused]).toEqual([]);
+  const result = await survivor.ask<HammerResult>('stopHammer');
   const stored = await cluster.peer('a').ask<string[]>('call', 'LRANGE', '{x}list', 0, -1);
-  expect(stored.toSorted()).toEqual(acknowledged.toSorted());
+  assertEachWriteOnce(stored, [result]);
 });
 
 test('a paused process blocks the roll call, because silence proves nothing', async () => {

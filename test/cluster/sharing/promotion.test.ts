@@ -9,7 +9,7 @@ import { limits } from '../../../dist/base/limits.js';
 import { freePeers, temporaryDirectory } from '../../support/cluster.js';
 import { variants } from '../../support/effort.js';
 import { freePort } from '../../support/ports.js';
-import type { HammerResult, PeerProcess } from '../../support/processes.js';
+import { assertNothingLost, type HammerResult, type PeerProcess } from '../../support/processes.js';
 import { archived } from '../archive/support.js';
 import {
   expectEachWriteOnce,
@@ -35,11 +35,13 @@ async function writePast(worker: PeerProcess, index: number): Promise<void> {
 describe('without peers', () => {
   test('no call fails and each write applies once when the active process is killed or closes', async () => {
     await using workers = new Workers({ shards: 2, failFast: true });
-    for (const worker of await workers.startTogether(4)) await startWriting(worker);
+    const writers = await workers.startTogether(4);
+    for (const worker of writers) await startWriting(worker);
     const ofEnded: HammerResult[] = [];
     for (const how of ['kill', 'close', 'kill'] as const) {
       await untilAllWrite([...workers.running]);
       const ending = await workers.withLock();
+      await expect.poll(() => ending.acknowledged.length, SOON).toBeGreaterThan(0);
       ofEnded.push(await ending.ask<HammerResult>(how === 'close' ? 'stopHammer' : 'hammered'));
       await workers.end(ending, how);
     }
@@ -48,9 +50,7 @@ describe('without peers', () => {
     await expectEachWriteOnce([last]);
     expect(ofEnded.flatMap(({ unknown, refused }) => [...unknown, ...refused])).toEqual([]);
     const ids = await last.ask<string[]>('call', 'LRANGE', '{w}ids', 0, -1);
-    const distinct = new Set(ids);
-    expect(distinct.size).toBe(ids.length);
-    expect(ofEnded.flatMap(({ acknowledged }) => acknowledged).filter((id) => !distinct.has(id))).toEqual([]);
+    assertNothingLost(ids, writers);
     const digest = await last.ask('digest');
     await workers.end(last, 'kill');
     expect(await (await workers.start()).ask('digest')).toBe(digest);

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { OpenOptions, StoreStatus } from 'holdfast';
 import { expect, vi } from 'vitest';
 import { freePeers, temporaryDirectory } from '../../support/cluster.js';
-import { type HammerResult, PeerProcess } from '../../support/processes.js';
+import { assertEachWriteOnce, type HammerResult, PeerProcess } from '../../support/processes.js';
 
 export const SOON = { timeout: 15_000, interval: 10 } as const;
 
@@ -103,12 +103,10 @@ export async function untilAllWrite(writers: readonly PeerProcess[]): Promise<vo
 /** Stops the writes. None may have failed, and each one must have taken effect exactly once. */
 export async function expectEachWriteOnce(writers: readonly PeerProcess[]): Promise<void> {
   const results = await Promise.all(writers.map((worker) => worker.ask<HammerResult>('stopHammer')));
-  expect(results.flatMap(({ unknown, refused }) => [...unknown, ...refused])).toEqual([]);
-  const acknowledged = results.flatMap((result) => result.acknowledged).sort();
   for (const worker of writers) {
     const ids = await worker.ask<string[]>('call', 'LRANGE', '{w}ids', 0, -1);
     const isOfWriter = (id: string) => writers.some(({ pid }) => id.startsWith(`${pid}:`));
-    expect(ids.filter(isOfWriter).sort()).toEqual(acknowledged);
+    assertEachWriteOnce(ids.filter(isOfWriter), results);
     expect(await worker.ask('call', 'GET', '{w}count')).toBe(String(ids.length));
   }
 }

@@ -118,6 +118,7 @@ export class Soak {
     const bitmap = await this.#deployment.ask<number[]>('done');
     const lost = acknowledged.filter((id) => ((bitmap[id >> 3] ?? 0) & (0x80 >> (id % 8))) === 0);
     report('jobs:', { acknowledged: acknowledged.length, lost: lost.length });
+    if (acknowledged.length === 0) this.#fail('no job was acknowledged');
     if (lost.length > 0) this.#fail(`acknowledged jobs never ran, such as ${lost[0]}`);
   }
 

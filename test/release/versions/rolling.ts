@@ -7,7 +7,7 @@ import { lostName } from '../../../dist/disk/lost-files.js';
 import { blocking } from '../../differential/families/blocking.js';
 import { FAMILIES } from '../../differential/families/index.js';
 import { Generator } from '../../differential/generate.js';
-import { type HammerResult, ProcessCluster } from '../../support/processes.js';
+import { assertEachWriteOnce, type HammerResult, ProcessCluster } from '../../support/processes.js';
 import { SeededRandom } from '../../support/random.js';
 import type { Builds } from './builds.js';
 
@@ -125,15 +125,13 @@ export class Rollout {
   }
 
   async #stopLoad(name: string): Promise<void> {
-    const { acknowledged, unknown, refused } = await this.#cluster.peer(name).ask<HammerResult>('stopHammer');
-    const [failed] = [...unknown, ...refused];
-    assert.equal(failed, undefined, `a call has failed: ${failed}`);
     const peer = this.#cluster.peer(name);
+    const result = await peer.ask<HammerResult>('stopHammer');
     const stored = await peer.ask<string[]>('call', 'LRANGE', `{${name}}ids`, 0, -1);
-    assert.deepEqual(stored.sort(), acknowledged.sort(), 'a write is lost or repeated');
+    assertEachWriteOnce(stored, [result]);
     // Only the counter remains, so that digests and snapshots take the same time in each round.
     await peer.ask('call', 'DEL', `{${name}}ids`);
-    this.#acknowledged += acknowledged.length;
+    this.#acknowledged += stored.length;
   }
 
   /** Ends the load. Returns the number of acknowledged transactions. */

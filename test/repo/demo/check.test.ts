@@ -171,7 +171,11 @@ describe('judgement over all peers', () => {
 
   it('is good where every peer is flawless and the digests are equal', () => {
     const peers = ['a', 'b', 'c'].map((name) => ({ name, digest: 'one', verdict: clean }));
-    expect(judge(peers)).toEqual({ ...none, ok: true, digestsEqual: true, examples: [] });
+    expect(judge(peers, 9)).toEqual({ ...none, ok: true, digestsEqual: true, examples: [] });
+  });
+
+  it('is bad if nothing was written', () => {
+    expect(judge([{ name: 'a', digest: 'one', verdict: clean }], 0).ok).toBe(false);
   });
 
   it('counts the flaws of the worst peer', () => {
@@ -181,8 +185,8 @@ describe('judgement over all peers', () => {
       digest: 'one',
       verdict: flawed(lost),
     }));
-    expect(judge(peers)).toMatchObject({ ok: false, lost: 2, digestsEqual: true });
-    expect(judge(peers).examples[1]).toBe('b: lost: something');
+    expect(judge(peers, 9)).toMatchObject({ ok: false, lost: 2, digestsEqual: true });
+    expect(judge(peers, 9).examples[1]).toBe('b: lost: something');
   });
 
   it('is bad where only the digests differ', () => {
@@ -191,7 +195,7 @@ describe('judgement over all peers', () => {
       digest,
       verdict: clean,
     }));
-    expect(judge(peers)).toEqual({
+    expect(judge(peers, 9)).toEqual({
       ...none,
       ok: false,
       digestsEqual: false,

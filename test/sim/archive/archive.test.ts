@@ -7,9 +7,10 @@ const flavour = 'backups';
 
 describe('simulated clusters with an archive', UNTIMED, () => {
   it('restore only histories that have existed', async () => {
-    for (let seed = 1; seed <= repetitions(2, 40); seed++) {
+    for (let seed = 1, writes = 0; seed <= repetitions(2, 40); seed++) {
       const report = await runSchedule(seed, { flavour });
-      expect(explain(report)).toBe('nothing');
+      writes += report.writes;
+      expect(explain(report, writes)).toBe('nothing');
       expect(report.restores).toBeGreaterThan(0);
     }
   });

@@ -79,7 +79,14 @@ function write(world: World, deployment: Deployment): void {
     const { process } = random.shuffle(deployment.running).find((peer) => peer.process?.isOpen) ?? {};
     const request = random.pick(WRITES)(String(Math.floor(scheduler.now)));
     const client = process?.isClosing ? undefined : process?.clients[random.int(0, swarm.shards - 1)];
-    process?.enter('io', () => void client?.request(request, decodeText).catch(() => {}));
+    process?.enter(
+      'io',
+      () =>
+        void client?.request(request, decodeText).then(
+          () => world.writes++,
+          () => {},
+        ),
+    );
   });
 }
 

@@ -12,9 +12,10 @@ describe('simulated deployments with a list of peers', UNTIMED, () => {
     'heal by roll calls without dir: %s',
     async (flavour) => {
       let rollCalls = 0;
-      for (let seed = 1; seed <= repetitions(2, 30) || rollCalls === 0; seed++) {
+      for (let seed = 1, writes = 0; seed <= repetitions(2, 30) || rollCalls === 0; seed++) {
         const report = await runSchedule(seed, { flavour });
-        expect(explain(report)).toBe('nothing');
+        writes += report.writes;
+        expect(explain(report, writes)).toBe('nothing');
         rollCalls += report.rollCalls;
         expect(rollCalls > 0 || seed < 20, 'one of the first schedules has a roll call').toBe(true);
       }

@@ -6,7 +6,7 @@ import { deriveKeys } from '../../../dist/net/secret-keys.js';
 import { probePeer } from '../../../dist/net/status-client.js';
 import { run } from '../../cli/run-cli.js';
 import { freePeers, temporaryDirectory } from '../../support/cluster.js';
-import { type HammerResult, PeerProcess } from '../../support/processes.js';
+import { assertEachWriteOnce, type HammerResult, PeerProcess } from '../../support/processes.js';
 
 const OLD = 'the old secret,\nwhich has two lines';
 const NEW = 'the new secret of the peers';
@@ -85,10 +85,8 @@ test('a rotation under load fails no call, and the old secret is refused afterwa
   }
 
   for (const name of NAMES) await deployment.stopWriting(name);
-  const { results } = deployment;
-  expect(results.flatMap(({ refused, unknown }) => [...refused, ...unknown])).toEqual([]);
   const stored = await deployment.peer('a').ask<string[]>('call', 'LRANGE', 'ids', '0', '-1');
-  expect(stored.sort()).toEqual(results.flatMap(({ acknowledged }) => acknowledged).sort());
+  assertEachWriteOnce(stored, deployment.results);
   const old = { secret: await deriveKeys([OLD]) };
   for (const address of Object.values(peers))
     await expect(probePeer(address, old, WAIT_MS)).rejects.toThrow('the secret differs');

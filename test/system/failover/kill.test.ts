@@ -2,16 +2,22 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { repetitions } from '../../support/effort.js';
-import { type HammerResult, ProcessCluster } from '../../support/processes.js';
+import {
+  assertEachWriteOnce,
+  assertNothingLost,
+  type HammerResult,
+  ProcessCluster,
+} from '../../support/processes.js';
 
-/** Every acknowledged push is in the list once, everything else in it was reported as unknown. */
-const checkOnce = (list: string[], hammers: readonly HammerResult[]): void => {
-  const seen = new Map<string, number>();
-  for (const id of list) seen.set(id, (seen.get(id) ?? 0) + 1);
-  const acknowledged = hammers.flatMap((hammer) => hammer.acknowledged);
-  expect(acknowledged.filter((id) => !seen.has(id))).toEqual([]);
-  expect([...seen].filter(([, times]) => times > 1)).toEqual([]);
-};
+test.each([
+  ['', '', 'no acknowledged write'],
+  ['a', 'ab', 'lost, such as b'],
+  ['aba', 'ab', 'repeated'],
+  ['abc', 'ab', 'never acknowledged'],
+])('the check rejects "%s" if "%s" was acknowledged', (stored, acknowledged, reason) => {
+  const hammer = { acknowledged: [...acknowledged], unknown: [], refused: [], longestMs: 0 };
+  expect(() => assertEachWriteOnce([...stored], [hammer])).toThrow(reason);
+});
 
 describe.each(repetitions([3], [1, 3]))('with %i shards', (shards) => {
   test('a killed leader is replaced, and rejoins', { timeout: 60_000 }, async () => {
@@ -30,15 +36,14 @@ describe.each(repetitions([3], [1, 3]))('with %i shards', (shards) => {
       const results = await Promise.all(
         others.map((name) => cluster.peer(name).ask<HammerResult>('stopHammer')),
       );
-      for (const { unknown, refused, acknowledged, longestMs } of results) {
+      for (const { unknown, refused, longestMs } of results) {
         expect([...unknown, ...refused]).toEqual([]);
-        expect(acknowledged.length).toBeGreaterThan(0);
         expect(longestMs).toBeLessThan(5_000);
       }
       await cluster.start(victim);
       expect(new Set(await cluster.settled()).size).toBe(1);
       const content = await cluster.peer(victim).ask<string[]>('local', 'LRANGE', list, '0', '-1');
-      checkOnce(content, results);
+      assertNothingLost(content, results);
       expect(Number(await cluster.peer(victim).ask('local', 'GET', key))).toBe(content.length);
     }
   });
@@ -51,17 +56,14 @@ describe('all peers', () => {
     await Promise.all(
       cluster.names.map((name) => cluster.peer(name).ask('startHammer', { ...hammer, tag: name })),
     );
-    await sleep(400);
-    const acknowledged = Promise.all(
-      cluster.names.map((name) => cluster.peer(name).ask('local', 'LLEN', 'list')),
-    );
-    const before = Math.min(...(await acknowledged).map(Number));
-    await Promise.all(cluster.names.map((name) => cluster.peer(name).kill()));
+    const writers = cluster.names.map((name) => cluster.peer(name));
+    for (const { acknowledged } of writers)
+      await expect.poll(() => acknowledged.length, { timeout: 15_000 }).toBeGreaterThan(200);
+    await Promise.all(writers.map((peer) => peer.kill()));
     await Promise.all(cluster.names.map((name) => cluster.start(name)));
     expect(new Set(await cluster.settled()).size).toBe(1);
     const content = await cluster.peer('a').ask<string[]>('local', 'LRANGE', 'list', '0', '-1');
-    expect(content.length).toBeGreaterThanOrEqual(before);
-    expect(new Set(content).size).toBe(content.length);
+    assertNothingLost(content, writers);
     expect(Number(await cluster.peer('b').ask('call', 'GET', 'count'))).toBe(content.length);
   });
 });
