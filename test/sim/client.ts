@@ -105,10 +105,12 @@ export class Client {
     const client = this.#process.clients[shard];
     try {
       const request = ['RPUSH', key, push.element];
+      // X8: patient requests share the session with requests that time out.
+      const isPatient = this.#count % 4 === 0 && !this.#world.swarm.failFast;
       const reply =
         valueBytes === undefined
-          ? [await client?.request(request, decodeText)]
-          : await client?.transaction([request, ['SET', 'v', 'x'.repeat(valueBytes)]], decodeText);
+          ? [await client?.request(request, decodeText, undefined, isPatient)]
+          : await client?.transaction([request, ['SET', 'v', 'x'.repeat(valueBytes)]], decodeText, isPatient);
       const [length] = reply as [number, ...unknown[]];
       if (this.#isOutdated) return;
       list.executed(push, Number(length), scheduler.now);
