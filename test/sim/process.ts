@@ -202,8 +202,10 @@ export class Process {
     // C10, S8: `open()` has to handle these faults by itself.
     if (message.type === 'fault' && peer.hasLostLog && LOST_CODES.has(message.failure.code)) return;
     if (message.type === 'fault' && message.failure.code === KEYS_DROPPED) return;
-    // Stopping the worker aborts a restore. The application has closed the store by then, and sees no fault.
-    const isAborted = message.type === 'fault' && message.failure.code === 'CLOSED';
+    // Stopping the worker aborts a restore, and the writes to a full disk. The application has closed the store by then, and
+    // sees no fault.
+    const isAborted =
+      message.type === 'fault' && (message.failure.code === 'CLOSED' || peer.disk.trouble === 'full');
     if (isAborted && this.engine.peer.state.isIn('closed')) return;
     // B6: an outdated process is faulted a moment later.
     if (message.type === 'fault' || (message.type === 'event' && message.event.event === 'outdated'))

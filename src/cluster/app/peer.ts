@@ -5,7 +5,7 @@
 
 import { attempt } from '../../base/attempt.js';
 import { HoldfastError } from '../../base/errors.js';
-import { messageOf } from '../../base/kinds.js';
+import { codeOf, messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
 import { deferred, delay, within } from '../../base/wait.js';
 import type { StoredIdentity } from '../../disk/identity.js';
@@ -506,8 +506,10 @@ export class Peer {
     if (notice.type === 'bootstrapped') this.id = notice.self;
     else if (notice.type === 'event') this.#event(notice.event);
     else if (notice.type === 'fault') this.#fault(notice.failure);
-    else if (notice.type === 'stopped' && notice.damage) this.#deps.onDamageLeft(notice.damage);
-    else if (notice.type === 'ready') {
+    else if (notice.type === 'stopped' && notice.damage) {
+      // A fault has reported its own reason.
+      if (codeOf(this.ended.reason) === 'CLOSED') this.#deps.onDamageLeft(notice.damage);
+    } else if (notice.type === 'ready') {
       this.shards.ready.add(notice.shard);
       if (this.shards.isReady) this.#caughtUp.resolve();
     }

@@ -492,9 +492,9 @@ export class ShardWorker {
     for (const { snapshots } of this.#shards.values()) void snapshots.close();
   }
 
-  /** Why the next start may refuse the directory. A fault has reported its own reason. */
+  /** Why the next start may refuse the directory. */
   get damage(): string | undefined {
-    return this.#faulted ? undefined : [...this.#shards.values()].map(damageOf).find(Boolean);
+    return [...this.#shards.values()].map(damageOf).find(Boolean);
   }
 
   /** Returns why the last snapshot transfer to a process has failed, if it still needs one. */
