@@ -14,7 +14,7 @@ import {
 import { dirname, resolve } from 'node:path';
 import { HoldfastError } from '../base/errors.js';
 import { codeOf, messageOf } from '../base/kinds.js';
-import { fsyncDirectorySync, isSameFile, renameSync } from '../platform/files.js';
+import { fsyncDirectorySync, isSameFile, renameSync, userId } from '../platform/files.js';
 import { checkDataDirectory } from '../platform/ownership.js';
 import { mkdirPrivateSync, openPrivateSync } from '../platform/private-files.js';
 
@@ -26,14 +26,20 @@ export function writeAll(fd: number, bytes: Uint8Array, position: number): void 
 
 const REASONS: Readonly<Record<string, string>> = {
   ENOSPC: 'no space left on the device',
-  EACCES:
-    'permission denied. Run this process as the owner of the directory, or change the owner with chown -R',
   ELOOP: 'it is a symbolic link, which holdfast does not follow inside a data directory',
 };
 
+/** Names the user by id, because `chown` for a bind mount runs on the host, which does not know the container's user names. */
+function deniedReason(): string {
+  const user = userId();
+  const chown = user === undefined ? '' : `, or give the directory to user ${user} with chown -R ${user}`;
+  return `permission denied. Run this process as the owner of the directory${chown}`;
+}
+
 /** Creates the error for a failed file operation. `doing` is a verb, such as `write`. */
 export function fileError(doing: string, path: string, cause: unknown): HoldfastError {
-  const reason = REASONS[codeOf(cause) ?? ''] ?? messageOf(cause);
+  const code = codeOf(cause) ?? '';
+  const reason = code === 'EACCES' ? deniedReason() : (REASONS[code] ?? messageOf(cause));
   return new HoldfastError('IO', `cannot ${doing} ${path}: ${reason}`, { cause });
 }
 

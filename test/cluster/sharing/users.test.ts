@@ -104,6 +104,12 @@ describe.runIf(has('root'))('another user (needs root)', () => {
     expect(namesIn(dir)).toEqual([]);
   });
 
+  test('a service that cannot create its directory in a new bind mount is told its user id', async () => {
+    await expect(openAs(SERVICE, { dir: join(directoryOf(0), 'store') })).rejects.toThrow(
+      `chown -R ${SERVICE}`,
+    );
+  });
+
   test('root uses a bind mount, which belongs to another user, for its store and its archive', async () => {
     const options = { dir: directoryOf(SERVICE), backup: { archive: directoryOf(SERVICE) } };
     const warned = vi.fn();
