@@ -3,11 +3,17 @@ import { Command, Option } from 'commander';
 import { withoutCredentials } from '../base/errors.js';
 import { limits } from '../base/limits.js';
 import type { MemberRequest } from '../engine/member-requests.js';
-import { limitList, peerList } from '../options/syntax.js';
+import { peerList } from '../options/syntax.js';
 import { backups, SURVIVOR_ARCHIVE_FLAGS } from './backups/program.js';
 import { address, addresses, entryList, parserOf, port, seconds, wholeNumber } from './common/arguments.js';
 import { withCredentials } from './common/credentials.js';
-import { flagsWithoutVariables, flagValuesOf, timeoutFlag, withFlags } from './common/flags.js';
+import {
+  flagsWithoutVariables,
+  flagValuesOf,
+  newStoreFlags,
+  timeoutFlag,
+  withFlags,
+} from './common/flags.js';
 import { examples } from './common/help.js';
 import { dev } from './dev/program.js';
 import type { MembersOptions } from './members.js';
@@ -196,6 +202,7 @@ function recover(): Command {
 
 /** Adds the options with which `holdfast recover` makes a new cluster of an RDB file. */
 function withRdbOptions(command: Command): Command {
+  const [shardsFlag, limitsFlag] = newStoreFlags('with --rdb: ');
   return command
     .option('--rdb <file>', 'RDB file with the data of the new cluster; <dir> must be empty')
     .addOption(skipUnsupportedFlag('with --rdb: '))
@@ -204,21 +211,13 @@ function withRdbOptions(command: Command): Command {
       'with --rdb: all members of the new cluster, as a=host:port,b=host:port,...',
       parserOf(peerList),
     )
-    .option(
-      '--shards <n>',
-      'with --rdb: number of shards of the new cluster (default: 1)',
-      wholeNumber(1, SHARDS_MAX),
-    )
+    .addOption(shardsFlag)
     .option(
       '--copies <n>',
       'with --rdb: number of members that host each shard (default: all)',
       wholeNumber(1, limits.copiesMax),
     )
-    .option(
-      '--limits <list>',
-      'with --rdb: compact-encoding and script limits, as for serve (default: as in Redis)',
-      parserOf(limitList),
-    );
+    .addOption(limitsFlag);
 }
 
 /** Checks which options of `holdfast recover` belong together, and runs it. */

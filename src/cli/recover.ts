@@ -1,6 +1,5 @@
 /** `holdfast recover`: makes a new cluster of one surviving peer, or of an RDB file. */
-import { existsSync, rmSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { rmSync, statSync } from 'node:fs';
 import { HoldfastError } from '../base/errors.js';
 import { lastEntries } from '../cluster/members/log-listing.js';
 import {
@@ -9,24 +8,14 @@ import {
   recoverCluster,
   refuseMajority,
 } from '../cluster/offline/recover.js';
-import { DirectoryLock } from '../disk/directory-lock.js';
-import { syncDirectory, unlessCorrupt } from '../disk/durable-file.js';
-import {
-  checkSegmentNames,
-  IDENTITY_FILE,
-  RECOVERY_STAGING,
-  readBootstrap,
-  readIdentity,
-  readName,
-  storeFiles,
-} from '../disk/identity.js';
+import { unlessCorrupt } from '../disk/durable-file.js';
+import { checkSegmentNames, readIdentity, readName, storeFiles } from '../disk/identity.js';
 import { readRescue } from '../disk/rescue-file.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
-import { renameSync } from '../platform/files.js';
-import { mkdirPrivateSync } from '../platform/private-files.js';
 import { open } from '../store/open/open.js';
 import { type SurvivorArchiveFlags, survivorCheck } from './backups/survivor.js';
 import { type CredentialFlags, readCredentials } from './common/credentials.js';
+import { createStore } from './common/new-store.js';
 import { printLine } from './common/output.js';
 import { entryTable, tableOf } from './common/table.js';
 import { consistencyRows } from './rdb/consistency.js';
@@ -113,41 +102,6 @@ function salvageLine({ shard, salvage, rescue }: RecoveredShard): string[] {
   ];
 }
 
-/** Returns the marker that exists in `staging` while the store that has its identity in `home` is being moved. */
-function markerOf(staging: string, home: string): string {
-  return join(staging, `moving-${readBootstrap(home)?.clusterId}`);
-}
-
-/** Moves the store out of the staging directory, and removes that. A peer refuses to start for as long as it exists. */
-function moveStore(staging: string, dir: string): void {
-  mkdirPrivateSync(markerOf(staging, staging));
-  syncDirectory(staging);
-  // The identity goes first, because it shows whose files follow.
-  renameSync(join(staging, IDENTITY_FILE), join(dir, IDENTITY_FILE));
-  syncDirectory(dir);
-  for (const name of storeFiles(staging)) renameSync(join(staging, name), join(dir, name));
-  syncDirectory(dir);
-  // The staging directory and its marker must disappear in one step, or neither a start nor a repetition would work.
-  const done = `${staging}.done`;
-  rmSync(done, { recursive: true, force: true });
-  renameSync(staging, done);
-  syncDirectory(dir);
-  rmSync(done, { recursive: true });
-}
-
-/**
- * Deletes the files that an interrupted {@link moveStore} has left in `dir`. An operator may have copied another store in
- * since then, so the marker must name the cluster in `dir`. The identity goes last, so that this step can be repeated too.
- */
-function removePartialMove(staging: string, dir: string): void {
-  if (!existsSync(staging) || !existsSync(markerOf(staging, dir))) return;
-  for (const name of storeFiles(dir))
-    if (name !== IDENTITY_FILE) rmSync(join(dir, name), { recursive: true });
-  syncDirectory(dir);
-  rmSync(join(dir, IDENTITY_FILE));
-  syncDirectory(dir);
-}
-
 async function ofRdbFile(
   peer: RecoverOptions,
   path: string,
@@ -155,37 +109,26 @@ async function ofRdbFile(
 ): Promise<string> {
   const { peers = {}, shards = 1, limits = {}, copies, skipUnsupported } = options;
   const members = Object.entries(peers).map(([name, address]) => ({ name, address, id: 0 }));
-  const dir = join(peer.dir, RECOVERY_STAGING);
-  const removeStaging = () => rmSync(dir, { recursive: true, force: true });
-  const lock = DirectoryLock.acquire(peer.dir);
-  try {
-    removePartialMove(dir, peer.dir);
-    if (storeFiles(peer.dir).length > 0)
-      throw new HoldfastError(
-        'NOT_EMPTY',
-        `${peer.dir} contains a store: use an empty directory, or omit --rdb`,
-      );
-    // After a failure or a signal the directory remains, so that the peer does not start without the data.
-    removeStaging();
-    mkdirPrivateSync(dir);
-    await refuseMajority(members, { ...peer, members }).catch((error) => {
-      removeStaging();
-      throw error;
-    });
-    printLine(`Loading ${path}`);
-    // A fault also rejects `load`, whose error is reported without a stack trace.
-    const store = await open({ name: peer.name, dir, shards, limits, on: { fault() {} } });
-    const { keys, moduleData, unsupported, ...loaded } = await store
-      .load(path, { skipUnsupported })
-      .finally(() => store.close());
-    for (const line of unsupportedLines(unsupported)) printLine(line);
-    for (const row of consistencyRows(loaded)) printLine(row.join(': '));
-    await recoverCluster({ ...peer, dir, members, copies });
-    moveStore(dir, peer.dir);
-    const written = statSync(path).mtime.toISOString();
-    const skipped = moduleData === 0 ? '' : ` Skipped module records: ${moduleData}.`;
-    return `Loaded ${keys} keys of ${path}, last modified ${written}.${skipped} Writes that are not in the file are lost.`;
-  } finally {
-    lock.release();
-  }
+  return createStore(
+    peer.dir,
+    async (dir) => {
+      await refuseMajority(members, { ...peer, members }).catch((error) => {
+        rmSync(dir, { recursive: true, force: true });
+        throw error;
+      });
+      printLine(`Loading ${path}`);
+      // A fault also rejects `load`, whose error is reported without a stack trace.
+      const store = await open({ name: peer.name, dir, shards, limits, on: { fault() {} } });
+      const { keys, moduleData, unsupported, ...loaded } = await store
+        .load(path, { skipUnsupported })
+        .finally(() => store.close());
+      for (const line of unsupportedLines(unsupported)) printLine(line);
+      for (const row of consistencyRows(loaded)) printLine(row.join(': '));
+      await recoverCluster({ ...peer, dir, members, copies });
+      const written = statSync(path).mtime.toISOString();
+      const skipped = moduleData === 0 ? '' : ` Skipped module records: ${moduleData}.`;
+      return `Loaded ${keys} keys of ${path}, last modified ${written}.${skipped} Writes that are not in the file are lost.`;
+    },
+    ', or omit --rdb',
+  );
 }

@@ -40,7 +40,7 @@ import { LogFile, readWatermark } from './log-file.js';
 import { lostName, moveLostFiles } from './lost-files.js';
 import { refuseOldSegments } from './old-segments.js';
 
-/** The directory inside a data directory into which `holdfast recover` loads an RDB file. */
+/** The directory inside a data directory in which a new store is created from an RDB file. */
 export const RECOVERY_STAGING = 'recovering';
 /** See `rescue-file.ts`. */
 export const RESCUE_FILE = 'rescue';
@@ -206,13 +206,11 @@ export class Identity {
    * missing.
    */
   static open(dir: string, options: IdentityOptions): Identity {
-    refuseUnfinishedRecovery(dir);
-    checkSegmentNames(dir);
-    if (!options.isLossy) refuseRescued(dir);
+    checkStartable(dir, options.isLossy);
     const path = join(dir, IDENTITY_FILE);
     const found = readRecord(path);
     const { bootId = readBootId(), versions = native.clusterVersions } = options;
-    if (found === undefined) refuseLogs(dir, `${path} is missing`, () => true);
+    if (found === undefined) refuseOrphanedLogs(dir);
     else {
       refuseNewer(found.version ?? 0, versions, dir);
       refuseForeign(dir, found, options);
@@ -525,14 +523,26 @@ function refuseLogs(dir: string, reason: string, matters: (log: string) => boole
     throw beyondRepair(`${join(dir, IDENTITY_FILE)}, offset 0: ${reason}, but ${log} exists`);
 }
 
+/** Throws `CORRUPT` if `dir`, which has no identity file, has logs. */
+export function refuseOrphanedLogs(dir: string): void {
+  refuseLogs(dir, `${join(dir, IDENTITY_FILE)} is missing`, () => true);
+}
+
+/** Throws if an operator must act before any store can start in `dir`. Changes no file, and needs no lock. */
+export function checkStartable(dir: string, isLossy = false): void {
+  refuseUnfinishedRecovery(dir);
+  checkSegmentNames(dir);
+  if (!isLossy) refuseRescued(dir);
+}
+
 /**
- * Throws if `holdfast recover --rdb` was interrupted in `dir`. The directory would otherwise start an
+ * Throws if creating a store from an RDB file was interrupted in `dir`. The directory would otherwise start an
  * empty cluster, although the operator expects the data of the RDB file.
  */
 function refuseUnfinishedRecovery(dir: string): void {
   const staging = join(dir, RECOVERY_STAGING);
   if (!existsSync(staging)) return;
-  const text = `${staging} exists, so \`holdfast recover --rdb\` has not finished`;
+  const text = `${staging} exists, so \`holdfast rdb restore --dir\` or \`holdfast recover --rdb\` has not finished`;
   throw new HoldfastError('IO', `${text}: rerun that command, or use an empty directory`);
 }
 

@@ -298,6 +298,8 @@ export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'statefu
   /** With `dir`: what the processes of the directory compare. */
   readonly storeOptions: StoreOptions;
   readonly storeSecrets: StoreSecrets;
+  /** Set for a command that opens an application's directory without knowing its options (rule W9). */
+  readonly isVisitor?: boolean;
 }
 
 /** The options that the shard worker receives. */

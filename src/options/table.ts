@@ -27,7 +27,7 @@ const ALL_STORES = ['data', 'connect', 'redis'] as const;
 
 const ROLLBACK_WINDOW_MS = 24 * 3_600_000;
 /** The maximum of sizes and durations that have no natural one. */
-const HUGE = 2 ** 40;
+export const HUGE = 2 ** 40;
 
 /** The name of a store in this process without the option `name`, unless it is a replica. */
 export const DEFAULT_NAME = 'main';

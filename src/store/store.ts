@@ -453,6 +453,11 @@ export class Store extends ServerCommands implements AsyncDisposable {
     this.#faults.opened(isShared);
   }
 
+  /** @internal Like {@link save}, but the default version is 12 if the data needs it. */
+  saveInAnyVersion(path: string, options: StoreSaveOptions): Promise<StoreSaveResult> {
+    return this.#saves.saveInAnyVersion(path, options);
+  }
+
   /** @internal Opens a connection for a Redis client of this thread. For `wantsGoodbye`, see `RemoteData.dial`; for `isPatient`, rule X8. */
   async connectClient(wantsGoodbye = false, isPatient = false): Promise<Duplex> {
     if (!this.#resp.acceptsConnections) throw storeClosed();

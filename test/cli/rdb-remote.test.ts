@@ -90,7 +90,7 @@ describe('rdb restore', () => {
     const { exitCode, stdout, stderr } = await running.ended;
     expect({ exitCode, stderr }).toEqual({
       exitCode: 130,
-      stderr: 'holdfast: INTERRUPTED: interrupted by SIGINT\n',
+      stderr: expect.stringMatching(/^holdfast: INTERRUPTED: interrupted by SIGINT\. .*repeat the command/),
     });
     expect(JSON.parse(stdout)).toMatchObject({ restored: 0, unsent: 0, error: { code: 'ABORTED' } });
   });

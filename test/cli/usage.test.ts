@@ -126,7 +126,7 @@ describe('wrong usage', () => {
     [
       'nowhere to restore to',
       ['rdb', 'restore', 'x.rdb'],
-      "required option '--to <host:port,...>' not specified",
+      "required option '--to <host:port,...>' or '--dir <path>' not specified",
     ],
     ['an unknown type', ['rdb', 'restore', 'x', '--to', 'h:1', '--type', 'heap'], 'It must be one of string'],
     [

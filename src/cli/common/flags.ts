@@ -1,8 +1,10 @@
 /** Adds the flags of the table of options to commands, and reads their values. */
 import { type Command, Option } from 'commander';
 import { messageOf } from '../../base/kinds.js';
+import { limits } from '../../base/limits.js';
 import { parseVariable } from '../../options/environment.js';
 import { FLAGS, type Flag, variableOf } from '../../options/flags.js';
+import { limitList } from '../../options/syntax.js';
 import { parserOf, wholeNumber } from './arguments.js';
 import { UsageError } from './failure.js';
 
@@ -17,6 +19,16 @@ export function timeoutFlag(what: string, defaultMs: number): Option {
   return new Option('--timeout-ms <n>', `milliseconds to wait ${what}`)
     .argParser(wholeNumber(1, 600_000))
     .default(defaultMs);
+}
+
+/** Returns the flags for the fixed options of a store that is created from an RDB file. `when` starts their descriptions. */
+export function newStoreFlags(when: string): [shards: Option, limits: Option] {
+  const shardsHelp = `${when}number of shards of a new store (default: 1)`;
+  const limitsHelp = `${when}compact-encoding and script limits, as for serve (default: as in Redis)`;
+  return [
+    new Option('--shards <n>', shardsHelp).argParser(wholeNumber(1, limits.shardsMax)),
+    new Option('--limits <list>', limitsHelp).argParser(parserOf(limitList)),
+  ];
 }
 
 function commanderOptionOf({ name, syntax, help, variable }: Flag): Option {

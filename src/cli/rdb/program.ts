@@ -1,7 +1,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { RDB_TYPES } from '../../rdb/filter.js';
 import { serverAddresses, wholeNumber } from '../common/arguments.js';
-import { timeoutFlag } from '../common/flags.js';
+import { newStoreFlags, timeoutFlag } from '../common/flags.js';
 import { examples } from '../common/help.js';
 import type { ConvertCommandOptions } from './convert.js';
 import type { RestoreOptions, SaveCommandOptions } from './remote.js';
@@ -113,11 +113,24 @@ const ELSEWHERE =
   'the RESP port of a peer (or several) or of Redis, also as redis[s]://[user:password@]host[:port][/db]; ' +
   'HOLDFAST_REDIS_PASSWORD can contain the password';
 
+function dirFlag(other: 'from' | 'to', more = ''): Option {
+  const description = `data directory of a running or stopped store without peers, instead of --${other}${more}`;
+  return new Option('--dir <path>', description).conflicts([other, 'cacert', 'cert', 'key', 'timeoutMs']);
+}
+
+/** An empty `--dir` comes from an unset shell variable, and must not mean the working directory. */
+function requireStore(command: Command, other: 'from' | 'to'): void {
+  if (!command.getOptionValue(other) && !command.getOptionValue('dir'))
+    command.error(`error: required option '--${other} <host:port,...>' or '--dir <path>' not specified`);
+}
+
 function restore(): Command {
   const command = remote(new Command('restore'))
-    .description('restore the keys of an RDB file into a running store, or into Redis')
+    .description('restore the keys of an RDB file into a store, or into Redis')
     .argument('<file>', 'RDB file')
-    .requiredOption('--to <host:port,...>', ELSEWHERE, serverAddresses);
+    .option('--to <host:port,...>', ELSEWHERE, serverAddresses)
+    .addOption(dirFlag('to', '; a missing store is created'));
+  for (const flag of newStoreFlags('with --dir: ')) command.addOption(flag.conflicts('to'));
   return withSelection(command)
     .addOption(
       new Option('--on-conflict <mode>', 'what happens if a key exists in the target')
@@ -127,11 +140,13 @@ function restore(): Command {
     .addHelpText(
       'after',
       examples(
+        'holdfast rdb restore dump.rdb --dir /var/lib/app/data',
         'holdfast rdb restore dump.rdb --to 10.0.0.1:6379 --on-conflict replace',
         "holdfast rdb restore dump.rdb --to redis://10.0.0.9:6379 --match 'user:*' --on-conflict skip",
       ),
     )
     .action(async (file: string, options: RestoreOptions) => {
+      requireStore(command, 'to');
       const { rdbRestoreCommand } = await import('./remote.js');
       process.exitCode = await rdbRestoreCommand(file, options);
     });
@@ -139,9 +154,10 @@ function restore(): Command {
 
 function save(): Command {
   return remote(new Command('save'))
-    .description('save the data of a running store, or of Redis, as an RDB file')
+    .description('save the data of a store, or of Redis, as an RDB file')
     .argument('<out>', 'file to write; an existing file is replaced when the new one is complete')
-    .requiredOption('--from <host:port,...>', ELSEWHERE, serverAddresses)
+    .option('--from <host:port,...>', ELSEWHERE, serverAddresses)
+    .addOption(dirFlag('from').conflicts(['stale', 'retryMs']))
     .option(
       '--rdb-version <n>',
       'RDB version to write, for a store (default: 10, as in Redis 7.0, or 12 if hash fields expire)',
@@ -154,11 +170,13 @@ function save(): Command {
     .addHelpText(
       'after',
       examples(
+        'holdfast rdb save dump.rdb --dir /var/lib/app/data',
         'holdfast rdb save dump.rdb --from 10.0.0.1:6379',
         'holdfast rdb save cluster.rdb --from redis://10.0.0.9:7000',
       ),
     )
-    .action(async (out: string, options: SaveCommandOptions) => {
+    .action(async (out: string, options: SaveCommandOptions, command: Command) => {
+      requireStore(command, 'from');
       const { rdbSaveCommand } = await import('./remote.js');
       process.exitCode = await rdbSaveCommand(out, options);
     });

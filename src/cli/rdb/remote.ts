@@ -10,6 +10,7 @@ import { checkClientTls } from '../../options/tls.js';
 import {
   type Conflict,
   RestoreError,
+  type RestoreRdbOptions,
   type RestoreReport,
   restoreRdb,
   type SaveReport,
@@ -25,13 +26,15 @@ import { ProgressLine } from '../common/progress.js';
 import { tableOf } from '../common/table.js';
 import { consistencyRows } from './consistency.js';
 import type { SelectionFlags } from './convert.js';
-import { interruptibly } from './run.js';
+import { DirectoryRestore, type FixedOptions, saveDirectory } from './directory.js';
+import { counted, interruptibly } from './run.js';
 import { unsupportedLines } from './unsupported.js';
 
 interface RemoteOptions {
   timeoutMs: number;
   retryMs: number;
   json?: boolean;
+  dir?: string;
   /** The three files for `rediss://` addresses. */
   cacert?: string;
   cert?: string;
@@ -39,72 +42,88 @@ interface RemoteOptions {
 }
 
 /** Options of `holdfast rdb restore`. */
-export interface RestoreOptions extends RemoteOptions, SelectionFlags {
-  to: string[];
+export interface RestoreOptions extends RemoteOptions, SelectionFlags, FixedOptions {
+  to?: string[];
   onConflict: Conflict;
 }
 
 /** Options of `holdfast rdb save`. */
 export interface SaveCommandOptions extends RemoteOptions {
-  from: string[];
+  from?: string[];
   rdbVersion?: number;
   stale?: boolean;
 }
 
 const REFUSALS_SHOWN = 10;
 
-/** Restores a file. Resolves to the exit code, which is 1 if a key was refused. */
+/** Restores a file. Resolves to the exit code, which is 1 if a key was refused or evicted. */
 export async function rdbRestoreCommand(path: string, options: RestoreOptions): Promise<number> {
-  const { to, type: types = [], json = false, cacert, cert, key, ...chosen } = options;
+  const { to = [], dir, shards, limits, type: types = [], json, cacert, cert, key, ...chosen } = options;
   await usable(path);
   const tls = await tlsFor(to, options);
   const bar = new ProgressLine(`checking ${basename(path)}`);
-  const tell = (report: RestoreReport, error?: unknown): void =>
-    printLine(json ? JSON.stringify(jsonOf(report, error), null, 2) : renderRestore(report));
+  const local = dir === undefined ? undefined : new DirectoryRestore(dir, options, bar);
+  const tell = (report: RestoreReport, error?: unknown): void => {
+    const result = { ...report, ...local?.outcome };
+    printLine(json ? JSON.stringify(jsonOf(result, error), null, 2) : renderRestore(result));
+  };
+  const onProgress: RestoreRdbOptions['onProgress'] = ({ stage, readBytes, totalBytes }) => {
+    bar.begin(`${stage === 'check' ? 'checking' : 'restoring'} ${basename(path)}`);
+    bar.show(readBytes, totalBytes);
+  };
   try {
-    const report = await transfer(bar, (signal) =>
-      restoreRdb(path, to, {
-        ...chosen,
-        types,
-        password: readPassword(),
-        tls,
-        signal,
-        onProgress: ({ stage, readBytes, totalBytes }) => {
-          bar.begin(`${stage === 'check' ? 'checking' : 'restoring'} ${basename(path)}`);
-          bar.show(readBytes, totalBytes);
-        },
-      }),
-    );
+    const report = await transfer(bar, (signal) => {
+      const common = { ...chosen, types, signal, onProgress };
+      return local?.run(path, common) ?? restoreRdb(path, to, { ...common, password: readPassword(), tls });
+    });
     tell(report);
-    return report.refused === 0 ? 0 : 1;
+    return report.refused === 0 && !local?.outcome.evicted ? 0 : 1;
   } catch (error) {
     if (error instanceof RestoreError) tell(error.report, error);
-    throw interruptionOf(error);
+    const failure = interruptionOf(error);
+    const advice =
+      local?.unfinished ?? (failure instanceof Interrupted && howToRepeat(error, chosen.onConflict));
+    if (advice && failure instanceof Error) failure.message += `. ${advice}`;
+    throw failure;
   }
+}
+
+function howToRepeat(error: unknown, onConflict: Conflict): string {
+  const {
+    restored = 0,
+    unsure = 0,
+    unanswered = 0,
+    keys = 0,
+  } = error instanceof RestoreError ? error.report : {};
+  if (restored + unsure + unanswered === 0) return 'No key was restored: repeat the command';
+  const flag = onConflict === 'fail' ? ' with --on-conflict skip' : '';
+  return `Restored ${restored} of ${counted(keys, 'key')}: to finish, repeat the command${flag}`;
 }
 
 /** Saves the data of a server. Resolves to the exit code, which is 1 if the file lacks shards. */
 export async function rdbSaveCommand(path: string, options: SaveCommandOptions): Promise<number> {
-  const { from, rdbVersion, stale, timeoutMs, retryMs, json = false } = options;
+  const { from = [], dir, rdbVersion, stale, timeoutMs, retryMs, json = false } = options;
   if (path === '-')
     throw new UsageError('cannot save to stdout, because the file is verified first; name a file');
   const tls = await tlsFor(from, options);
   const bar = new ProgressLine(`saving to ${basename(path)}`);
   try {
     const report = await transfer(bar, (signal) =>
-      saveRdb(from, path, {
-        password: readPassword(),
-        tls,
-        timeoutMs,
-        retryMs,
-        signal,
-        stale,
-        ...(rdbVersion !== undefined && { version: rdbVersion }),
-        onProgress: ({ stage, done, total }) => {
-          if (stage === 'transfer') bar.show(done, total ?? 0);
-          else bar.say('waiting for the server to take a snapshot');
-        },
-      }),
+      dir !== undefined
+        ? saveDirectory(dir, path, rdbVersion, { bar, signal })
+        : saveRdb(from, path, {
+            password: readPassword(),
+            tls,
+            timeoutMs,
+            retryMs,
+            signal,
+            stale,
+            ...(rdbVersion !== undefined && { version: rdbVersion }),
+            onProgress: ({ stage, done, total }) => {
+              if (stage === 'transfer') bar.show(done, total ?? 0);
+              else bar.say('waiting for the server to take a snapshot');
+            },
+          }),
     );
     printLine(json ? JSON.stringify(report, null, 2) : renderSave(report));
     return report.missingShards === undefined ? 0 : 1;
@@ -168,7 +187,7 @@ function jsonOf(report: RestoreReport, error: unknown): object {
   return { ...report, error: { code: error.code, message: error.message } };
 }
 
-function renderRestore(report: RestoreReport): string {
+function renderRestore(report: RestoreReport & { notes?: readonly string[] }): string {
   const rows = [
     ['keys in the file', report.keys],
     ['restored', report.restored],
@@ -194,7 +213,7 @@ function renderRestore(report: RestoreReport): string {
     );
   }
   if (report.refused > REFUSALS_SHOWN) lines.push(`and ${report.refused - REFUSALS_SHOWN} more`);
-  return [...lines, ...unsupportedLines(report.unsupported)].join('\n');
+  return [...lines, ...unsupportedLines(report.unsupported), ...(report.notes ?? [])].join('\n');
 }
 
 function renderSave(report: SaveReport): string {

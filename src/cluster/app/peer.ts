@@ -300,7 +300,7 @@ export class Peer {
     return attempt(() => this.directory?.restoreFiles(() => this.worker.tell('restoreIdentity'))) === true;
   }
 
-  /** Makes this process a standby, and releases the lock, if another standby sets more store-wide options (rules W7, I7). */
+  /** Makes this process a standby, and releases the lock, if a standby should have it instead (rules W7, W9, I7). */
   #handOverIfDue(directory: DirectoryAccess): void {
     // A handover would disconnect the RESP server's clients. It also closes the logs, which a full disk would delay.
     const isPossible = this.state.isIn('open') && this.#options.resp === undefined && !this.#isDiskFull;

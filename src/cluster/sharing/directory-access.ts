@@ -73,6 +73,7 @@ export class DirectoryAccess {
     this.#settings = settings;
     this.#platform = platform;
     this.presence = platform.presence(dir);
+    this.presence.isVisitor = settings.isVisitor === true;
     const { storeOptions, storeSecrets } = settings;
     this.options = new OptionWatch(this.presence, storeOptions, storeSecrets, listener, platform.clock);
   }
@@ -84,6 +85,8 @@ export class DirectoryAccess {
   /** Tries the lock at the start of a process, without blocking. Throws `IO` if the directory is unusable. */
   tryEnter(): boolean {
     this.#lock ??= this.#platform.lock(this.#dir);
+    // The lock is free for a moment in every deploy. The open standbys could not write while a visitor loads the data.
+    if (this.presence.isVisitor && this.presence.hasOpenOthers()) return false;
     if (!this.#lock.tryAcquire()) return false;
     warnIfRootCreatesStore(this.#dir);
     this.activate();

@@ -3,7 +3,7 @@
  * one with the lock) apply to all of them, so a mismatch is reported and can trigger a hand-over of the lock. The
  * active process publishes its options in the lock file, and each waiting process in a file next to its presence file.
  * The options in effect are recorded separately in `store-options`, because operators delete lock files that look
- * stale.
+ * stale. A visitor (rule W9) neither publishes, compares nor records options, and any open process replaces it.
  */
 
 import { closeSync, existsSync, readdirSync, rmSync, writeSync } from 'node:fs';
@@ -120,17 +120,17 @@ export class OptionWatch {
 
   /** Whether the store could lose data if this process got the lock. */
   get isRisky(): boolean {
-    return riskyOptions(this.#own.options, this.#inForce).length > 0;
+    return this.#presence.isVisitor || riskyOptions(this.#own.options, this.#inForce).length > 0;
   }
 
   /** Returns the line that this process writes to the lock file while it has the lock. */
   lockFileText(): string {
-    return JSON.stringify(this.#own);
+    return this.#presence.isVisitor ? '' : JSON.stringify(this.#own);
   }
 
   /** Records this process's options as those in effect. Skipped until open, so a failed `open()` never counts. */
   record(): void {
-    if (!this.#own.isOpen) return;
+    if (!this.#own.isOpen || this.#presence.isVisitor) return;
     const [before, { options }] = [this.#readRecord(), this.#own];
     this.#inForce = { ...this.#inForce, ...options };
     const text = JSON.stringify({ options, inForce: this.#inForce } satisfies OptionRecord);
@@ -157,6 +157,7 @@ export class OptionWatch {
    * process waits for the directory lock.
    */
   checkAsWaiter(lockFileText: string | undefined): void {
+    if (this.#presence.isVisitor) return;
     this.#predecessor = undefined;
     this.#readRecord();
     const active = this.#noteActive(lockFileText);
@@ -167,6 +168,7 @@ export class OptionWatch {
 
   /** Called regularly while this process has the lock. Can change {@link lockFileText}. */
   checkAsActive(): void {
+    if (this.#presence.isVisitor) return;
     const waiters = this.#waiters();
     this.#proveTo(waiters);
     this.#report(waiters.map((waiter) => [this.#own, waiter]));
@@ -175,6 +177,7 @@ export class OptionWatch {
 
   /** Called after acquiring the lock, with the lock file's previous line. Warns if the store's options change. */
   lockAcquired(previousText: string | undefined): void {
+    if (this.#presence.isVisitor) return;
     const previous = this.#active && this.#noteActive(previousText);
     const record = this.#readRecord();
     // Record ourselves as the last lock holder rather than clearing `#active`. If we hand the lock over and the
@@ -236,7 +239,8 @@ export class OptionWatch {
   /** Returns a waiting process that should hold the lock instead of this process, if any. */
   betterCandidate(): Published | undefined {
     const isBetter = (waiter: Published) =>
-      waiter.isOpen && shouldReplace(...comparable(this.#own, waiter), this.#inForce);
+      waiter.isOpen &&
+      (this.#presence.isVisitor || shouldReplace(...comparable(this.#own, waiter), this.#inForce));
     return this.#waiters().find(isBetter);
   }
 
@@ -247,6 +251,7 @@ export class OptionWatch {
    */
   beginHandOver({ isServing }: { isServing: boolean }): boolean {
     const [candidate, nowMs] = [this.betterCandidate(), this.#clock.now()];
+    if (this.#presence.isVisitor) return candidate !== undefined;
     if (candidate?.process !== this.#candidate?.process)
       this.#candidate = candidate && { process: candidate.process, sinceMs: nowMs };
     if (candidate === undefined || (isServing && nowMs < (this.#candidate?.sinceMs ?? 0) + CANDIDATE_AGE_MS))

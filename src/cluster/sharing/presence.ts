@@ -182,6 +182,8 @@ export class Presence {
   readonly path: string;
   /** This process in messages, such as `process 12 on web-1`. */
   readonly label: string;
+  /** A visitor's file is always marked as closing, so that no other process expects it to acquire the lock (rule W9). */
+  isVisitor = false;
   /** Undefined while this process is not announced. */
   #fd: number | undefined;
   /** The state that the file has until this process closes. */
@@ -222,16 +224,15 @@ export class Presence {
   }
 
   /**
-   * Creates the file, unless this object already has. A visitor, such as `holdfast status`, only needs the socket. It is marked
-   * as closing, so that no other process expects it to acquire the directory lock.
+   * Creates the file, unless this object already has.
    *
    * @throws HoldfastError `IO` if another store of this process has the directory open, or if the folder or file is unusable.
    */
-  announce({ isVisitor = false } = {}): void {
-    this.#fd ??= this.#create(isVisitor ? State.closing : this.#state);
+  announce(): void {
+    this.#fd ??= this.#create();
   }
 
-  #create(state: number): number {
+  #create(): number {
     makeDirectory(processesFolder(this.dir));
     protectProcessesFolder(this.dir);
     protectSecret(this.dir);
@@ -247,7 +248,7 @@ export class Presence {
       throw openedTwice(this.dir, isSameThread);
     }
     threadFiles().add(fd);
-    setState(fd, state);
+    setState(fd, this.isVisitor ? State.closing : this.#state);
     return fd;
   }
 
@@ -255,14 +256,14 @@ export class Presence {
   restore(): void {
     const fd = this.#fd;
     if (fd === undefined || isStillThere({ path: this.path, fd })) return;
-    this.#fd = this.#create(this.#state);
+    this.#fd = this.#create();
     unlock(fd);
   }
 
   /** Marks this process as having the data. */
   opened(): void {
     this.#state = State.open;
-    if (this.#fd !== undefined) setState(this.#fd, this.#state);
+    if (this.#fd !== undefined && !this.isVisitor) setState(this.#fd, this.#state);
   }
 
   /** Marks this process as closing, so that no other process expects it to acquire the directory lock. */

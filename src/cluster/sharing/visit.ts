@@ -23,7 +23,8 @@ export async function connectToDirectory(dir: string, timeoutMs: number): Promis
   checkVisit(dir);
   const deadlineMs = native.boottimeMs() + timeoutMs;
   const presence = new Presence(dir);
-  presence.announce({ isVisitor: true });
+  presence.isVisitor = true;
+  presence.announce();
   try {
     for (; ; await sleep(RETRY_MS)) {
       const socket = socketOf(dir);

@@ -1,4 +1,5 @@
 /** Parses `redis://` and `rediss://` addresses. */
+import type { Duplex } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
 import { HoldfastError } from '../../base/errors.js';
 import { formatAddress, splitAddress } from '../../net/address.js';
@@ -14,6 +15,8 @@ export interface RedisAddress {
   readonly db: number | undefined;
   /** Set for `rediss://`. */
   readonly tls: ConnectionOptions | undefined;
+  /** Connects to a store in this process. `host` and `port` then only name it in errors. */
+  readonly dial?: () => Promise<Duplex>;
 }
 
 /** The port of a Redis server if its address has none. */

@@ -1,6 +1,7 @@
 /** A connection to the address of a Redis server, for restores, saves and replication. It needs no package. */
 import { once } from 'node:events';
 import { connect as connectPlain, type Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import { HoldfastError, ioError, protocolError, withoutArguments } from '../../base/errors.js';
 import { isError } from '../../base/kinds.js';
@@ -29,7 +30,7 @@ export class RedisConnection extends RespClient {
   readonly #closing = new AbortController();
   #callLimits: ConnectLimits | undefined;
 
-  private constructor(socket: Socket, address: RedisAddress) {
+  private constructor(socket: Duplex, address: RedisAddress) {
     super(socket, redisLabel(address));
     this.#address = address;
   }
@@ -40,7 +41,7 @@ export class RedisConnection extends RespClient {
    * @throws HoldfastError `IO`; `PROTOCOL`; the code of a server error; the reason of the signal.
    */
   static async connect(address: RedisAddress, options: ReachOptions): Promise<RedisConnection> {
-    const connection = new RedisConnection(await openSocket(address, options), address);
+    const connection = new RedisConnection(await (address.dial?.() ?? openSocket(address, options)), address);
     try {
       await connection.#logIn();
       return connection;

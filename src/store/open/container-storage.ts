@@ -9,7 +9,11 @@ import { isOnOverlay } from '../../platform/system.js';
 const warnedOf = new Set<string>();
 
 /** Warns once for each directory. Only the active process calls this, because its `backup` option applies to all. */
-export function warnOfContainerStorage({ dir, isOneMachine, backup }: CheckedOptions): void {
+export function warnOfContainerStorage({
+  dir,
+  isOneMachine,
+  backup,
+}: Pick<CheckedOptions, 'dir' | 'isOneMachine' | 'backup'>): void {
   const hasOtherCopy = !isOneMachine || (backup !== undefined && !backup.readOnly);
   if (dir === undefined || hasOtherCopy || warnedOf.has(dir) || !isOnOverlay(dir) || isTemporary(dir)) return;
   warnedOf.add(dir);

@@ -13,7 +13,7 @@ import {
   withKeptName,
   withSecretKeys,
 } from '../../options/open.js';
-import { OPTIONS } from '../../options/table.js';
+import { HUGE, OPTIONS } from '../../options/table.js';
 import type { StoreEvents } from '../../status/events.js';
 import { Health } from '../../status/health.js';
 import { StoreEmitter } from '../monitoring/emitter.js';
@@ -111,6 +111,17 @@ export async function openStore(options: OpenOptions, isShared: boolean): Promis
   }).catch((error) => throwWithCaller(error, options?.signal));
 }
 
+/** Opens the directory of an application whose options are unknown (rule W9). */
+export async function openAsVisitor(options: OpenOptions): Promise<Store> {
+  // The application may have a longer rollback window than the default, and an upgrade cannot be undone.
+  const checked = {
+    ...checkOpenOptions(options),
+    rollbackWindowMs: HUGE,
+    isVisitor: true,
+  };
+  return openChecked(checked, { timeoutMs: checked.openTimeoutMs }, false);
+}
+
 async function openChecked(checked: CheckedOptions, attempt: Attempt, isShared: boolean): Promise<Store> {
   const acl =
     checked.resp && (await (await import('../../resp-server/users/setup.js')).setupOf(checked.resp.access));
@@ -130,6 +141,6 @@ async function openChecked(checked: CheckedOptions, attempt: Attempt, isShared: 
     if (next === undefined) throw error;
     return openChecked(checked, next, isShared);
   }
-  if (engine.cluster?.hasLock) warnOfContainerStorage(checked);
+  if (engine.cluster?.hasLock && !checked.isVisitor) warnOfContainerStorage(checked);
   return store;
 }

@@ -12,9 +12,8 @@ import type { KeySelection } from '../selection.js';
 import { addressesOf } from './first-contact.js';
 import { checkRestoreOptions, checkSaveOptions } from './options.js';
 import { dumpRedis } from './redis-save.js';
-import { RedisTarget } from './redis-target.js';
 import type { RestoreReport, SaveReport } from './report.js';
-import { type Conflict, type RestoreProgress, RestoreRun } from './restore-run.js';
+import { type Conflict, type RestoreProgress, restoreTo } from './restore-run.js';
 
 export { type RefusedKey, RestoreError, type RestoreReport, type SaveReport } from './report.js';
 export type { Conflict, RestoreProgress } from './restore-run.js';
@@ -69,16 +68,8 @@ export async function restoreRdb(
   to: string | readonly string[],
   options: RestoreRdbOptions = {},
 ): Promise<RestoreReport> {
-  const { timeoutMs, ...restoring } = checkRestoreOptions(options);
-  const { onProgress, signal } = options;
-  // Aborts connection attempts if the restore ends early. Requests that were sent can still receive a reply.
-  const ending = new AbortController();
-  const target = new RedisTarget(await addressesOf(to, options), { timeoutMs, signal: ending.signal });
-  try {
-    return await new RestoreRun(path, target, { ...restoring, onProgress, signal, ending }).run();
-  } finally {
-    await target.close();
-  }
+  checkRestoreOptions(options);
+  return restoreTo(path, await addressesOf(to, options), options);
 }
 
 /** Progress of a save. */

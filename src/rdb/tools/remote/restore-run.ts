@@ -3,6 +3,9 @@
  * they have a result, or until there is no progress for too long.
  */
 
+import { access, constants } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname } from 'node:path';
 import { backoffMs, type PauseRange } from '../../../base/backoff.js';
 import { HoldfastError } from '../../../base/errors.js';
 import { messageOf } from '../../../base/kinds.js';
@@ -14,11 +17,15 @@ import {
   sleep,
 } from '../../../base/timers.js';
 import { Waiters, within } from '../../../base/wait.js';
+import type { Checked } from '../../check.js';
 import { consistencyOfFile } from '../../consistency.js';
-import { checkRdb, type KeyFilter, requests } from '../../index.js';
+import { checkRdb, type KeyFilter, requests, type Watched } from '../../index.js';
 import { readableTwice } from '../../twice.js';
+import type { Addresses } from './first-contact.js';
+import type { RestoreRdbOptions } from './index.js';
+import { checkRestoreOptions } from './options.js';
 import { keysOf } from './records.js';
-import type { RedisTarget } from './redis-target.js';
+import { RedisTarget } from './redis-target.js';
 import { RestoreError, type RestoreReport } from './report.js';
 import { type RestoreKey, restoreKeyBytes, type Verdict } from './restore-key.js';
 import { Tally } from './tally.js';
@@ -38,7 +45,7 @@ export interface RestoreProgress {
 }
 
 /** Options of a restore. */
-export interface RunOptions {
+interface RunOptions {
   readonly filter: KeyFilter;
   readonly prefix: string | Uint8Array;
   readonly onConflict: Conflict;
@@ -49,6 +56,8 @@ export interface RunOptions {
   readonly signal: AbortSignal | undefined;
   /** Aborted when the restore ends early. */
   readonly ending: AbortController;
+  /** Set if the file has already been verified. */
+  readonly checked?: Checked | undefined;
 }
 
 /** A batch is a pipeline of requests. It accepts no more keys when it has this number, or this size. */
@@ -87,8 +96,33 @@ interface Sent {
   lost: boolean;
 }
 
+/** Verifies the file of a restore. Many keys need temporary files, which a read-only container can only create on a volume. */
+export async function checkFile(path: string, watched: Watched): Promise<Checked> {
+  const tmpDir = await access(tmpdir(), constants.W_OK).then(tmpdir, () => dirname(path));
+  return checkRdb(path, { ...watched, tmpDir });
+}
+
+/** Like `restoreRdb`, for parsed addresses. `checked` is the result of `checkFile`, if the caller has it. */
+export async function restoreTo(
+  path: string,
+  addresses: Addresses,
+  options: RestoreRdbOptions,
+  checked?: Checked,
+): Promise<RestoreReport> {
+  const { timeoutMs, ...restoring } = checkRestoreOptions(options);
+  const { onProgress, signal } = options;
+  // Aborts connection attempts if the restore ends early. Requests that were sent can still receive a reply.
+  const ending = new AbortController();
+  const target = new RedisTarget(addresses, { timeoutMs, signal: ending.signal });
+  try {
+    return await new RestoreRun(path, target, { ...restoring, onProgress, signal, ending, checked }).run();
+  } finally {
+    await target.close();
+  }
+}
+
 /** One restore of a file. */
-export class RestoreRun {
+class RestoreRun {
   readonly #path: string;
   readonly #target: RedisTarget;
   readonly #options: RunOptions;
@@ -136,10 +170,12 @@ export class RestoreRun {
     try {
       await this.#target.open(this.#options.retryMs);
       await readableTwice(this.#path);
-      const { keys, functions, bytes, otherDatabases, lastDatabase } = await checkRdb(this.#path, {
-        signal: this.#options.ending.signal,
-        onProgress: (done, total) => this.#tell({ stage: 'check', readBytes: done, totalBytes: total }),
-      });
+      const { keys, functions, bytes, otherDatabases, lastDatabase } =
+        this.#options.checked ??
+        (await checkFile(this.#path, {
+          signal: this.#options.ending.signal,
+          onProgress: (done, total) => this.#tell({ stage: 'check', readBytes: done, totalBytes: total }),
+        }));
       this.#tally.file = { keys, functions, bytes, ...(await consistencyOfFile(this.#path)) };
       if (lastDatabase >= this.#target.databases && this.#options.filter.db === undefined)
         throw this.#manyDatabases(otherDatabases);
