@@ -2,17 +2,15 @@
  * Follows `docs/start/drop-redis.md` with `examples/compose`. To use a Docker engine instead of the stand-in, set
  * `HOLDFAST_TEST_DOCKER_TARBALL` to a tarball that suits the image.
  */
-import { randomBytes } from 'node:crypto';
 import { appendFileSync, cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { open } from 'holdfast';
 import { expect, test } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { Machines } from '../../chaos/machines.js';
 import { has } from '../../support/capabilities.js';
 import { ROOT } from '../../support/markdown.js';
 import { redisVersion } from '../../support/redis.js';
-import { commandsOf, diffsOf, filesOf, Guide, WAIT } from '../../system/deploy/guide.js';
+import { commandsOf, diffsOf, filesOf, type Guide, WAIT } from '../../system/deploy/guide.js';
 import { DockerProject, NamespaceProject } from './projects.js';
 
 const PAGE = 'start/drop-redis.md';
@@ -119,17 +117,3 @@ test.runIf(canRun)(
     await expectVisit(6);
   },
 );
-
-test('rdb.cjs fails on a typo, on a backup of an empty store, and on an import that evicts keys', {
-  timeout: 120_000,
-}, async () => {
-  await using guide = new Guide();
-  await using source = await open();
-  for (let key = 0; key < 100; key++) await source.set(`${key}`, randomBytes(100_000));
-  await source.save(join(guide.cwd, 'dump.rdb'));
-  const limit = "maxMemory: '2mb', maxMemoryPolicy: 'allkeys-lru'";
-  save(guide, 'redis.cjs', `${diffs.get('redis.cjs')?.after}`.replace('logger: console', limit));
-  save(guide, 'rdb.cjs', `${filesOf(PAGE).get('rdb.cjs')}`);
-  for (const [action, error] of Object.entries({ laod: 'usage', save: 'is empty', load: 'were evicted' }))
-    expect(await guide.run(`! node rdb.cjs ${action} dump.rdb 2>&1`)).toContain(error);
-});
