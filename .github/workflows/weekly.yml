@@ -7,7 +7,7 @@ on:
 jobs:
   long:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 300
     # test.yml explains the container.
     container:
       image: rust:1-bookworm
