@@ -5,11 +5,13 @@
  */
 import { randomUUID } from 'node:crypto';
 import {
+  chmodSync,
   closeSync,
   existsSync,
   fstatSync,
   lstatSync,
   readdirSync,
+  realpathSync,
   rmSync,
   type Stats,
   statSync,
@@ -27,6 +29,8 @@ const ROOT = 0;
 const GROUP_READ_WRITE = 0o060;
 /** How a file fails while it is being deleted: `EPERM` on Windows, `ESTALE` on NFS. */
 const DELETED_CODES: ReadonlySet<unknown> = new Set(['ENOENT', 'EPERM', 'ESTALE']);
+/** How `chmod` fails on a file system that takes its modes from the mount options, such as SMB or FAT. */
+const NO_CHMOD_CODES: ReadonlySet<unknown> = new Set(['EPERM', 'EACCES', 'ENOTSUP', 'ENOSYS']);
 /** What every start of a store opens. The other entries of `dir` may belong to anyone, as with a bind mount. */
 const STORE_ENTRY = /^(lock|identity|store-options|served|processes|shard-\d+)$/;
 
@@ -61,6 +65,23 @@ export async function shareWithGroup(path: string, gid: number): Promise<void> {
   } finally {
     await file.close();
   }
+}
+
+/** Sets the mode of `folder` to 0700. Throws `IO`, and names the mount, if the file system refuses. */
+export function restrictToOwner(folder: string): void {
+  try {
+    chmodSync(folder, 0o700);
+  } catch (cause) {
+    if (!NO_CHMOD_CODES.has(codeOf(cause))) throw cause;
+    const problem = `the file system mounted at ${mountPointOf(realpathSync(folder))} refuses chmod (${codeOf(cause)})`;
+    const remedy = `The folder needs owner ${userId()} and mode 0700. On a share, set both in the mount options, or move dir to a local disk`;
+    throw new HoldfastError('IO', `cannot restrict access to ${folder}: ${problem}. ${remedy}`, { cause });
+  }
+}
+
+function mountPointOf(path: string): string {
+  const parent = dirname(path);
+  return parent === path || statSync(parent).dev !== statSync(path).dev ? path : mountPointOf(parent);
 }
 
 /** Skipping the call silently would leave files that the group's other users cannot read. */

@@ -34,9 +34,9 @@ export class SmallDisk implements AsyncDisposable {
   }
 
   /** Starts a further process that sees the disk. The caller has to end it. */
-  startPeer(): PeerProcess {
+  startPeer(prefix: readonly string[] = []): PeerProcess {
     const enter = ['nsenter', `--target=${this.#holder.pid}`, '--user', '--mount', '--preserve-credentials'];
-    return new PeerProcess(this.#directory.path, enter);
+    return new PeerProcess(this.#directory.path, [...enter, ...prefix]);
   }
 
   /** Kills the process and starts another. */

@@ -1,13 +1,15 @@
 """syscall-filter.py FILTER PROGRAM...: runs a program under systemd's `SystemCallFilter`, which kills it for a forbidden call.
 
-FILTER lists the allowed groups, and the forbidden ones with a leading `~`. libseccomp is installed with systemd.
+FILTER lists the allowed groups, and the forbidden ones with a leading `~`. A suffix such as `:EPERM` makes
+forbidden calls fail instead. libseccomp is installed with systemd.
 """
 import ctypes
+import errno
 import os
 import subprocess
 import sys
 
-ALLOW, KILL_PROCESS = 0x7FFF0000, 0x80000000
+ALLOW, FAIL, KILL_PROCESS = 0x7FFF0000, 0x00050000, 0x80000000
 
 
 def calls_in(names):
@@ -19,10 +21,12 @@ def calls_in(names):
     return set(names).difference(groups) | calls_in(members)
 
 
-words = sys.argv[1].split()
+rules, _, error = sys.argv[1].partition(":")
+words = rules.split()
+deny = FAIL | getattr(errno, error) if error else KILL_PROCESS
 allowed = calls_in([word for word in words if not word.startswith("~")])
 forbidden = calls_in([word[1:] for word in words if word.startswith("~")])
-default, action, calls = (KILL_PROCESS, ALLOW, allowed - forbidden) if allowed else (ALLOW, KILL_PROCESS, forbidden)
+default, action, calls = (deny, ALLOW, allowed - forbidden) if allowed else (ALLOW, deny, forbidden)
 
 seccomp = ctypes.CDLL("libseccomp.so.2")
 seccomp.seccomp_init.restype = ctypes.c_void_p

@@ -2,16 +2,7 @@
  * Tracks which processes are waiting for a data directory's lock. Each one locks its own presence file in the
  * `processes` folder. The kernel releases that lock on exit, so killed processes are detected.
  */
-import {
-  chmodSync,
-  closeSync,
-  existsSync,
-  fstatSync,
-  ftruncateSync,
-  lstatSync,
-  readdirSync,
-  rmSync,
-} from 'node:fs';
+import { closeSync, existsSync, fstatSync, ftruncateSync, lstatSync, readdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { attempt } from '../../base/attempt.js';
 import { digestOf } from '../../base/digest.js';
@@ -25,7 +16,7 @@ import { native } from '../../native/addon.js';
 import { lockUnlessTaken } from '../../native/file-lock.js';
 import { OPEN_OR_CREATE, userId } from '../../platform/files.js';
 import { FolderSocket, socketsAreFiles } from '../../platform/local-sockets.js';
-import { checkDataDirectory, isGranted, mayWriteBeside } from '../../platform/ownership.js';
+import { checkDataDirectory, isGranted, mayWriteBeside, restrictToOwner } from '../../platform/ownership.js';
 import { openPrivateSync } from '../../platform/private-files.js';
 
 const PREFIX = 'process-';
@@ -75,7 +66,7 @@ export function protectProcessesFolder(dir: string): void {
     if (!mayWriteBeside(found, user)) checkDataDirectory(dir);
     if ((found.mode & 0o077) === 0) return;
     // Only its owner can tighten a folder that the store's previous user has left.
-    if (!isGranted(found, user)) chmodSync(folder, 0o700);
+    if (!isGranted(found, user)) restrictToOwner(folder);
     else if ((found.mode & 0o007) !== 0) throw unsafeFolder(folder, 'is open to all users');
     else if (!sharesDataWith(dir, found.gid))
       throw unsafeFolder(folder, 'is open to a group that cannot use the data');

@@ -12,15 +12,17 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { open } from 'holdfast';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { storedToken } from '../../../dist/console/token.js';
 import { DirectoryLock } from '../../../dist/disk/directory-lock.js';
 import { readBootstrap } from '../../../dist/disk/identity.js';
+import { has, underFilter } from '../../support/capabilities.js';
 import { temporaryDirectory } from '../../support/cluster.js';
+import { SmallDisk } from '../../support/small-disk.js';
 import { SOON, threeMembers, Workers } from './workers.js';
 
 vi.setConfig({ testTimeout: 60_000 });
@@ -177,6 +179,18 @@ describe('a process that is opening', () => {
     expect(modeAtJoin).toBe(0o700);
     chmodSync(folder, 0o770);
     await vi.waitFor(() => expect(modeOf()).toBe(0o700), SOON);
+  });
+
+  test.runIf(has('mounts', 'seccomp'))('names the mount if that refuses chmod', async () => {
+    await using disk = await SmallDisk.create();
+    const { dir } = disk;
+    const [first, second] = [0, 1].map(() => disk.startPeer(underFilter('~chmod ~fchmodat:EPERM')));
+    onTestFinished(async () => void (await Promise.all([first?.kill(), second?.kill()])));
+    await first?.ask('open', { dir });
+    // Such a share gives every folder the mode from its mount options.
+    mkdirSync(join(disk.root, dir, 'processes'), { recursive: true });
+    chmodSync(join(disk.root, dir, 'processes'), 0o755);
+    await expect(second?.ask('open', { dir })).rejects.toThrow(`mounted at ${dirname(dir)} refuses chmod`);
   });
 
   test('keeps the files that another process has repaired since it found them damaged', async () => {
