@@ -1,4 +1,4 @@
-/** The recipe for BullMQ's sandboxed processors in `docs/guides/light-clients.md`, on four PM2 workers. */
+/** The recipe for BullMQ's sandboxed processors in `docs/guides/light-clients.md`. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { open } from 'holdfast';
@@ -91,4 +91,12 @@ test('sandboxed jobs keep no copy of the data, and continue through a handover a
   await exited(killed);
   await allJobsAdvance();
   await finish(activePidOf(dir), '[01]');
+});
+
+test('an ordinary worker thread, as in a test runner, is not taken for a sandbox', async () => {
+  await using guide = new Guide();
+  const thread = `require('./redis.cjs').redis.ping().then(console.log).then(() => process.exit());`;
+  const files = filesOf('guides/light-clients.md').set('thread.cjs', thread);
+  for (const [name, text] of files) writeFileSync(join(guide.cwd, name), text);
+  await guide.run(`node --eval "new worker_threads.Worker('./thread.cjs')" # prints PONG`);
 });
