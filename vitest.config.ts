@@ -39,8 +39,8 @@ const LONG_ONLY = [
   'test/sim/breaks.test.ts',
   // Needs millions of jobs. test/native/script/commands.test.ts checks the same limits.
   'test/libraries/large-queue.test.ts',
-  // Installs Next.js. test/release/package.test.ts checks what its file tracer needs.
-  'test/libraries/next.test.ts',
+  // Installs Next.js, Nuxt and SvelteKit. test/release/package.test.ts checks what their file tracers need.
+  'test/libraries/frameworks.test.ts',
   // Installs a registry, and rehearses several releases on it.
   'test/release/registry/rehearsal.test.ts',
   // Compiles the crate again, as a future release to upgrade to.

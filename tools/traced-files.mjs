@@ -1,4 +1,4 @@
-// Next.js with `output: 'standalone'`, Vercel and similar tools deploy only the files that static analysis
+// Next.js with `output: 'standalone'`, Nuxt, Vercel and similar tools deploy only the files that static analysis
 // finds. They miss the addon, the workers and the console assets, whose paths we compute at run time. The
 // build therefore emits a module that references each one literally. That module is never loaded.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -41,6 +41,7 @@ export function writeTracedFiles({ dir, src, sources, page, manifest }) {
   const { dependencies, peerDependencies, napi } = manifest;
   const path = join(dir, TRACED_FILES);
   const packages = [...Object.keys({ ...dependencies, ...peerDependencies }), ...addonPackages(napi)];
+  const addonFiles = napi.targets.map((target) => `../build/${napi.binaryName}.${platformOf(target)}.node`);
   // The search for the console's help pages follows imports through this file, so create it first.
   writeFileSync(path, '');
   const helpPages = [...pagesNamedIn(reachableFrom([join(dir, 'entries/console.js')]))].map(
@@ -55,7 +56,8 @@ export function writeTracedFiles({ dir, src, sources, page, manifest }) {
     'export function tracedFiles(platform) {',
     // Turbopack copies the target of a URL, but follows the imports of a module only after `import()`.
     ...[...new Set(workersOf(src, sources))].sort().map((worker) => `\timport("./${worker}");`),
-    ...packages.map((name) => `\ttry { require("${name}"); } catch {}`),
+    ...[...packages, ...addonFiles].map((name) => `\ttry { require("${name}"); } catch {}`),
+    // Covers an addon that was built for another platform. Nitro, which builds Nuxt, follows only the literal names above.
     `\trequire(\`./../build/${napi.binaryName}.\${platform}.node\`);`,
     ...assets.map((asset) => `\tnew URL("${asset}", import.meta.url);`),
     '}',

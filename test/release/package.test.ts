@@ -96,7 +96,10 @@ test('file tracers are told of each file and package that is loaded by a compute
   const help = PROBLEM_NAMES.map((name) => pageOf(name).split('#')[0] ?? '');
   for (const path of [...paths.filter((path) => path.startsWith('dist/console/page/')), ...help])
     expect(traced).toContain(`${path.replace(/^dist/, '')}", import.meta.url)`);
-  const addons = readdirSync(join(OUT, 'platforms')).map((platform) => `@holdfast/native-${platform}`);
+  const addons = readdirSync(join(OUT, 'platforms')).flatMap((platform) => [
+    `@holdfast/native-${platform}`,
+    `../build/holdfast.${platform}.node`,
+  ]);
   for (const name of [...Object.keys(manifestOf().dependencies), ...addons])
     expect(traced).toContain(`require("${name}")`);
   expect(traced).toMatch(/require\(`\.\/\.\.\/build\/holdfast\.\$\{\w+}\.node`\)/);

@@ -43,7 +43,9 @@ describe('links', () => {
   });
 
   test.each(pages)('the source files that $path names exist', ({ text }) => {
-    const paths = [...text.matchAll(/`((?:src|native|test|bench|\.ci)\/[\w./-]*)`/g)].map(([, path]) => path);
+    const paths = [...text.matchAll(/(?<!Save this as )`((?:src|native|test|bench|\.ci)\/[\w./-]*)`/g)].map(
+      ([, path]) => path,
+    );
     expect(paths.filter((path) => !existsSync(ROOT + path))).toEqual([]);
   });
 

@@ -74,6 +74,7 @@ async function openRemote(options: OpenOptions): Promise<Store> {
  *
  * Like a Redis client, a store with `dir` or `peers` keeps the process alive until `close()`. If an open store fails
  * permanently and has no `fault` listener, it throws an uncaught exception, so that a supervisor restarts the process.
+ * If your framework traps uncaught exceptions, as Next.js and Nuxt do, exit in a `fault` listener instead.
  * A store without peers that has lost its directory only warns, because it would restart empty.
  *
  * If a peer's directory is corrupt or is missing acknowledged writes, the peer resyncs from the other peers. See the

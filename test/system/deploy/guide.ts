@@ -26,7 +26,7 @@ export function commandsOf(heading: string, page = 'reference/deployment.md'): s
 /** Returns the files that a page tells the reader to save, keyed by name. */
 export function filesOf(page: string): Map<string, string> {
   const markdown = readFileSync(join(ROOT, 'docs', page), 'utf8');
-  const found = markdown.matchAll(/Save [^\n]* as `([\w.]+)`:\n\n```\w+\n(.*?)^```$/gms);
+  const found = markdown.matchAll(/Save [^\n]* as `([\w./]+)`:\n\n```\w+\n(.*?)^```$/gms);
   return new Map([...found].map(([, name = '', content = '']) => [name, content]));
 }
 
