@@ -17,6 +17,8 @@ export class Client {
   #count = 0;
   /** The calls without an outcome, oldest first, and when each one began. */
   readonly #calls = new Map<string, number>();
+  /** The names of the patient writes (rule X8). */
+  readonly #patient = new Set<string>();
   finished = 0;
   /** The first error of a call. */
   failure: HoldfastError | undefined;
@@ -32,6 +34,12 @@ export class Client {
   get waitsFor(): string | undefined {
     const [first] = this.#process.hasEnded ? [] : this.#calls.keys();
     return first;
+  }
+
+  /** Like {@link waitsFor}, but on a peer that stays partitioned, a patient write rightly waits forever. */
+  overdueCall(healthy: readonly Peer[]): string | undefined {
+    if (this.#process.hasEnded || healthy.includes(this.#peer)) return this.waitsFor;
+    return [...this.#calls.keys()].find((call) => !this.#patient.has(call.split(' ')[0] ?? ''));
   }
 
   /**
@@ -107,6 +115,7 @@ export class Client {
       const request = ['RPUSH', key, push.element];
       // X8: patient requests share the session with requests that time out.
       const isPatient = this.#count % 4 === 0 && !this.#world.swarm.failFast;
+      if (isPatient) this.#patient.add(element);
       const reply =
         valueBytes === undefined
           ? [await client?.request(request, decodeText, undefined, isPatient)]

@@ -259,7 +259,7 @@ async function settle(world: World, healthy: readonly Peer[]): Promise<void> {
   const hasLeaders = () => shards.every((shard) => world.leader(shard) !== undefined);
   await runUntil(world, began + 40 * Math.max(swarm.timers.electionTimeoutMs, 300), hasLeaders);
   check(hasLeaders(), 'liveness', () => 'no leader');
-  const call = () => world.clients.find((client) => client.waitsFor !== undefined)?.waitsFor;
+  const call = () => world.clients.map((client) => client.overdueCall(healthy)).find(Boolean);
   const lagging = () =>
     healthy.find((peer) =>
       world.truths.some(
