@@ -60,9 +60,10 @@ describe('a fault', LONG, () => {
     const program = `
       const store = await open({ dir });
       rmSync(dir + '/shard-0', { recursive: true });
-      // Local reads stop with the fault of the shard worker, a second before the save begins.
-      const isServing = () => { try { return store.local.get('k') === null } catch {} };
+      // Leased reads stop with the fault of the shard worker, a second before the save begins.
+      const isServing = () => { try { return store.leased.get('k') === null } catch {} };
       while (isServing()) await new Promise((resolve) => setTimeout(resolve, 5));
+      store.local.get('k');
       ${action};
       await faulted;
       await store.get('k')`;

@@ -450,7 +450,6 @@ export class Peer {
     if (this.state.isIn('faulted', 'closed')) return;
     this.state.setPhase('faulted');
     this.#withdraw();
-    this.shards.revokeLeases();
     // If another thread has failed, the worker must stop too.
     this.worker.tell('fault', fault);
     if (this.#needsRescue(fault)) this.#rescued = this.#rescue(fault);
@@ -477,6 +476,7 @@ export class Peer {
 
   #reportFault({ code, message, isMoved }: Fault): void {
     const error = new HoldfastError(code, message);
+    this.shards.revokeLeases();
     this.#refuse(error);
     this.#deps.onFault(error, isMoved === true);
     if (this.directory?.isLocked) this.#releaseWhenWanted(this.directory);
@@ -488,7 +488,7 @@ export class Peer {
   #releaseWhenWanted(directory: DirectoryAccess): void {
     // `holdfast recover` needs the lock too, but does not announce itself.
     if (directory.isWanted || this.#rescued) {
-      this.#event({ event: 'directory', hasLock: false });
+      if (!this.#rescued) this.#event({ event: 'directory', hasLock: false });
       void this.#stopThreads();
     } else
       this.#cancelPoll = this.clock.after(WANTED_EVERY_MS, () => this.#releaseWhenWanted(directory), {

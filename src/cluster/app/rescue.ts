@@ -25,6 +25,8 @@ export async function rescue(fault: Fault, deps: RescueDeps): Promise<Fault> {
   const { dir, clock, isInPlace } = deps;
   if (fault.isMoved) await delay(clock, REMOVAL_MS);
   if (!isInPlace()) return fault;
+  const warning = `${dir} has damaged files, so this process is saving the data from its memory. Do not kill it`;
+  process.emitWarning(warning, { code: 'HOLDFAST_DAMAGED_FILE' });
   const failure = await untilSaved(deps).catch(messageOf);
   const advice =
     failure === undefined

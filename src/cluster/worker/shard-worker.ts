@@ -611,7 +611,8 @@ export class ShardWorker {
     void this.backups.close();
     this.alarm.stop();
     this.logDriver.stop();
-    for (const { driver } of this.#shards.values()) driver.stop();
+    // During a rescue, a local read that throws could end the process. The application's thread blocks them afterwards.
+    for (const { driver } of this.#shards.values()) driver[this.#doubt === undefined ? 'suspend' : 'stop']();
     this.#onFault(failure);
     this.#post({ type: 'fault', failure });
   }

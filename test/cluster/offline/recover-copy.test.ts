@@ -80,12 +80,12 @@ test('keeps all writes made before tar started, and reports what is missing', as
   await using store = await open({ dir, fsync: 'always' });
   // Compressing this takes long enough for further writes.
   await store.set('large', randomBytes(4_000_000));
-  for (let round = 0, refused = 0; refused < repetitions(1, 10); round++) {
+  for (let round = 0, refused = 0, written = 0; refused < repetitions(1, 10); round++) {
     const copy = join(temporary.path, `copy-${round}`);
     mkdirSync(copy);
     await count(store, 10);
-    const acknowledged = await store.llen('numbers');
-    expect(acknowledged).toBeGreaterThan(0);
+    written += 10;
+    const acknowledged = written;
     // The order of a directory depends on the file system. The copy is refused if the watermark is read after the log.
     const files = [
       'identity',
@@ -97,7 +97,7 @@ test('keeps all writes made before tar started, and reports what is missing', as
     const copying = tar('-czf', `${copy}.tgz`, '-C', dir, ...files).finally(() => {
       isCopied = true;
     });
-    while (!isCopied) await count(store, 1);
+    for (; !isCopied; written++) await count(store, 1);
     await copying;
     await tar('-xzf', `${copy}.tgz`, '-C', copy);
 
