@@ -65,7 +65,7 @@ const TABLES = {
     /^(?:export )?const \w+(?:: &str)? = ['"]([a-z.][a-z.-]+)['"];/gm,
   ],
   channelBinding: [/net\/tls\.ts/, /BINDING_BYTES = (\d+).*exportKeyingMaterial\(\w+, '([\w-]+)'/gs],
-  recovery: [/cli\/recover\.ts/, /join\(staging, `([a-z-]+)/g],
+  recovery: [/cli\/common\/new-store\.ts/, /join\(staging, `([a-z-]+)/g],
   windowsPipe: [/local-sockets\.ts/, /\{PIPES\}([a-z-]+)\$/g],
   presence: [/presence\.ts/, entriesOf('State')],
   lockMessage: [/directory-lock\.ts/, itemsOf('TOPICS')],
