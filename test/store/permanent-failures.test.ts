@@ -59,7 +59,7 @@ describe('a fault', LONG, () => {
     const dir = newDirectory();
     const program = `
       const store = await open({ dir });
-      rmSync(dir + '/shard-0', { recursive: true });
+      for (const name of readdirSync(dir + '/shard-0')) rmSync(dir + '/shard-0/' + name);
       // Leased reads stop with the fault of the shard worker, a second before the save begins.
       const isServing = () => { try { return store.leased.get('k') === null } catch {} };
       while (isServing()) await new Promise((resolve) => setTimeout(resolve, 5));

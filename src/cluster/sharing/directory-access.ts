@@ -180,7 +180,7 @@ export class DirectoryAccess {
   get isInPlace(): boolean {
     const isSame = () => {
       this.#lock?.checkDirectory();
-      return hasIdentity(this.#dir);
+      return hasIdentity(this.#dir) && !this.isLost(undefined);
     };
     return this.isLocked && attempt(isSame) === true;
   }

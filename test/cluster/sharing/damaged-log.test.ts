@@ -145,7 +145,7 @@ describe('a rescue file', () => {
     await fill(store, 'old');
     cpSync(join(dir, 'shard-0'), `${dir}-copy`, { recursive: true });
     await fill(store);
-    rmSync(join(dir, 'shard-0'), { recursive: true });
+    for (const name of readdirSync(join(dir, 'shard-0'))) rmSync(join(dir, 'shard-0', name));
     await store.close();
     renameSync(`${dir}-copy`, join(dir, 'shard-0'));
     await expect(open({ dir })).rejects.toThrow('holdfast recover');
