@@ -8,6 +8,9 @@ import type { WorldOptions } from './world.js';
  */
 export const UNTIMED = { timeout: 0 } as const;
 
+/** Faults can prevent every write of a schedule, so a search without any tries up to this many further seeds. */
+const SPARE_SEEDS = 5;
+
 /** Runs schedules until one of them finds something. If none has an acknowledged write, returns the last one. */
 export async function search(
   first: number,
@@ -16,7 +19,7 @@ export async function search(
 ): Promise<Report | undefined> {
   let report: Report | undefined;
   let writes = 0;
-  for (let seed = first; seed < first + schedules; seed++) {
+  for (let seed = first; seed < first + schedules + (writes === 0 ? SPARE_SEEDS : 0); seed++) {
     report = await runSchedule(seed, options);
     if (report.failure !== undefined) return report;
     writes += report.writes;
