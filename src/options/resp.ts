@@ -8,6 +8,14 @@ import { type Checked, isSet } from './rows.js';
 import type { RESP_OPTIONS } from './table.js';
 import type { RespTlsOptions } from './tls.js';
 
+/** The RESP server's address. */
+export interface RespAddress {
+  /** Host name or IP address. */
+  readonly host: string;
+  /** The port, 1 to 65535. */
+  readonly port: number;
+}
+
 /** RESP server options. Redis clients can connect over a TCP port, a Unix domain socket, or both. */
 export interface RespOptions {
   /** TCP port, 0 to 65535. Pass 0 to pick a free port, then read it from `store.respAddress`. Default: none. */

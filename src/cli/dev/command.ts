@@ -6,7 +6,7 @@ import { formatAddress, isAnyAddress } from '../../net/address.js';
 import { optionsWithSecrets } from '../../options/environment.js';
 import type { Flag } from '../../options/flags.js';
 import type { OpenOptions } from '../../options/open.js';
-import type { RespAddress } from '../../resp-server/endpoint/endpoint.js';
+import type { RespAddress } from '../../options/resp.js';
 import { Health } from '../../status/health.js';
 import { hasDesktop, openInBrowser } from '../common/browser.js';
 import { asFileUse, UsageError } from '../common/failure.js';

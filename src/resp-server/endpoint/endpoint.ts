@@ -13,7 +13,7 @@ import { ThreadLink } from '../../native/thread-link.js';
 import { startThread } from '../../native/threads.js';
 import { formatAddress } from '../../net/address.js';
 import type { TlsMaterial } from '../../net/tls.js';
-import type { CheckedRespOptions } from '../../options/resp.js';
+import type { CheckedRespOptions, RespAddress } from '../../options/resp.js';
 import { disconnectDenied } from '../acl/gate.js';
 import type { StoreServices } from '../client.js';
 import { sharedClientSettings } from '../client-settings.js';
@@ -23,14 +23,6 @@ import { type OpenLimits, SharedUsers } from '../users/shared-users.js';
 import type { Users } from '../users/users.js';
 import { MemorySocket, sharedImmediate } from './memory-socket.js';
 import { patientDispatcher, RespServer, type SharedSetup } from './server.js';
-
-/** The RESP server's address. */
-export interface RespAddress {
-  /** Host name or IP address. */
-  readonly host: string;
-  /** The port, 1 to 65535. */
-  readonly port: number;
-}
 
 /** The `workerData` of the worker. */
 export interface RespWorkerSetup {

@@ -5,12 +5,13 @@ import { HoldfastError, storeClosed } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { sleep } from '../../base/timers.js';
 import type { Cluster, LocalData } from '../../engine/engine.js';
+import type { RespAddress } from '../../options/resp.js';
 import type { StoreEvents } from '../../status/events.js';
 import type { StoreServices } from '../client.js';
 import type { StoreConfig } from '../commands/config.js';
 import type { AclSetup } from '../users/setup.js';
 import type { OpenLimits } from '../users/shared-users.js';
-import type { Endpoint, RespAddress } from './endpoint.js';
+import type { Endpoint } from './endpoint.js';
 import { InProcessClients } from './in-process-clients.js';
 
 /** How long a standby waits for the active process to pick a port. The active process may not have `resp` at all. */

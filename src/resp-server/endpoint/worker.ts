@@ -12,14 +12,14 @@ import { formatAddress, isLoopback } from '../../net/address.js';
 import { retryWhileInUse } from '../../net/address-in-use.js';
 import { withSharedReadBuffer, writeText } from '../../net/socket-io.js';
 import type { TlsMaterial } from '../../net/tls.js';
-import type { CheckedRespOptions } from '../../options/resp.js';
+import type { CheckedRespOptions, RespAddress } from '../../options/resp.js';
 import * as encode from '../../resp/codec/encode.js';
 import type { StoreServices } from '../client.js';
 import { sharedClientSettings } from '../client-settings.js';
 import { PartialModeWatcher } from '../partial/topology.js';
 import { SharedCounters } from '../shared/shared-counters.js';
 import { TopologyWatcher } from '../topology/watcher.js';
-import type { ApplicationFunctions, RespAddress, RespWorkerSetup, WorkerFunctions } from './endpoint.js';
+import type { ApplicationFunctions, RespWorkerSetup, WorkerFunctions } from './endpoint.js';
 import { listenOnPath, listenOnPort } from './listen.js';
 import { RespServer } from './server.js';
 

@@ -102,7 +102,7 @@ export async function checkFile(path: string, watched: Watched): Promise<Checked
   return checkRdb(path, { ...watched, tmpDir });
 }
 
-/** Like `restoreRdb`, for parsed addresses. `checked` is the result of `checkFile`, if the caller has it. */
+/** @internal Like `restoreRdb`, for parsed addresses. `checked` is the result of `checkFile`, if the caller has it. */
 export async function restoreTo(
   path: string,
   addresses: Addresses,
