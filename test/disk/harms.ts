@@ -15,12 +15,14 @@ import { join } from 'node:path';
 export const HARMS = {
   deleted: (path: string) => rmSync(path),
   truncated: (path: string) => truncateSync(path),
-  overwritten(path: string) {
-    const fd = openSync(path, 'r+');
-    writeSync(fd, '!!!!!!', statSync(path).size >> 1);
-    closeSync(fd);
-  },
+  overwritten: (path: string) => overwrite(path, statSync(path).size >> 1),
 };
+
+export function overwrite(path: string, offset: number): void {
+  const fd = openSync(path, 'r+');
+  writeSync(fd, '!!!!!!', offset);
+  closeSync(fd);
+}
 
 /** As `rsync` does. */
 export function replaceByCopy(path: string): void {

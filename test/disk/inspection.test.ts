@@ -14,7 +14,7 @@ import type { FsyncMode } from '../../src/disk/log-content.js';
 import { LogFile } from '../../src/disk/log-file.js';
 import { native } from '../../src/native/addon.js';
 import { steppedLog } from '../raft/stepped-log.js';
-import { HARMS, replaceByCopy, segmentsIn } from './harms.js';
+import { HARMS, overwrite, replaceByCopy, segmentsIn } from './harms.js';
 import { entry } from './records.js';
 import { clusterId, SteppedDisk } from './stepped-disk.js';
 
@@ -110,17 +110,25 @@ describe.each(['always', 'everysec'] as const)('with fsync: %s', (fsync) => {
     expect([readsAnything(), readsAnything()]).toEqual([true, false]);
   });
 
-  test.each([false, true])(
-    'a promoted standby reads only what was modified before (%s)',
-    async (isHarmed) => {
-      const { disk, dir, segments } = await start(fsync);
-      disk.kill();
-      if (isHarmed) HARMS.overwritten(segments[0] ?? '');
-      const { afterTicks } = await start(fsync, dir);
-      const before = native.recoveredLogBytes();
-      expect([afterTicks() !== undefined, native.recoveredLogBytes() > before]).toEqual([isHarmed, isHarmed]);
-    },
-  );
+  test.each([0, -1])('a promoted standby notices an overwrite in the part that it skips (%i)', async (at) => {
+    const { disk, dir, segments, append } = await start(fsync);
+    // A checkpoint covers only synced writes, and is stored with the next write.
+    disk.tick();
+    append();
+    disk.kill();
+    overwrite(segments.at(at) ?? '', 200);
+    const { afterTicks } = await start(fsync, dir);
+    expect(afterTicks()).toContain(segments.at(at));
+  });
+
+  test('a promoted standby reads no sealed segment', async () => {
+    const { disk, dir, segments } = await start(fsync);
+    disk.kill();
+    const { afterTicks } = await start(fsync, dir);
+    const before = native.recoveredLogBytes();
+    expect(afterTicks(4)).toBeUndefined();
+    expect(native.recoveredLogBytes() - before).toBeLessThan(statSync(segments.at(-1) ?? '').size);
+  });
 
   test('a tick in the middle of rm -rf creates no file', async () => {
     const { dir, segments, errors, afterTicks } = await start(fsync);

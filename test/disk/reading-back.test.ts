@@ -78,7 +78,12 @@ async function start(dir: string, isCommitted = true) {
       replicated: log,
       log: new DiskLog(writer, content.base, (index) => log.native.bytesAfter(index)),
       machine: { compact: (index) => done.push(`forget changes up to ${index}`) },
-      snapshots: { isCompacting: false, isReceiving: false, request: () => done.push('snapshot') },
+      snapshots: {
+        isCompacting: false,
+        isReceiving: false,
+        inspect() {},
+        request: () => done.push('snapshot'),
+      },
       keepsAllChanges: () => keepsAllChanges,
       failed: ({ code }) => done.push(`failed ${code}`),
       fault: ({ code }) => done.push(`fault ${code}`),

@@ -84,7 +84,7 @@ impl LogFile {
         let log = LogFile {
             file: OpenFile::open(segment_path(&location.dir, tail.end.sequence))?.into(),
             background: Background::default(),
-            inspection: Inspection::default(),
+            inspection: Inspection::new(tail.end.sequence, options.applied.is_some()),
             synced: tail.end,
             repairs: Some(repairs),
             failure: None,

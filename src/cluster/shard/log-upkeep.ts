@@ -16,7 +16,12 @@ export interface LogUpkeepDeps {
   readonly replicated: ReplicatedLog;
   readonly log: LogStorage;
   readonly machine: Pick<StateMachine, 'compact'>;
-  readonly snapshots: { readonly isCompacting: boolean; readonly isReceiving: boolean; request(): void };
+  readonly snapshots: {
+    readonly isCompacting: boolean;
+    readonly isReceiving: boolean;
+    inspect(): void;
+    request(): void;
+  };
   /** Whether change feeds must be able to resume anywhere in the log. */
   readonly keepsAllChanges: () => boolean;
   /** Reports a damaged log file. */
@@ -78,6 +83,8 @@ export class LogUpkeep {
     const isNew = damage.until !== before?.until;
     if (isNew && message !== before?.message)
       failed({ code: 'CORRUPT', message: `${message}. A snapshot replaces it; check the disk` });
+    // Whatever harmed the log may have harmed the snapshot too, and an idle shard would not write another one.
+    if (isNew) snapshots.inspect();
     replicated.compact(Math.min(log.base.index, damage.until));
     if (log.base.index >= damage.until) void this.#remove(damage.until);
     else if (isNew || replicated.applied >= damage.until) {

@@ -97,6 +97,22 @@ test.each(variants(['always'], ['everysec']))(
   },
 );
 
+test('the repair of an idle store also replaces the snapshot that was deleted with its segments', async () => {
+  await using workers = new Workers();
+  const worker = await workers.start();
+  for (const key of KEYS) await worker.ask('call', 'SET', key, 'v');
+  const shard = join(workers.dir, 'shard-0');
+  const files = () => readdirSync(shard).filter((name) => /(wal|rdb)$/.test(name));
+  // The first round leaves a snapshot of the whole log.
+  for (let round = 0; round < 2; round++) {
+    for (const name of files()) rmSync(join(shard, name));
+    await expect.poll(files, SOON).toHaveLength(2);
+    await expect.poll(async () => (await firstShard(worker)).damage, SOON).toBeUndefined();
+  }
+  await workers.end(worker, 'kill');
+  await expectKeys({ dir: workers.dir });
+});
+
 test.each([
   ['identity', 'truncated'],
   ['shard-0/watermark', 'truncated'],

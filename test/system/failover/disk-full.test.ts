@@ -4,6 +4,7 @@ import { open, type StoreStatus } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import { limits } from '../../../dist/base/limits.js';
 import { firstShard } from '../../cluster/sharing/workers.js';
+import { HARMS, segmentsIn } from '../../disk/harms.js';
 import { repliesOf } from '../../resp-server/raw-client.js';
 import { has } from '../../support/capabilities.js';
 import { freePeers, temporaryDirectory } from '../../support/cluster.js';
@@ -44,6 +45,19 @@ describe.skipIf(!has('mounts'))('a full disk (needs unshare)', { timeout: 60_000
     const write = () => disk.peer.ask('callPatiently', 'SET', 'late', value);
     await expect(write()).rejects.toThrow(/^TIMEOUT .* the disk is full/);
     await expect(write()).rejects.toThrow(/^MISCONF /);
+  });
+
+  test('gets back the space of a deleted segment, which the repair needs', async () => {
+    await using disk = await SmallDisk.create();
+    const { peer, dir } = disk;
+    await peer.ask('open', { dir });
+    for (let n = 0; n < 10; n++) await peer.ask('call', 'SET', 'k', value + n);
+    disk.fill();
+    segmentsIn(join(disk.root, dir)).forEach(HARMS.deleted);
+    await peer.ask('close');
+    await disk.restart();
+    await disk.peer.ask('open', { dir });
+    expect(await disk.peer.ask('call', 'GET', 'k')).toBe(`${value}9`);
   });
 
   test('lets Redis clients and standbys read between their refused writes', async () => {

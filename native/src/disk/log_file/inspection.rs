@@ -47,6 +47,16 @@ pub struct Inspection {
     verifying: Option<(u64, Arc<Task>)>,
 }
 
+impl Inspection {
+    /// A promotion may skip the start of the `newest` segment (rule W3). That segment has no seal, so it is a suspect.
+    pub fn new(newest: u64, is_promotion: bool) -> Inspection {
+        Inspection {
+            noticed: is_promotion.then_some(newest).into_iter().collect(),
+            ..Inspection::default()
+        }
+    }
+}
+
 impl LogFile {
     /// Looks for suspects, and fails if the log has left its directory.
     ///
@@ -213,7 +223,14 @@ impl LogFile {
         }
         self.check_directory()?;
         match self.start_segment(device) {
-            Err(error) if error.shortage().is_some() => Ok(()),
+            // Someone may have deleted the segment because the disk is full. Its space, which the repair needs, stays in use
+            // for as long as we have the file open. A file that was only moved keeps its content.
+            Err(error) if error.shortage().is_some() => {
+                if matches!(crate::platform::is_deleted(&self.file.file), Ok(true)) {
+                    drop(self.file.truncate(0));
+                }
+                Ok(())
+            }
             result => result,
         }
     }

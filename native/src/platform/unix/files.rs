@@ -41,6 +41,11 @@ pub fn is_at(file: &File, path: &Path) -> io::Result<bool> {
     Ok((open.dev(), open.ino()) == (named.dev(), named.ino()))
 }
 
+/// Whether the open `file` has no name any more.
+pub fn is_deleted(file: &File) -> io::Result<bool> {
+    Ok(file.metadata()?.nlink() == 0)
+}
+
 /// Returns false, because only Windows lets another program block the use of a file.
 pub fn is_busy(_: &io::Error) -> bool {
     false

@@ -50,10 +50,20 @@ pub fn is_at(file: &File, path: &Path) -> io::Result<bool> {
     Ok(id_of(file)? == id_of(&named)?)
 }
 
-fn id_of(file: &File) -> io::Result<[u32; 3]> {
+/// Whether the open `file` has no name any more.
+pub fn is_deleted(file: &File) -> io::Result<bool> {
+    Ok(facts_of(file)?.nNumberOfLinks == 0)
+}
+
+fn facts_of(file: &File) -> io::Result<BY_HANDLE_FILE_INFORMATION> {
     let mut facts = BY_HANDLE_FILE_INFORMATION::default();
     // SAFETY: `file` keeps the handle open, and `facts` outlives the call.
     check(unsafe { GetFileInformationByHandle(file.as_raw_handle(), &mut facts) })?;
+    Ok(facts)
+}
+
+fn id_of(file: &File) -> io::Result<[u32; 3]> {
+    let facts = facts_of(file)?;
     Ok([
         facts.dwVolumeSerialNumber,
         facts.nFileIndexHigh,
