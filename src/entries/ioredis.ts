@@ -34,8 +34,8 @@ export interface StoreConnectionOptions {
  * @param store - A store, or the promise from `open()`, so that a module can export its client at import time. Commands
  * wait until the store is open. If `open()` fails, the client emits an error with that `cause`, rejects its commands
  * with it, and ends. Unless the application handles the promise itself, the failure is also an uncaught exception.
- * @param options - Options of ioredis, such as `keyPrefix`. `host`, `port` and `path` are ignored. With
- * `maxRetriesPerRequest: null`, commands wait out an outage, as with {@link redisOptions}.
+ * @param options - Options of ioredis, such as `keyPrefix`. `host`, `port` and `path` are ignored, and so is
+ * `socketTimeout` except in a light client. With `maxRetriesPerRequest: null`, commands wait out an outage, as with {@link redisOptions}.
  * @throws TypeError if `store` is neither a store nor a promise, or if `options` is not an object, for example a URL.
  * @throws HoldfastError `NEEDS_PACKAGE` if the installed ioredis is older than version 5.
  * @example
@@ -141,6 +141,8 @@ class StoreConnector {
       await this.#openWait.wait();
       if (!this.#isWanted) return new Socket().destroy();
     }
+    // This connection cannot break. After each timeout, ioredis would resend a write that is still waiting for the log.
+    if (this.#target.isInProcess) Object.assign(this.#options, { socketTimeout: undefined });
     this.#stream = await this.#target
       .connect({ isPatient: this.#isPatient })
       .catch(this.#failedStream)

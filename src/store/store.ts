@@ -466,8 +466,9 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /** @internal Returns the connections that {@link close} drains, and how long their commands may wait for a peer. */
-  inProcessClients(): { clients: InProcessClients; timeoutMs: number } {
-    return { clients: this.#resp.inProcess, timeoutMs: this.#timeoutMs };
+  inProcessClients(): { clients: InProcessClients; timeoutMs: number; isLightClient: boolean } {
+    const isLightClient = this.#engine.remote !== undefined;
+    return { clients: this.#resp.inProcess, timeoutMs: this.#timeoutMs, isLightClient };
   }
 
   /** @internal Whether {@link close} was called. */

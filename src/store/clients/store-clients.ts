@@ -48,6 +48,11 @@ export class ClientTarget {
     return this.failure !== undefined || this.#store?.isClosed === true;
   }
 
+  /** Whether the store is open, and its connections use no network. */
+  get isInProcess(): boolean {
+    return this.#store?.inProcessClients().isLightClient === false;
+  }
+
   /**
    * Waits for the store, and opens a connection whose commands `close()` will finish.
    *

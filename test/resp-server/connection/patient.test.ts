@@ -75,6 +75,18 @@ describe.concurrent('a patient connection', { timeout: 90_000 }, () => {
     await expectToWait(cluster, nonHost, ['a', 'b', 'c']);
   });
 
+  test('ignores socketTimeout, after which ioredis would resend a write that is still waiting', async () => {
+    await using cluster = await TestCluster.open(PAIR);
+    const store = cluster.store('a');
+    const redis = new Redis({ ...redisOptions(store), socketTimeout: 100 }).on('error', () => {});
+    await cluster.stop('b');
+    await untilDown(store);
+    const counted = redis.incr('n');
+    await sleep(OPTIONS.timeoutMs);
+    await cluster.start('b');
+    expect([await counted, await redis.get('n')]).toEqual([1, '1']);
+  });
+
   test('stops waiting when the store closes', async () => {
     await using cluster = await TestCluster.open(PAIR);
     const store = cluster.store('a');
