@@ -131,7 +131,7 @@ export interface SiblingRequest {
   readonly value?: unknown;
 }
 
-/** Stands in for the answer of a process that has not replied in time. Real answers are never empty. */
+/** Stands in for the answer of a process that has failed, or has not replied in time. Real answers are never empty. */
 export const NO_REPLY = {};
 
 /** Whether `answer` is not {@link NO_REPLY}, or a copy of it. */
@@ -171,7 +171,7 @@ export interface Cluster {
   metrics(status?: StoreStatus): Promise<ClusterMetrics>;
   /** Sets the function that answers the other processes of the directory on one topic. */
   answerSiblings(topic: string, answer: (value: unknown) => Promise<unknown>): void;
-  /** Returns the answers of those processes, with {@link NO_REPLY} for any that are late or unreachable. Never rejects. */
+  /** Returns the answers of those processes, with {@link NO_REPLY} for any that fail, are late or are unreachable. Never rejects. */
   askSiblings(request: SiblingRequest): Promise<readonly unknown[]>;
   /** Advertises the RESP server's address to the other peers. `undefined` withdraws it. */
   announceResp(resp: RespPort | undefined): void;

@@ -292,9 +292,10 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   async askSiblings(request: SiblingRequest): Promise<readonly unknown[]> {
-    const { worker, peers, id, isStandby } = this.peer;
-    if (!isStandby && !peers.some((peer) => peer.id === id && peer.processes)) return [];
-    return (await within(worker.call('askSiblings', request), STATUS_MS).catch(() => [])) ?? [NO_REPLY];
+    const { worker, peers, id, isStandby, ended } = this.peer;
+    const hasSiblings = isStandby || peers.some((peer) => peer.id === id && peer.processes);
+    if (!hasSiblings || ended.aborted) return [];
+    return (await within(worker.call('askSiblings', request), STATUS_MS).catch(() => {})) ?? [NO_REPLY];
   }
 
   announceResp(resp: RespPort | undefined): void {

@@ -48,7 +48,7 @@ export class Siblings {
     this.#deps = deps;
   }
 
-  /** Resolves to the answers of the other processes, with {@link NO_REPLY} for any that are late or unreachable. Never rejects. */
+  /** Resolves to the answers of the other processes, with {@link NO_REPLY} for any that fail, are late or are unreachable. Never rejects. */
   async ask(request: SiblingRequest, except?: MemberId): Promise<readonly unknown[]> {
     const active = this.#deps.active();
     const timeoutMs = active === undefined ? REPLY_MS.direct : REPLY_MS.relayed;
@@ -90,7 +90,7 @@ export class Siblings {
   async #reply(to: MemberId, id: number, request: SiblingRequest): Promise<void> {
     const { network, clock, answer } = this.#deps;
     const [own, others] = await Promise.all([
-      within(answer(request), REPLY_MS.direct, { clock, onLate: () => NO_REPLY }).catch(() => undefined),
+      within(answer(request), REPLY_MS.direct, { clock, onLate: () => NO_REPLY }).catch(() => NO_REPLY),
       this.ask(request, to),
     ]);
     const answers = own === undefined ? others : [own, ...others];

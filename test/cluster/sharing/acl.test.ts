@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { open } from 'holdfast';
 import { Redis } from 'ioredis';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { PeerEngine } from '../../../dist/cluster/app/peer-engine.js';
 import { consoleOf, itemsUntil } from '../../console/support.js';
 import { temporaryDirectory } from '../../support/cluster.js';
 import { freePort } from '../../support/ports.js';
@@ -89,6 +90,21 @@ test('a new process opens only once a running one has told it the users', async 
   writeFileSync(join(root.path, 'resume'), '');
   await using store = await opening;
   expect(await (await consoleOf(store, as('default'))).run('ACL USERS')).toEqual(['default']);
+});
+
+test('a new process asks again if the running one fails to tell it the users', async () => {
+  const resp = { port: await freePort(), password: 'pw', users: { deleted: ALL } };
+  await using workers = new Workers({ resp });
+  const { answerSiblings } = PeerEngine.prototype;
+  using spy = vi.spyOn(PeerEngine.prototype, 'answerSiblings');
+  spy.mockImplementation(function (this: PeerEngine, topic, answer) {
+    answerSiblings.call(this, topic, vi.fn(answer).mockRejectedValueOnce(new Error('on purpose')));
+  });
+  await using active = await open({ dir: workers.dir, resp });
+  await adminOf(resp.port).acl('DELUSER', 'deleted');
+  await workers.start();
+  await active.close();
+  expect(await adminOf(resp.port).acl('USERS')).toEqual(['default']);
 });
 
 test('a promotion applies an edit of the ACL file to the other standbys', async () => {
