@@ -103,7 +103,7 @@ describe('simulated clusters', UNTIMED, () => {
     const loads = vi.spyOn(VirtualSnapshotFiles.prototype, 'loadStream');
     const first = await runSchedule(1, options);
     expect(first.failure).toBeUndefined();
-    expect((await search(2, 3, options))?.failure).toBeUndefined();
+    expect(explain(await search(2, 3, options))).toBe('nothing');
     expect(loads.mock.calls.length).toBeGreaterThan(10);
     loads.mockRestore();
     expect(repeatable(await runSchedule(1, options))).toEqual(repeatable(first));
@@ -158,16 +158,14 @@ describe('simulated clusters', UNTIMED, () => {
   });
 
   it.each(HAND_OVERS)('pass no shard to a follower that replays it: %s (G9)', async (replayDuring) => {
-    expect(
-      (await search(1, repetitions(1, 2), { flavour: 'replayingFollower', swarm: { replayDuring } }))
-        ?.failure,
-    ).toBeUndefined();
+    const options = { flavour: 'replayingFollower', swarm: { replayDuring } } as const;
+    expect(explain(await search(1, repetitions(1, 2), options))).toBe('nothing');
   });
 
   it('continue a shard that has lost its majority (H11)', async () => {
-    const { failure, recoveries } = await runSchedule(1, { flavour: 'shardRecoveries' });
-    expect(failure).toBeUndefined();
-    expect(recoveries).toBeGreaterThan(0);
+    const report = await runSchedule(1, { flavour: 'shardRecoveries' });
+    expect(explain(report)).toBe('nothing');
+    expect(report.recoveries).toBeGreaterThan(0);
   });
 
   it('commit an aborted change with the previous voters alone (C11)', async () => {
@@ -197,8 +195,8 @@ describe('simulated clusters', UNTIMED, () => {
   it.each(repetitions<readonly number[]>([140, 1_300], ROUND_TRIPS_MS))(
     'finish every operation with round trips of %i ms (E13; TE17)',
     async (roundTripMs) => {
-      const { failure } = await runSchedule(roundTripMs, { flavour: 'slowNetwork', swarm: { roundTripMs } });
-      expect(failure).toBeUndefined();
+      const options = { flavour: 'slowNetwork', swarm: { roundTripMs } } as const;
+      expect(explain(await search(roundTripMs, 1, options))).toBe('nothing');
     },
   );
 

@@ -104,9 +104,10 @@ test('keeps all writes made before tar started, and reports what is missing', as
     // If no write has landed between the log and the watermark, the copy is complete.
     const opened = await open({ dir: copy }).catch(() => undefined);
     await opened?.close();
-    if (opened !== undefined) continue;
-    refused++;
-    expect(await recover(copy)).toMatch(/All writes after entry \d+ are missing: at least \d+ bytes/);
+    if (opened === undefined) {
+      refused++;
+      expect(await recover(copy)).toMatch(/All writes after entry \d+ are missing: at least \d+ bytes/);
+    }
     expect(await countedIn(copy)).toBeGreaterThanOrEqual(acknowledged);
   }
 });

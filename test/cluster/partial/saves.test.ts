@@ -143,6 +143,7 @@ describe('saving with partial replication, during failures and moves', { timeout
     const running = [write(), ...savers.map(saveUntilOver), restart()].map((work) => work.finally(end));
     await Promise.allSettled(running);
     await Promise.all(running);
+    expect(acknowledged[3]).toBeGreaterThan(0);
     const drafts = (name: string) =>
       readdirSync(cluster.dir(name), { recursive: true }).filter((file) => String(file).endsWith('.tmp'));
     await vi.waitFor(() => expect(cluster.names.flatMap(drafts)).toEqual([]), LONG);

@@ -38,7 +38,7 @@ describe('simulated deployments with a list of peers', UNTIMED, () => {
   it.each(
     Object.entries({ ...LIST_SCENARIOS, ...IDENTITY_SCENARIOS, ...STALE_DNS_SCENARIOS, ...DISK_SCENARIOS }),
   )('keep the promise in the scenario %s', async (_, swarm) => {
-    expect((await search(1, repetitions(1, 5), { swarm }))?.failure).toBeUndefined();
+    expect(explain(await search(1, repetitions(1, 5), { swarm }))).toBe('nothing');
   });
 
   it('repeat exactly with the same seed', async () => {
