@@ -151,7 +151,7 @@ export function accessError(dir: string, cause: unknown): HoldfastError {
   const chown = `sudo chown -R ${user} '${dir}'`;
   const remedy =
     owner === undefined || owner === user
-      ? `Check the permissions of ${dir} and its parents, or run ${chown}`
+      ? `If another user runs this store, run this process as that user. Otherwise check the permissions of ${dir} and its parents, or run ${chown}`
       : `${path} belongs to ${owner === ROOT ? 'root' : `user ${owner}`}. Run this process as that user, or give the store to user ${user}: ${chown}${groupAdvice()}`;
   return new HoldfastError('IO', `${error.message}. ${remedy}`, { cause });
 }

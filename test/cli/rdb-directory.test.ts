@@ -19,8 +19,9 @@ import { SOON, Workers } from '../cluster/sharing/workers.js';
 import { has } from '../support/capabilities.js';
 import { freePeers, temporaryDirectory } from '../support/cluster.js';
 import { IS_LONG } from '../support/effort.js';
+import { SmallDisk } from '../support/small-disk.js';
 import { until } from '../support/until.js';
-import { startInTest } from './run-cli.js';
+import { runThrough, startInTest } from './run-cli.js';
 
 vi.setConfig({ testTimeout: 120_000 });
 
@@ -59,7 +60,7 @@ test('restore creates a store with its filters and fixed options, and save finds
   expect(created).toMatchObject({ ...QUIET, stdout: expect.stringMatching(/next start.*take-over/s) });
   await using store = await open({ dir, name: 'shop', shards: 2, limits: { hashMaxListpackEntries: 7 } });
   expect(await store.dbsize()).toBe(10);
-  expect((await rdb('restore in.rdb')).stderr).toContain('BUSYKEY');
+  expect((await rdb('restore in.rdb')).stderr).toMatch(/BUSYKEY.*empty store.*loses jobs/);
 });
 
 test.each(['running', 'stopped'])(
@@ -159,6 +160,18 @@ test('an interrupted restore says how to finish, and that survives a deploy', as
   expect(await ended).toMatchObject(QUIET);
   expect([await next.dbsize(), optionsDiffer.mock.calls]).toEqual([keys, []]);
 });
+
+test.runIf(has('mounts')).each(['new', 'running'])(
+  'a restore into a %s store names a full disk',
+  async (state) => {
+    const { path } = await project(60, 100_000);
+    await using disk = await SmallDisk.create();
+    if (state === 'running') await disk.peer.ask('open', { dir: disk.dir });
+    const args = ['rdb', 'restore', join(path, 'in.rdb'), '--dir', disk.dir, '--retry-ms', '5000'];
+    const { exitCode, stderr } = await runThrough(disk.enter, args);
+    expect([exitCode, stderr]).toEqual([1, expect.stringContaining('the disk is full')]);
+  },
+);
 
 test.runIf(IS_LONG)('a file with millions of keys is verified without a temporary directory', async () => {
   const { path, rdb } = await project(2_500_000);

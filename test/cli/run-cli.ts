@@ -49,7 +49,12 @@ export async function childrenOf(pid: number | undefined): Promise<number[]> {
 /** Runs `holdfast` with files limited to `blocks` blocks, like on a full disk. */
 export function runLimited(args: readonly string[], blocks: number): Promise<Ended> {
   const limited = `trap '' XFSZ; ulimit -f ${blocks}; exec "$@"`;
-  return watched('bash', ['-c', limited, 'bash', process.execPath, MAIN, ...args], {}).ended;
+  return runThrough(['bash', '-c', limited, 'bash'], args);
+}
+
+/** Runs `holdfast` through another command, such as `nsenter`. */
+export function runThrough(command: readonly string[], args: readonly string[]): Promise<Ended> {
+  return watched('env', [...command, process.execPath, MAIN, ...args], {}).ended;
 }
 
 /** Runs Node.js with these arguments. File permissions apply to it, even if the tests run as root. */

@@ -33,10 +33,14 @@ export class SmallDisk implements AsyncDisposable {
     return new SmallDisk(directory, holder);
   }
 
+  /** The prefix that lets a command see the disk. */
+  get enter(): string[] {
+    return ['nsenter', `--target=${this.#holder.pid}`, '--user', '--mount', '--preserve-credentials'];
+  }
+
   /** Starts a further process that sees the disk. The caller has to end it. */
   startPeer(prefix: readonly string[] = []): PeerProcess {
-    const enter = ['nsenter', `--target=${this.#holder.pid}`, '--user', '--mount', '--preserve-credentials'];
-    return new PeerProcess(this.#directory.path, [...enter, ...prefix]);
+    return new PeerProcess(this.#directory.path, [...this.enter, ...prefix]);
   }
 
   /** Kills the process and starts another. */

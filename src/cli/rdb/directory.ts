@@ -82,6 +82,16 @@ async function visit<T>(options: OpenOptions, { bar, signal }: Watch, work: Work
   return work(store, AbortSignal.any([signal, faulted.signal])).finally(() => store.close());
 }
 
+/** A full or hung disk only shows as a timeout, because the writes that were already sent keep waiting. */
+async function throwWithDiskProblem(error: unknown, store: Store): Promise<never> {
+  if (error instanceof HoldfastError && error.code === 'TIMEOUT') {
+    const status = await store.status().catch(() => undefined);
+    const problem = status?.problems.find(({ name }) => name === 'DiskFull' || name === 'DiskHung');
+    if (problem !== undefined) error.message = `${problem.title}. ${problem.detail} (${error.message})`;
+  }
+  throw error;
+}
+
 /** Saves the store in `dir`. Unlike `PSYNC`, this needs no temporary copy of the file on the application's volume. */
 export async function saveDirectory(
   dir: string,
@@ -135,7 +145,8 @@ export class DirectoryRestore {
         ...parseRedisAddress('redis://in-process'),
         dial: () => store.connectClient(false, true),
       };
-      return restoreTo(path, [address], { ...options, timeoutMs: TIMEOUT_MS, signal }, checked);
+      const restored = restoreTo(path, [address], { ...options, timeoutMs: TIMEOUT_MS, signal }, checked);
+      return restored.catch((error) => throwWithDiskProblem(error, store));
     };
     if (storeFiles(dir).length === 0 || existsSync(join(dir, RECOVERY_STAGING)))
       return this.#create({ bar, signal }, restore);
