@@ -7,7 +7,7 @@
 //! leaves a fraction, so a promoted standby can tell which files it must verify, although it has never seen them.
 
 use super::LogFile;
-use crate::disk::error::{Error, Result};
+use crate::disk::error::{Error, Result, Shortage};
 use crate::disk::recovery::verify_segment;
 use crate::disk::segment::{segment_bytes, segment_path};
 use crate::disk::{Device, OpenFile, Task};
@@ -48,7 +48,8 @@ pub struct Inspection {
 }
 
 impl Inspection {
-    /// A promotion may skip the start of the `newest` segment (rule W3). That segment has no seal, so it is a suspect.
+    /// A promotion may skip the start of the `newest` segment (rule W3). No seal can show whether that part
+    /// was overwritten, so the segment starts as a suspect.
     pub fn new(newest: u64, is_promotion: bool) -> Inspection {
         Inspection {
             noticed: is_promotion.then_some(newest).into_iter().collect(),
@@ -222,17 +223,25 @@ impl LogFile {
             return Ok(());
         }
         self.check_directory()?;
-        match self.start_segment(device) {
-            // Someone may have deleted the segment because the disk is full. Its space, which the repair needs, stays in use
-            // for as long as we have the file open. A file that was only moved keeps its content.
-            Err(error) if error.shortage().is_some() => {
-                if matches!(crate::platform::is_deleted(&self.file.file), Ok(true)) {
-                    drop(self.file.truncate(0));
-                }
-                Ok(())
-            }
+        let mut result = self.start_segment(device);
+        // Retry immediately, or the next write would take the freed space for a file that no start can find.
+        if matches!(&result, Err(error) if error.shortage() == Some(Shortage::Space))
+            && self.free_deleted_segment()
+        {
+            result = self.start_segment(device);
+        }
+        match result {
+            Err(error) if error.shortage().is_some() => Ok(()),
             result => result,
         }
+    }
+
+    /// Someone may have deleted the newest segment because the disk is full. Its space, which the repair needs, stays in use
+    /// for as long as we have the file open. A file that was only moved keeps its content.
+    fn free_deleted_segment(&self) -> bool {
+        matches!(self.file.is_in_place(), Ok(false))
+            && matches!(crate::platform::is_deleted(&self.file.file), Ok(true))
+            && self.file.truncate(0).is_ok()
     }
 }
 
