@@ -97,12 +97,16 @@ test('a new process asks again if the running one fails to tell it the users', a
   await using workers = new Workers({ resp });
   const { answerSiblings } = PeerEngine.prototype;
   using spy = vi.spyOn(PeerEngine.prototype, 'answerSiblings');
+  // A process also sends its users when it connects, so a single failure might not hit the request in `open()`.
+  let failures = 3;
   spy.mockImplementation(function (this: PeerEngine, topic, answer) {
-    answerSiblings.call(this, topic, vi.fn(answer).mockRejectedValueOnce(new Error('on purpose')));
+    const fail = () => Promise.reject(new Error('on purpose'));
+    answerSiblings.call(this, topic, (value) => (failures-- > 0 ? fail() : answer(value)));
   });
   await using active = await open({ dir: workers.dir, resp });
   await adminOf(resp.port).acl('DELUSER', 'deleted');
   await workers.start();
+  expect(failures).toBeLessThan(0);
   await active.close();
   expect(await adminOf(resp.port).acl('USERS')).toEqual(['default']);
 });
