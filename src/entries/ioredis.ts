@@ -81,7 +81,7 @@ function yieldAfterEnd(client: Redis, target: ClientTarget): Redis {
  * {@link createRedis}, and `store` can also be the promise from `open()`.
  *
  * During an outage, commands wait instead of failing after `timeoutMs`, unless the store has `failFast` or is a light
- * client. So do BullMQ's `queue.add()` and `worker.close()`. `store.close()` ends the wait.
+ * client. So do BullMQ's `queue.add()` and `worker.close()`. `store.close()` ends the wait; `socketTimeout` does not.
  *
  * @throws TypeError if `store` is neither a store nor a promise.
  * @example
@@ -141,7 +141,7 @@ class StoreConnector {
       await this.#openWait.wait();
       if (!this.#isWanted) return new Socket().destroy();
     }
-    // This connection cannot break. After each timeout, ioredis would resend a write that is still waiting for the log.
+    // No network can stall this connection. After each timeout, ioredis would resend a write that is still waiting for the log.
     if (this.#target.isInProcess) Object.assign(this.#options, { socketTimeout: undefined });
     this.#stream = await this.#target
       .connect({ isPatient: this.#isPatient })

@@ -331,7 +331,7 @@ class RestoreRun {
     else this.#tally.counts.skipped++;
     if (lost || this.#options.onConflict !== 'fail') return;
     const advice =
-      'Restore into an empty store, or set onConflict or --on-conflict to skip or replace. Both merge key by key, so a BullMQ queue that exists on both sides loses jobs';
+      'Restore into an empty store, or set onConflict or --on-conflict to skip or replace. Those modes merge key by key, so a BullMQ queue that exists on both sides loses jobs';
     this.#fail('BUSYKEY', `the key ${JSON.stringify(key.key.toString())} already exists. ${advice}`);
   }
 
