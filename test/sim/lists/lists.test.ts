@@ -38,7 +38,9 @@ describe('simulated deployments with a list of peers', UNTIMED, () => {
   it.each(
     Object.entries({ ...LIST_SCENARIOS, ...IDENTITY_SCENARIOS, ...STALE_DNS_SCENARIOS, ...DISK_SCENARIOS }),
   )('keep the promise in the scenario %s', async (_, swarm) => {
-    expect(explain(await search(1, repetitions(1, 5), { swarm }))).toBe('nothing');
+    // A scenario has its own checks and no callers, so `search` would try spare seeds for a write in vain.
+    for (let seed = 1; seed <= repetitions(1, 5); seed++)
+      expect((await runSchedule(seed, { swarm })).failure).toBeUndefined();
   });
 
   it('repeat exactly with the same seed', async () => {
