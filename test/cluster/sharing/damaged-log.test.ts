@@ -7,6 +7,7 @@ import { type HoldfastError, type OpenOptions, open, type Store } from 'holdfast
 import { checkRdb } from 'holdfast/rdb';
 import { describe, expect, test, vi } from 'vitest';
 import { readIdentity } from '../../../dist/disk/identity.js';
+import { LogFile } from '../../../dist/disk/log-file.js';
 import { readRescue } from '../../../dist/disk/rescue-file.js';
 import { run } from '../../cli/run-cli.js';
 import { HARMS, segmentsIn } from '../../disk/harms.js';
@@ -79,18 +80,28 @@ describe.each(Object.entries(HARMS))('segments that are %s', (how, harm) => {
   });
 });
 
+const snapshotsAndSegments = (shard: string) => readdirSync(shard).filter((name) => /(wal|rdb)$/.test(name));
+
+/** Waits until `worker` has replaced the deleted files of its only shard by one snapshot and one segment. */
+async function untilRepaired(worker: PeerProcess, dir: string): Promise<void> {
+  const clusterId = readIdentity(dir)?.bootstrap?.logId ?? '';
+  const location = { dir: join(dir, 'shard-0'), shard: 0, clusterId };
+  await expect.poll(() => snapshotsAndSegments(location.dir), SOON).toHaveLength(2);
+  // While the new segment's name is being synced, the watermark still refers to the deleted segment, and the status
+  // does not show the damage yet. Only a read of the log tells that moment from the end of the repair.
+  await vi.waitFor(() => LogFile.read(location, undefined), SOON);
+  await expect.poll(async () => (await firstShard(worker)).damage, SOON).toBeUndefined();
+}
+
 test.each(variants(['always'], ['everysec']))(
   'a running store replaces its deleted segments each time, and then survives a kill (%s)',
   async (fsync) => {
     await using workers = new Workers({ fsync });
     const worker = await workers.start();
     for (const key of KEYS) await worker.ask('call', 'SET', key, 'v');
-    const isRepaired = () =>
-      readdirSync(join(workers.dir, 'shard-0')).filter((name) => /(wal|rdb)$/.test(name)).length === 2;
     for (let round = 0; round < 2; round++) {
       segmentsIn(workers.dir).forEach(HARMS.deleted);
-      await expect.poll(isRepaired, SOON).toBe(true);
-      await expect.poll(async () => (await firstShard(worker)).damage, SOON).toBeUndefined();
+      await untilRepaired(worker, workers.dir);
     }
     await workers.end(worker, 'kill');
     await expectKeys({ dir: workers.dir });
@@ -102,12 +113,10 @@ test('the repair of an idle store also replaces the snapshot that was deleted wi
   const worker = await workers.start();
   for (const key of KEYS) await worker.ask('call', 'SET', key, 'v');
   const shard = join(workers.dir, 'shard-0');
-  const files = () => readdirSync(shard).filter((name) => /(wal|rdb)$/.test(name));
   // The first round leaves a snapshot of the whole log.
   for (let round = 0; round < 2; round++) {
-    for (const name of files()) rmSync(join(shard, name));
-    await expect.poll(files, SOON).toHaveLength(2);
-    await expect.poll(async () => (await firstShard(worker)).damage, SOON).toBeUndefined();
+    for (const name of snapshotsAndSegments(shard)) rmSync(join(shard, name));
+    await untilRepaired(worker, workers.dir);
   }
   await workers.end(worker, 'kill');
   await expectKeys({ dir: workers.dir });
