@@ -87,8 +87,8 @@ async function untilRepaired(worker: PeerProcess, dir: string): Promise<void> {
   const clusterId = readIdentity(dir)?.bootstrap?.logId ?? '';
   const location = { dir: join(dir, 'shard-0'), shard: 0, clusterId };
   await expect.poll(() => snapshotsAndSegments(location.dir), SOON).toHaveLength(2);
-  // While the new segment's name is being synced, the watermark still refers to the deleted segment, and the status
-  // does not show the damage yet. Only a read of the log tells that moment from the end of the repair.
+  // An older snapshot and the new segment already make two files. With `always`, the segment's name is synced before
+  // the watermark moves and before the status shows the damage, so also wait until the log is readable.
   await vi.waitFor(() => LogFile.read(location, undefined), SOON);
   await expect.poll(async () => (await firstShard(worker)).damage, SOON).toBeUndefined();
 }

@@ -197,11 +197,12 @@ describe.runIf(has('root'))('another user (needs root)', () => {
       grant(archive);
       // On a busy machine, the timeout can come before the first write to the archive.
       let openTimeoutMs = 500;
-      await vi.waitFor(() => {
+      const expectAdvice = () => {
         openTimeoutMs *= 2;
         const opening = openAs(COLLEAGUE, { ...options, openTimeoutMs }, underFilter('~@chown'));
         return expect(opening).rejects.toThrow('chmod g+s');
-      }, SOON);
+      };
+      await vi.waitFor(expectAdvice, { ...SOON, timeout: 40_000 });
       execFileSync('find', [archive, '-type', 'd', '-exec', 'chmod', 'g+s', '{}', '+']);
       const hardened = await openAs(COLLEAGUE, options, underFilter('~@chown'));
       await hardened.ask('call', 'SET', 'k', 'v');

@@ -40,7 +40,7 @@ describe('simulated deployments with a list of peers', UNTIMED, () => {
   )('keep the promise in the scenario %s', async (_, swarm) => {
     // A scenario has its own checks and no callers, so `search` would try spare seeds for a write in vain.
     for (let seed = 1; seed <= repetitions(1, 5); seed++)
-      expect((await runSchedule(seed, { swarm })).failure).toBeUndefined();
+      expect((await runSchedule(seed, { swarm })).failure, `seed ${seed}`).toBeUndefined();
   });
 
   it('repeat exactly with the same seed', async () => {

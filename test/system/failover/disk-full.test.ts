@@ -158,7 +158,7 @@ describe.skipIf(!has('mounts'))('a full disk (needs unshare)', { timeout: 60_000
     for (const end of repetitions(['close'], ['close', 'crash', 'close'])) {
       const write = () => a.peer.ask('setLong', 'filler', 500).catch(({ code }) => code);
       await expect.poll(write, { ...PATIENT, interval: 1 }).toBe('DISK_FULL');
-      const { leader } = await firstShard(a.peer);
+      const leader = await vi.waitUntil(async () => (await firstShard(a.peer)).leader, PATIENT);
       const [name, disk] = disks.find(([name]) => name === leader) ?? expect.fail('no leader');
       if (end === 'close') await disk.peer.ask('close');
       await disk.restart();
