@@ -101,6 +101,7 @@ impl<'k> Db<'k> {
         now_ms: Option<i64>,
         seed: Option<u64>,
     ) -> Db<'k> {
+        keyspace.hasher().use_for_collections();
         let mut db = Db {
             keyspace,
             locked,

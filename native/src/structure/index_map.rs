@@ -2,7 +2,7 @@
 //!
 //! The entries are in a vector without gaps, and hash tables contain their 32-bit positions. A removal moves
 //! the last entry to the free position. So the order depends only on the history of operations, and not on
-//! the hash seed, which is random in each process. The random seed prevents attacks with colliding keys.
+//! the secrets of the hash function, which prevent attacks with colliding keys (see [`use_secrets`]).
 //!
 //! An entry needs 4 bytes for the hash and 6 to 11 bytes in a table, in addition to its own size. The vector
 //! consists of chunks, and there are many small tables that split one at a time. Therefore the longest
@@ -10,6 +10,7 @@
 //! `insert`, `swap_remove` and `at` are O(1).
 
 use crate::structure::chunks::{Chunks, FrozenChunks, Iter};
+use std::cell::Cell;
 use std::hash::BuildHasher;
 use std::sync::LazyLock;
 
@@ -33,17 +34,29 @@ const SPARSE_BYTES_PER_ENTRY: usize = 96;
 /// Tables for fewer entries are not rebuilt.
 const UNSHRUNK_ENTRIES_MAX: usize = 64;
 
-static SECRETS: LazyLock<RapidSecrets> =
+/// The secrets of maps that belong to no keyspace, such as those of the RDB tools.
+static OWN_SECRETS: LazyLock<RapidSecrets> =
     LazyLock::new(|| RapidSecrets::seed(std::hash::RandomState::new().hash_one(0u64)));
 
-fn hash(key: &[u8]) -> u32 {
-    (rapidhash_v3_seeded(key, &SECRETS) >> 32) as u32
+thread_local! {
+    static SECRETS: Cell<Option<&'static RapidSecrets>> = const { Cell::new(None) };
+}
+
+/// Sets the secrets of the maps that this thread creates from now on.
+///
+/// A scan cursor is a position in the order of hashes, and the caller may send it to any process of the store. So a map
+/// needs the secrets of its keyspace, which all those processes share. A small collection has no room for them, and
+/// can become a map in any write. Instead, each thread sets them before it works on a keyspace.
+#[inline]
+pub fn use_secrets(secrets: &'static RapidSecrets) {
+    SECRETS.set(Some(secrets));
 }
 
 /// Entries by key, in insertion order. Fields needed for a look-up come first.
 #[derive(Debug)]
 #[repr(C)]
 pub struct IndexMap<E> {
+    secrets: &'static RapidSecrets,
     /// Contains each of the positions `0..entries.len()` once.
     positions: Positions,
     entries: Chunks<E>,
@@ -55,12 +68,7 @@ pub struct IndexMap<E> {
 
 impl<E: Entry> Default for IndexMap<E> {
     fn default() -> Self {
-        IndexMap {
-            entries: Chunks::with_capacity(0),
-            hashes: Chunks::with_capacity(0),
-            positions: Positions::with_capacity(0),
-            heap_bytes: 0,
-        }
+        IndexMap::with_capacity(0)
     }
 }
 
@@ -73,11 +81,25 @@ impl<E: Entry> IndexMap<E> {
     /// Creates a map with capacity for `entries`.
     pub fn with_capacity(entries: usize) -> Self {
         IndexMap {
+            secrets: SECRETS.get().unwrap_or_else(|| &OWN_SECRETS),
             entries: Chunks::with_capacity(entries),
             hashes: Chunks::with_capacity(entries),
             positions: Positions::with_capacity(entries),
             heap_bytes: 0,
         }
+    }
+
+    /// Creates a map with the secrets of this one, and with capacity for `entries`.
+    pub fn empty_like(&self, entries: usize) -> Self {
+        IndexMap {
+            secrets: self.secrets,
+            ..IndexMap::with_capacity(entries)
+        }
+    }
+
+    #[inline]
+    fn hash(&self, key: &[u8]) -> u32 {
+        (rapidhash_v3_seeded(key, self.secrets) >> 32) as u32
     }
 
     /// Number of entries.
@@ -97,7 +119,7 @@ impl<E: Entry> IndexMap<E> {
 
     /// Returns the position of a key.
     pub fn position(&self, key: &[u8]) -> Option<usize> {
-        self.find(hash(key), key)
+        self.find(self.hash(key), key)
     }
 
     #[inline]
@@ -130,14 +152,14 @@ impl<E: Entry> IndexMap<E> {
         let before = entry.heap_bytes();
         let result = change(entry);
         self.heap_bytes = self.heap_bytes - before + entry.heap_bytes();
-        debug_assert_eq!(hash(entry.key()), self.hashes[position]);
+        debug_assert_eq!(self.hash(self.entries[position].key()), self.hashes[position]);
         result
     }
 
     /// Appends the entry that `make` returns, if the map does not contain `key`. Otherwise returns the
     /// position of the existing entry.
     pub fn insert_with(&mut self, key: &[u8], make: impl FnOnce() -> E) -> Result<(), usize> {
-        let (hash, at) = (hash(key), self.entries.len());
+        let (hash, at) = (self.hash(key), self.entries.len());
         assert!(at < ENTRIES_MAX, "too many entries in one collection");
         let entries = &self.entries;
         entries.prefetch();
@@ -163,7 +185,7 @@ impl<E: Entry> IndexMap<E> {
 
     /// Appends an entry. Replaces and returns an existing entry with the same key.
     pub fn insert(&mut self, entry: E) -> Option<E> {
-        let hash = hash(entry.key());
+        let hash = self.hash(entry.key());
         let Some(at) = self.find(hash, entry.key()) else {
             self.append(hash, entry);
             return None;
@@ -183,7 +205,7 @@ impl<E: Entry> IndexMap<E> {
 
     /// Appends an entry without adding its position to [`IndexMap::positions`].
     fn push(&mut self, hash: u32, entry: E) {
-        debug_assert_eq!(hash, self::hash(entry.key()));
+        debug_assert_eq!(hash, self.hash(entry.key()));
         self.heap_bytes += entry.heap_bytes();
         self.entries.push(entry);
         self.hashes.push(hash);
@@ -257,7 +279,7 @@ impl<E: Entry> IndexMap<E> {
         assert_eq!(self.hashes.len(), self.entries.len());
         self.positions.verify(&self.hashes);
         for (at, entry) in self.entries.iter().enumerate() {
-            assert_eq!(self.hashes[at], hash(entry.key()));
+            assert_eq!(self.hashes[at], self.hash(entry.key()));
             assert_eq!(self.position(entry.key()), Some(at));
         }
         let heap_bytes: usize = self.entries.iter().map(Entry::heap_bytes).sum();
@@ -489,9 +511,9 @@ mod tests {
     #[test]
     fn a_scan_does_not_stop_between_equal_hashes() {
         let mut by_hash = std::collections::HashMap::new();
-        let equal = (0u32..).find_map(|n| Some((by_hash.insert(hash(&n.to_le_bytes()), n)?, n)));
-        let (first, second) = equal.expect("among 2^32 there are some");
         let mut map = IndexMap::new();
+        let equal = (0u32..).find_map(|n| Some((by_hash.insert(map.hash(&n.to_le_bytes()), n)?, n)));
+        let (first, second) = equal.expect("among 2^32 there are some");
         for n in [first, second] {
             map.insert(Member::new(&n.to_le_bytes(), ()));
         }

@@ -79,6 +79,15 @@ export async function firstShard(worker: PeerProcess): Promise<StoreStatus['shar
   return (await worker.ask<StoreStatus>('status')).shards[0] as StoreStatus['shards'][number];
 }
 
+/** Writes until `worker` has a snapshot with all earlier writes. The store needs a small `snapshotLogBytes`. */
+export async function writeUntilSnapshot(worker: PeerProcess): Promise<void> {
+  const { applied } = await firstShard(worker);
+  await vi.waitFor(async () => {
+    await worker.ask('setLong', 'filler', 100_000);
+    expect((await firstShard(worker)).snapshotIndex).toBeGreaterThan(applied);
+  }, SOON);
+}
+
 /** Lets `worker` write without a pause, until {@link expectEachWriteOnce}. */
 export function startWriting(worker: PeerProcess): Promise<void> {
   return worker.ask('startHammer', {

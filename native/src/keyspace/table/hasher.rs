@@ -1,5 +1,6 @@
 //! The hash function for keys.
 
+use crate::structure::index_map;
 use parking_lot::Mutex;
 use rapidhash::v3::{RapidSecrets, rapidhash_v3_seeded};
 use std::collections::HashSet;
@@ -37,9 +38,9 @@ fn secrets([seed, others]: [u64; 2]) -> RapidSecrets {
 /// create many keys with the same hash. Each access to one of them would compare all of them under a segment
 /// lock. So the function uses secrets. A secret seed is not enough, because some keys collide for all seeds.
 ///
-/// The peers of a cluster derive the secrets from a shared one in the bootstrap record. So a SCAN cursor stays
-/// valid after a failover, and peers can compare digests of segments. The other keyspaces of a process share
-/// secrets that are chosen at its start.
+/// The peers of a cluster derive the secrets from a shared one in the bootstrap record. So the cursors of SCAN,
+/// HSCAN, SSCAN and ZSCAN are valid in every process and after a restart, and peers can compare digests of segments.
+/// The other keyspaces of a process share secrets that are chosen at its start.
 ///
 /// Clients that can use SCAN can learn something about the hashes. They could do harm in simpler ways.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,6 +70,12 @@ impl KeyHasher {
     #[inline]
     pub fn hash(self, key: &[u8]) -> u64 {
         rapidhash_v3_seeded(key, self.0)
+    }
+
+    /// Makes the collections that this thread builds from now on hash their elements with this function.
+    #[inline]
+    pub fn use_for_collections(self) {
+        index_map::use_secrets(self.0);
     }
 }
 

@@ -128,6 +128,11 @@ impl StagingTable {
         std::mem::take(&mut self.segments)
     }
 
+    /// The hash function of the keyspace.
+    pub fn hasher(&self) -> KeyHasher {
+        self.plan.hasher
+    }
+
     /// The limits for compact encodings of collections.
     pub fn limits(&self) -> LimitsRef {
         self.plan.limits

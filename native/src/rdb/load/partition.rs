@@ -81,6 +81,7 @@ impl PartitionBuilder {
 
     /// Processes a batch, up to the first error.
     pub fn process(&mut self, batch: &Batch) {
+        self.sink.staging_table.hasher().use_for_collections();
         for (number, task) in batch.tasks().enumerate() {
             if self.fault.is_some() {
                 return;

@@ -4,7 +4,7 @@
 /// it. Encoded cursors are small enough to survive Lua's `tonumber` and `tostring`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cursor {
-    /// In the order of this process's hashes. See [`super::Page`].
+    /// In the order of hashes, which is the same in all processes of a store. See [`super::Page`].
     Hash(u64),
     /// Backwards by position, which is the same on all peers (rule D2). The positions below this one are left.
     /// An insertion appends its entry, and a removal only moves an entry to a lower position, so no entry can escape
@@ -34,8 +34,8 @@ impl Cursor {
         }
     }
 
-    /// Returns a cursor that means the same on all peers. A scan in hash order has to start over, which repeats
-    /// entries but misses none.
+    /// Returns a cursor whose page and cost depend only on the log. A scan in hash order has to start over, which
+    /// repeats entries but misses none.
     pub fn replicated(self) -> Cursor {
         match self {
             Cursor::Hash(_) => Cursor::Below(u32::MAX),

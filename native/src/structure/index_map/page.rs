@@ -16,7 +16,7 @@ struct Found {
 /// Collects the entries that one step of a scan returns, and the cursor of the next step.
 ///
 /// A cursor is a position in the order of hashes. The hash of a key is constant for the lifetime of the
-/// process. Therefore a scan visits each entry that exists during the whole scan at least once. This also
+/// store. Therefore a scan visits each entry that exists during the whole scan at least once. This also
 /// applies to entries that were removed and inserted again, or moved between the maps.
 pub struct Page {
     from: u64,

@@ -237,7 +237,7 @@ impl Expiring {
     /// Returns a copy of the visible fields.
     pub(super) fn duplicate(&self) -> Expiring {
         let mut copy = Expiring {
-            pairs: Pairs::with_capacity(self.len()),
+            pairs: self.pairs.empty_like(self.len()),
             persisted: self.persisted,
             next_due: self.next_due,
             ..Expiring::default()
