@@ -83,6 +83,8 @@ export interface Report extends PartialModeReport {
   readonly backup?: BackupReport | undefined;
   /** See `Roster.processes`. */
   readonly processes?: PeerStatus['processes'];
+  /** See `Roster.liveStandbys`. */
+  readonly liveStandbys?: number | undefined;
   /** C20: what the sender's log writes are waiting for. */
   readonly diskWait?: DiskWait | undefined;
   /** S7: the sender's work that other processes may have to wait for. */
@@ -138,6 +140,8 @@ export interface Network {
   readonly connected: ReadonlyMap<MemberId, ConnectedPeer>;
   /** What this process has last reported about its own disk. */
   readonly roster?: Pick<Report, 'diskWait'>;
+  /** Whether a standby of any member is alive, but not connected to this process (rule S5). */
+  readonly hasAbsentStandby?: boolean;
   /** The cluster's bootstrap record. Undefined until this process belongs to a cluster. */
   readonly bootstrap?: BootstrapRecord | undefined;
   /** The state of the peer list: see `ListedPeers`. If absent, the `peers` option does not restrict who can vote. */
@@ -215,6 +219,16 @@ export class ShardTransport {
   /** Whether the peer is a replica, which never votes. */
   isReplica(peer: MemberId): boolean {
     return this.#network.connected.get(peer)?.peerKind === 'replica';
+  }
+
+  /** Whether the peer is a replica that waits for the lock of a member's directory. */
+  isStandby(peer: MemberId): boolean {
+    return this.#network.connected.get(peer)?.waiting !== undefined;
+  }
+
+  /** See {@link Network.hasAbsentStandby}. */
+  get hasAbsentStandby(): boolean {
+    return this.#network.hasAbsentStandby === true;
   }
 
   /** Sends a Raft message to `message.to`. */

@@ -1,6 +1,7 @@
 import { detached } from '../base/async-context.js';
 import { limits } from '../base/limits.js';
 import { clearInterval, setInterval } from '../base/timers.js';
+import { ENTRIES_SKIPPED } from '../commands/feeds/sources.js';
 import { native } from '../native/addon.js';
 import type { Client, ServerContext } from './client.js';
 import type { ClientSettings, OutputLimit } from './client-settings.js';
@@ -116,6 +117,11 @@ export class ClientLimits {
     const message =
       'the client reads its output too slowly; read faster, or raise client-output-buffer-limit';
     this.#drop(client, 'outputDisconnections', message);
+  }
+
+  /** Disconnects a client that may have missed messages or invalidations, which is how it learns that (rule S12). */
+  dropAfterSkip(client: Client): void {
+    this.#drop(client, 'outputDisconnections', ENTRIES_SKIPPED);
   }
 
   /** Emits the event `clientDropped` for the client with this address. */

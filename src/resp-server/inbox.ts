@@ -56,7 +56,10 @@ export class Inbox {
 
   constructor(client: Client, server: ServerContext, owner: InboxOwner) {
     this.#owner = owner;
-    this.#onOverflow = () => server.clientLimits.dropSlowReader(client);
+    this.#onOverflow = () => {
+      if (this.subscriber.hasSkipped) server.clientLimits.dropAfterSkip(client);
+      else server.clientLimits.dropSlowReader(client);
+    };
     this.subscriber = wakeUpSocket.subscriber(server.keyspaces, {
       ready: () => (isFaulted(server) ? client.connection.destroy() : this.#ready()),
       failed: () => client.connection.destroy(),

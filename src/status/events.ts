@@ -230,8 +230,8 @@ export interface StoreEvents {
   shutdown: [{ readonly client: string }];
   /**
    * The Redis client at address `client` hit a limit and was refused or disconnected. `code` is `BUSY` for too many
-   * clients, and `OVERFLOW` for too much input or unread output. `message` names the setting to change. Each thread for
-   * Redis clients reports at most 10 per second.
+   * clients, and `OVERFLOW` for too much input, unread output or missed messages. `message` says what to do. Each thread
+   * for Redis clients reports at most 10 per second.
    */
   clientDropped: [{ readonly client: string; readonly code: string; readonly message: string }];
   /**

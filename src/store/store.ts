@@ -191,7 +191,8 @@ export class Store extends ServerCommands implements AsyncDisposable {
    * messages are lost if this process has to catch up from a snapshot, or reconnects as a light client.
    *
    * Redis: `SUBSCRIBE`.
-   * @throws HoldfastError `CLOSED`. The iterator rejects with `OVERFLOW` above 32 MiB of unread messages.
+   * @throws HoldfastError `CLOSED`. The iterator rejects with `OVERFLOW` above 32 MiB of unread messages, or if this
+   * process has missed messages because it had to catch up from a snapshot.
    * @example
    * for await (const { message } of await store.subscribe('news')) console.log(message);
    */

@@ -60,6 +60,12 @@ impl Subscriber {
         self.inbox.next_number() as f64
     }
 
+    /// See [`Inbox::has_skipped`].
+    #[napi(getter, catch_unwind)]
+    pub fn has_skipped(&self) -> bool {
+        self.inbox.has_skipped()
+    }
+
     /// See [`Inbox::set_limit`]. Infinity removes the limit.
     #[napi(catch_unwind)]
     pub fn set_limit(&self, bytes: f64) {

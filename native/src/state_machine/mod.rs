@@ -335,7 +335,10 @@ impl StateMachine {
         self.version = version;
         self.set_clocks(clocks);
         self.registered.machine.set_applied(index);
-        self.history().restart(index, clocks.group_ms);
+        self.registered
+            .keyspace
+            .listeners()
+            .skip_to(index, clocks.group_ms);
         Ok(())
     }
 

@@ -116,6 +116,7 @@ export const REPORT = objectOf<Report>({
   givenUp: optional(listOf(string)),
   backup: optional(BACKUP_REPORT),
   processes: optional(listOf(objectOf({ pid: count, hasLock: boolean }))),
+  liveStandbys: optional(count),
   work: optional(listOf(WORK)),
   feedReadAtMs: optional(number),
 });

@@ -68,6 +68,7 @@ export class Reports {
       diskWait: roster.diskWait,
       feedReadAtMs: run.noteFeeds(),
       processes: roster.processes,
+      liveStandbys: roster.liveStandbys || undefined,
       reach: placement.reach,
       ...(placement.isLeaving && { isClosing: true }),
       links: this.deps.mesh.ownLinks,

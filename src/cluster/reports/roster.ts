@@ -28,6 +28,8 @@ export class Roster {
   readonly #deps: RosterDeps;
   /** What the log writes of this process were waiting for at its last report. */
   diskWait: DiskWait | undefined;
+  /** S5: how many processes were waiting for this process's directory lock at the last check, connected or not. */
+  liveStandbys = 0;
 
   constructor(deps: RosterDeps) {
     this.#deps = deps;
@@ -40,6 +42,15 @@ export class Roster {
       waiting?.active === listed.self.id ? { pid: waiting.pid, hasLock: false } : [],
     );
     return others.length === 0 ? undefined : [{ pid: run.setup.pid, hasLock: true }, ...others];
+  }
+
+  /** S5: whether a member's directory has more standbys than are connected to this process, as when one is paused. */
+  get hasAbsentStandby(): boolean {
+    const peers = [...this.#deps.connected.values()];
+    const isMissingOne = (member: MemberId, liveStandbys = 0) =>
+      peers.filter(({ waiting }) => waiting?.active === member).length < liveStandbys;
+    if (isMissingOne(this.#deps.listed.self.id, this.liveStandbys)) return true;
+    return peers.some(({ id, report }) => isMissingOne(id, report?.liveStandbys));
   }
 
   list(): PeerInfo[] {

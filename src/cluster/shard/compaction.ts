@@ -4,6 +4,7 @@
  */
 import type { Raft } from '../../raft/raft.js';
 import type { EntryId, FollowerStatus, LogIndex, MemberId } from '../../raft/types.js';
+import type { ShardTransport } from '../transport.js';
 
 /** For each follower, the index of the last snapshot that was sent over its current connection. */
 export type SentSnapshots = ReadonlyMap<MemberId, LogIndex>;
@@ -19,6 +20,8 @@ export interface Allowance {
   readonly otherLagBytes: number;
   /** A follower that is behind this index would catch up faster from a snapshot than by executing the entries. */
   readonly cheapIndex?: LogIndex;
+  /** The result of {@link indexForStandbys}. */
+  readonly standbyIndex?: LogIndex | undefined;
   /** The entries after this index are not in the archive yet (rule B2). */
   readonly archivedIndex?: LogIndex | undefined;
 }
@@ -46,6 +49,23 @@ function positions(followers: readonly FollowerStatus[], sent: SentSnapshots): L
   return followers.flatMap(({ id, state, match }) => (state === 'replicate' ? match : (sent.get(id) ?? [])));
 }
 
+/**
+ * Returns the index after which standbys need the log, or undefined if there are none (rule S5). A standby serves
+ * the application like a member, so its subscribers should not lose messages to a snapshot after a pause.
+ *
+ * The position of a standby that is not replicating is unknown. It has not passed the start of the log, though, which was
+ * retained for that standby until then.
+ */
+export function indexForStandbys(
+  raft: Pick<Raft, 'followers' | 'base'>,
+  transport: Pick<ShardTransport, 'isStandby' | 'hasAbsentStandby'>,
+): LogIndex | undefined {
+  if (transport.hasAbsentStandby) return raft.base.index;
+  const standbys = raft.followers().filter(({ id }) => transport.isStandby(id));
+  const needed = standbys.map(({ state, match }) => (state === 'replicate' ? match : raft.base.index));
+  return needed.length === 0 ? undefined : Math.min(...needed);
+}
+
 /** Returns the size of the entries that the slowest of `followers` needs. */
 export function lagBytes(
   raft: Pick<Raft, 'bytesAfter'>,
@@ -60,21 +80,23 @@ export function lagBytes(
  * Returns the index up to which the log can be compacted after a durable snapshot at `entryId`.
  *
  * The shards together retain up to a quarter of `logBytesMax`, so that a briefly disconnected follower needs no
- * snapshot. The log also retains what connected followers need, up to a limit. A follower can take longer to load a
- * snapshot than the leader takes to produce the next one, and without the entries in between it would need one snapshot
+ * snapshot. The log also retains what connected followers and standbys need, up to a limit. A follower can take longer to
+ * load a snapshot than the leader takes to produce the next one, and without the entries in between it would need one snapshot
  * after another. Each shard is guaranteed an equal share of the limit, so that a large lag in one shard does not force
  * snapshots on slightly lagging followers of other shards.
  */
 export function compactIndex(
   raft: Pick<Raft, 'followers' | 'lowestIndexWithin'>,
   entryId: EntryId,
-  { logBytesMax, share, shardCount, otherLagBytes, cheapIndex = 0, archivedIndex = entryId.index }: Allowance,
+  allowance: Allowance,
   sent: SentSnapshots,
   keptBytes = KEPT_BYTES_MAX,
 ): LogIndex {
+  const { logBytesMax, share, shardCount, otherLagBytes } = allowance;
+  const { cheapIndex = 0, archivedIndex = entryId.index } = allowance;
   const small = raft.lowestIndexWithin(entryId.index, (share * logBytesMax) / 4);
   const recent = Math.min(archivedIndex, Math.max(small, cheapIndex));
-  const needed = Math.min(recent, ...positions(raft.followers(), sent));
+  const needed = Math.min(recent, allowance.standbyIndex ?? recent, ...positions(raft.followers(), sent));
   if (needed === recent) return recent;
   const allBytesMax = Math.max(logBytesMax, keptBytes);
   const bytesMax = Math.max(allBytesMax - otherLagBytes, allBytesMax / shardCount);

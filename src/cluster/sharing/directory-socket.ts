@@ -14,7 +14,13 @@ import type { LinkTarget } from '../../net/link-targets.js';
 import { FolderSocket, socketsAreFiles } from '../../platform/local-sockets.js';
 import type { MemberId } from '../../raft/types.js';
 import type { WorkerSetup } from '../protocol.js';
-import { presenceFiles, processesFolder, protectProcessesFolder, protectSecret } from './presence.js';
+import {
+  Presence,
+  presenceFiles,
+  processesFolder,
+  protectProcessesFolder,
+  protectSecret,
+} from './presence.js';
 
 /** The shard worker's interface to the socket, for both the listening and the dialing side. */
 export interface DirectorySocket {
@@ -28,16 +34,18 @@ export interface DirectorySocket {
   route(targets: readonly LinkTarget[]): readonly LinkTarget[];
   /** Called at startup and then periodically. `accept` receives incoming connections, and `onListen` each outcome. */
   maintain(accept: (socket: Socket) => void, onListen: (failure?: string) => void): void;
+  /** On the listening side: returns the number of other live processes in the directory, connected or not. */
+  countStandbys?(): number;
   close(): void;
 }
 
 /**
  * Returns undefined for a store without a directory, and with `copies`, where other processes only wait for the lock.
  */
-export function directorySocketOf({ settings, joined }: WorkerSetup): DirectorySocket | undefined {
+export function directorySocketOf({ settings, joined, pid }: WorkerSetup): DirectorySocket | undefined {
   if (joined !== undefined) return new SocketRoute(joined.dir, joined.identity);
   const { dir, copies } = settings;
-  return dir === undefined || copies !== undefined ? undefined : new SocketListener(dir);
+  return dir === undefined || copies !== undefined ? undefined : new SocketListener(dir, pid);
 }
 
 /** Throws `IO` if the path of the socket in `dir` is too long for this platform. */
@@ -64,10 +72,12 @@ export function socketOf(dir: string): FolderSocket {
 class SocketListener implements DirectorySocket {
   readonly dials = false;
   readonly #dir: string;
+  readonly #presence: Presence;
   #listening: { readonly server: Server; readonly socket: FolderSocket } | undefined;
 
-  constructor(dir: string) {
+  constructor(dir: string, pid: number) {
     this.#dir = dir;
+    this.#presence = new Presence(dir, pid);
   }
 
   get secret(): string | undefined {
@@ -100,6 +110,10 @@ class SocketListener implements DirectorySocket {
       onListen(messageOf(error));
       this.close();
     }
+  }
+
+  countStandbys(): number {
+    return this.#listening === undefined ? 0 : this.#presence.countLiveOthers();
   }
 
   /** Closing the server also removes the socket file. */

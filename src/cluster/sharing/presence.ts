@@ -201,6 +201,11 @@ export class Presence {
     return this.#othersIn(State.open).length;
   }
 
+  /** Unlike {@link others}, includes the processes that are closing. */
+  countLiveOthers(): number {
+    return this.#othersIn(State.opening, State.closing, State.open).length;
+  }
+
   #othersIn(...states: (number | undefined)[]): string[] {
     return presenceFiles(this.dir).filter((path) => path !== this.path && states.includes(stateOf(path)));
   }

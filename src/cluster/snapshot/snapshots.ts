@@ -4,6 +4,7 @@
  * and sessions in AUX fields (rules S1 to S9, X5).
  */
 
+import { attempt } from '../../base/attempt.js';
 import { storeClosed } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { shortageOf } from '../../base/shortage.js';
@@ -23,7 +24,7 @@ import type { EntryId, LogIndex, MemberId, Term } from '../../raft/types.js';
 import type { Watched } from '../../rdb/index.js';
 import type { Work } from '../../status/progress.js';
 import { isCloseBehind } from '../followers.js';
-import { lagBytes } from '../shard/compaction.js';
+import { indexForStandbys, lagBytes } from '../shard/compaction.js';
 import { ApplyPause, RECEIVE_MS_MAX } from './apply-pause.js';
 import type { LogUsage } from './log-budget.js';
 import { ACK_TIMEOUT_MS, LOAD_BYTES_PER_MS, OutgoingTransfer } from './outgoing-transfer.js';
@@ -194,7 +195,25 @@ export class Snapshots {
     const members = driver.raft.followers().filter(({ id }) => !transport.isReplica(id));
     this.#usage.memberLagBytes = lagBytes(driver.raft, members, this.sent);
     const otherLagBytes = budget.total('memberLagBytes') - this.#usage.memberLagBytes;
-    this.#usage.lagBytes = driver.limitWrites(this.sent, { ...budget.allowanceOf(shard), otherLagBytes });
+    const followerLagBytes = driver.limitWrites(this.sent, { ...budget.allowanceOf(shard), otherLagBytes });
+    const standbyIndex = this.#standbyIndex;
+    const standbyLagBytes = standbyIndex === undefined ? 0 : driver.raft.bytesAfter(standbyIndex);
+    this.#usage.lagBytes = Math.max(followerLagBytes, standbyLagBytes);
+  }
+
+  get #standbyIndex(): LogIndex | undefined {
+    const { driver, transport } = this.#deps;
+    return driver.leads ? indexForStandbys(driver.raft, transport) : undefined;
+  }
+
+  /** A standby must never cost a write, so the log is retained for it only while the next log and snapshot fit beside it. */
+  #affordableStandbyIndex(): LogIndex | undefined {
+    const { budget, store } = this.#deps;
+    const index = this.#standbyIndex;
+    if (index === undefined) return undefined;
+    // If the directory is gone, the disk thread reports that.
+    const freeBytes = attempt(() => store.freeBytes()) ?? Number.POSITIVE_INFINITY;
+    return freeBytes < 2 * budget.bytesMax + budget.total('dataBytes') ? undefined : index;
   }
 
   /** Updates the sizes of the log and the data. */
@@ -496,11 +515,9 @@ export class Snapshots {
       ? 0
       : indexBeforeWork(machine, entryId.index, budget.workMsMax / allowance.shardCount);
     if (this.#freesVolume) driver.raft.compact(entryId.index);
-    driver.compact(
-      entryId,
-      { ...allowance, cheapIndex, archivedIndex: this.#deps.archivedIndex?.() },
-      this.sent,
-    );
+    const archivedIndex = this.#deps.archivedIndex?.();
+    const standbyIndex = this.#affordableStandbyIndex();
+    driver.compact(entryId, { ...allowance, cheapIndex, archivedIndex, standbyIndex }, this.sent);
   }
 
   /**

@@ -112,6 +112,7 @@ export class PeerNetwork implements Network {
   #maintain(): void {
     const { self, worker, membership, platform } = this.run;
     this.sockets.maintainDirectory();
+    this.roster.liveStandbys = this.sockets.countStandbys();
     const statuses = worker.status();
     this.hints.tick(statuses);
     this.#sampleWork(statuses);
@@ -161,6 +162,8 @@ export class PeerNetwork implements Network {
   up(peer: ConnectedPeer): void {
     const { run } = this;
     this.connected.set(peer.id, peer);
+    // With the old count, a new standby would pass for one that is absent.
+    if (peer.waiting !== undefined) this.roster.liveStandbys = this.sockets.countStandbys();
     // The application must know the process before it gets an event about it.
     this.changed('none');
     run.worker.up(peer.id);
@@ -192,6 +195,10 @@ export class PeerNetwork implements Network {
 
   get bootstrap(): BootstrapRecord | undefined {
     return this.run.membership.bootstrap;
+  }
+
+  get hasAbsentStandby(): boolean {
+    return this.roster.hasAbsentStandby;
   }
 
   get hasFeeds(): boolean {

@@ -73,6 +73,11 @@ export class Sockets {
     }, onListen);
   }
 
+  /** Returns how many live processes are waiting for the directory lock that this process has. */
+  countStandbys(): number {
+    return this.#directory?.countStandbys?.() ?? 0;
+  }
+
   /** Set while this process waits for its directory's lock: the process that has the lock. */
   get active(): MemberId | undefined {
     return this.#directory?.active;

@@ -8,6 +8,7 @@ import { type NativeSubscriber, Topic } from '../../native/addon-subscriber.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
 import { decodeMessages, decodeReply, errorOfLine } from '../../resp/codec/reply.js';
 import {
+  ENTRIES_SKIPPED,
   endOfPage,
   type MessageSource,
   messageOfPush,
@@ -94,7 +95,8 @@ function messages(reader: Reader, { topic, names, bytes }: Subscribing): Message
     read: async () => {
       await reader.wait();
       const pushes = subscriber.take(false);
-      if (pushes === null) throw overflow();
+      if (pushes === null)
+        throw subscriber.hasSkipped ? new HoldfastError('OVERFLOW', ENTRIES_SKIPPED) : overflow();
       if (subscriber.unreadBytes > 0) reader.wake();
       return decodeMessages(pushes, bytes).map(messageOfPush);
     },

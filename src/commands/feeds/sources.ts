@@ -56,5 +56,9 @@ export function overflow(): HoldfastError {
   return new HoldfastError('OVERFLOW', text);
 }
 
+/** Why the subscribers and client-side caches of a process are dropped when it loads a snapshot (rule S12). */
+export const ENTRIES_SKIPPED =
+  'messages may be lost, because this process fell too far behind and has loaded a snapshot; subscribe again';
+
 /** The error for a subscription that `NativeSubscriber.subscribe` refuses. */
 export const TOO_MANY_SUBSCRIPTIONS = 'ERR the subscriptions of a client are limited to 128 MiB';

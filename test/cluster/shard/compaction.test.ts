@@ -1,5 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { compactIndex, keptBytesMax, writeRate } from '../../../src/cluster/shard/compaction.js';
+import {
+  compactIndex,
+  indexForStandbys,
+  keptBytesMax,
+  writeRate,
+} from '../../../src/cluster/shard/compaction.js';
 import { LogBudget } from '../../../src/cluster/snapshot/log-budget.js';
 import type { FollowerStatus } from '../../../src/raft/types.js';
 
@@ -30,6 +35,23 @@ describe('the write rate', () => {
     const rate = writeRate(loading, new Map([[2, 400]]), alone, bytesMax);
     expect(rate).toBeLessThan(Number.POSITIVE_INFINITY);
     expect(rate).toBeGreaterThan(0);
+  });
+});
+
+describe('the log for standbys (S5)', () => {
+  const base = { index: 100, term: 1 };
+  const needed = (hasAbsentStandby: boolean, ...followers: FollowerStatus[]) =>
+    indexForStandbys({ ...leader(...followers), base }, { isStandby: (id) => id > 2, hasAbsentStandby });
+
+  it('follows the slowest standby, and no other follower', () => {
+    const member = follower(2, 200, 'replicate');
+    expect(needed(false, member)).toBeUndefined();
+    expect(needed(false, member, follower(3, 900, 'replicate'), follower(4, 800, 'replicate'))).toBe(800);
+  });
+
+  it('stays while a standby is absent, or has just reconnected', () => {
+    expect(needed(true, follower(3, 900, 'replicate'))).toBe(base.index);
+    expect(needed(false, follower(3, 0, 'probe'))).toBe(base.index);
   });
 });
 

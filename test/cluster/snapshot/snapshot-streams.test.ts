@@ -175,6 +175,8 @@ class Peer {
       store: new SnapshotStore({ clusterId: 'c', shard: 0 }, undefined, systemIo),
       transport: {
         isUp: () => true,
+        isStandby: () => false,
+        hasAbsentStandby: false,
         isReplica: (other) => peers.get(other)?.isReplica === true,
         message: () => {},
         hasCapacityForChunk: () => true,

@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { processClock } from '../../../src/cluster/clock.js';
 import { systemIo } from '../../../src/cluster/shard/platform.js';
 import { LogBudget } from '../../../src/cluster/snapshot/log-budget.js';
@@ -185,6 +185,8 @@ const setUp = (overrides: Overrides = {}) => {
     transport: {
       isUp: () => true,
       isReplica: () => false,
+      isStandby: () => false,
+      hasAbsentStandby: false,
       message: () => {},
       hasCapacityForChunk: () => true,
       snapshot: (to, frame) => {
@@ -551,4 +553,18 @@ it.each([false, true])("only a member's lag throttles the other shards (replica:
   state.nowMs = 1_000;
   for (const shard of [0, 1]) new Snapshots({ ...parts, shard, budget }).tick();
   expect(others).toEqual([0, isReplica ? 0 : 50]);
+});
+
+it.each([
+  ['retains the log for an absent standby', Number.POSITIVE_INFINITY, 0],
+  ['does not on a volume that the next log and snapshot would fill', 100, undefined],
+])('a leader %s', async (_, freeBytes, standbyIndex) => {
+  const { parts, saving } = setUp({ logBytes: 110, store: { freeBytes: () => freeBytes } });
+  saving.open();
+  const compact = vi.fn();
+  Object.assign(parts.transport, { hasAbsentStandby: true });
+  Object.assign(parts.driver, { compact });
+  new Snapshots(parts).tick();
+  await until(() => compact.mock.calls.length > 0);
+  expect(compact.mock.calls[0]?.[1].standbyIndex).toBe(standbyIndex);
 });

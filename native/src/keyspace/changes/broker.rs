@@ -365,6 +365,17 @@ impl Broker {
         self.table.lock().invalidate_all();
     }
 
+    /// Ends all subscribers and caches in this process, because it has skipped log entries. An empty inbox would
+    /// tell them that nothing was published or changed.
+    pub(in crate::keyspace) fn skip(&self) {
+        let table = self.table.lock();
+        // Every cache subscribes to flushes, so its keys need no visit.
+        let topics = Topic::ALL.into_iter().filter(|&topic| topic != Topic::Key);
+        for subscribers in topics.flat_map(|topic| table.of(topic).values()) {
+            subscribers.local.values().for_each(|inbox| inbox.skip());
+        }
+    }
+
     /// Wakes all subscribers in this process.
     pub(in crate::keyspace) fn wake_all(&self) {
         let table = self.table.lock();

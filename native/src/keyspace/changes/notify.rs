@@ -121,6 +121,15 @@ impl Listeners {
         self.classes.store(classes.0, Ordering::Relaxed);
     }
 
+    /// Continues after a snapshot that replaces the entries up to `index`, and tells everyone who has missed their
+    /// events (rule S12). A non-host misses none, because its events come from the leader.
+    pub fn skip_to(&self, index: u64, time_ms: i64) {
+        self.history.restart(index, time_ms);
+        if !self.journal().is_non_host() {
+            self.broker.skip();
+        }
+    }
+
     /// Publishes a message. Returns the number of receivers on all peers.
     fn publish(&self, topic: Topic, channel: &[u8], message: &[u8]) -> usize {
         let diverted = self

@@ -28,11 +28,19 @@ pub(super) fn encode(parts: &[&[u8]]) -> Message {
     bytes[1..].into()
 }
 
+/// Why a subscriber has missed messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Loss {
+    Overflow,
+    /// A snapshot has replaced the entries that may have carried messages.
+    Skipped,
+}
+
 #[derive(Debug, Default)]
 struct Queue {
     messages: VecDeque<(u64, Message)>,
     bytes: usize,
-    has_overflowed: bool,
+    loss: Option<Loss>,
 }
 
 thread_local! {
@@ -85,7 +93,7 @@ impl Inbox {
 
     pub(super) fn push(&self, message: &Message) {
         let mut queue = self.queue.lock();
-        if queue.has_overflowed {
+        if queue.loss.is_some() {
             return;
         }
         if queue.bytes > self.bytes_max.load(Ordering::Relaxed) {
@@ -102,11 +110,30 @@ impl Inbox {
 
     /// Drops the unread messages and all later ones. The subscriber gets an error from its next read.
     pub(super) fn overflow(&self) {
-        *self.queue.lock() = Queue {
-            has_overflowed: true,
+        self.lose(Loss::Overflow);
+    }
+
+    /// Like [`Inbox::overflow`], because this process has skipped log entries.
+    pub(super) fn skip(&self) {
+        self.lose(Loss::Skipped);
+    }
+
+    fn lose(&self, loss: Loss) {
+        let mut queue = self.queue.lock();
+        if queue.loss.is_some() {
+            return;
+        }
+        *queue = Queue {
+            loss: Some(loss),
             ..Queue::default()
         };
+        drop(queue);
         self.wake();
+    }
+
+    /// Whether the inbox has overflowed because this process has skipped log entries, and not because of its reader.
+    pub fn has_skipped(&self) -> bool {
+        self.queue.lock().loss == Some(Loss::Skipped)
     }
 
     /// Returns the number of the oldest message. An empty inbox returns the lowest number that its next message can
@@ -129,7 +156,7 @@ impl Inbox {
             bytes.push(marker);
             bytes.extend_from_slice(&message);
         }
-        (!queue.has_overflowed).then_some(bytes)
+        queue.loss.is_none().then_some(bytes)
     }
 
     /// Frees the unread messages.
