@@ -1,17 +1,31 @@
-/** `CLIENT LIST` and `CLIENT KILL`, which select among the clients of both threads. */
+/** `CLIENT LIST`, `KILL` and `UNBLOCK`, which select among the clients of all processes that share the directory. */
 
+import { isReply } from '../engine/engine.js';
 import * as encode from '../resp/codec/encode.js';
 import type { Client, ServerContext } from './client.js';
-import { excerpt, integerOf, nameOf, type Run, SYNTAX_ERROR } from './command.js';
+import {
+  excerpt,
+  integerOf,
+  NOT_INTEGER,
+  nameOf,
+  type Run,
+  SYNTAX_ERROR,
+  wrongSubcommand,
+} from './command.js';
 import { onEveryThread } from './threads.js';
 
 /** Peers do not connect to the RESP server, so `MASTER` selects no client. */
-const TYPES: readonly string[] = ['NORMAL', 'PUBSUB', 'MASTER', 'REPLICA', 'SLAVE'];
+const TYPES = ['NORMAL', 'PUBSUB', 'MASTER', 'REPLICA'] as const;
+type ClientType = (typeof TYPES)[number];
+
+const UNANSWERED = encode.error(
+  'TIMEOUT another process that shares the directory has not replied, and may still run this command; check whether it is paused or its event loop is blocked, and try again',
+);
 
 /** A client must match all given properties. */
 interface ClientFilter {
   readonly id?: number;
-  readonly type?: string;
+  readonly type?: ClientType;
   readonly user?: string;
   readonly address?: string;
   readonly localAddress?: string;
@@ -19,17 +33,18 @@ interface ClientFilter {
   readonly skipsCaller?: boolean;
 }
 
-function typeOf({ replica, subscriptions }: Client): string {
+function typeOf({ replica, subscriptions }: Client): ClientType {
   if (replica) return 'REPLICA';
   return subscriptions ? 'PUBSUB' : 'NORMAL';
 }
 
-function matching({ clients, nowMs }: ServerContext, filter: ClientFilter): Client[] {
+function matching({ clients, nowMs }: ServerContext, { filter, caller }: ClientsRequest): Client[] {
   const connectedUntilMs = nowMs() - (filter.olderThanMs ?? 0);
   const fits = <T>(wanted: T | undefined, value: T) => wanted === undefined || wanted === value;
   return [...clients.values()].filter(
     (client) =>
       !client.isKilled &&
+      !(filter.skipsCaller && client.id === caller) &&
       fits(filter.id, client.id) &&
       fits(filter.type, typeOf(client)) &&
       fits(filter.user, client.user?.name ?? 'default') &&
@@ -88,10 +103,10 @@ function parseFilter(
   switch (option) {
     case 'ID':
       return number > 0 ? { id: number } : encode.error('ERR client-id should be greater than 0');
-    case 'TYPE':
-      return TYPES.includes(word)
-        ? { type: word.replace('SLAVE', 'REPLICA') }
-        : encode.error(`ERR Unknown client type '${text}'`);
+    case 'TYPE': {
+      const type = TYPES.find((known) => known === (word === 'SLAVE' ? 'REPLICA' : word));
+      return type ? { type } : encode.error(`ERR Unknown client type '${text}'`);
+    }
     case 'ADDR':
       return { address: text };
     case 'LADDR':
@@ -111,12 +126,74 @@ function parseFilter(
   }
 }
 
-const describeClients = onEveryThread('describeClients', (server, filter: ClientFilter) =>
-  matching(server, filter).map((client) => [client.id, describeClient(client, server.nowMs())] as const),
+/** What a command does with the clients that match. It is also sent to the other processes of the directory. */
+export interface ClientsRequest {
+  readonly action: 'list' | 'kill' | 'unblock' | 'unblockWithError';
+  readonly filter: ClientFilter;
+  /** The id of the client that has sent the command. */
+  readonly caller: number;
+}
+
+/** A client that has matched a {@link ClientsRequest}. */
+interface Match {
+  readonly id: number;
+  /** After `list`: its line. */
+  readonly line?: string;
+  /** After an unblock: whether it was blocked. */
+  readonly wasBlocked?: boolean;
+}
+
+/** The answer of one process to a {@link ClientsRequest}. */
+export interface ClientsAnswer {
+  readonly matches: readonly Match[];
+}
+
+function actOn(client: Client, { action, caller }: ClientsRequest, server: ServerContext): Match {
+  const { id } = client;
+  switch (action) {
+    case 'list':
+      return { id, line: describeClient(client, server.nowMs()) };
+    case 'kill':
+      client.kill(caller);
+      return { id };
+    case 'unblock':
+    case 'unblockWithError': {
+      const { unblock } = client.blocking;
+      unblock?.(action === 'unblock' ? 'TIMEOUT' : 'ERROR');
+      return { id, wasBlocked: unblock !== undefined };
+    }
+  }
+}
+
+const actOnEveryThread = onEveryThread('actOnClients', (server, request: ClientsRequest) =>
+  matching(server, request).map((client) => actOn(client, request, server)),
 );
 
-/** Runs `CLIENT LIST`. */
-export const listClients: Run = async (argv, { protocol }, server) => {
+/** Runs a request on the clients of this process. */
+export async function actInProcess(server: ServerContext, request: ClientsRequest): Promise<ClientsAnswer> {
+  return { matches: (await actOnEveryThread(server, request)).flat() };
+}
+
+/**
+ * Runs a request in all processes of the directory (rule W8). `isComplete` is false if a process that has not replied
+ * may have further matches.
+ */
+async function actInDirectory(
+  server: ServerContext,
+  request: ClientsRequest,
+): Promise<ClientsAnswer & { readonly isComplete: boolean }> {
+  // All clients with the same id or address belong to one process, so a match makes the other answers irrelevant.
+  const isInOneProcess = (request.filter.id ?? request.filter.address) !== undefined;
+  const own = await actInProcess(server, request);
+  if (isInOneProcess && own.matches.length > 0) return { ...own, isComplete: true };
+  const answers = (await server.askSiblings?.({ topic: 'clients', value: request })) ?? [];
+  const replies = answers.filter(isReply) as ClientsAnswer[];
+  const matches = [own, ...replies].flatMap((answer) => answer.matches);
+  return { matches, isComplete: replies.length === answers.length || (isInOneProcess && matches.length > 0) };
+}
+
+/** Runs `CLIENT LIST`. Like the metrics, it omits a process that does not reply in time. */
+export const listClients: Run = async (argv, { id: caller, protocol }, server) => {
   const option = nameOf(argv[2]);
   const ids = option === 'ID' && argv.length > 3 ? argv.slice(3).map(integerOf) : undefined;
   if (ids?.includes(undefined)) return encode.error('ERR Invalid client ID');
@@ -124,28 +201,48 @@ export const listClients: Run = async (argv, { protocol }, server) => {
   if (argv.length > 2 && ids === undefined && !hasType) return SYNTAX_ERROR;
   const filter = hasType ? parseFilter(option, argv[3], server) : {};
   if (typeof filter === 'string') return filter;
-  const lines = new Map((await describeClients(server, filter)).flat().sort(([a], [b]) => a - b));
+  const { matches } = await actInDirectory(server, { action: 'list', filter, caller });
+  const lines = new Map(matches.toSorted((a, b) => a.id - b.id).map(({ id, line }) => [id, line]));
   const selected = ids === undefined ? lines.keys() : ids.map(Number);
   return encode.verbatim(Array.from(selected, (id) => lines.get(id)).join(''), protocol);
 };
 
-const kill = onEveryThread('killClients', (server, filter: ClientFilter, caller: number) => {
-  const clients = matching(server, filter).filter(({ id }) => id !== caller || !filter.skipsCaller);
-  for (const client of clients) client.kill(caller);
-  return clients.map(({ id }) => id);
-});
-
-/** Runs `CLIENT KILL`. */
-export const killClients: Run = async (argv, { id }, server) => {
-  if (argv.length === 3) {
-    const killed = await kill(server, { address: excerpt(argv[2]) }, id);
-    return killed.flat().length > 0 ? encode.OK : encode.error('ERR No such client');
-  }
+/** Parses the options of `CLIENT KILL`. Returns an error reply if they are invalid. */
+function parseKillFilter(argv: readonly Buffer[], server: ServerContext): ClientFilter | string {
   const filter: ClientFilter = { skipsCaller: true };
   for (let at = 2; at < argv.length; at += 2) {
     const parsed = parseFilter(nameOf(argv[at]), argv[at + 1], server);
     if (typeof parsed === 'string') return parsed;
     Object.assign(filter, parsed);
   }
-  return encode.integer((await kill(server, filter, id)).flat().length);
+  return filter;
+}
+
+/** Runs `CLIENT KILL`. */
+export const killClients: Run = async (argv, { id: caller }, server) => {
+  const isOldForm = argv.length === 3;
+  const filter = isOldForm ? { address: excerpt(argv[2]) } : parseKillFilter(argv, server);
+  if (typeof filter === 'string') return filter;
+  const { matches, isComplete } = await actInDirectory(server, { action: 'kill', filter, caller });
+  if (!isComplete) return UNANSWERED;
+  if (!isOldForm) return encode.integer(matches.length);
+  return matches.length > 0 ? encode.OK : encode.error('ERR No such client');
+};
+
+/** Runs `CLIENT UNBLOCK`. */
+export const unblockClient: Run = async (argv, { id: caller }, server) => {
+  if (argv.length > 4) return wrongSubcommand(argv);
+  const how = argv.length === 4 ? nameOf(argv[3]) : 'TIMEOUT';
+  if (how !== 'TIMEOUT' && how !== 'ERROR') {
+    return encode.error('ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
+  }
+  const id = integerOf(argv[2]);
+  if (id === undefined) return encode.error(NOT_INTEGER);
+  const action = how === 'TIMEOUT' ? 'unblock' : 'unblockWithError';
+  const { matches, isComplete } = await actInDirectory(server, {
+    action,
+    filter: { id: Number(id) },
+    caller,
+  });
+  return isComplete ? encode.integer(matches.filter(({ wasBlocked }) => wasBlocked).length) : UNANSWERED;
 };

@@ -1,6 +1,7 @@
 /** The state of a Redis client, and of the server for commands such as `INFO`. */
 
 import type { EncodedExecutor } from '../commands/executor.js';
+import type { Cluster } from '../engine/engine.js';
 import type { MemberReply } from '../engine/member-requests.js';
 import type { SaveServices } from '../engine/saves.js';
 import type { UpstreamStatus } from '../engine/upstream-status.js';
@@ -172,7 +173,7 @@ class ClientInfo {
 /** A connected Redis client. Its state is grouped by the feature that changes it. */
 export class Client {
   // The server sets these when it accepts the connection.
-  /** Increases with each connection. */
+  /** Increases with each connection of this process, and is unique among the processes of a store with a log. */
   readonly id: number;
   readonly info: ClientInfo;
   readonly origin: ClientOrigin = {
@@ -303,6 +304,8 @@ export interface ServerContext {
   readonly users: Users;
   /** Sends a change of users to the other processes that share the directory, if any. */
   readonly shareUsers?: ((change: UsersChange) => Promise<void>) | undefined;
+  /** Asks the other processes that share the directory. Missing in a store for tests. */
+  readonly askSiblings?: Cluster['askSiblings'] | undefined;
   /** Runs a task of `onEveryThread` on the other thread, if the store runs a RESP server. */
   readonly otherThread?: ((name: string, args: readonly unknown[]) => Promise<unknown>) | undefined;
   /** The clients of this thread. */

@@ -4,7 +4,7 @@ import type { MessagePort } from 'node:worker_threads';
 import { HoldfastError } from '../../base/errors.js';
 import { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import type { EncodedExecutor } from '../../commands/executor.js';
-import type { Attachment } from '../../engine/engine.js';
+import type { Attachment, SiblingRequest } from '../../engine/engine.js';
 import { memoryEncodedExecutor } from '../../engine/memory-engine.js';
 import { native } from '../../native/addon.js';
 import { KeyspaceClock } from '../../native/keyspace-clock.js';
@@ -20,6 +20,8 @@ import { WorkerLink } from './worker-link.js';
 export interface AttachedEngine {
   readonly executor: EncodedExecutor;
   status(): Promise<StoreStatus>;
+  /** See `Cluster.askSiblings`. */
+  askSiblings(request: SiblingRequest): Promise<readonly unknown[]>;
   /** Called when a leader or a peer has changed. */
   onChange?: () => void;
 }
@@ -32,6 +34,7 @@ export function attachEngine(attachment: Attachment, readPath: ReadPath): Attach
   return {
     executor: memoryEncodedExecutor(handle, new BlockedClients(clock)),
     status: async () => attachment.status,
+    askSiblings: async () => [],
   };
 }
 
@@ -69,6 +72,11 @@ class AttachedPeer implements AttachedEngine {
   async status(): Promise<StoreStatus> {
     const opened = await this.#link.call('status');
     return storeStatusOf(this.#own, this.#link.peers, opened);
+  }
+
+  async askSiblings(request: SiblingRequest): Promise<readonly unknown[]> {
+    const hasSiblings = this.#link.peers.some(({ name, processes }) => name === this.#own.name && processes);
+    return hasSiblings ? this.#link.askSiblings(request) : [];
   }
 
   #fault(error: HoldfastError): void {

@@ -1,7 +1,6 @@
 import type { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
 import { HoldfastError, storeClosed } from '../../base/errors.js';
-import { within } from '../../base/wait.js';
 import { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import type { Executor } from '../../commands/executor.js';
 import type { Bulk } from '../../commands/variants.js';
@@ -10,7 +9,6 @@ import {
   type Cluster,
   type Engine,
   type LocalData,
-  NO_REPLY,
   type SiblingRequest,
   StoreReads,
   type Why,
@@ -37,7 +35,7 @@ import {
   ReplicatedEncodedExecutor,
   ReplicatedExecutor,
 } from './executor.js';
-import { PeerMetrics, STATUS_MS } from './metrics.js';
+import { PeerMetrics } from './metrics.js';
 import { Opening } from './opening.js';
 import { Peer } from './peer.js';
 import { processPeerPlatform } from './platform.js';
@@ -295,7 +293,7 @@ export class PeerEngine implements Engine, Cluster {
     const { worker, peers, id, isStandby, ended } = this.peer;
     const hasSiblings = isStandby || peers.some((peer) => peer.id === id && peer.processes);
     if (!hasSiblings || ended.aborted) return [];
-    return (await within(worker.call('askSiblings', request), STATUS_MS).catch(() => {})) ?? [NO_REPLY];
+    return worker.askSiblings(request);
   }
 
   announceResp(resp: RespPort | undefined): void {

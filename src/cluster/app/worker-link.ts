@@ -2,11 +2,14 @@
 import type { MessagePort, Transferable, Worker } from 'node:worker_threads';
 import { HoldfastError } from '../../base/errors.js';
 import { limits } from '../../base/limits.js';
+import { within } from '../../base/wait.js';
+import { NO_REPLY, type SiblingRequest } from '../../engine/engine.js';
 import { type LinkMessage, ThreadLink } from '../../native/thread-link.js';
 import type { ApplicationCalls, CallerId, FromWorker, PeerInfo, ToShard, WorkerCalls } from '../protocol.js';
 import type { ShardClient } from './client.js';
 import { DeferredReads } from './deferred-reads.js';
 import { Mailbox } from './mailbox.js';
+import { STATUS_MS } from './metrics.js';
 
 /** The calling side of the link, in the application thread or in the RESP worker. */
 export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
@@ -57,6 +60,11 @@ export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
   post(message: ToShard | LinkMessage, transfer?: readonly Transferable[]): void {
     if (this.#port !== undefined) this.#port.postMessage(message, transfer);
     else if ('id' in message) throw new HoldfastError('NOT_READY', 'this peer has not finished starting');
+  }
+
+  /** Returns the answers of the other processes of the directory, or only {@link NO_REPLY} if the worker fails or is late. */
+  async askSiblings(request: SiblingRequest): Promise<readonly unknown[]> {
+    return (await within(this.call('askSiblings', request), STATUS_MS).catch(() => {})) ?? [NO_REPLY];
   }
 
   /** Rejects all pending and future requests and calls. */

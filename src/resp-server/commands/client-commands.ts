@@ -1,15 +1,7 @@
 import * as encode from '../../resp/codec/encode.js';
-import { BAD_CLIENT_NAME, type Client, clientName, type ServerContext, type UnblockKind } from '../client.js';
-import { describeClient, killClients, listClients } from '../client-list.js';
-import {
-  type CommandTable,
-  integerOf,
-  NOT_INTEGER,
-  nameOf,
-  SYNTAX_ERROR,
-  wrongSubcommand,
-} from '../command.js';
-import { onEveryThread } from '../threads.js';
+import { BAD_CLIENT_NAME, type Client, clientName } from '../client.js';
+import { describeClient, killClients, listClients, unblockClient } from '../client-list.js';
+import { type CommandTable, nameOf, SYNTAX_ERROR } from '../command.js';
 import { pause, unpause } from './pause.js';
 import { getRedirect, setCaching, setTracking, trackingInfo } from './tracking-commands.js';
 
@@ -34,25 +26,6 @@ function setInfo([, , attribute, value]: readonly Buffer[], client: Client): str
   return encode.OK;
 }
 
-const unblockClient = onEveryThread('unblockClient', ({ clients }, id: number, kind: UnblockKind) => {
-  const waiting = clients.get(id)?.blocking.unblock;
-  waiting?.(kind);
-  return waiting !== undefined;
-});
-
-async function unblock(argv: readonly Buffer[], _: Client, server: ServerContext): Promise<string> {
-  const [, , id, kind] = argv;
-  if (argv.length > 4) return wrongSubcommand(argv);
-  const how = kind === undefined ? 'TIMEOUT' : nameOf(kind);
-  if (how !== 'TIMEOUT' && how !== 'ERROR') {
-    return encode.error('ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
-  }
-  const number = integerOf(id);
-  if (number === undefined) return encode.error(NOT_INTEGER);
-  const found = await unblockClient(server, Number(number), how);
-  return encode.integer(found.includes(true) ? 1 : 0);
-}
-
 /** The supervisor omits the replies, including this one. */
 function setReplies([, , argument]: readonly Buffer[], client: Client): string {
   const mode = nameOf(argument);
@@ -68,7 +41,7 @@ function setFlag([, , argument]: readonly Buffer[], client: Client, flag: 'noEvi
   return encode.OK;
 }
 
-/** The subcommands of `CLIENT`, which show and manage the connections of this process. */
+/** The subcommands of `CLIENT`, which show and manage connections. */
 export const CLIENT: CommandTable = {
   ID: (_, client) => encode.integer(client.id),
   GETNAME: (_, { info: { name }, protocol }) => (name === '' ? encode.nil(protocol) : encode.bulk(name)),
@@ -86,5 +59,5 @@ export const CLIENT: CommandTable = {
   REPLY: setReplies,
   'NO-EVICT': (argv, client) => setFlag(argv, client, 'noEvict'),
   'NO-TOUCH': (argv, client) => setFlag(argv, client, 'noTouch'),
-  UNBLOCK: unblock,
+  UNBLOCK: unblockClient,
 };

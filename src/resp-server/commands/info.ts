@@ -51,6 +51,15 @@ export interface RedisRole {
   readonly replicas: readonly Node[];
 }
 
+/**
+ * Whether this process belongs to the peer that leads shard 0. A standby's own copy is a follower, but the standby answers
+ * for its directory (rule W8). A store without peers also stays the master during a promotion, when it has no leader.
+ */
+function isLeadingPeer({ name, address, isStandby, shards: [shard], peers }: StoreStatus): boolean {
+  const hasNoPeers = address === '' && peers.every((peer) => peer.name === name);
+  return hasNoPeers || shard?.role === 'leader' || (isStandby === true && shard?.leader === name);
+}
+
 /** Returns the role of the peer with this status. */
 export function roleOf(server: ServerContext, status: StoreStatus): RedisRole {
   const { self, peers } = topologyOf(server, status);
@@ -59,7 +68,7 @@ export function roleOf(server: ServerContext, status: StoreStatus): RedisRole {
   const isReplica = ({ shards, master }: Node): boolean =>
     shards.length === 0 && master === (self.shards.length > 0 ? self : undefined);
   return {
-    master: shard?.role === 'leader' || self.shards.length > 0,
+    master: isLeadingPeer(status) || self.shards.length > 0,
     leaderHost: leader?.host ?? '',
     leaderPort: leader?.port ?? 0,
     offset: self.offset,
@@ -90,11 +99,12 @@ function runId({ keyspaces, startedAtMs }: ServerContext): string {
   return sha1(hostname(), process.pid, keyspaces, startedAtMs);
 }
 
-/** Returns an id of the first shard's term, which is the same on all peers. */
+/** Returns an id of the first shard's term, which is the same on all peers, and in all processes of a directory. */
 function replicationId(server: ServerContext, status: StoreStatus): string {
   const [shard] = status.shards;
   const address = status.peers.find(({ name }) => name === shard?.leader)?.address;
-  return address ? sha1(address, shard?.term) : runId(server);
+  const place = address || server.settings.get('dir');
+  return place ? sha1(place, shard?.term) : runId(server);
 }
 
 function serverFields(server: ServerContext, { name }: StoreStatus, client: Client): Field[] {

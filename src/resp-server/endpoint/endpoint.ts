@@ -3,6 +3,7 @@
  * worker serves the sockets, so that they and the application do not delay each other.
  */
 
+import { randomInt } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import type { Worker } from 'node:worker_threads';
 import { HoldfastError, storeClosed } from '../../base/errors.js';
@@ -16,6 +17,7 @@ import type { TlsMaterial } from '../../net/tls.js';
 import type { CheckedRespOptions, RespAddress } from '../../options/resp.js';
 import { disconnectDenied } from '../acl/gate.js';
 import type { StoreServices } from '../client.js';
+import { actInProcess, type ClientsRequest } from '../client-list.js';
 import { sharedClientSettings } from '../client-settings.js';
 import { SharedCounters } from '../shared/shared-counters.js';
 import type { ValueMemory } from '../shared/shared-value.js';
@@ -52,6 +54,13 @@ export interface WorkerFunctions {
 /** Retry interval for an address that a newly promoted standby could not bind. */
 const LISTEN_RETRY_MS = 500;
 
+/**
+ * In a store with a log, each process numbers its clients from a random start below this limit. An id that a caller took
+ * from another process, or from before a deploy, then selects no client here. Two processes with a million connections each
+ * overlap with a probability below 1 in 100 million, and all ids remain safe integers.
+ */
+const CLIENT_ID_START_MAX = 2 ** 48 - 1;
+
 /** The servers of both threads. */
 export class Endpoint {
   /** The TCP address, if the server has one. */
@@ -69,7 +78,8 @@ export class Endpoint {
   readonly #atEndOfTurn = sharedImmediate();
   #worker: Worker | undefined;
   #link: ThreadLink<ApplicationFunctions, WorkerFunctions> | undefined;
-  #connections = 0;
+  /** Makes the addresses of in-process clients as unique as the ids, for `CLIENT KILL ADDR`. */
+  #lastAddressNumber: number;
   #isClosed = false;
   #mustLoadUsers = false;
   #retry: NodeJS.Timeout | undefined;
@@ -78,6 +88,9 @@ export class Endpoint {
     this.#cluster = cluster;
     this.#store = store;
     this.#shared = shared;
+    const idStart = cluster === undefined ? 0 : randomInt(CLIENT_ID_START_MAX);
+    this.counters.set('lastClientId', idStart);
+    this.#lastAddressNumber = idStart;
     this.#server = new RespServer({
       ...shared,
       store,
@@ -87,7 +100,11 @@ export class Endpoint {
       status: () => store.status(),
       otherThread: async (name, args) => this.#link?.call('task', name, args),
       shareUsers: async (change) => this.sharedUsers?.changed(change),
+      askSiblings: async (request) => cluster?.askSiblings(request) ?? [],
     });
+    cluster?.answerSiblings('clients', (value) =>
+      actInProcess(this.#server.context(), value as ClientsRequest),
+    );
     if (cluster?.directory !== undefined && shared.acl !== undefined)
       this.sharedUsers = new SharedUsers(this.users, cluster, () =>
         disconnectDenied(this.#server.context(), 0),
@@ -202,7 +219,7 @@ export class Endpoint {
   /** Opens an in-process connection, and returns the end of the client. */
   connect(isPatient: boolean): Duplex {
     const [client, server] = MemorySocket.pair(this.#cluster && this.#atEndOfTurn);
-    const remote = `in-process:${++this.#connections}`;
+    const remote = `in-process:${++this.#lastAddressNumber}`;
     const dispatcherOf = isPatient ? patientDispatcher(server) : undefined;
     client.server = this.#server.accept(server, remote, 'in-process:0', 'in-process', dispatcherOf);
     return client;

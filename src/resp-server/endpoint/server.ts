@@ -48,6 +48,7 @@ export interface RespDependencies extends SharedSetup {
   readonly clientSettings: ServerContext['clientSettings'];
   readonly otherThread: ServerContext['otherThread'];
   readonly shareUsers?: ServerContext['shareUsers'];
+  readonly askSiblings?: ServerContext['askSiblings'];
   readonly recentTopology?: ServerContext['recentTopology'];
 }
 

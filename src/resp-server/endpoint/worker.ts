@@ -57,6 +57,7 @@ const server: RespServer = new RespServer({
         link.call('store', name, args),
   }),
   otherThread: (name, args) => link.call('task', name, args),
+  askSiblings: (request) => engine.askSiblings(request),
   recentTopology: () => watcher.topology,
 });
 const watcher = new (isPartialMode ? PartialModeWatcher : TopologyWatcher)(() => server.context());

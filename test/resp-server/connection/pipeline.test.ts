@@ -19,7 +19,8 @@ test.each([
   expect(info).toMatch(/cmdstat_incr:calls=2,.*failed_calls=1/);
   expect(info).toMatch(/cmdstat_get:calls=1,.*failed_calls=0/);
   const entries = (await redis.slowlog('GET', 100)) as unknown[][];
-  expect(entries.map((entry) => entry.slice(3))).toContainEqual([['incr', 'n'], 'in-process:1', 'shop']);
+  const address = / addr=(\S+)/.exec(String(await redis.client('INFO')))?.[1];
+  expect(entries.map((entry) => entry.slice(3))).toContainEqual([['incr', 'n'], address, 'shop']);
 });
 
 test('a pipeline is one log entry', async () => {

@@ -11,7 +11,7 @@ export const CONNECTION: Entries = {
   CLIENT: {
     since: '2.4.0',
     helpSince: '5.0.0',
-    summary: 'Shows and manages the connections of this process.',
+    summary: 'Shows and manages the connections of this peer.',
     flags: ['noscript', 'loading', 'stale'],
   },
   'CLIENT|CACHING <YES|NO>': {
@@ -30,6 +30,7 @@ export const CONNECTION: Entries = {
     MAXAGE seconds|SKIPME <YES|NO>>...`]: {
     summary: 'Disconnects the clients that match all filters.',
     flags: ['admin'],
+    dispatch: ['ordered'],
     history: [
       ['2.8.12', 'New: filters, such as ID.'],
       ['3.2.0', 'New: TYPE MASTER.'],
@@ -91,6 +92,7 @@ export const CONNECTION: Entries = {
     since: '5.0.0',
     summary: 'Unblocks a blocked client.',
     flags: ['admin'],
+    dispatch: ['ordered'],
   },
   'CLIENT|UNPAUSE': { since: '6.2.0', summary: 'Ends a pause early.', flags: ['admin'] },
   'ECHO message': { since: '1.0.0', summary: 'Returns its argument.' },

@@ -20,6 +20,8 @@ export const JSON_FORMATS: Readonly<Record<string, Source>> = {
   adminReply: ['cluster/reports/member-shapes.ts', 'MEMBER_REPLY'],
   processMetrics: ['store/monitoring/metrics.ts', 'StoreMetrics'],
   processUsers: ['resp-server/users/shared-users.ts', 'UsersMessage'],
+  clientsRequest: ['resp-server/client-list.ts', 'ClientsRequest'],
+  processClients: ['resp-server/client-list.ts', 'ClientsAnswer'],
   // The data directory.
   identity: ['disk/identity.ts', 'IdentityRecord'],
   rescue: ['disk/rescue-file.ts', 'RescueRecord'],
@@ -57,10 +59,10 @@ export const STRING_FIELDS = {
   ids: 'ancestors archiveId batchId bootId clusterId directoryId formerOwners historyId id incarnation logId replicationId rivals runId transfer',
   digestsAndKeys: 'configured digest hashes hashSecret macs members peersDigest publicKey',
   peers:
-    'address addresses by connectedVoters copies from givenUp host leader name peer placement process reachedAt rows to voters without writer zone',
-  chosenByUsers: 'archive channels commands path pattern',
+    'address addresses by connectedVoters copies from givenUp host leader localAddress name peer placement process reachedAt rows to voters without writer zone',
+  chosenByUsers: 'archive channels commands path pattern user',
   onlyDisplayed:
-    'command damage detail error failure lost message option optionDifferences page progress reason title waitsFor warning',
+    'command damage detail error failure line lost message option optionDifferences page progress reason title waitsFor warning',
 };
 
 export type JsonSample = readonly [format: string, value: unknown];
