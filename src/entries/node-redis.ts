@@ -28,6 +28,22 @@ function refuseMisplaced(): never {
   );
 }
 
+/**
+ * In its RESP3 handshake, node-redis resolves the host name of `url` for maintenance notifications. It calls `node:dns`
+ * itself, so no socket option can prevent that. An in-process store resolves no names, so such a failure is never ours.
+ */
+function isFailedLookup(cause: NodeJS.ErrnoException | undefined): cause is Error {
+  return cause?.syscall === 'getaddrinfo';
+}
+
+function leftoverHost(cause: Error): TypeError {
+  const advice = "remove url and socket.host, or use url: 'redis://127.0.0.1' as a placeholder";
+  return new TypeError(
+    `node-redis looks up a host name that socketOptions(store) does not use (${cause.message}); ${advice}`,
+    { cause },
+  );
+}
+
 /** The `socket` option that connects a node-redis 4.7, 5 or 6 client to a store. */
 export interface StoreSocketOptions {
   /** Always 0, on which no server can listen. */
@@ -38,14 +54,17 @@ export interface StoreSocketOptions {
   readonly lookup: () => void;
   /** Connects a new socket to the store. */
   readonly construct: (done: () => void) => void;
-  /** Returns the milliseconds before a reconnect, or `false` if the store is closed, is faulted or has failed to open. */
-  readonly reconnectStrategy: (retries: number, cause?: Error) => number | false;
+  /**
+   * Returns the milliseconds before a reconnect, or `false` if the store is closed, is faulted or has failed to open.
+   * Returns an error if node-redis cannot resolve a leftover host name.
+   */
+  readonly reconnectStrategy: (retries: number, cause?: Error) => number | false | Error;
 }
 
 /**
  * Returns the `socket` option for `createClient` in node-redis 4.7, 5 or 6. The connection is an in-memory stream, and
  * commands run on the calling thread. For a light client, the connection is a socket to one of its addresses. Do not
- * combine it with `url`, `socket.path` or `socket.tls`.
+ * combine it with `url`, `socket.path` or `socket.tls`. If a library requires a URL, pass `redis://127.0.0.1`.
  *
  * `duplicate()` opens another connection to the store. `store.close()` drains every client's pending commands. Once it
  * has resolved, commands reject, and idle clients do not keep the process alive.
@@ -70,6 +89,7 @@ export function socketOptions(store: Store | PromiseLike<Store>, surplus?: unkno
       done();
     },
     reconnectStrategy(retries, cause) {
+      if (target.isInProcess && isFailedLookup(cause)) return leftoverHost(cause);
       return target.isFinalFailure(cause) ? false : target.scheduleReconnect(retries + 1);
     },
   };

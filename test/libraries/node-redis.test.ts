@@ -148,6 +148,17 @@ test('a forgotten url of this machine is ignored, and a path or TLS is refused',
   await expect(connected(withPath)).rejects.toThrow('remove socket.path');
 });
 
+test('a url whose host does not exist fails with advice instead of retrying forever', async () => {
+  const store = await inMemory();
+  const connect = (url: string) => connected(createClient({ url, socket: socketOptions(store) }) as Client);
+  const [advised = ''] = await connect('redis://unused.invalid').then(
+    () => [],
+    ({ message }) => /redis:\/\/[\d.]+/.exec(message) ?? [],
+  );
+  expect(await (await connect(advised)).ping()).toBe('PONG');
+  expect(await createRedis(store, { host: 'unused.invalid' }).ping()).toBe('PONG');
+});
+
 test('a process ends by itself with clients that have no listener, and that retry without a pause', () => {
   const program = `
     import { createClient } from 'redis';
