@@ -63,9 +63,11 @@ app.use(
   }),
 );
 
-app.post('/session', ({ session }, response) => {
+app.post('/session', ({ session }, response, next) => {
   session.customer ??= randomUUID();
-  response.json({ customer: session.customer });
+  // Save before responding. Otherwise express-session sends the cookie first, and the next request could
+  // reach another process before the session is stored.
+  session.save((error) => (error ? next(error) : response.json({ customer: session.customer })));
 });
 
 app.use(({ session }, response, next) => {

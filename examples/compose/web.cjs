@@ -28,6 +28,8 @@ app.get('/mails', async (_, response) => response.json(await redis.scard('sent')
 client.connect().then(() => {
   const server = app.listen(3000);
   process.once('SIGTERM', async () => {
+    // If the other peers have stopped, a request waits forever in `queue.add()`. Closing the store ends that wait.
+    setTimeout(close, 15_000).unref();
     await new Promise((resolve) => server.close(resolve));
     await Promise.all([queue.close(), client.close()]);
     await close();

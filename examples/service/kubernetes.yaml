@@ -72,7 +72,7 @@ spec:
     spec:
       enableServiceLinks: false
       automountServiceAccountToken: false
-      # Covers DRAIN_SECONDS, the waits in main.js for in-flight requests and other members, and `close()`.
+      # Covers DRAIN_SECONDS, the waits in main.js for in-flight requests, jobs and other members, and `close()`.
       terminationGracePeriodSeconds: 75
       securityContext:
         runAsNonRoot: true

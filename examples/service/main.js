@@ -9,6 +9,7 @@ import { createApp } from './app.js';
 const { PORT = '3000', DRAIN_SECONDS = '0' } = process.env;
 /** These timeouts, plus DRAIN_SECONDS and `store.close()`, must fit the grace period in kubernetes.yaml. */
 const REQUESTS_MS = 10_000;
+const JOBS_MS = 10_000;
 const OTHER_MEMBERS_MS = 30_000;
 
 const stopping = new AbortController();
@@ -46,7 +47,8 @@ try {
   await sleep(Number(DRAIN_SECONDS) * 1_000);
   setTimeout(() => server.closeAllConnections(), REQUESTS_MS).unref();
   await once(server.close(), 'close');
-  await service.close();
+  // If the other pods have stopped, an active job waits for a majority until the store closes.
+  await Promise.race([service.close(), sleep(JOBS_MS, undefined, { ref: false })]);
   // A rollout may stop this pod while another member is down. The cluster then needs this pod's vote for a
   // majority, so wait for the missing member to return.
   if (!(await store.safeToStop())) {

@@ -1,4 +1,4 @@
-/** A process with a store and a BullMQ worker, for `outage.test.ts`. Its jobs wait for `finishJobs`. */
+/** A process with a store and a BullMQ worker, for `outage.test.ts` and `workers.test.ts`. Its jobs wait for `finishJobs`. */
 import { FlowProducer, Queue, Worker } from 'bullmq';
 import { deferred } from '../../dist/base/wait.js';
 import { redisOptions } from '../../dist/entries/ioredis.js';
@@ -35,6 +35,7 @@ const functions = {
   },
   finishJobs: () => finish.resolve(),
   started: () => started,
+  workers: () => queue.getWorkersCount(),
   leads: async () => (await store.status()).shards[0]?.hasLeaderLease,
   completed: () => queue.getCompletedCount(),
   failures: async () => (await queue.getFailed()).map(({ failedReason }) => failedReason),

@@ -36,7 +36,7 @@ const bullmq: Library = {
   connection: '{ connection: redisOptions(store) }',
   takesIoredis: true,
   differences: [
-    '`getWorkers` lists only workers connected to the same peer, because it reads `CLIENT LIST`.',
+    "`getWorkers` omits other peers' workers.",
     'In a sharded store, each queue needs a hash tag, such as `{mail}`. All queues in a flow must share the same tag.',
   ],
   cases: {
