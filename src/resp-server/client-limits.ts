@@ -119,7 +119,7 @@ export class ClientLimits {
     this.#drop(client, 'outputDisconnections', message);
   }
 
-  /** Disconnects a client that may have missed messages or invalidations, which is how it learns that (rule S12). */
+  /** Disconnects a client that may have missed messages or invalidations, which is how it learns that (rule S13). */
   dropAfterSkip(client: Client): void {
     this.#drop(client, 'outputDisconnections', ENTRIES_SKIPPED);
   }

@@ -56,7 +56,7 @@ export function overflow(): HoldfastError {
   return new HoldfastError('OVERFLOW', text);
 }
 
-/** Why the subscribers and client-side caches of a process are dropped when it loads a snapshot (rule S12). */
+/** Why the subscribers and client-side caches of a process are dropped when it loads a snapshot (rule S13). */
 export const ENTRIES_SKIPPED =
   'messages may be lost, because this process fell too far behind and has loaded a snapshot; subscribe again';
 

@@ -1,4 +1,4 @@
-/** A paused process delivers every message afterwards (rule S5), or tells its subscribers that it cannot (rule S12). */
+/** A paused process delivers every message afterwards (rule S5), or tells its subscribers that it cannot (rule S13). */
 import { describe, expect, test, vi } from 'vitest';
 import { RawClient } from '../../resp-server/raw-client.js';
 import { IS_LONG } from '../../support/effort.js';

@@ -122,7 +122,7 @@ impl Listeners {
     }
 
     /// Continues after a snapshot that replaces the entries up to `index`, and tells everyone who has missed their
-    /// events (rule S12). A non-host misses none, because its events come from the leader.
+    /// events (rule S13). A non-host misses none, because its events come from the leader.
     pub fn skip_to(&self, index: u64, time_ms: i64) {
         self.history.restart(index, time_ms);
         if !self.journal().is_non_host() {
