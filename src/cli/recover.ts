@@ -9,7 +9,7 @@ import {
   refuseMajority,
 } from '../cluster/offline/recover.js';
 import { unlessCorrupt } from '../disk/durable-file.js';
-import { checkSegmentNames, readIdentity, readName, storeFiles } from '../disk/identity.js';
+import { checkFileNames, readIdentity, readName, storeFiles } from '../disk/identity.js';
 import { readRescue } from '../disk/rescue-file.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
 import { open } from '../store/open/open.js';
@@ -38,7 +38,7 @@ export interface RecoverCommandOptions extends CredentialFlags, SurvivorArchiveF
 /** Recovers the directory, and prints what may be lost. */
 export async function recoverCommand(dir: string, options: RecoverCommandOptions): Promise<void> {
   const { timeoutMs, rdb, before, list } = options;
-  checkSegmentNames(dir);
+  checkFileNames(dir);
   if (list !== undefined) return printLine(entryTable(lastEntries(dir, list)));
   const name = options.name ?? unlessCorrupt(() => readName(dir)) ?? readRescue(dir)?.name ?? readName(dir);
   if (name === undefined) throw noStore(dir);

@@ -96,7 +96,7 @@ export interface WorkerCalls {
   stopWaiting(): void;
   /** Updates, for the status, which options differ between the processes that share the directory (rule I7). */
   setOptionDifferences(differences: readonly string[]): void;
-  /** Rewrites the `identity` file after it was deleted (rule I8). */
+  /** Rewrites the `identity` file after it was deleted or damaged (rule S12). */
   restoreIdentity(): void;
   /** First step of `close()`. Resolves once leadership is transferred where possible and no request is pending. */
   drain(): Promise<void>;

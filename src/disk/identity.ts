@@ -38,7 +38,7 @@ import {
 import { refuseNewer, type VersionRange } from './entry-version.js';
 import { LogFile, readWatermark } from './log-file.js';
 import { lostName, moveLostFiles } from './lost-files.js';
-import { refuseOldSegments } from './old-segments.js';
+import { IDENTITY_FILE, refuseUnknownNames } from './needed-files.js';
 
 /** The directory inside a data directory in which a new store is created from an RDB file. */
 export const RECOVERY_STAGING = 'recovering';
@@ -142,8 +142,6 @@ interface IdentityRecord {
 }
 
 const FORMAT = 1;
-/** The file contains JSON. With that ending, tools such as nodemon would restart the application at each write. */
-export const IDENTITY_FILE = 'identity';
 const shardName = /^shard-[0-9]+$/;
 
 /** Returns the names of the identity, the rescue file and the shards in a data directory, which need not exist. */
@@ -155,14 +153,20 @@ export function storeFiles(dir: string): string[] {
     : [];
 }
 
-/** See {@link refuseOldSegments}. A directory that cannot be listed fails in a later step. */
-export function checkSegmentNames(dir: string): void {
-  refuseOldSegments(dir, attempt(() => storeFiles(dir)) ?? []);
+/** See {@link refuseUnknownNames}. A directory that cannot be listed fails in a later step. */
+export function checkFileNames(dir: string): void {
+  for (const name of attempt(() => storeFiles(dir)) ?? [])
+    if (shardName.test(name)) refuseUnknownNames(join(dir, name));
 }
 
 /** Whether a data directory has the file with the identity. */
 export function hasIdentity(dir: string): boolean {
   return existsSync(join(dir, IDENTITY_FILE));
+}
+
+/** Whether the identity file of a data directory is missing or damaged. Throws `IO` if it cannot be read. */
+export function isIdentityDamaged(dir: string): boolean {
+  return unlessCorrupt(() => readName(dir)) === undefined;
 }
 
 /** Whether a data directory has a rescue file, and so refuses every start until `holdfast recover` has run. */
@@ -247,7 +251,7 @@ export class Identity {
     dir: string,
     { name, incarnation, bootstrap, nowMs }: Replacement,
   ): { identity: Identity; lostPath: string } {
-    checkSegmentNames(dir);
+    checkFileNames(dir);
     const path = join(dir, IDENTITY_FILE);
     const before = readableBootstrap(path);
     // Only `logId` is compared. If the cluster was recovered from another survivor, it has a new cluster id,
@@ -332,10 +336,10 @@ export class Identity {
     }
   }
 
-  /** I8: writes the identity again if its file was deleted. After an error, the caller finds the file missing again. */
+  /** S12: writes the identity again if its file is missing or damaged. After an error, the caller finds it so again. */
   restore(): void {
     try {
-      if (!this.#closed && !existsSync(this.#path)) writeRecord(this.#path, this.#record);
+      if (!this.#closed && isIdentityDamaged(this.dir)) writeRecord(this.#path, this.#record);
     } catch {}
   }
 
@@ -531,7 +535,7 @@ export function refuseOrphanedLogs(dir: string): void {
 /** Throws if an operator must act before any store can start in `dir`. Changes no file, and needs no lock. */
 export function checkStartable(dir: string, isLossy = false): void {
   refuseUnfinishedRecovery(dir);
-  checkSegmentNames(dir);
+  checkFileNames(dir);
   if (!isLossy) refuseRescued(dir);
 }
 

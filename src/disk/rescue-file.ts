@@ -96,7 +96,8 @@ export async function writeRescue(
       `\n${JSON.stringify({ format: FORMAT, checksum: digestOf([FORMAT, rescue]), rescue })}`,
     );
   }
-  await publishChunks(content(), `${rescuePath(dir)}.tmp`, rescuePath(dir));
+  // Unlike other drafts, this one is not written again if a clean-up of `*.tmp` deletes it.
+  await publishChunks(content(), `${rescuePath(dir)}-draft`, rescuePath(dir));
 }
 
 /** Writes the private file `draft`, and durably renames it to `path` if it `isValid`. Resolves to whether it was. */

@@ -6,6 +6,7 @@ import { isSameFile, removeLeftover } from '../platform/files.js';
 import { openPrivateSync } from '../platform/private-files.js';
 import type { EntryId } from '../raft/types.js';
 import { fileError, makeDirectory } from './durable-file.js';
+import { NEEDED_FILES, namePattern } from './needed-files.js';
 
 /** A complete and durable snapshot file. */
 export interface SnapshotFile {
@@ -13,9 +14,9 @@ export interface SnapshotFile {
   readonly entryId: EntryId;
 }
 
-const published = /^snapshot-([0-9]{1,16})-([0-9]{1,16})\.rdb$/;
+const published = namePattern(NEEDED_FILES.snapshot);
 /** A draft, or the temporary file that replaces it once it is complete. */
-const leftOver = /^snapshot-[0-9]{1,16}-[0-9]{1,16}\.rdb\.[0-9]+\.tmp(\.[0-9a-zA-Z-]{36}\.tmp)?$/;
+const leftOver = namePattern(NEEDED_FILES.snapshot, '\\.[0-9]+\\.tmp(\\.[0-9a-zA-Z-]{36}\\.tmp)?');
 
 /** Exists while the snapshot may be damaged, to tell the next active process. It is empty, so it fits on a full disk. */
 const SUSPECT_FILE = 'snapshot-suspect';
@@ -24,12 +25,12 @@ const TRAILER = { opcode: 0xff, bytes: 9 } as const;
 
 /** Returns the path of the published snapshot with this entry id, in the directory of a shard. */
 export function snapshotPath(dir: string, { index, term }: EntryId): string {
-  return join(dir, `snapshot-${term}-${index}.rdb`);
+  return join(dir, `snapshot-${term}-${index}${NEEDED_FILES.snapshot.suffix}`);
 }
 
 /** Returns a unique name for a snapshot or draft that is being removed. The next start takes it for a draft that was left. */
 export function removedPath(path: string): string {
-  return join(dirname(path), `snapshot-0-0.rdb.0.tmp.${randomUUID()}.tmp`);
+  return `${snapshotPath(dirname(path), { index: 0, term: 0 })}.0.tmp.${randomUUID()}.tmp`;
 }
 
 /** Returns all snapshots in the directory of a shard, the newest first. Needs no lock. */

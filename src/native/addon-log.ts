@@ -77,6 +77,8 @@ export interface NativeShardLog extends NativeLog {
   inspectFiles(): void;
   /** Whether {@link damage} does not have the result of that check yet. */
   isInspectingFiles(): boolean;
+  /** S9: whether the disk thread has found the snapshot file missing or changed since the last call. */
+  takeSnapshotChange(): boolean;
   /** Describes a damaged file, which a compaction up to `until` removes. `index` is an entry that a reader needs, or 0. */
   damage(): {
     readonly index: number;

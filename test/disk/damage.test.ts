@@ -122,7 +122,7 @@ describe.each(['crashed', 'closed'] as const)('the directory of a store that %s'
 
   test('has several log files and a snapshot', () => {
     expect([...files.keys()].filter((path) => path.endsWith('.wal')).length).toBeGreaterThan(2);
-    expect([...files.keys()].filter((path) => path.endsWith('.rdb'))).toHaveLength(1);
+    expect([...files.keys()].filter((path) => path.endsWith('.state'))).toHaveLength(1);
     expect(whole).toContain('entry 14');
   });
 
@@ -138,7 +138,7 @@ describe.each(['crashed', 'closed'] as const)('the directory of a store that %s'
   }, 120_000);
 
   test('with an altered RDB version counts as damaged in a recovery too', async () => {
-    const [path = '', content = Buffer.alloc(0)] = [...files].find(([name]) => name.endsWith('.rdb')) ?? [];
+    const [path = '', content = Buffer.alloc(0)] = [...files].find(([name]) => name.endsWith('.state')) ?? [];
     writeFileSync(path, Buffer.concat([Buffer.from('REDIS0034'), content.subarray(9)]));
     const outcome = await storedConfiguration(dir, 0, bootstrap).catch((error) => error);
     restore(dir, files);

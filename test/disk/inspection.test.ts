@@ -9,6 +9,7 @@ import {
   truncateSync,
   utimesSync,
 } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { FsyncMode } from '../../src/disk/log-content.js';
 import { LogFile } from '../../src/disk/log-file.js';
@@ -128,6 +129,15 @@ describe.each(['always', 'everysec'] as const)('with fsync: %s', (fsync) => {
     const before = native.recoveredLogBytes();
     expect(afterTicks(4)).toBeUndefined();
     expect(native.recoveredLogBytes() - before).toBeLessThan(statSync(segments.at(-1) ?? '').size);
+  });
+
+  test('a deleted watermark returns only at the second tick, so that rm -rf can finish', async () => {
+    const { dir, afterTicks } = await start(fsync);
+    rmSync(join(dir, 'watermark'));
+    afterTicks(1);
+    expect(readdirSync(dir)).not.toContain('watermark');
+    afterTicks(1);
+    expect(LogFile.read({ dir, shard: 0, clusterId }, undefined).entries.lastIndex).toBe(COUNT);
   });
 
   test('a tick in the middle of rm -rf creates no file', async () => {

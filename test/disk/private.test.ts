@@ -24,7 +24,7 @@ test('files and new directories are private, and an existing directory keeps its
     on: { emptyArchive: () => {} },
   });
   await store.set('k', 'x'.repeat(4096));
-  const isComplete = () => names().some((name) => /snapshot.*rdb$/.test(name));
+  const isComplete = () => names().some((name) => /snapshot.*state$/.test(name));
   await expect.poll(isComplete, { timeout: 30_000 }).toBe(true);
   await store.close();
   expect(names().filter((name) => (modeOf(join(shared, name)) & 0o077) !== 0)).toEqual([]);

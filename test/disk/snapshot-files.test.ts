@@ -17,12 +17,12 @@ describe('snapshot files', () => {
     publish(files, 2, 900, 'a');
     publish(files, 10, 1_000, 'bb');
     publish(files, 3, 1_000, 'c');
-    writeFileSync(join(dir, 'snapshot-1-x.rdb'), 'not one of them');
+    writeFileSync(join(dir, 'snapshot-1-x.state'), 'not one of them');
     writeFileSync(join(dir, '0000000000000001.wal'), 'nor this');
     expect(files.list()).toEqual([
-      { path: join(dir, 'snapshot-10-1000.rdb'), entryId: { term: 10, index: 1_000 } },
-      { path: join(dir, 'snapshot-3-1000.rdb'), entryId: { term: 3, index: 1_000 } },
-      { path: join(dir, 'snapshot-2-900.rdb'), entryId: { term: 2, index: 900 } },
+      { path: join(dir, 'snapshot-10-1000.state'), entryId: { term: 10, index: 1_000 } },
+      { path: join(dir, 'snapshot-3-1000.state'), entryId: { term: 3, index: 1_000 } },
+      { path: join(dir, 'snapshot-2-900.state'), entryId: { term: 2, index: 900 } },
     ]);
   });
 
@@ -41,8 +41,8 @@ describe('snapshot files', () => {
     // A draft is itself written under another name first.
     writeFileSync(`${first}.${randomUUID()}.tmp`, 'h');
     SnapshotFiles.open(dir);
-    expect(readdirSync(dir)).toEqual(['snapshot-1-10.rdb']);
-    expect(readFileSync(join(dir, 'snapshot-1-10.rdb'), 'utf8')).toBe('whole');
+    expect(readdirSync(dir)).toEqual(['snapshot-1-10.state']);
+    expect(readFileSync(join(dir, 'snapshot-1-10.state'), 'utf8')).toBe('whole');
   });
 
   it('that cannot be listed report the reason', () => {

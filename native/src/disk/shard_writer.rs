@@ -297,8 +297,12 @@ impl ShardWriter {
         let is_idle = !std::mem::take(&mut self.is_busy);
         self.maintain(|file| {
             file.tick(is_idle);
-            file.inspect(false)
+            file.inspect(false)?;
+            file.inspect_watermark()
         });
+        if self.file.as_mut().is_some_and(LogFile::inspect_snapshot) {
+            self.reads.report_snapshot_change();
+        }
     }
 
     /// Adds the background work that is due to `tasks`.

@@ -147,15 +147,27 @@ impl WatermarkFile {
         self.file.is_in_place()
     }
 
+    /// Whether another program has deleted, replaced or changed the file. A failed lookup or read proves nothing.
+    pub fn is_damaged(&self, dir: &Path) -> bool {
+        match read_watermark(dir) {
+            Ok(found) => Some(found) != self.written || matches!(self.is_in_place(), Ok(false)),
+            Err(error) => matches!(error, Error::Corrupt { .. }),
+        }
+    }
+
     /// If another program has deleted, replaced or damaged the file, makes the next write start it anew.
     pub fn restore(&mut self, dir: &Path) -> Result<()> {
         if !self.is_in_place()? {
             *self = WatermarkFile::lock(dir, OpenFile::open_or_create(path_in(dir))?)?;
             change_directory(dir, &self.file.file, || Ok(()))?;
         }
-        if let Err(Error::Corrupt { .. }) = read_watermark(dir) {
-            self.written = None;
-            self.file.truncate(0)?;
+        match read_watermark(dir) {
+            Ok(found) => self.written = self.written.filter(|written| *written == found),
+            Err(Error::Corrupt { .. }) => {
+                self.written = None;
+                self.file.truncate(0)?;
+            }
+            Err(_) => {}
         }
         Ok(())
     }

@@ -63,6 +63,7 @@ pub struct Reads {
     damaged_file: Mutex<Option<Damage>>,
     inspection: Mutex<Inspection>,
     has_results: AtomicBool,
+    has_snapshot_changed: AtomicBool,
     /// Wakes the disk thread.
     signal: Arc<Signal>,
 }
@@ -82,6 +83,7 @@ impl Reads {
             damaged_file: Mutex::default(),
             inspection: Mutex::default(),
             has_results: AtomicBool::new(false),
+            has_snapshot_changed: AtomicBool::new(false),
             signal,
         }
     }
@@ -134,6 +136,16 @@ impl Reads {
     pub fn damage(&self, base: Index) -> Option<Damage> {
         let of_read = self.damage.lock().clone().filter(|damage| damage.until > base);
         of_read.or_else(|| self.damaged_file.lock().clone())
+    }
+
+    /// For the disk thread: the snapshot file is missing or has changed (rule S9).
+    pub fn report_snapshot_change(&self) {
+        self.has_snapshot_changed.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether the disk thread has called [`Reads::report_snapshot_change`] since the last call.
+    pub fn take_snapshot_change(&self) -> bool {
+        self.has_snapshot_changed.swap(false, Ordering::Relaxed)
     }
 
     /// Asks the disk thread to check the files now.

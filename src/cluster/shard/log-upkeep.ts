@@ -29,7 +29,7 @@ export interface LogUpkeepDeps {
   readonly fault: (failure: Failure) => void;
 }
 
-/** The periodic work for a log whose older entries are only on disk (rules R11, S10). */
+/** The periodic work for a log whose older entries are only on disk (rules R11, S9, S10). */
 export class LogUpkeep {
   readonly #deps: LogUpkeepDeps;
   #lastDamage: ReturnType<ReplicatedLog['native']['damage']> = null;
@@ -63,7 +63,9 @@ export class LogUpkeep {
     if (!keepsAllChanges())
       machine.compact(replicated.native.lowestIndexWithin(replicated.applied, CHANGES_LOG_BYTES));
     // While a snapshot replaces the log, the files can be ahead of `replicated`, so a failed read proves nothing.
-    if (!snapshots.isCompacting && !snapshots.isReceiving) this.#replaceDamage();
+    if (snapshots.isCompacting || snapshots.isReceiving) return;
+    this.#replaceDamage();
+    if (replicated.native.takeSnapshotChange()) snapshots.inspect();
   }
 
   /**

@@ -4,20 +4,23 @@
  */
 import { existsSync, statSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
+import { join } from 'node:path';
 import { attempt } from '../../base/attempt.js';
 import { HoldfastError } from '../../base/errors.js';
 import { delay } from '../../base/wait.js';
 import { DirectoryLock, type Lock, OtherThreadError } from '../../disk/directory-lock.js';
 import { unlessCorrupt } from '../../disk/durable-file.js';
 import {
-  checkSegmentNames,
+  checkFileNames,
   hasIdentity,
   isClosedCleanly,
+  isIdentityDamaged,
   readBootstrap,
   readIdentity,
   type StoredIdentity,
   shardDirectory,
 } from '../../disk/identity.js';
+import { IDENTITY_FILE } from '../../disk/needed-files.js';
 import { type Address, formatAddress, parseAddress } from '../../net/address.js';
 import type { CheckedOptions } from '../../options/open.js';
 import { warnIfRootCreatesStore } from '../../platform/ownership.js';
@@ -32,7 +35,7 @@ import { identityOptionsOf } from './settings.js';
 
 /** How often `open()` and `close()` check on the other processes. */
 export const POLL_MS = 20;
-/** How often options are compared and deleted files are recreated. */
+/** How often options are compared and deleted or damaged files are recreated. */
 const UPKEEP_EVERY_MS = 500;
 /** After a promotion, how long a process that waits to replace this member may need to reconnect. */
 const RECONNECT_MS = 3_000;
@@ -125,7 +128,7 @@ export class DirectoryAccess {
     this.compareOptions();
     if (this.#settings.copies !== undefined) return `${inUse}, ${NO_SHARING_WITH_COPIES}`;
     checkSocketPath(this.#dir);
-    checkSegmentNames(this.#dir);
+    checkFileNames(this.#dir);
     return identity;
   }
 
@@ -231,20 +234,23 @@ export class DirectoryAccess {
   }
 
   /**
-   * A process that has the directory to itself only has work after a file is added or deleted, which changes the mtime of
-   * one of the `folders`. It runs one extra round after each change, because a second change within the same tick of the
+   * A process that has the directory to itself only has work after a file is added, deleted or modified, which changes the
+   * mtime of one of the `paths`. It runs one extra round after each change, because a second change within the same tick of the
    * file system's clock leaves the mtime unchanged. `quietRounds` counts the rounds since the mtimes became `lastTimes`.
    */
-  #scheduleUpkeep(upkeep: () => boolean, folders: string[], lastTimes: string, quietRounds: number): void {
+  #scheduleUpkeep(upkeep: () => boolean, paths: string[], lastTimes: string, quietRounds: number): void {
     const { clock, stat } = this.#platform;
     const run = async () => {
       // On a hung mount, these async calls stall first, so the synchronous calls below never block the application.
-      const stats = await Promise.all(folders.map((folder) => stat(folder).catch(() => undefined)));
+      // They run one at a time, so that they cannot occupy the application's whole thread pool.
+      const stats = [];
+      for (const path of paths) stats.push(await stat(path).catch(() => undefined));
       if (this.#cancelUpkeep === undefined) return;
       const times = stats.map((found) => found?.mtimeMs).join();
       const rounds = times === lastTimes ? quietRounds : 0;
-      if (rounds >= 2) return this.#scheduleUpkeep(upkeep, folders, times, rounds);
-      const existing = [this.#dir, processesFolder(this.#dir)].filter(existsSync);
+      if (rounds >= 2) return this.#scheduleUpkeep(upkeep, paths, times, rounds);
+      const dir = this.#dir;
+      const existing = [dir, processesFolder(dir), join(dir, IDENTITY_FILE)].filter(existsSync);
       const isQuiet = upkeep() && this.isLocked && !this.isWanted;
       this.#scheduleUpkeep(upkeep, existing, times, isQuiet ? rounds + 1 : 0);
     };
@@ -257,14 +263,14 @@ export class DirectoryAccess {
   }
 
   /**
-   * Recreates this process's files if they were deleted: operators remove files that look stale (I8). Returns false or
+   * Recreates this process's files if they were deleted or damaged (I8, S12). Returns false or
    * throws if the directory is being deleted or was replaced. The disk thread faults the store in that case.
    */
   restoreFiles(restoreIdentity: () => void): boolean {
     this.#lock?.checkDirectory();
     if (!existsSync(shardDirectory(this.#dir, 0))) return false;
     this.#lock?.restoreFile();
-    if (this.isLocked && !hasIdentity(this.#dir)) restoreIdentity();
+    if (this.isLocked && isIdentityDamaged(this.#dir)) restoreIdentity();
     this.presence.restore();
     return true;
   }

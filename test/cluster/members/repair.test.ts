@@ -31,7 +31,7 @@ const damages: Readonly<Record<string, (dir: string) => string>> = {
     return path;
   },
   'a flipped bit in a snapshot': (dir) => {
-    const path = newest(join(dir, 'shard-0'), '.rdb');
+    const path = newest(join(dir, 'shard-0'), '.state');
     flipBit(path);
     return path;
   },
@@ -57,7 +57,7 @@ test('a member with damaged files copies the data, votes again, and keeps its ol
   for (const [i, damage] of Object.keys(damages).entries()) {
     const [name = '', other = ''] = [...cluster.names, ...cluster.names].slice(i);
     const dir = cluster.dir(name);
-    const hasSnapshot = () => readdirSync(join(dir, 'shard-0')).some((name) => name.endsWith('.rdb'));
+    const hasSnapshot = () => readdirSync(join(dir, 'shard-0')).some((name) => name.endsWith('.state'));
     await expect.poll(hasSnapshot, { timeout: 20_000 }).toBe(true);
     while (!(await cluster.store(name).safeToStop())) await new Promise((resolve) => setTimeout(resolve, 20));
     await cluster.stop(name);

@@ -59,7 +59,7 @@ async function countedIn(dir: string): Promise<number> {
 
 /** Returns a digest of each file with data. */
 function filesIn(dir: string): Record<string, string> {
-  const names = readdirSync(dir).filter((name) => /\.(wal|rdb)$|^watermark$/.test(name));
+  const names = readdirSync(dir).filter((name) => /\.(wal|state)$|^watermark$/.test(name));
   return Object.fromEntries(names.map((name) => [name, hash('sha1', readFileSync(join(dir, name)))]));
 }
 
@@ -114,7 +114,7 @@ test('keeps all writes made before tar started, and reports what is missing', as
 
 test.each([
   ['the older snapshot and all entries', /\.wal$|watermark/, 'all'],
-  ['the older log, and the newer snapshot', /\.rdb$/, 'up to the snapshot'],
+  ['the older log, and the newer snapshot', /\.state$/, 'up to the snapshot'],
 ] as const)(
   'a copy made while a snapshot was being written continues from %s',
   async (_, copiedLate, kept) => {
@@ -147,7 +147,7 @@ async function withSnapshot(dir: string): Promise<void> {
 
 test.each([
   ['a log entry that the snapshot covers', '.wal', 0.25],
-  ['a snapshot whose entries are still in the log', '.rdb', 0.9],
+  ['a snapshot whose entries are still in the log', '.state', 0.9],
 ])('a flipped bit in %s loses nothing', async (_, ending, fraction) => {
   using temporary = temporaryDirectory();
   const dir = temporary.path;
@@ -161,7 +161,7 @@ test('recover changes nothing and says why, if the snapshot and the start of the
   using temporary = temporaryDirectory();
   const dir = temporary.path;
   await withSnapshot(dir);
-  flipBit(dir, '.rdb', 0.9);
+  flipBit(dir, '.state', 0.9);
   flipBit(dir, '.wal', 0.005);
   const before = filesIn(join(dir, 'shard-0'));
   const { stderr } = await run(['recover', dir]);
@@ -192,7 +192,7 @@ test('keeps the log files before a gap if the snapshot after the gap is missing'
     for (let i = 0; i < 6; i++) await store.set('large', randomBytes(1_100_000));
     await snapshot(store);
   }
-  cpSync(dir, copy, { recursive: true, filter: (path) => !path.endsWith('.rdb') });
+  cpSync(dir, copy, { recursive: true, filter: (path) => !path.endsWith('.state') });
   await expect(open({ dir: copy })).rejects.toThrow(/the snapshot at entry .* is missing/);
   const { stdout } = await run(['recover', copy]);
   expect(stdout).toContain('are missing');

@@ -40,7 +40,7 @@ const copiesOf = async (store: Store) =>
 
 function bytesIn(dir: string): number {
   const files = readdirSync(dir, { recursive: true, encoding: 'utf8' }).filter((name) =>
-    name.endsWith('.rdb'),
+    name.endsWith('.state'),
   );
   return files.reduce(
     (sum, name) => sum + (statSync(join(dir, name), { throwIfNoEntry: false })?.size ?? 0),
@@ -117,7 +117,7 @@ describe('a cluster with moving shards', { timeout: 120_000 }, () => {
     // The state after a crash before the removal of the older files.
     await cluster.stop('b');
     cpSync(before.path, dir, { recursive: true });
-    writeFileSync(join(dir, 'snapshot-1-1.rdb'), 'a secret');
+    writeFileSync(join(dir, 'snapshot-1-1.state'), 'a secret');
     await cluster.start('b');
     await vi.waitFor(() => expect(filesWith(dir, 'a secret')).toEqual([]), LONG);
   });

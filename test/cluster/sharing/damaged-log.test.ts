@@ -1,5 +1,4 @@
 /** While a process has the data in memory, damaged log files do not lose it (rules S10 and S11). */
-import { execSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -11,7 +10,6 @@ import { LogFile } from '../../../dist/disk/log-file.js';
 import { readRescue } from '../../../dist/disk/rescue-file.js';
 import { run } from '../../cli/run-cli.js';
 import { HARMS, segmentsIn } from '../../disk/harms.js';
-import { freePeers } from '../../support/cluster.js';
 import { variants } from '../../support/effort.js';
 import type { PeerProcess } from '../../support/processes.js';
 import { firstShard, SOON, threeMembers, Workers } from './workers.js';
@@ -80,7 +78,8 @@ describe.each(Object.entries(HARMS))('segments that are %s', (how, harm) => {
   });
 });
 
-const snapshotsAndSegments = (shard: string) => readdirSync(shard).filter((name) => /(wal|rdb)$/.test(name));
+const snapshotsAndSegments = (shard: string) =>
+  readdirSync(shard).filter((name) => /(wal|state)$/.test(name));
 
 /** Waits until `worker` has replaced the deleted files of its only shard by one snapshot and one segment. */
 async function untilRepaired(worker: PeerProcess, dir: string): Promise<void> {
@@ -254,27 +253,9 @@ describe('a rescue file', () => {
     await using workers = new Workers();
     const { message } = await crash(workers, () => {
       segmentsIn(workers.dir).forEach(HARMS.overwritten);
-      mkdirSync(join(workers.dir, 'rescue.tmp', 'obstacle'), { recursive: true });
+      mkdirSync(join(workers.dir, 'rescue-draft', 'obstacle'), { recursive: true });
     });
-    expect(message).toMatch(/could not be saved \(.*rescue\.tmp.*no file was deleted/);
+    expect(message).toMatch(/could not be saved \(.*rescue-draft.*no file was deleted/);
     expect([existsSync(join(workers.dir, 'rescue')), segmentsIn(workers.dir).length]).toEqual([false, 1]);
   });
-});
-
-test.each(['old', 'mixed'])('%s segment names are refused, with a remedy that works', async (names) => {
-  await using workers = new Workers();
-  const { dir } = workers;
-  const options = { dir, name: 'a', shards: 2 };
-  await open(options).then((store) => fill(store).finally(() => store.close()));
-  expect(readdirSync(dir, { recursive: true }).join('\n')).not.toMatch(/\.log$/m);
-  for (const path of segmentsIn(dir).slice(names === 'old' ? 0 : 1))
-    renameSync(path, path.replace(/wal$/, 'log'));
-  const { code, message } = await open(options).catch((error) => error);
-  expect([code, (await run(['recover', dir])).stderr]).toEqual(['VERSION', expect.stringContaining(message)]);
-  // Without its identity, a peer would begin a repair.
-  renameSync(join(dir, 'identity'), `${dir}-identity`);
-  await expect(open({ ...options, peers: await freePeers(['a', 'b', 'c']) })).rejects.toThrow(message);
-  renameSync(`${dir}-identity`, join(dir, 'identity'));
-  execSync(message.split('`')[1], { cwd: dir });
-  await expectKeys(options);
 });

@@ -24,7 +24,7 @@ import {
 vi.setConfig({ testTimeout: 60_000 });
 
 const snapshotsIn = (dir: string) =>
-  readdirSync(join(dir, 'shard-0')).filter((name) => name.endsWith('.rdb'));
+  readdirSync(join(dir, 'shard-0')).filter((name) => name.endsWith('.state'));
 
 /** Writes until the log of `worker` begins with a snapshot after the entry `index`. */
 async function writePast(worker: PeerProcess, index: number): Promise<void> {

@@ -267,7 +267,7 @@ describe('a symbolic link', () => {
     symlinkSync(original, join(parent.path, 'link'));
     const store = await open({ dir: join(parent.path, 'link'), snapshotLogBytes: 1024 });
     await store.set('k', 'x'.repeat(4096));
-    await vi.waitFor(() => expect(namesIn(original).join()).toMatch(/snapshot[\d-]*\.rdb(,|$)/), SOON);
+    await vi.waitFor(() => expect(namesIn(original).join()).toMatch(/snapshot[\d-]*\.state(,|$)/), SOON);
     await store.close();
     const { path, folder, expectIntact } = victim();
     const names = namesIn(original).filter((name) => name !== '.gitignore');

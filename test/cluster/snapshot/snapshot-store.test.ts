@@ -71,10 +71,10 @@ test('a snapshot replaces one with the same entry id, and older ones stay until 
   await publish(5, 'old');
   await publish(7, 'first');
   expect(readFileSync(await publish(7, 'second'), 'utf8')).toBe('second');
-  expect(readdirSync(dir).sort()).toEqual(['snapshot-2-5.rdb', 'snapshot-2-7.rdb']);
+  expect(readdirSync(dir).sort()).toEqual(['snapshot-2-5.state', 'snapshot-2-7.state']);
   await store.keepOnly(entryId);
   await expect(store.publish(draft, entryId)).rejects.toThrow(draft);
-  expect(readdirSync(dir)).toEqual(['snapshot-2-7.rdb']);
+  expect(readdirSync(dir)).toEqual(['snapshot-2-7.state']);
 });
 
 test.each([

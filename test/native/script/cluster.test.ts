@@ -165,7 +165,7 @@ describe('three peers with two shards', () => {
     const sha = await cluster.store(other).scriptLoad(`${INCR} -- loaded`);
     await cluster.store(other).functionLoad(LIBRARY);
     for (let i = 0; i < 40; i++) await cluster.store(other).set(`${TAGS[i % 2]}filler`, 'x'.repeat(10_000));
-    await expect.poll(() => readdirSync(join(cluster.dir(other), 'shard-0')).join()).toContain('.rdb');
+    await expect.poll(() => readdirSync(join(cluster.dir(other), 'shard-0')).join()).toContain('.state');
     const count = async (expected: number): Promise<void> => {
       for (const tag of TAGS) {
         await cluster.store(name).evalsha(sha, { keys: [tag] });

@@ -120,11 +120,11 @@ export const CHECKS = {
     while (opened.size < 4) {
       await store.set(`key:${writes++}`, 'x'.repeat(1000));
       for (const name of fs.readdirSync(folder, { recursive: true }))
-        if (name.endsWith('.rdb') && !opened.has(name)) opened.set(name, openIfPresent(join(folder, name)));
+        if (name.endsWith('.state') && !opened.has(name)) opened.set(name, openIfPresent(join(folder, name)));
     }
     await store.close();
     assertEqual(
-      fs.readdirSync(folder, { recursive: true }).filter((name) => name.endsWith('.rdb')).length <= 2,
+      fs.readdirSync(folder, { recursive: true }).filter((name) => name.endsWith('.state')).length <= 2,
       true,
     );
     const again = await open(options);

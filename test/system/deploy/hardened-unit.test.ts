@@ -62,7 +62,7 @@ describe.runIf(has('root', 'seccomp', 'time namespaces'))(
         for (const worker of [active, standby]) await worker.ask('save', join(root, 'dump.rdb'));
         await active.kill();
         await standby.ask('call', 'SET', 'last', 'x'.repeat(200_000));
-        await expect.poll(() => readdirSync(join(dir, 'shard-0')).join()).toMatch(/snapshot-[\d-]+\.rdb/);
+        await expect.poll(() => readdirSync(join(dir, 'shard-0')).join()).toMatch(/snapshot-[\d-]+\.state/);
         await standby.ask('problems');
         await standby.ask('close');
         const [command = '', ...args] = [...unit, process.execPath, CLI, 'recover', dir];

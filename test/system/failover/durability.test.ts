@@ -146,7 +146,7 @@ describe('a store without peers', () => {
         await store.close();
         expect(readdirSync(dir).sort()).toEqual(['backups', 'data', 'elsewhere', 'saved.rdb']);
         expect(readdirSync('.')).toEqual([]);
-        expect(readdirSync(shardOf(join(dir, 'data'))).join()).toContain('.rdb');
+        expect(readdirSync(shardOf(join(dir, 'data'))).join()).toContain('.state');
       } finally {
         process.chdir(before);
       }

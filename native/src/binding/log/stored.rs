@@ -143,6 +143,11 @@ impl ShardLog {
     }
 
     #[napi(catch_unwind)]
+    pub fn take_snapshot_change(&self) -> Result<bool, Refused> {
+        self.read(|log| log.entries.reads().is_some_and(Reads::take_snapshot_change))
+    }
+
+    #[napi(catch_unwind)]
     pub fn damage(&self) -> Result<Option<LogDamage>, Refused> {
         let damage = self.read(|log| log.entries.damage())?;
         Ok(damage.map(|Damage { index, until, fault }| LogDamage {

@@ -114,6 +114,11 @@ impl LogFile {
         self.background.is_cleanup_due |= is_idle || self.background.compact_to.is_some();
     }
 
+    /// Schedules a write and a sync of the watermark, even if the log is busy.
+    pub(super) fn sync_watermark_soon(&mut self) {
+        self.background.is_cleanup_due = true;
+    }
+
     /// Adds the work that is due to `tasks`. The caller must run them, even after an error.
     pub fn start_tasks(&mut self, device: &mut dyn Device, tasks: &mut Vec<Arc<Task>>) -> Result<()> {
         self.attempt(|log| {
@@ -220,7 +225,7 @@ impl LogFile {
         self.synced = end;
         if end.sequence == self.tail.end.sequence && self.background.rollover.take().is_some() {
             // Until the watermark is durable, recovery would take damage in the previous segment for a lost write.
-            self.background.is_cleanup_due = true;
+            self.sync_watermark_soon();
         }
         self.advance_watermark(device)
     }

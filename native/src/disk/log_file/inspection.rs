@@ -5,13 +5,15 @@
 //!
 //! A complete segment is *sealed*: its modification time is rounded down to a whole second. A later write almost certainly
 //! leaves a fraction, so a promoted standby can tell which files it must verify, although it has never seen them.
+//!
+//! The same tick rewrites a damaged watermark, and tells the driver if the snapshot file has changed (rule S9).
 
 use super::LogFile;
 use crate::disk::error::{Error, Result, Shortage};
 use crate::disk::recovery::verify_segment;
 use crate::disk::segment::{segment_bytes, segment_path};
 use crate::disk::{Device, OpenFile, Task};
-use crate::log::Damage;
+use crate::log::{Damage, EntryId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{ErrorKind, Seek, SeekFrom};
@@ -45,6 +47,11 @@ pub struct Inspection {
     noticed: BTreeSet<u64>,
     due: BTreeSet<u64>,
     verifying: Option<(u64, Arc<Task>)>,
+    /// The stamp of the snapshot that the log refers to.
+    snapshot: Option<Stamp>,
+    /// What the last tick has found. Like `noticed`, these findings wait for the next one.
+    has_snapshot_changed: bool,
+    was_watermark_damaged: bool,
 }
 
 impl Inspection {
@@ -86,6 +93,35 @@ impl LogFile {
             self.inspection.due.append(&mut self.inspection.noticed);
         }
         Ok(())
+    }
+
+    /// Returns whether the previous call found the snapshot file missing or changed. The driver then looks for damage, so
+    /// it needs no periodic file calls of its own, which a hung mount would block.
+    pub fn inspect_snapshot(&mut self) -> bool {
+        let EntryId { index, term } = self.tail.state.base;
+        if index == 0 {
+            return false;
+        }
+        // `src/disk/needed-files.ts` defines this name.
+        let stamp = Stamp::of(&self.location.dir.join(format!("snapshot-{term}-{index}.state")));
+        let before = std::mem::replace(&mut self.inspection.snapshot, stamp);
+        let has_changed = stamp.is_none() || stamp != before;
+        std::mem::replace(&mut self.inspection.has_snapshot_changed, has_changed)
+    }
+
+    /// Rewrites the watermark if two calls in a row find it damaged. [`LogFile::inspect`] must have checked the directory.
+    pub fn inspect_watermark(&mut self) -> Result<()> {
+        let is_damaged = self.watermark.is_damaged(&self.location.dir);
+        let was_damaged = std::mem::replace(&mut self.inspection.was_watermark_damaged, is_damaged);
+        if !is_damaged || !was_damaged {
+            return Ok(());
+        }
+        self.inspection.was_watermark_damaged = false;
+        self.sync_watermark_soon();
+        self.attempt(|log| match log.watermark.restore(&log.location.dir) {
+            Err(error) if proves_nothing(&error) => Ok(()),
+            result => result,
+        })
     }
 
     /// Fails if the directory was moved, replaced or emptied. Writes to the open files would still be acknowledged, but the
@@ -145,6 +181,7 @@ impl LogFile {
             noticed,
             due,
             verifying,
+            ..
         } = &mut self.inspection;
         let is_suspect = noticed.contains(&sequence)
             || due.contains(&sequence)

@@ -1,0 +1,59 @@
+/** The files without which a store cannot start, and their names. */
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { attempt } from '../base/attempt.js';
+import { HoldfastError } from '../base/errors.js';
+
+/** The file contains JSON. With that ending, tools such as nodemon would restart the application at each write. */
+export const IDENTITY_FILE = 'identity';
+
+export interface NeededFile {
+  /** A regular expression for the name without its suffix. */
+  readonly stem: string;
+  /** Must not be one that clean-up jobs match, such as `.rdb`, `.log`, `.tmp` or `.snap`. */
+  readonly suffix: string;
+}
+
+/**
+ * A start or a promotion needs these files and no others. While a process has the data in memory, it must notice the loss of
+ * each within seconds, and write it again (rule S12). `needed-files.test.ts` deletes and truncates every row.
+ */
+export const NEEDED_FILES = {
+  /** In the data directory. `DirectoryAccess.restoreFiles` watches it. */
+  identity: { stem: IDENTITY_FILE, suffix: '' },
+  /** This and the following files are in the folder of each shard. `native/src/disk/log_file/inspection.rs` watches them. */
+  watermark: { stem: 'watermark', suffix: '' },
+  segment: { stem: '[0-9]{16}', suffix: '.wal' },
+  snapshot: { stem: 'snapshot-([0-9]{1,16})-([0-9]{1,16})', suffix: '.state' },
+} as const satisfies Record<string, NeededFile>;
+
+/** Matches the name of such a file, followed by the regular expression `rest`. */
+export function namePattern({ stem, suffix }: NeededFile, rest = ''): RegExp {
+  return new RegExp(`^${stem}${suffix.replace('.', '\\.')}${rest}$`);
+}
+
+/** Whether `name` has the stem of such a file, but another suffix. A draft or a copy such as `N.wal.bak` does not count. */
+function isMisnamed(file: NeededFile, name: string): boolean {
+  return (
+    namePattern({ ...file, suffix: '' }, '(\\..*)?').test(name) && !namePattern(file, '(\\W.*)?').test(name)
+  );
+}
+
+/**
+ * Throws `VERSION` if the log or the snapshot in the folder of a shard has a name that this release does not know. The file
+ * would otherwise look missing, and a repair or a recovery would continue without it. An unreadable folder fails in a later step.
+ */
+export function refuseUnknownNames(folder: string): void {
+  const { segment, snapshot } = NEEDED_FILES;
+  const names = attempt(() => readdirSync(folder)) ?? [];
+  // A shard needs only one snapshot, so a further one with another suffix is somebody's backup.
+  const hasSnapshot = names.some((name) => namePattern(snapshot).test(name));
+  for (const file of hasSnapshot ? [segment] : [segment, snapshot]) {
+    const unknown = names.find((name) => isMisnamed(file, name));
+    if (unknown === undefined) continue;
+    const text = `${join(folder, unknown)} looks like a file of the store, but its name does not end in ${file.suffix}; no file was changed`;
+    const advice =
+      'Use the release of holdfast that wrote it. If it was renamed, restore its name; if it is a copy, move it out of that folder';
+    throw new HoldfastError('VERSION', `${text}. ${advice}`);
+  }
+}
