@@ -5,13 +5,14 @@ import { threadId } from 'node:worker_threads';
 import { attempt } from '../base/attempt.js';
 import { HoldfastError } from '../base/errors.js';
 import { codeOf } from '../base/kinds.js';
+import { shortageOf } from '../base/shortage.js';
 import { describeErrno } from '../base/system-error.js';
 import { native } from '../native/addon.js';
 import { isLockTaken, lockUnlessTaken } from '../native/file-lock.js';
-import { OPEN_OR_CREATE } from '../platform/files.js';
+import { OPEN_OR_CREATE, sleepSync } from '../platform/files.js';
 import { accessError } from '../platform/ownership.js';
 import { openPrivateSync, readPrivateSync } from '../platform/private-files.js';
-import { pidNamespace, processStart } from '../platform/system.js';
+import { mayBeOnOtherKernel, pidNamespace, processStart } from '../platform/system.js';
 import {
   enterDataDirectory,
   fileError,
@@ -25,6 +26,11 @@ import { shardDirectory } from './identity.js';
 const fileName = 'lock';
 /** The last line of the lock file. `openShared` helps only if the same thread has the lock. */
 const THREAD_NOTE = `thread ${threadId}\n`;
+/** Appended to the note of a process that may still be running. That process answers by rewriting its note. */
+const QUESTION = 'asked\n';
+/** How long an answer may take. The active process checks its note twice a second. */
+export const ANSWER_MS = 2_000;
+const ANSWER_POLL_MS = 20;
 
 /**
  * Prefix of a lock file line: why the active process is waiting for the archive, its options (rule I7), its RESP address, or
@@ -43,15 +49,25 @@ type Topic = (typeof TOPICS)[number];
  * 3. Each log, which its writer locks before recovery. Where the first part does not work, a deleted lock file can admit a second
  *    process while the first is still starting. Only one of them can then open a log, and the other fails.
  *
+ * A kernel does not see the locks of another one, as between gVisor sandboxes or on NFS with `nolock`. The note in the lock file
+ * then serves as a last defence: see `#isAbandoned` and {@link DirectoryLock.restoreFile}.
+ *
  * The lock file remains after a release. Another process may have opened it and be about to lock it.
  */
 export class DirectoryLock {
   readonly #directory: OpenFile;
   #file: OpenFile;
   #state: 'open' | 'held' | 'released' = 'open';
+  readonly #name = ownNote();
   readonly #messages = new Map<Topic, string>();
   /** The options that the previous active process left in the lock file (rule I7). */
   previousOptions: string | undefined;
+  /** Set once another running process is known to hold this lock too. This process must then stop writing. */
+  secondWriter: HoldfastError | undefined;
+  /** The note including our question, while its process has not answered. */
+  #asked: { readonly note: string; readonly atMs: number } | undefined;
+  /** The last process whose name has replaced ours in the lock file. */
+  #intruder: { readonly name: string; readonly atMs: number } | undefined;
 
   private constructor(dir: string) {
     this.#directory = openFile(dir, dir, () => openSync(dir, 'r'));
@@ -74,7 +90,7 @@ export class DirectoryLock {
   }
 
   /**
-   * Locks `dir`, and creates it if it does not exist.
+   * Locks `dir`, and creates it if it does not exist. For the command line, because it can block for {@link ANSWER_MS}.
    *
    * @throws HoldfastError `IO` if another store uses the directory, or if its file system does not support
    * locks.
@@ -82,7 +98,8 @@ export class DirectoryLock {
   static acquire(dir: string): DirectoryLock {
     const lock = DirectoryLock.open(dir);
     try {
-      if (lock.tryAcquire()) return lock;
+      while (!lock.tryAcquire() && lock.isAsking) sleepSync(ANSWER_POLL_MS);
+      if (lock.isHeld) return lock;
       throw new HoldfastError('IO', `${dir} is in use by ${lock.otherProcess()}; close that store first`);
     } catch (error) {
       lock.release();
@@ -94,13 +111,19 @@ export class DirectoryLock {
     return this.#state === 'held';
   }
 
+  /** Whether {@link tryAcquire} has got the kernel's locks, and only waits for an answer from the last holder. */
+  get isAsking(): boolean {
+    return this.#asked !== undefined;
+  }
+
   /**
    * Locks the directory without waiting. Returns false if another store has the lock. The parts that this call has got stay
    * locked. All processes take them in the same order, so they cannot block each other.
    *
-   * @throws HoldfastError `IO` if the file system does not support locks.
+   * @param answerMs - How long the calls return false while the last holder may still be running on another kernel.
+   * @throws HoldfastError `IO` if the file system does not support locks, or if they do not exclude a running process.
    */
-  tryAcquire(): boolean {
+  tryAcquire(answerMs = ANSWER_MS): boolean {
     if (this.#state !== 'open') return this.isHeld;
     const dir = this.#directory.path;
     if (!lockUnlessTaken(this.#directory.fd)) return false;
@@ -109,10 +132,39 @@ export class DirectoryLock {
     if (isLockTaken(errno)) return false;
     if (errno !== 0) throw noLocks(this.#file.path, errno);
     if (native.logIsOpen(shardDirectory(dir, 0))) return false;
+    if (answerMs > 0 && !this.#isAbandoned(answerMs)) return false;
+    this.#asked = undefined;
     this.#state = 'held';
     this.previousOptions = attempt(() => this.message('options'));
     this.#writeNote();
     hideFromGit(dir);
+    return true;
+  }
+
+  /**
+   * Whether the process that the lock file names is gone. The free lock proves that only if it ran on this kernel. Otherwise
+   * this process asks it before it touches any other file, so that a running holder keeps its data and goes on serving.
+   */
+  #isAbandoned(answerMs: number): boolean {
+    const note = readNote(this.#file.path);
+    if (this.#asked === undefined) {
+      if (nameIn(note) === undefined || !mayBeOnOtherKernel(note)) return true;
+      return !this.#ask(note);
+    }
+    const isAnswered = nameIn(note) !== undefined && !note.startsWith(this.#asked.note);
+    if (isAnswered) throw lockNotShared(this.#directory.path, note);
+    return native.awakeMs() - this.#asked.atMs >= answerMs;
+  }
+
+  /** Returns false on a full disk, where a store must still be able to start. */
+  #ask(note: string): boolean {
+    try {
+      writeSync(this.#file.fd, QUESTION, Buffer.byteLength(note));
+    } catch (error) {
+      if (shortageOf(error) !== undefined) return false;
+      throw fileError('write', this.#file.path, error);
+    }
+    this.#asked = { note: note + QUESTION, atMs: native.awakeMs() };
     return true;
   }
 
@@ -125,12 +177,32 @@ export class DirectoryLock {
     if (!isStillThere(this.#directory)) throw movedError(this.#directory.path);
   }
 
-  /** Replaces a deleted lock file, so that other processes learn again who has the lock. Does nothing without the lock. */
+  /**
+   * Restores a deleted or changed lock file, so that other processes learn again who has the lock. Does nothing without the lock.
+   *
+   * @throws HoldfastError `IO` if the file cannot be read.
+   */
   restoreFile(): void {
-    if (!this.isHeld || !this.#reopenDeletedFile()) return;
+    if (!this.isHeld) return;
     // This fails if a waiting process has locked the new file first. The open log still keeps that process out.
-    native.lockFile(this.#file.fd);
+    if (this.#reopenDeletedFile()) native.lockFile(this.#file.fd);
+    const note = readNote(this.#file.path);
+    if (note === this.#note) return;
+    this.#checkIntruder(note);
     this.#writeNote();
+  }
+
+  /**
+   * Another name in the lock file may come from a restored backup. If it returns right after we have overwritten it, its
+   * process is running: it got no answer because this process was paused or still starting, and may have newer writes.
+   */
+  #checkIntruder(note: string): void {
+    const name = nameIn(note);
+    if (name === undefined || name === this.#name) return;
+    const atMs = native.awakeMs();
+    if (name === this.#intruder?.name && atMs - this.#intruder.atMs < ANSWER_MS)
+      this.secondWriter = lockNotShared(this.#directory.path, note);
+    this.#intruder = { name, atMs };
   }
 
   /** Returns whether a new file was opened. After an error, the old one stays, and the other two parts of the lock decide. */
@@ -154,8 +226,13 @@ export class DirectoryLock {
     if (this.isHeld) this.#writeNote();
   }
 
-  #writeNote(): void {
-    writeNote(this.#file.fd, ownNote() + TOPICS.map((topic) => this.#line(topic)).join('') + THREAD_NOTE);
+  get #note(): string {
+    return this.#name + TOPICS.map((topic) => this.#line(topic)).join('') + THREAD_NOTE;
+  }
+
+  /** Leaves the file to a second writer, which would otherwise stop too. */
+  #writeNote(note = this.#note): void {
+    if (this.secondWriter === undefined) writeNote(this.#file.fd, note);
   }
 
   /** The last active process's options stay until this process runs the store, which `holdfast recover` never does. */
@@ -209,7 +286,7 @@ export class DirectoryLock {
     if (this.#state === 'released') return;
     // The next process writes its note a moment after it has the lock. If this process opened the directory again in that
     // moment, it would find its own name.
-    if (this.isHeld) writeNote(this.#file.fd, `\n${this.#line('options')}`);
+    if (this.isHeld) this.#writeNote(`\n${this.#line('options')}`);
     this.#state = 'released';
     closeSync(this.#file.fd);
     closeSync(this.#directory.fd);
@@ -231,12 +308,17 @@ export function activePidOf(dir: string): number {
   return Number(attempt(() => readNote(lockPath(dir)))?.split(' ')[1]);
 }
 
+/** Returns the {@link ownNote} with which a note begins, or undefined if its process has released the lock. */
+function nameIn(note: string): string | undefined {
+  return /^process .*\nstarted .*\n/.exec(note)?.[0];
+}
+
 function processNamedIn(note: string, unknown = 'another process'): string {
   return note.split('\n')[0] || unknown;
 }
 
 /** Returns the path of the lock file of a data directory. */
-function lockPath(dir: string): string {
+export function lockPath(dir: string): string {
   return join(dir, fileName);
 }
 
@@ -302,6 +384,13 @@ export function openedTwice(dir: string, isSameThread: boolean): HoldfastError {
     ? "this process; close that store first, or, if a development server loads the module again, use openShared('app', options) instead of open()"
     : 'another thread of this process; open that store with resp: { path }, and use open({ connect: path }) in other threads, such as sandboxed BullMQ processors: see "Sandboxed processors" in docs/guides/light-clients.md';
   return new (isSameThread ? HoldfastError : OtherThreadError)('IO', `${dir} is in use by ${advice}`);
+}
+
+function lockNotShared(dir: string, note: string): HoldfastError {
+  const text = `${dir} is in use by ${processNamedIn(note)}, and file locks do not work between that process and this one`;
+  const advice =
+    'as between gVisor sandboxes or on NFS with nolock. Two writers lose data, so run only one of them at a time';
+  return new HoldfastError('IO', `${text}, ${advice}`);
 }
 
 function noLocks(path: string, errno: number): HoldfastError {

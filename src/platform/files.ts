@@ -77,9 +77,14 @@ export function retryWhileBusySync<T>(operation: () => T): T {
     } catch (error) {
       if (!isBusy(error)) throw error;
     }
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pauseMs);
+    sleepSync(pauseMs);
   }
   return operation();
+}
+
+/** Blocks the thread. */
+export function sleepSync(ms: number): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 }
 
 /** Renames a file, which may be open. A file at `to` is replaced, but on Windows only once nobody has it open. */

@@ -87,6 +87,15 @@ export function processStart(): string {
   return boot && ticks ? `${boot}/${ticks}` : String(performance.timeOrigin);
 }
 
+/**
+ * Whether the process whose {@link processStart} is in `text` may run on another kernel, such as another host or a gVisor
+ * sandbox. It may also have run before a reboot. Other systems than Linux have no boot id, and assume their own kernel.
+ */
+export function mayBeOnOtherKernel(text: string): boolean {
+  const boot = kernelBootId();
+  return isLinux && !(boot && text.includes(`${boot}/`));
+}
+
 /** Returns the CPU time of the main thread. Only Linux reports it. */
 export function mainThreadSeconds(): { readonly system: number; readonly user: number } | undefined {
   const columns = mainThreadColumns();

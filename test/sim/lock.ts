@@ -6,6 +6,9 @@ import type { Process } from './process.js';
 /** One process's handle on the lock of a directory. */
 export class VirtualLock implements Lock {
   previousOptions: string | undefined;
+  /** All simulated processes see each other's locks. */
+  readonly secondWriter = undefined;
+  readonly isAsking = false;
   readonly #disk: Disk;
   readonly #process: Process;
   #isReleased = false;

@@ -285,6 +285,10 @@ export class Peer {
   #upkeep(): boolean {
     const { directory } = this;
     if (directory === undefined || !this.#restoreFiles()) return false;
+    if (directory.secondWriter !== undefined) {
+      this.#fault(failureOf(directory.secondWriter));
+      return true;
+    }
     try {
       directory.compareOptions();
       this.#handOverIfDue(directory);

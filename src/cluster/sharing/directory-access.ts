@@ -8,7 +8,13 @@ import { join } from 'node:path';
 import { attempt } from '../../base/attempt.js';
 import { HoldfastError } from '../../base/errors.js';
 import { delay } from '../../base/wait.js';
-import { DirectoryLock, type Lock, OtherThreadError } from '../../disk/directory-lock.js';
+import {
+  ANSWER_MS,
+  DirectoryLock,
+  type Lock,
+  lockPath,
+  OtherThreadError,
+} from '../../disk/directory-lock.js';
 import { unlessCorrupt } from '../../disk/durable-file.js';
 import {
   checkFileNames,
@@ -85,12 +91,22 @@ export class DirectoryAccess {
     return this.#lock?.isHeld === true;
   }
 
+  /** See {@link DirectoryLock.secondWriter}. */
+  get secondWriter(): HoldfastError | undefined {
+    return this.#lock?.secondWriter;
+  }
+
+  /** The wait for an answer must leave time to open the store, or it could never start after a power failure. */
+  get #answerMs(): number {
+    return Math.min(ANSWER_MS, this.#settings.openTimeoutMs / 2);
+  }
+
   /** Tries the lock at the start of a process, without blocking. Throws `IO` if the directory is unusable. */
   tryEnter(): boolean {
     this.#lock ??= this.#platform.lock(this.#dir);
     // The lock is free for a moment in every deploy. The open standbys could not write while a visitor loads the data.
     if (this.presence.isVisitor && this.presence.hasOpenOthers()) return false;
-    if (!this.#lock.tryAcquire()) return false;
+    if (!this.#lock.tryAcquire(this.#answerMs)) return false;
     warnIfRootCreatesStore(this.#dir);
     this.activate();
     // The presence files of killed processes would make the shard worker open the socket needlessly.
@@ -118,6 +134,7 @@ export class DirectoryAccess {
   }
 
   #findActive(activeWait: ActiveWait): StoredIdentity | string {
+    if (this.#lock?.isAsking) return `${this.#dir} may still be in use by a process on another system`;
     const inUse = this.#inUse();
     const identity = this.readIdentity();
     const wait = activeWait.read(identity === undefined ? this.#lock?.message('wait') : undefined);
@@ -153,10 +170,13 @@ export class DirectoryAccess {
     return unlessCorrupt(() => readIdentity(this.#dir, identityOptionsOf(this.#settings)));
   }
 
-  /** Tries the lock as a standby. Throws `IO` if the directory was replaced, because another store may use the new one (W6). */
-  tryLock(): boolean {
+  /**
+   * Tries the lock as a standby. Throws `IO` if the directory was replaced, because another store may use the new one (W6).
+   * A standby that `isReady` has reached the holder through its socket, so both share a kernel, and a free lock is proof enough.
+   */
+  tryLock(isReady: boolean): boolean {
     this.#lock?.checkDirectory();
-    return this.#lock?.tryAcquire() === true;
+    return this.#lock?.tryAcquire(isReady ? 0 : this.#answerMs) === true;
   }
 
   /** Throws `FOREIGN` if the directory has left the cluster of `joined`, as after `holdfast recover` (W6). */
@@ -250,7 +270,9 @@ export class DirectoryAccess {
       const rounds = times === lastTimes ? quietRounds : 0;
       if (rounds >= 2) return this.#scheduleUpkeep(upkeep, paths, times, rounds);
       const dir = this.#dir;
-      const existing = [dir, processesFolder(dir), join(dir, IDENTITY_FILE)].filter(existsSync);
+      const existing = [dir, processesFolder(dir), join(dir, IDENTITY_FILE), lockPath(dir)].filter(
+        existsSync,
+      );
       const isQuiet = upkeep() && this.isLocked && !this.isWanted;
       this.#scheduleUpkeep(upkeep, existing, times, isQuiet ? rounds + 1 : 0);
     };

@@ -83,7 +83,7 @@ export class Standby {
   /** Returns whether this process has acquired the lock and should keep it. `isReady`: it could be promoted right now. */
   tryLock(isReady: boolean): boolean {
     if (this.#yields(isReady)) return false;
-    if (!this.directory.tryLock()) this.#vacancy = {};
+    if (!this.directory.tryLock(isReady)) this.#vacancy = {};
     else if (this.#offersLock(isReady)) this.#passOn();
     else return true;
     return false;

@@ -22,9 +22,9 @@ export class Workers implements AsyncDisposable {
     this.dir = join(this.#temporary.path, folder);
   }
 
-  /** Starts a process that has not called `open()` yet. */
-  spawn(): PeerProcess {
-    const worker = new PeerProcess(this.#temporary.path);
+  /** Starts a process that has not called `open()` yet. `prefix` is a command that runs it. */
+  spawn(prefix: readonly string[] = []): PeerProcess {
+    const worker = new PeerProcess(this.#temporary.path, prefix);
     this.#all.push(worker);
     return worker;
   }
