@@ -33,6 +33,12 @@ export interface RescueRecord extends Omit<StoredIdentity, 'id'> {
 
 export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
+/** The snapshot of a shard, as it is written to the file. */
+export interface ShardSnapshot {
+  readonly entryId: EntryId;
+  readonly chunks: Chunks;
+}
+
 const rescuePath = (dir: string): string => join(dir, RESCUE_FILE);
 
 /**
@@ -76,7 +82,7 @@ export function* readRescued(dir: string, shard?: RescuedShard): Generator<Buffe
 export async function writeRescue(
   dir: string,
   { name, bootstrap, members }: Omit<RescueRecord, 'shards'>,
-  snapshots: readonly { readonly entryId: EntryId; readonly chunks: Chunks }[],
+  snapshots: readonly ShardSnapshot[],
   onProgress: (bytes: number) => void,
 ): Promise<void> {
   async function* content(): AsyncGenerator<Uint8Array> {

@@ -1,9 +1,8 @@
 import { native } from '../native/addon.js';
 import { step } from './corrupt.js';
 import { FACT, FactReader } from './facts.js';
-import { openFile } from './source.js';
+import { openSource, type RdbSource } from './source.js';
 
-const READ_BYTES = 64 * 1024;
 /** The longest string of Redis. No value is read here, so this only keeps the parser from refusing a field. */
 const VALUE_BYTES_MAX = 512 * 1024 * 1024;
 
@@ -12,12 +11,12 @@ const VALUE_BYTES_MAX = 512 * 1024 * 1024;
  *
  * @throws HoldfastError `CORRUPT`; `NOT_SUPPORTED` for a later RDB version; `IO`.
  */
-export async function readAuxFields(path: string): Promise<Map<string, string>> {
+export async function readAuxFields(source: RdbSource): Promise<Map<string, string>> {
   const fields = new Map<string, string>();
   const tool = new native.RdbFacts(VALUE_BYTES_MAX, true);
-  const { chunks } = await openFile(path, { bytesMax: READ_BYTES });
+  const { name, chunks } = await openSource(source);
   for await (const chunk of chunks) {
-    step(path, tool, () => tool.push(chunk));
+    step(name, tool, () => tool.push(chunk));
     for (const facts = new FactReader(tool.take()); !facts.isAtEnd; ) {
       const tag = facts.u8();
       if (tag === FACT.aux) fields.set(facts.text(), facts.text());
@@ -26,6 +25,6 @@ export async function readAuxFields(path: string): Promise<Map<string, string>> 
     }
   }
   // The file ends within its fields, so this throws.
-  step(path, tool, () => tool.finish());
+  step(name, tool, () => tool.finish());
   return fields;
 }

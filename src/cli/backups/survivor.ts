@@ -1,8 +1,7 @@
 /** Keeps `holdfast recover` from silently going back behind the archive (rule B6). */
 
 import { HoldfastError } from '../../base/errors.js';
-import { compareEntryIds } from '../../cluster/archive/layout.js';
-import { judge, requiredEntryId, supersededBy } from '../../cluster/archive/one-writer.js';
+import { hasRequired, judge, requiredEntryId, supersededBy } from '../../cluster/archive/one-writer.js';
 import type { Timelines } from '../../cluster/archive/timelines.js';
 import { howToChoose, whoHasContinued } from '../../cluster/backup/ownership-messages.js';
 import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.js';
@@ -62,13 +61,13 @@ async function refuseOlder(
   ends: readonly RecoveredShard[],
 ): Promise<void> {
   const { timeline, manifest } = timelines.present;
-  if (![clusterId, ...ancestors].includes(timeline.owner?.clusterId ?? '')) return;
-  for (const { shard, lastIndex: index, lastTerm: term } of ends) {
-    const progress = manifest?.shards[shard];
-    const due = progress && requiredEntryId(progress, manifest.isClosed);
-    if (due === undefined || compareEntryIds({ index, term }, due) >= 0) continue;
+  if (manifest === undefined || ![clusterId, ...ancestors].includes(timeline.owner?.clusterId ?? '')) return;
+  for (const { shard, history } of ends) {
+    const progress = manifest.shards[shard];
+    if (progress === undefined || hasRequired(history, progress, manifest.isClosed)) continue;
+    const due = requiredEntryId(progress, manifest.isClosed);
     const [newest] = (await ArchivedShard.allOf(timelines, undefined)[shard]?.spans()) ?? [];
-    const text = `the log of shard ${shard} ends at entry ${index}, but its cluster has committed entry ${due.index}`;
+    const text = `the log of shard ${shard} ends at entry ${history.last.index}, but its cluster has committed entry ${due.index} of term ${due.term}, which that log does not have`;
     const until =
       newest?.untilMs === undefined
         ? 'has none of its writes'

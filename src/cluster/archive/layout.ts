@@ -11,9 +11,11 @@
  *     history/N/shard-S/snapshots/END-TIME-…       a snapshot at END, stored after its parts
  *     history/N/shard-S/parts/ID-NUMBER            8 MiB of the RDB file of a snapshot
  */
+
 import { limits } from '../../base/limits.js';
 import { type RestoredStart, restoredEntryId } from '../../disk/archive-origin.js';
 import type { BootstrapRecord } from '../../disk/identity.js';
+import type { HistoryPoint } from '../../disk/log-history.js';
 import type { EntryId } from '../../raft/types.js';
 import { ARCHIVE_ID, METADATA_BYTES_MAX, type StoredObject } from './storage/storage.js';
 
@@ -77,15 +79,12 @@ export interface Timeline
 
 /** A shard's commit and upload progress at the time of a manifest. */
 export interface ShardProgress {
-  /**
-   * The last committed entry. `termCrc` is the CRC-32 of its term's first entry, which tells apart two copies of a
-   * directory that have used the same term.
-   */
-  readonly applied: EntryId & { readonly termCrc?: number | undefined };
+  /** The last committed entry. */
+  readonly applied: HistoryPoint;
   /** The last entry that was uploaded. */
   readonly archived: EntryId;
   /** The entry that was committed one manifest earlier. Continuing from an older state needs an operator's consent. */
-  readonly due: EntryId;
+  readonly due: HistoryPoint;
 }
 
 /**

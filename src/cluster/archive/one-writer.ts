@@ -4,7 +4,8 @@
  */
 import { createHash } from 'node:crypto';
 import type { BootstrapRecord } from '../../disk/identity.js';
-import type { EntryId } from '../../raft/types.js';
+import { type HistoryPoint, hasRivalTerm, includes, type LogHistory } from '../../disk/log-history.js';
+import type { Term } from '../../raft/types.js';
 import { compareEntryIds, type ShardProgress, type Timeline, type Writer } from './layout.js';
 import type { StoredManifest } from './objects.js';
 
@@ -271,41 +272,40 @@ function withCheckDigits(id: string): string {
 
 const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
 
-/** The first entry of a term in the history of a shard. See {@link ShardProgress.applied} for `crc`. */
-export type TermStart = EntryId & { readonly crc?: number | undefined };
-
 /**
- * Whether a shard continues the history that a manifest describes.
- *
- * After a power failure (P3) or a lost majority (L6), the shard may be missing the most recent writes, but none up to
- * `progress.due`, which was already committed one manifest earlier. A copy that has run independently has a different
+ * Whether a shard continues the history that a manifest describes. A copy that has run independently has a different
  * first entry in the same term, or never reached that term.
  *
- * @param terms - The newest terms of the shard, in ascending order.
- * @param last - Its last entry.
+ * @param term - The highest term that the shard has reached. A power failure can lose entries, but not the stored term.
  */
 export function descends(
-  terms: readonly TermStart[],
-  last: EntryId,
+  history: LogHistory,
+  term: Term,
   progress: ShardProgress,
   isClosed: boolean,
 ): boolean {
   const { applied } = progress;
-  const { crc } = terms.find(({ term }) => term === applied.term) ?? {};
-  if (applied.term > last.term || (crc && applied.termCrc && crc !== applied.termCrc)) return false;
-  const later = terms.findIndex(({ term }) => term > applied.term);
-  // `terms` no longer goes back to the manifest's term, as after a thousand elections during an archive outage. There is
-  // nothing to compare, so accept the shard.
-  if (later === 0) return true;
-  const [before, after] = [terms[later - 1], terms[later]];
-  const common = before && after ? { term: before.term, index: after.index - 1 } : last;
-  return compareEntryIds(common, requiredEntryId(progress, isClosed)) >= 0;
+  return applied.term <= term && !hasRivalTerm(history, applied) && hasRequired(history, progress, isClosed);
+}
+
+/**
+ * Whether a history includes the writes that a manifest requires.
+ *
+ * After a power failure (P3) or a lost majority (L6), a shard may be missing the most recent writes, but none up to
+ * `progress.due`, which was already committed one manifest earlier. If the writer itself lost that entry, and went on
+ * in a later term, it is enough to have the start of that term.
+ */
+export function hasRequired(history: LogHistory, progress: ShardProgress, isClosed: boolean): boolean {
+  const { applied } = progress;
+  const required = requiredEntryId(progress, isClosed);
+  if (includes(history, required)) return true;
+  return required.term < applied.term && includes(history, { ...applied, index: 0 });
 }
 
 /**
  * Returns the entry that a store must have to continue after a manifest. After a clean close that is the last
  * committed entry; after a crash it is the older `due`, because a crash may lose the most recent writes.
  */
-export function requiredEntryId({ applied, due }: ShardProgress, isClosed: boolean): EntryId {
+export function requiredEntryId({ applied, due }: ShardProgress, isClosed: boolean): HistoryPoint {
   return isClosed ? applied : due;
 }

@@ -71,7 +71,7 @@ export const MANIFEST = objectOf<Manifest>({
   hasLostProgress: optional(boolean),
   leaderlessMs: count,
   isClosed: boolean,
-  shards: listOf(objectOf<ShardProgress>({ applied: APPLIED, archived: ENTRY_ID, due: ENTRY_ID })),
+  shards: listOf(objectOf<ShardProgress>({ applied: APPLIED, archived: ENTRY_ID, due: APPLIED })),
 });
 
 export const TIMELINE = objectOf<Timeline>({

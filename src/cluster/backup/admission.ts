@@ -10,8 +10,7 @@ import type { CheckedBackupOptions } from '../../options/backup.js';
 import { electorateOf } from '../../raft/configuration.js';
 import type { Milliseconds } from '../../raft/types.js';
 import type { ArchiveCalls } from '../archive/archive.js';
-import { compareEntryIds } from '../archive/layout.js';
-import { type ArchiveState, requiredEntryId, supersededBy } from '../archive/one-writer.js';
+import { type ArchiveState, descends, supersededBy } from '../archive/one-writer.js';
 import type { Clock } from '../clock.js';
 import { timeOf } from '../entry-payload.js';
 import type { ArchiveWait, Bootstrapped } from '../protocol.js';
@@ -106,6 +105,9 @@ export class Admission {
   /**
    * Whether this directory is missing writes that the archive's manifest requires. Only a single-voter store can tell
    * before its election, because a member of a larger cluster may simply be lagging.
+   *
+   * The end of the log proves nothing (rule P6). A visitor (W9) does not check the archive, and its election gives an old
+   * copy a higher term than the manifest has.
    */
   #isOldCopy({ newest, manifest }: ArchiveState): boolean {
     const { bootstrapped, shards } = this.#deps;
@@ -115,18 +117,11 @@ export class Admission {
       newest?.owner?.clusterId !== bootstrapped.bootstrap.clusterId
     )
       return false;
-    return shards.some(({ shard, driver: { raft } }) => {
+    return shards.some(({ shard, driver: { raft }, openedTerms: terms }) => {
       const progress = manifest.shards[shard];
-      if (progress === undefined) return false;
       const { lastIndex: index } = raft.status();
-      const isShort =
-        compareEntryIds(
-          { index, term: raft.termAt(index) ?? 0 },
-          requiredEntryId(progress, manifest.isClosed),
-        ) < 0;
-      // A power failure can lose all entries of the newest term, but not the persisted term. So a higher term in the
-      // manifest must come from another copy.
-      return isShort || progress.applied.term > raft.term;
+      const last = { index, term: raft.termAt(index) ?? 0 };
+      return progress !== undefined && !descends({ terms, last }, raft.term, progress, manifest.isClosed);
     });
   }
 

@@ -88,6 +88,12 @@ export class Backups {
   readonly #check: BootstrapCheck | undefined;
   /** Set while the loaded shards wait for the startup check that the archive has not superseded their data. */
   #admission: Admission | undefined;
+  /**
+   * Whether this process reopens its shards without having met a process that checks the archive. It may have joined a
+   * visitor (W9) on an old copy of the directory, so it must pass the startup check itself. Until then it does not report
+   * its `runId`, or the next standby would rely on a check that is about to fail.
+   */
+  #isUnchecked: boolean;
   #cancelTimer: (() => void) | undefined;
   #closing: BackupReport['closing'];
   #outdated: BackupReport['outdated'];
@@ -99,6 +105,7 @@ export class Backups {
     const { backup: options, self, peerKind, shards: shardCount } = settings;
     const onChange = () => this.#tick();
     this.#deps = deps;
+    this.#isUnchecked = deps.knownRuns?.size === 0;
     // During an archive outage, every download of a restore listens on this signal. Node.js would warn of a leak above
     // ten listeners.
     setMaxListeners(0, this.#ending.signal);
@@ -140,12 +147,12 @@ export class Backups {
   }
 
   /**
-   * The processes known so far, including this one. Passed as {@link BackupsDeps.knownRuns} when this process reopens
-   * its shards, so that it still recognizes their manifests as its own cluster's.
+   * The processes known so far that may upload, including this one. Passed as {@link BackupsDeps.knownRuns} when this
+   * process reopens its shards, so that it still recognizes their manifests as its own cluster's.
    */
   get knownRuns(): KnownRuns {
-    const { runId, network } = this.#deps;
-    return new Map([...this.#peers.known, [runId, network.bootstrap?.clusterId ?? '']]);
+    const { runId, clusterId = '' } = this.report ?? {};
+    return runId === undefined ? this.#peers.known : new Map([...this.#peers.known, [runId, clusterId]]);
   }
 
   /**
@@ -163,7 +170,9 @@ export class Backups {
    * @throws HoldfastError `ARCHIVE` if the archive has writes that the logs are missing, or this process cannot check.
    */
   allowsRecovery(ends: readonly { readonly shard: ShardId; readonly last: EntryId }[]): boolean {
-    const results = ends.map(({ shard, last }) => (this.#check ? this.#check.isBehind(shard, last) : false));
+    const results = ends.map(({ shard, last }) =>
+      this.#check ? this.#check.isBehind(shard, last, this.uploads?.historyOf(shard)) : false,
+    );
     const [unchecked] = ends.flatMap(({ shard, last }) => this.#whyUnchecked(shard, last) ?? []);
     if (unchecked !== undefined)
       throw archiveError(
@@ -222,8 +231,8 @@ export class Backups {
     ];
     if (uploads === undefined) return undefined;
     uploads.areLoaded = true;
-    if (ownership === undefined || archive === undefined || options === undefined || hasServed)
-      return undefined;
+    if (ownership === undefined || archive === undefined || options === undefined) return undefined;
+    if (hasServed && !this.#isUnchecked) return undefined;
     const deps = { archive: archive.calls, options, clock, ownership, bootstrapped, shards: uploads.shards };
     return this.#admit(new Admission(deps));
   }
@@ -237,6 +246,7 @@ export class Backups {
       return decision !== undefined;
     });
     this.#admission = undefined;
+    if (decision === 'serve') this.#isUnchecked = false;
     if (decision === undefined || decision === 'serve') return decision === 'serve';
     const message = await admission.explain(decision);
     // Without a directory, nothing ties the process to the cluster that lost the race for the archive. So `open()`
@@ -262,7 +272,7 @@ export class Backups {
     return {
       archiveId,
       clusterId: this.#deps.network.bootstrap?.clusterId,
-      runId: this.#ownership && this.#deps.runId,
+      runId: this.#ownership && !this.#isUnchecked ? this.#deps.runId : undefined,
       writer: this.#peers.writer,
       timeline: target?.timeline,
       manifestNumber,

@@ -7,14 +7,15 @@ import type { HoldfastError } from '../../base/errors.js';
 import { differingLimit } from '../../disk/bootstrap-limits.js';
 import { type VersionRange, versionError } from '../../disk/entry-version.js';
 import type { BootstrapRecord } from '../../disk/identity.js';
+import type { LogHistory } from '../../disk/log-history.js';
 import type { ShardId } from '../../engine/router.js';
 import type { CheckedBackupOptions } from '../../options/backup.js';
 import type { WorkerSettings } from '../../options/open.js';
 import type { EntryId, MemberId, Milliseconds } from '../../raft/types.js';
 import type { ArchiveCalls, Plan } from '../archive/archive.js';
-import { compareEntryIds, newestEntryId, type Timeline } from '../archive/layout.js';
+import { compareEntryIds, newestEntryId, type ShardProgress, type Timeline } from '../archive/layout.js';
 import { archiveError } from '../archive/objects.js';
-import { type ArchiveState, hasClosed, writerOf } from '../archive/one-writer.js';
+import { type ArchiveState, hasClosed, hasRequired, writerOf } from '../archive/one-writer.js';
 import type { Clock } from '../clock.js';
 import type { ArchiveWait, Failure } from '../protocol.js';
 import type { RollCallArchive } from '../roll-call/roll-call.js';
@@ -37,6 +38,8 @@ interface Floor {
   readonly task: Task;
   /** The entry that the shard's log must reach. Undefined while the archive is being read, and after a failed read. */
   entryId?: EntryId | undefined;
+  /** What the manifest of this cluster, or of an ancestor, says about the shard. */
+  progress?: ShardProgress | undefined;
   /** When the latest read started (`askedAtMs`), and when a read last finished or failed (`atMs`). */
   askedAtMs: Milliseconds;
   atMs: Milliseconds;
@@ -208,13 +211,17 @@ export class BootstrapCheck implements RollCallArchive {
   /**
    * Whether a log that ends at `last` is missing writes that the archive requires. Undefined until the archive has
    * replied. If the archive cannot be read, a non-empty log counts as not behind.
+   *
+   * @param applied - The shard's applied entries in this process. The log at `last` can belong to another member, but
+   *   shares them. If they have passed the required entry without including it, the cluster runs on old copies of its
+   *   directories, however high `last` is (rule P6).
    */
-  isBehind(shard: ShardId, last: EntryId): boolean | undefined {
+  isBehind(shard: ShardId, last: EntryId, applied?: LogHistory): boolean | undefined {
     const { clock } = this.#deps;
     const isEmpty = last.index === 0;
     const floor = this.#floorOf(shard, last);
     if (floor.entryId !== undefined && clock.now() - floor.atMs <= FRESH_MS)
-      return compareEntryIds(last, floor.entryId) < 0;
+      return compareEntryIds(last, floor.entryId) < 0 || hasBypassed(applied, floor.progress);
     floor.task.start(() => this.#refresh(floor, shard, isEmpty));
     return !isEmpty && this.whyUnread(shard, last) !== undefined ? false : undefined;
   }
@@ -245,8 +252,9 @@ export class BootstrapCheck implements RollCallArchive {
     const { clock } = this.#deps;
     floor.askedAtMs = clock.now();
     floor.entryId = undefined;
+    floor.progress = undefined;
     try {
-      floor.entryId = await this.#readFloor(shard, isEmpty);
+      Object.assign(floor, await this.#readFloor(shard, isEmpty));
     } finally {
       floor.atMs = clock.now();
     }
@@ -257,7 +265,7 @@ export class BootstrapCheck implements RollCallArchive {
    * quorum loss. Followers always lag slightly, so a non-empty log need not reach the newest upload, only `due`:
    * normally what was committed one manifest before the newest.
    */
-  async #readFloor(shard: ShardId, isEmpty: boolean): Promise<EntryId> {
+  async #readFloor(shard: ShardId, isEmpty: boolean): Promise<Pick<Floor, 'entryId' | 'progress'>> {
     const { archive, network } = this.#deps;
     const { clusterId, ancestors = [], origin } = network.bootstrap ?? {};
     const start = origin?.restored && { index: 0, term: origin.restored.term };
@@ -265,16 +273,22 @@ export class BootstrapCheck implements RollCallArchive {
     // `holdfast recover` gives the cluster a new id, but it only starts backing up under that id once all shards work.
     // Until then, its backups carry one of its former ids (`ancestors`), so accept those too.
     const isOwn = [clusterId, ...ancestors].includes(newest?.owner?.clusterId ?? '');
-    if (newest === undefined || !isOwn) return newestEntryId(start);
+    if (newest === undefined || !isOwn) return { entryId: newestEntryId(start) };
     const timeline = newest.number;
     if (damage !== undefined) throw archiveError(damage);
-    const { due, archived } = manifest?.shards[shard] ?? {};
-    if (!isEmpty) return newestEntryId(start, due);
+    const progress = manifest?.shards[shard];
+    const { due, archived } = progress ?? {};
+    if (!isEmpty) return { entryId: newestEntryId(start, due), progress };
     // An empty log is behind if the archive shows any write. If objects were lost, only the manifest still shows one.
     const { tip } = await archive.chain(archiveId, { timeline, shard });
     // `start: 'snapshots'` means that the cluster already had data when it began backing up here. An empty log is then
     // behind even if nothing was uploaded yet, so require at least entry 1.
     const first = newest.start === 'snapshots' ? { index: 1, term: 0 } : undefined;
-    return newestEntryId(start, first, due, archived, tip);
+    return { entryId: newestEntryId(start, first, due, archived, tip) };
   }
+}
+
+function hasBypassed(applied: LogHistory | undefined, progress: ShardProgress | undefined): boolean {
+  if (applied === undefined || progress === undefined) return false;
+  return compareEntryIds(applied.last, progress.due) >= 0 && !hasRequired(applied, progress, false);
 }

@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { backoffMs } from '../../base/backoff.js';
+import type { LogHistory, TermStart } from '../../disk/log-history.js';
 import { versionOf } from '../../raft/configuration.js';
 import type { EntryId, LogIndex, MemberId, Milliseconds } from '../../raft/types.js';
 import type { Chain, Target } from '../archive/archive.js';
@@ -15,7 +16,7 @@ import {
   type ShardProgress,
 } from '../archive/layout.js';
 import { unlessDamaged } from '../archive/objects.js';
-import { descends, type TermStart } from '../archive/one-writer.js';
+import { descends } from '../archive/one-writer.js';
 import type { LeaderReports } from '../leader-reports.js';
 import type { Failure, ShardBackup, ShardReport } from '../protocol.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
@@ -50,6 +51,8 @@ export interface UploadedShard extends SnapshotsDeps {
   readonly replicated: ReplicatedLog;
   readonly snapshots: Pick<Snapshots, 'needsKeyspace' | 'isPostponed'>;
   readonly reports: Pick<LeaderReports, 'get'>;
+  /** The terms of the snapshot and the log when the shard was opened, before any of the log was applied. */
+  readonly openedTerms: readonly TermStart[];
 }
 
 /** Returns whether the process `id` keeps running after this process has closed. */
@@ -126,6 +129,11 @@ export class Uploader {
     return { index: machine.applied, term: machine.appliedTerm };
   }
 
+  /** The applied entries. */
+  get history(): LogHistory {
+    return { terms: this.#shard.machine.terms, last: this.#applied };
+  }
+
   get #appliedWithCrc(): ShardProgress['applied'] {
     const applied = this.#applied;
     if (this.#term?.term !== applied.term)
@@ -141,7 +149,7 @@ export class Uploader {
     const { driver, machine } = this.#shard;
     if (!driver.hooks.hasKeys) return true;
     if (driver.raft.leader === 0 || machine.appliedTerm !== driver.raft.term) return undefined;
-    return progress === undefined || descends(machine.terms, this.#applied, progress, isClosed);
+    return progress === undefined || descends(this.history, machine.appliedTerm, progress, isClosed);
   }
 
   /**
@@ -531,7 +539,7 @@ export class Uploader {
   async #isForeign(chain: OwnChain, { end, endCrc }: LogObject): Promise<boolean> {
     if (chain !== this.#chain || !this.#hasAllEntries || end.term > this.#applied.term) return false;
     const progress = { applied: end, archived: end, due: end };
-    if (!descends(this.#shard.machine.terms, this.#applied, progress, true)) return true;
+    if (!descends(this.history, this.#applied.term, progress, true)) return true;
     const own = endCrc === 0 ? 0 : await this.#log.readCrc(end.index, () => chain === this.#chain);
     return own !== 0 && own !== endCrc;
   }

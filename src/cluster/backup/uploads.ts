@@ -1,6 +1,7 @@
 /** The uploads of all shards of a process, the manifests of its cluster, and the retention. */
 
 import { isDeepStrictEqual } from 'node:util';
+import type { LogHistory } from '../../disk/log-history.js';
 import type { ShardId } from '../../engine/router.js';
 import type { LogIndex, Milliseconds, Term } from '../../raft/types.js';
 import type { BackupStatus } from '../../status/status.js';
@@ -110,6 +111,12 @@ export class Uploads implements OwnShards {
   /** The shards that are open. */
   get shards(): UploadedShard[] {
     return [...this.#shards.values()];
+  }
+
+  /** The applied entries of a shard. Undefined unless this process hosts it. */
+  historyOf(shard: ShardId): LogHistory | undefined {
+    const opened = this.#shards.get(shard);
+    return opened?.driver.hooks.hasKeys ? opened.uploader.history : undefined;
   }
 
   descendsFrom(shards: readonly ShardProgress[], isClosed: boolean): boolean | undefined {

@@ -3,7 +3,7 @@
  * 2.17). It operates on the data directory while that peer is stopped.
  */
 
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf } from '../../base/kinds.js';
 import { DirectoryLock } from '../../disk/directory-lock.js';
@@ -18,6 +18,7 @@ import {
   shardDirectory,
 } from '../../disk/identity.js';
 import { LogFile, readWatermark } from '../../disk/log-file.js';
+import { endOf, includes, type LogHistory, withLogTerms } from '../../disk/log-history.js';
 import { readSalvage, type Salvaged, writeSalvage } from '../../disk/log-salvage.js';
 import { lostDirectory, moveLostFiles } from '../../disk/lost-files.js';
 import { publishChunks, type RescuedShard, readRescue, readRescued } from '../../disk/rescue-file.js';
@@ -40,6 +41,7 @@ import { newestTime } from '../entry-payload.js';
 import { recoveredBootstrap } from '../members/bootstrap.js';
 import { type ListedEntry, listEntries } from '../members/log-listing.js';
 import { awaitedMembers, tablesOf } from '../partial/offline.js';
+import { rescuedHistory, snapshotHistory } from '../snapshot/snapshot-history.js';
 
 /** How many dropped entries of a shard are listed. A log can have millions, which would not fit into the heap. */
 const LISTED_MAX = 1_000;
@@ -68,7 +70,8 @@ export interface RecoverOptions extends PeerCredentials {
 export interface RecoveredShard {
   readonly shard: number;
   readonly lastIndex: number;
-  readonly lastTerm: number;
+  /** The entries up to `lastIndex`. */
+  readonly history: LogHistory;
   /** When the leader appended the newest entry, or undefined if the log contains only a snapshot. */
   readonly newestAt: Date | undefined;
   /** The log entries with client requests that were discarded because of the `before` option (`recover --before`). */
@@ -79,7 +82,7 @@ export interface RecoveredShard {
   readonly salvage?: Salvaged & { readonly keptIn: string };
   /**
    * Set if the directory had a rescue file. `complete`: together with the log, it has every write that reached the disk.
-   * `partial`: the log may have had later ones. `outdated`: the other files reach at least as far.
+   * `partial`: the log may have had later ones. `outdated`: the other files have all its entries.
    */
   readonly rescue?: 'complete' | 'partial' | 'outdated' | 'unusable' | undefined;
 }
@@ -89,7 +92,7 @@ export interface RecoveredShard {
  * a vote, and each rejoins when it is started with an empty directory.
  *
  * @throws HoldfastError `HAS_QUORUM` if a majority is still available; `IO`, `CORRUPT` or `FOREIGN` if the directory
- * cannot be used. No log has been modified then, unless a write failed. An interrupted call must be run again.
+ * cannot be used; `NOT_ALLOWED` if the rescue file and a log have diverged. No log has been modified then, unless a write failed. An interrupted call must be run again.
  */
 export async function recoverCluster(options: RecoverOptions): Promise<readonly RecoveredShard[]> {
   const { dir, name } = options;
@@ -115,7 +118,7 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
     for (let shard = 0; shard < bootstrap.shards; shard++) {
       const saved = rescued?.bootstrap.logId === bootstrap.logId ? rescued.shards[shard] : undefined;
       const log = await readLog({ dir, shard, bootstrap, closedAt: identity.ends[shard], lost, saved });
-      shards.push(readEnd(dir, shard, log, options.before?.get(shard)));
+      shards.push(await readEnd(dir, shard, log, options.before?.get(shard)));
     }
     const tables = await tablesOf(options, bootstrap, members, id);
     await options.check?.(bootstrap, shards);
@@ -197,8 +200,10 @@ async function readLog({ dir, shard, bootstrap, closedAt, lost, saved }: ReadLog
     return LogFile.read(location, readBootId());
   });
   const isWhole = log && (log.base.index === 0 || (await isIntact(snapshotPath(location.dir, log.base))));
-  const isBehind = log && saved && log.entries.lastIndex < saved.entryId.index;
-  if (isWhole && saved && !isBehind) return { ...log, rescue: 'outdated' };
+  const kept = saved && (log ?? (await readSalvage(location, closedAt, isIntact)));
+  const isCovered = saved && kept && (await includesRescued(dir, shard, kept, saved));
+  const isBehind = log && saved && !isCovered;
+  if (isWhole && isCovered) return { ...log, rescue: 'outdated' };
   const isExtracted = saved !== undefined && (await extract(dir, location.dir, saved));
   let rescue: ReadLog['rescue'] = hasRescue(dir) ? 'unusable' : undefined;
   if (isWhole && !isExtracted) return { ...log, rescue };
@@ -213,6 +218,42 @@ async function readLog({ dir, shard, bootstrap, closedAt, lost, saved }: ReadLog
     else rescue = isEndKnown && salvaged.missingBytes === 0 ? 'complete' : 'partial';
   }
   return { ...salvaged, rescue, salvage: { ...salvaged, keptIn: shardDirectory(lost, shard) } };
+}
+
+/** Returns the history of a log up to `lastIndex`. Without its snapshot, only the terms from `base` on are known. */
+async function historyOf(
+  shardDir: string,
+  { base, entries }: ReadLog,
+  lastIndex: number,
+): Promise<LogHistory> {
+  const path = snapshotPath(shardDir, base);
+  const snapshot = isPresent(path) ? await snapshotHistory(path, base) : undefined;
+  const terms = withLogTerms(snapshot?.terms ?? [base], entries).filter(({ index }) => index <= lastIndex);
+  return { terms, last: { index: lastIndex, term: entries.termAt(lastIndex) ?? base.term } };
+}
+
+/**
+ * Returns true if `log` has all entries of the `saved` shard, and false if that has all entries of `log` or is damaged.
+ *
+ * Otherwise throws `NOT_ALLOWED`, because an index cannot tell which side matters (rule P6). An operator has moved the
+ * rescue file away and has put it back later. The store may have served for a year meanwhile, or only elected a leader.
+ */
+async function includesRescued(
+  dir: string,
+  shard: number,
+  log: ReadLog,
+  saved: RescuedShard,
+): Promise<boolean> {
+  const shardDir = shardDirectory(dir, shard);
+  const own = await historyOf(shardDir, log, log.entries.lastIndex);
+  const rescued = await rescuedHistory(dir, saved);
+  if (rescued === undefined) return false;
+  if (includes(own, endOf(rescued))) return true;
+  if (includes(rescued, endOf(own))) return false;
+  const rescue = join(dir, RESCUE_FILE);
+  const text = `the store has continued without ${rescue}, so that file and ${shardDir} each have entries that the other is missing`;
+  const remedy = `To keep the writes since then, move ${rescue} out of ${dir}. To go back to the rescue file instead, move all shard folders out, and run the command again`;
+  throw new HoldfastError('NOT_ALLOWED', `${text}. ${remedy}`);
 }
 
 /** Copies a snapshot from the rescue file into the directory of its shard. Resolves to false if it is damaged. */
@@ -238,12 +279,12 @@ async function isIntact(snapshot: string): Promise<boolean> {
 }
 
 /** Describes where a log will end once the entries from index `before` onward are dropped. */
-function readEnd(
+async function readEnd(
   dir: string,
   shard: number,
   { entries, base, salvage, rescue }: ReadLog,
   before: number | undefined,
-): RecoveredShard {
+): Promise<RecoveredShard> {
   const endIndex = entries.lastIndex;
   const lastIndex = before === undefined ? endIndex : before - 1;
   if (lastIndex < base.index || (before ?? 0) > endIndex) {
@@ -260,7 +301,7 @@ function readEnd(
   return {
     shard,
     lastIndex,
-    lastTerm: entries.termAt(lastIndex) ?? base.term,
+    history: await historyOf(shardDirectory(dir, shard), { base, entries }, lastIndex),
     newestAt,
     dropped,
     unlistedCount: endIndex - (dropped[LISTED_MAX - 1]?.index ?? endIndex),

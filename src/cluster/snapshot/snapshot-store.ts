@@ -38,6 +38,8 @@ export interface SnapshotState extends MachineState {
 export const DROPPED_FIELD = 'holdfast-dropped';
 /** The AUX field with the configuration as JSON. */
 export const MEMBERS_FIELD = 'holdfast-members';
+/** The AUX field with the terms as JSON (rule P5). */
+export const TERMS_FIELD = 'holdfast-terms';
 const SESSIONS = 'holdfast-sessions';
 /** All fields of this release. A snapshot with another `holdfast-` field has state that would be lost (rule V3). */
 const FIELDS: ReadonlySet<string> = new Set([
@@ -48,7 +50,7 @@ const FIELDS: ReadonlySet<string> = new Set([
   'holdfast-shard',
   'holdfast-index',
   'holdfast-term',
-  'holdfast-terms',
+  TERMS_FIELD,
   'holdfast-clock',
   MEMBERS_FIELD,
   DROPPED_FIELD,
@@ -181,7 +183,7 @@ export class SnapshotStore {
       ['holdfast-shard', String(shard)],
       ['holdfast-index', String(entryId.index)],
       ['holdfast-term', String(entryId.term)],
-      ['holdfast-terms', JSON.stringify(state.terms)],
+      [TERMS_FIELD, JSON.stringify(state.terms)],
       ['holdfast-clock', JSON.stringify(state.time)],
       [MEMBERS_FIELD, JSON.stringify(state.configuration)],
       ...(state.isDropped ? [[DROPPED_FIELD, '1'] as [string, string]] : []),
@@ -250,7 +252,7 @@ export class SnapshotStore {
     return {
       version,
       time: json('holdfast-clock', GROUP_TIME),
-      terms: json('holdfast-terms', TERM_STARTS, '[]'),
+      terms: json(TERMS_FIELD, TERM_STARTS, '[]'),
       configuration: json(MEMBERS_FIELD, CONFIGURATION),
       sessions: Buffer.concat(sessions),
       ...(fields.has(DROPPED_FIELD) && { isDropped: true }),

@@ -1,6 +1,7 @@
 import type { DiskThread } from '../../disk/disk-thread.js';
 import { FullVolume } from '../../disk/full-volume.js';
 import { shardDirectory } from '../../disk/identity.js';
+import { type TermStart, withLogTerms } from '../../disk/log-history.js';
 import type { ShardId } from '../../engine/router.js';
 import { native } from '../../native/addon.js';
 import type { NativeLogOptions } from '../../native/addon-log.js';
@@ -98,6 +99,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
     await log.close();
     throw error;
   });
+  const openedTerms = deps.backups.uploads ? withLogTerms(machine.terms, loaded.stored.entries) : [];
   const replicated: ReplicatedLog = newLog(deps, loaded);
   machine.follow(replicated);
   const groupClock = new GroupClock(replicated.native, platform.clock);
@@ -105,7 +107,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const transport = new ShardTransport(shard, deps.network);
   const parts = { raft, replicated, machine, log, transport, groupClock };
   const driver = newDriver(deps, { ...parts, sendSnapshot: (to) => opened.snapshots.send(to) });
-  const opened: OpenedShard = withDriver(deps, driver, store, parts);
+  const opened: OpenedShard = withDriver(deps, driver, store, { ...parts, openedTerms });
   return opened;
 }
 
@@ -125,7 +127,7 @@ function withDriver(
   deps: ShardDeps,
   driver: ShardDriver,
   store: SnapshotStore,
-  own: DriverParts,
+  { openedTerms, ...own }: DriverParts & { readonly openedTerms: readonly TermStart[] },
 ): OpenedShard {
   const { shard, bootstrap, platform, post } = deps;
   const { settings, joined, dropsStaleKeys } = deps.setup;
@@ -165,7 +167,7 @@ function withDriver(
       ? { members: new MemberChanges(changing), snapshots: new Snapshots(parts) }
       : openPartialModeShard({ ...parts, kept: undefined, settings }, changing);
   const keepsAllChanges = () => parts.hasFeeds() || settings.snapshotLogBytes !== undefined;
-  deps.backups.uploads?.add({ ...parts, snapshots });
+  deps.backups.uploads?.add({ ...parts, snapshots, openedTerms });
   return {
     driver,
     replicated,

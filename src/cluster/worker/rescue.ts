@@ -2,16 +2,44 @@
 import { storeClosed } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { delay } from '../../base/wait.js';
-import { CHUNK_BYTES, readRescue, readRescued, writeRescue } from '../../disk/rescue-file.js';
+import { endOf, includes, type LogHistory } from '../../disk/log-history.js';
+import {
+  CHUNK_BYTES,
+  type RescuedShard,
+  readRescue,
+  readRescued,
+  type ShardSnapshot,
+  writeRescue,
+} from '../../disk/rescue-file.js';
 import { native } from '../../native/addon.js';
 import { invariant } from '../../raft/invariant.js';
 import { Field } from '../../raft/native-log.js';
 import type { EntryId } from '../../raft/types.js';
 import type { RescueProgress, WorkerSetup } from '../protocol.js';
+import { rescuedHistory } from '../snapshot/snapshot-history.js';
 import { SnapshotStore } from '../snapshot/snapshot-store.js';
 import type { Run } from './run.js';
 
 const POLL_MS = 5;
+
+interface OwnSnapshot extends ShardSnapshot {
+  readonly history: LogHistory;
+}
+
+/**
+ * Prefers the `saved` shard only if it includes all that this process has applied. Its index is not enough (rule P6): the
+ * file may be that of an earlier fault, which someone has put back after the store had continued without it.
+ */
+async function newerOf(
+  dir: string,
+  own: OwnSnapshot,
+  saved: RescuedShard | undefined,
+): Promise<ShardSnapshot> {
+  if (saved === undefined) return own;
+  const history = await rescuedHistory(dir, saved);
+  if (history === undefined || !includes(history, endOf(own.history))) return own;
+  return { entryId: saved.entryId, chunks: readRescued(dir, saved) };
+}
 
 export class Rescue {
   progress: RescueProgress = { bytes: 0 };
@@ -43,12 +71,8 @@ export class Rescue {
     const own = await Promise.all(setup.shards.map((parts) => this.#snapshotOf(parts, bootstrap.logId)));
     // The standbys get the lock in turn, and each may have applied more or less of a shard than the previous one.
     const previous = readRescue(dir);
-    const snapshots = own.map((snapshot, shard) => {
-      const saved =
-        previous?.bootstrap.clusterId === bootstrap.clusterId ? previous.shards[shard] : undefined;
-      const isKept = saved !== undefined && saved.entryId.index >= snapshot.entryId.index;
-      return isKept ? { entryId: saved.entryId, chunks: readRescued(dir, saved) } : snapshot;
-    });
+    const saved = previous?.bootstrap.clusterId === bootstrap.clusterId ? previous.shards : [];
+    const snapshots = await Promise.all(own.map((snapshot, shard) => newerOf(dir, snapshot, saved[shard])));
     if (snapshots.every((snapshot, shard) => snapshot !== own[shard])) return;
     const member = setup.joined?.identity ?? {
       name: setup.settings.self.name,
@@ -60,7 +84,10 @@ export class Rescue {
     });
   }
 
-  async #snapshotOf({ shard, keyspace }: WorkerSetup['shards'][number], clusterId: string) {
+  async #snapshotOf(
+    { shard, keyspace }: WorkerSetup['shards'][number],
+    clusterId: string,
+  ): Promise<OwnSnapshot> {
     const { platform } = this.#run;
     const [log, machine] = [this.#run.logOf(shard), platform.machine(keyspace)];
     invariant(log !== undefined, 'S11: a process that has the data has a log');
@@ -74,7 +101,8 @@ export class Rescue {
     const entryId: EntryId = { index: machine.applied, term: machine.appliedTerm };
     const state = { ...machine.save(), configuration: log.configurations.at(entryId.index) };
     const store = new SnapshotStore({ clusterId, shard }, undefined, platform.io);
-    return { entryId, chunks: this.#encode(() => store.stream(keyspace, entryId, state)) };
+    const history = { terms: state.terms, last: entryId };
+    return { entryId, history, chunks: this.#encode(() => store.stream(keyspace, entryId, state)) };
   }
 
   async *#encode(take: () => ReturnType<SnapshotStore['stream']>): AsyncGenerator<Uint8Array> {

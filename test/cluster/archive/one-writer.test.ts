@@ -225,6 +225,21 @@ describe('a shard with entries 1 to 10 in term 1, and 11 to 20 in term 2', () =>
       archived: NO_ENTRY,
       due: { index: dueIndex, term: 1 },
     };
-    expect(descends(terms, { index: 20, term: 2 }, progress, isClosed)).toBe(expected);
+    expect(descends({ terms, last: { index: 20, term: 2 } }, 2, progress, isClosed)).toBe(expected);
+  });
+
+  it.each([
+    ['an entry of its own', { index: 15, term: 2, termCrc: 222 }, true],
+    ['an entry of a copy', { index: 15, term: 2, termCrc: 999 }, false],
+    ['an entry after the end of an earlier term', { index: 12, term: 1 }, false],
+  ])('has skipped the term of a manifest that requires %s', (_, due, expected) => {
+    const progress = { applied: { index: 30, term: 3 }, archived: NO_ENTRY, due };
+    expect(descends({ terms, last: { index: 20, term: 2 } }, 4, progress, false)).toBe(expected);
+  });
+
+  it('needs no due entry that the writer itself has lost', () => {
+    const applied = { index: 12, term: 2, termCrc: 222 };
+    const progress = { applied, archived: NO_ENTRY, due: { index: 14, term: 1 } };
+    expect(descends({ terms, last: { index: 20, term: 2 } }, 2, progress, false)).toBe(true);
   });
 });

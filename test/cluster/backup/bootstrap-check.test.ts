@@ -134,6 +134,30 @@ describe('a roll call with an archive', () => {
     expect(check.isBehind(0, NO_ENTRY)).toBe(true);
   });
 
+  it('refuses a survivor whose later term has bypassed the due entries', async () => {
+    using dir = temporaryDirectory();
+    const { check, archive } = await survivor(dir.path);
+    const objects = await archive.open();
+    const end = { index: 5, term: 1 };
+    const shards = [{ applied: end, archived: end }];
+    const writer = { name: 'a', runId: 'run', intervalMs: 1 };
+    const manifest = { ...writer, atMs: 1, leaderlessMs: 0, isClosed: false, shards };
+    // The second manifest makes the entries due.
+    for (let i = 0; i < 2; i++)
+      await archive.putManifest({ archiveId: objects.id, timeline: 1 }, manifest, { runs: ['run'] });
+    const last = { index: 9, term: 2 };
+    const isBehind = (index: number) =>
+      check.isBehind(0, last, {
+        terms: [
+          { index: 1, term: 1 },
+          { index, term: 2 },
+        ],
+        last,
+      });
+    await expect.poll(() => isBehind(6), PATIENT).toBe(false);
+    expect(isBehind(5)).toBe(true);
+  });
+
   it('refuses an empty log in a timeline that is still waiting for its first snapshots', async () => {
     using dir = temporaryDirectory();
     const { check, archive } = await survivor(dir.path);

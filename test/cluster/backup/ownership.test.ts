@@ -41,7 +41,7 @@ async function takeOver(message: string): Promise<string> {
   return result.stdout;
 }
 
-test('a copy that has run on its own never writes to the archive, and says so', async () => {
+test('a copy that has run on its own does not start, although its log is longer', async () => {
   using archive = new TestArchive();
   const { dir, copy } = await copiedStore(archive);
   // Both use the same terms and indexes from here on, and the copy gets further.
@@ -50,15 +50,15 @@ test('a copy that has run on its own never writes to the archive, and says so', 
   await away.close();
   await using production = await archive.open({ dir, name: 'production' });
   await archived(production);
-  await using twin = await archive.open({ dir: copy });
-  await expect.poll(() => problemOf(twin), PATIENT).toMatch(/nothing is uploaded .* peer production/);
+  const expectRefusal = () =>
+    expect(archive.open({ dir: copy })).rejects.toThrow(/does not start .* peer production/);
+  await expectRefusal();
   await production.set('k', 'production');
   await archived(production);
   expect(await problemOf(production)).toBe('');
   await production.close();
-  // Not even the silence of the owner lets the copy in.
-  await sleep(2_000);
-  await twin.close();
+  // Not even the close of the owner lets the copy in.
+  await expectRefusal();
   expect(await restoredValue(archive)).toBe('production');
 });
 

@@ -249,6 +249,47 @@ describe('a rescue file', () => {
     await expectKeys({ dir: workers.dir });
   });
 
+  /** Leaves the rescue file in `DIR-rescue`, and the log from before its writes, from which a store can continue. */
+  async function setRescueAside({ dir }: Workers): Promise<void> {
+    const shard = join(dir, 'shard-0');
+    const store = await open({ dir });
+    cpSync(shard, `${dir}-copy`, { recursive: true });
+    // The rescue file keeps the higher index.
+    for (let round = 0; round < 3; round++) await fill(store, 'rescued');
+    for (const name of readdirSync(shard)) rmSync(join(shard, name));
+    await store.close();
+    renameSync(`${dir}-copy`, shard);
+    renameSync(join(dir, 'rescue'), `${dir}-rescue`);
+  }
+
+  test.each(variants(['rescue'], ['shard-0']))(
+    'that returns after later writes is refused, until the operator moves %s away',
+    async (name) => {
+      await using workers = new Workers();
+      const { dir } = workers;
+      await setRescueAside(workers);
+      await recover(dir);
+      await open({ dir }).then((store) => fill(store).finally(() => store.close()));
+      renameSync(`${dir}-rescue`, join(dir, 'rescue'));
+      expect((await run(['recover', dir])).stderr).toMatch(/NOT_ALLOWED.*has continued without/);
+      renameSync(join(dir, name), `${dir}-unwanted`);
+      await recover(dir);
+      await expectKeys({ dir }, name === 'rescue' ? 'v' : 'rescued');
+    },
+  );
+
+  test('that returns to a running store gives way to the memory of a standby', async () => {
+    await using workers = new Workers();
+    const { dir } = workers;
+    await setRescueAside(workers);
+    await crash(workers, () => {
+      renameSync(`${dir}-rescue`, join(dir, 'rescue'));
+      deleteSegments(workers)();
+    });
+    await recover(dir);
+    await expectKeys({ dir });
+  });
+
   test('that cannot be written is reported by the fault', async () => {
     await using workers = new Workers();
     const { message } = await crash(workers, () => {
