@@ -22,6 +22,7 @@ import {
   replaceFile,
 } from './durable-file.js';
 import { shardDirectory } from './identity.js';
+import { keepHeadroom } from './log-headroom.js';
 
 const fileName = 'lock';
 /** The last line of the lock file. `openShared` helps only if the same thread has the lock. */
@@ -86,6 +87,7 @@ export class DirectoryLock {
    */
   static open(dir: string): DirectoryLock {
     enterDataDirectory(dir);
+    keepHeadroom(dir);
     return new DirectoryLock(dir);
   }
 

@@ -312,9 +312,10 @@ export interface NativeSnapshot {
   readonly memoryBytes: number;
   /**
    * Starts a job that writes the file, and `helpers` threads that encode values. The file replaces the one at
-   * `path` when it is complete. With `inPlace`, it overwrites that file. The progress is a fraction of 1.
+   * `path` when it is complete. With `inPlace`, it overwrites that file. The progress is a fraction of 1. The job
+   * fails with `ENOSPC` before it would leave less than `headroomBytes` free.
    */
-  save(path: string, helpers: number, inPlace: boolean): NativeJob<NativeSaved>;
+  save(path: string, helpers: number, inPlace: boolean, headroomBytes: number): NativeJob<NativeSaved>;
   /** Like `save`, but writes to a pipe, and waits for its reader. */
   stream(pipe: NativeRdbPipe, helpers: number): NativeJob<NativeSaved>;
   /** Releases the snapshot. The thread that created it must call this, also after an error. */
@@ -521,6 +522,9 @@ export interface Native
   makePrivate(path: string): number;
   /** Creates an empty file that is private from the start. Returns 0 or a negative `errno`, `EEXIST` if `path` exists. */
   createPrivate(path: string): number;
+  /** Tells all threads that the file system with this device number has a data directory (rule S14). */
+  addLogDevice(device: string): void;
+  isLogDevice(device: string): boolean;
   /** Creates a temporary file next to `path`. */
   newFile(path: string): Promise<NativeAnswer<NativeNewFile>>;
   RdbPipe: new () => NativeRdbPipe;

@@ -173,6 +173,13 @@ export function warnIfRootCreatesStore(dir: string): void {
   process.emitWarning(`${problem}. ${remedy}`, { code: 'HOLDFAST_ROOT_STORE' });
 }
 
+const find = (file: string) => lstat(file).catch(() => undefined);
+
+/** Whether this process can see the files of a store in `dir`. */
+export async function isDataDirectory(dir: string): Promise<boolean> {
+  return Boolean((await find(join(dir, 'identity'))) && (await find(join(dir, 'shard-0'))));
+}
+
 /**
  * Applies {@link checkDataDirectory} to a file that is about to be saved at `path`, if that is in a data directory.
  *
@@ -180,8 +187,7 @@ export function warnIfRootCreatesStore(dir: string): void {
  */
 export async function checkSavePath(path: string): Promise<void> {
   const dir = dirname(path);
-  const find = (file: string) => lstat(file).catch(() => undefined);
-  if (!(await find(join(dir, 'identity'))) || !(await find(join(dir, 'shard-0')))) return;
+  if (!(await isDataDirectory(dir))) return;
   if ((await find(path))?.isSymbolicLink()) throw new HoldfastError('IO', linkText(path));
   checkDataDirectory(dir);
 }

@@ -2,8 +2,15 @@
 
 import { resolve } from 'node:path';
 import { codeOf } from '../base/kinds.js';
-import { type NativeSnapshot, type NativeSnapshotOptions, native } from '../native/addon.js';
+import { Headroom } from '../disk/log-headroom.js';
+import {
+  type NativeSaved,
+  type NativeSnapshot,
+  type NativeSnapshotOptions,
+  native,
+} from '../native/addon.js';
 import { inspect } from '../native/inspection.js';
+import { ofFile } from '../platform/new-file.js';
 import { checkSavePath } from '../platform/ownership.js';
 import { pause, resultOf, translated, whenFree } from './native-jobs.js';
 import { threadsMax } from './pool.js';
@@ -52,6 +59,8 @@ export interface SnapshotToSave {
   readonly path: string;
   /** Overwrite the existing file instead of replacing it. Default: false. */
   readonly inPlace?: boolean;
+  /** Whether the log needs the file, which may then use the last free space (rule S14). Default: false. */
+  readonly isEssential?: boolean;
 }
 
 /**
@@ -59,7 +68,7 @@ export interface SnapshotToSave {
  * under a temporary name, and renamed when it is synced.
  *
  * @param keyspaces - `keyspace.id` of each keyspace
- * @throws HoldfastError `IO`; `CLOSED`; `NOT_SUPPORTED` for a hash with expiring fields, which needs version 12.
+ * @throws HoldfastError `IO`; `DISK_FULL` (rule S14); `CLOSED`; `NOT_SUPPORTED` for a hash with expiring fields, which needs version 12.
  * RangeError for an unknown version.
  */
 export function saveFile(
@@ -125,16 +134,27 @@ async function save(take: () => SnapshotToSave | undefined, watched: Watched): P
     await pause(watched.signal);
     taken = take();
   }
-  const { snapshot, path, inPlace = false } = taken;
   const startMs = native.boottimeMs();
   try {
-    await checkSavePath(path);
-    // A small save can finish before `resultOf` first checks the signal, and would then replace the file despite the abort.
-    watched.signal?.throwIfAborted();
-    const job = translated(() => snapshot.save(path, threadsMax - 1, inPlace), path);
-    const saved = await resultOf(job, path, watched);
+    await checkSavePath(taken.path);
+    const saved = await writeSnapshot(taken, threadsMax - 1, watched);
     return { ...saved, durationMs: native.boottimeMs() - startMs };
   } finally {
-    snapshot.drop();
+    taken.snapshot.drop();
   }
+}
+
+/** Writes a snapshot with `helpers` further threads, without waiting for other jobs. The caller must drop the snapshot. */
+export async function writeSnapshot(
+  { snapshot, path, inPlace = false, isEssential = false }: SnapshotToSave,
+  helpers: number,
+  watched: Watched,
+): Promise<NativeSaved> {
+  const headroom = isEssential ? undefined : await ofFile(path, () => Headroom.at(path));
+  // A small save can finish before `resultOf` first checks the signal, and would then replace the file despite the abort.
+  watched.signal?.throwIfAborted();
+  const job = translated(() => snapshot.save(path, helpers, inPlace, headroom?.bytes ?? 0), path);
+  return resultOf(job, path, watched).catch((error) => {
+    throw headroom?.bytes && codeOf(error?.cause) === 'ENOSPC' ? headroom.error(path) : error;
+  });
 }

@@ -3,8 +3,8 @@
 import { truncate } from 'node:fs/promises';
 import { HoldfastError } from '../base/errors.js';
 import { codeOf, messageOf } from '../base/kinds.js';
+import { writerWithHeadroom } from '../disk/log-headroom.js';
 import { native } from '../native/addon.js';
-import { writeAll } from '../platform/new-file.js';
 import { openPrivate } from '../platform/private-files.js';
 import { checkFrom } from './check.js';
 import { type Client, readAll, serve } from './job-thread.js';
@@ -29,12 +29,13 @@ async function join(
   const joiner = new native.RdbJoin(options);
   const out = await openPrivate(path, 'w');
   try {
+    const write = writerWithHeadroom(out, path);
     for (const part of paths) {
-      await readAll(part, client, (chunk) => writeAll(out, joiner.push(chunk)));
+      await readAll(part, client, (chunk) => write(joiner.push(chunk)));
       joiner.nextFile();
       if (emptiesParts) await truncate(part);
     }
-    await writeAll(out, joiner.finish());
+    await write(joiner.finish());
     return { keys: joiner.keys, bytes: (await out.stat()).size };
   } catch (error) {
     // The files have different formats, so the error belongs to none of them.

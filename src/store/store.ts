@@ -329,7 +329,8 @@ export class Store extends ServerCommands implements AsyncDisposable {
    * if a shard has no majority, and with `TIMEOUT` if failures or other snapshots interrupt five attempts.
    *
    * @throws TypeError or RangeError synchronously if the path is invalid, or for an unknown option or version.
-   * @throws HoldfastError `IO`; `CLOSED`, including when the store closes mid-call; `NOT_SUPPORTED` for a key that the
+   * @throws HoldfastError `IO`; `DISK_FULL` if the file would take the last 64 MiB (at most an eighth) of a file system
+   * with a store's log; `CLOSED`, including when the store closes mid-call; `NOT_SUPPORTED` for a key that the
    * RDB version cannot store; the fault error if the store has faulted. An aborted `signal` rejects with its reason.
    * @example
    * await store.save('dump.rdb', { version: 12 }); // version 12 can store the expiry of hash fields

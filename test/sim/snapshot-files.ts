@@ -190,7 +190,7 @@ export class VirtualSnapshotFiles implements SnapshotIo {
 
 /** Saves a snapshot while virtual time stands still. */
 function write({ snapshot, path, inPlace = false }: SnapshotToSave) {
-  const saved = resultOf(snapshot.save(path, 0, inPlace), path);
+  const saved = resultOf(snapshot.save(path, 0, inPlace, 0), path);
   snapshot.drop();
   return { ...saved, durationMs: 0 };
 }

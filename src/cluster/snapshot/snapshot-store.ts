@@ -136,7 +136,7 @@ export class SnapshotStore {
       const snapshot = this.#take(keyspace, entryId, state);
       if (snapshot === undefined) return undefined;
       saved = { entryId, draft, memoryBytes: snapshot.memoryBytes };
-      return { snapshot, path: draft };
+      return { snapshot, path: draft, isEssential: true };
     };
     try {
       await this.io.save([keyspace], take, { signal, onProgress });

@@ -2,7 +2,8 @@
 import { open } from 'node:fs/promises';
 import type { Writable } from 'node:stream';
 import { HoldfastError } from '../../base/errors.js';
-import { NewFile, ofFile, writeAll } from '../../platform/new-file.js';
+import { writerWithHeadroom } from '../../disk/log-headroom.js';
+import { NewFile, ofFile } from '../../platform/new-file.js';
 import { asFailure } from '../corrupt.js';
 import { pathOf } from '../source.js';
 
@@ -40,9 +41,10 @@ export async function openNewFile(path: string, signal: AbortSignal | undefined)
     await created.remove();
     throw error;
   });
+  const write = writerWithHeadroom(file, created.temporary);
   return {
     keeps: false,
-    write: (chunk) => ofFile(path, () => writeAll(file, chunk)),
+    write: (chunk) => ofFile(path, () => write(chunk)),
     async commit() {
       await ofFile(path, () => file.close());
       signal?.throwIfAborted();

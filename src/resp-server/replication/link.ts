@@ -53,10 +53,15 @@ export async function prepareSnapshot(
 function saveRefusal(error: unknown): string {
   const code = error instanceof HoldfastError ? error.code : 'IO';
   const reason = messageOf(error).replace(`${code} `, '');
-  const step =
-    '. To save the data that this peer has, which may be missing the latest writes, set stale (--stale)';
-  return `${code} ${reason}${code === 'NO_QUORUM' ? step : ''}`;
+  return `${code} ${reason}${NEXT_STEPS[code] ?? ''}`;
 }
+
+const NEXT_STEPS: Readonly<Record<string, string>> = {
+  NO_QUORUM:
+    '. To save the data that this peer has, which may be missing the latest writes, set stale (--stale)',
+  DISK_FULL:
+    '. This is a temporary copy in dir, which store.save() and `holdfast rdb save --dir` do not need',
+};
 
 /** Serves a connection after `PSYNC` or `SYNC`, until it is closed. */
 export class RedisReplicaLink {

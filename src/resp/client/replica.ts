@@ -6,7 +6,8 @@
 import { backoffMs, type PauseRange } from '../../base/backoff.js';
 import { HoldfastError, protocolError } from '../../base/errors.js';
 import { sleep } from '../../base/timers.js';
-import { ofFile, writeAll } from '../../platform/new-file.js';
+import { writerWithHeadroom } from '../../disk/log-headroom.js';
+import { ofFile } from '../../platform/new-file.js';
 import { openPrivate } from '../../platform/private-files.js';
 import type { RedisAddress } from './redis-address.js';
 import { type ReachOptions, RedisConnection } from './redis-connection.js';
@@ -62,8 +63,9 @@ export async function receiveFile(
   const file = await ofFile(path, () => openPrivate(path, 'w'));
   let done = 0;
   try {
+    const write = writerWithHeadroom(file, path);
     for await (const piece of pieces) {
-      await writeAll(file, piece);
+      await write(piece);
       done += piece.length;
       onProgress(done, total);
     }

@@ -3,6 +3,7 @@
 pub(super) mod file_lock;
 pub(super) mod job;
 pub(super) mod load;
+mod log_devices;
 pub(super) mod lz4;
 pub(super) mod merge;
 pub(super) mod new_file;

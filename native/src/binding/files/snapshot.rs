@@ -116,11 +116,19 @@ impl RdbSnapshot {
 impl RdbSnapshot {
     /// Starts a job that saves the snapshot as a file, and `helpers` threads that encode values. Helpers run
     /// at low priority, so that they do not delay the event loop. If the system cannot start all of them, the
-    /// others do the work.
+    /// others do the work. The job fails before it would leave less than `headroom_bytes` free on the disk.
     #[napi(catch_unwind)]
-    pub fn save(&self, path: String, helpers: u32, in_place: bool) -> Result<Job, Refused> {
+    pub fn save(
+        &self,
+        path: String,
+        helpers: u32,
+        in_place: bool,
+        headroom_bytes: u32,
+    ) -> Result<Job, Refused> {
         let save = if in_place { save_in_place } else { save };
-        self.start(helpers, move |snapshot| save(snapshot, Path::new(&path)))
+        self.start(helpers, move |snapshot| {
+            save(snapshot, Path::new(&path), headroom_bytes.into())
+        })
     }
 
     /// Like `save`, but writes to a pipe, at the pace of its reader.

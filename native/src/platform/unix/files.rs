@@ -1,8 +1,11 @@
 //! Opens, locks, syncs and renames files.
 
+use std::ffi::CString;
 use std::fs::{self, File, Metadata, TryLockError};
 use std::io;
+use std::mem::MaybeUninit;
 use std::os::fd::AsRawFd;
+use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, FileTypeExt, MetadataExt, OpenOptionsExt};
 use std::path::Path;
 
@@ -33,6 +36,22 @@ pub fn open_for_writing(path: &Path) -> io::Result<File> {
 /// Writes at `offset`, and returns the number of bytes written.
 pub fn write_at(file: &File, bytes: &[u8], offset: u64) -> io::Result<usize> {
     file.write_at(bytes, offset)
+}
+
+/// Fails as a write to a full disk does, unless the file system of `folder` has `bytes` free for ordinary users.
+pub fn check_free_bytes(folder: &Path, bytes: u64) -> io::Result<()> {
+    let folder = CString::new(folder.as_os_str().as_bytes())?;
+    let mut facts = MaybeUninit::<libc::statvfs>::uninit();
+    // SAFETY: `folder` ends with a zero, and both arguments outlive the call.
+    if unsafe { libc::statvfs(folder.as_ptr(), facts.as_mut_ptr()) } != 0 {
+        return Err(io::Error::last_os_error());
+    }
+    // SAFETY: the call has succeeded, so it has filled `facts`.
+    let facts = unsafe { facts.assume_init() };
+    if u128::from(facts.f_bavail) * u128::from(facts.f_frsize) < u128::from(bytes) {
+        return Err(io::Error::from_raw_os_error(libc::ENOSPC));
+    }
+    Ok(())
 }
 
 /// Whether `path` refers to the open `file`.

@@ -2,15 +2,18 @@
 
 use super::check;
 use std::fs::{self, File, Metadata, TryLockError};
+use std::os::windows::ffi::OsStrExt;
 use std::os::windows::fs::{FileExt, OpenOptionsExt};
 use std::os::windows::io::AsRawHandle;
 use std::path::Path;
 use std::time::Duration;
-use std::{io, thread};
-use windows_sys::Win32::Foundation::{ERROR_ACCESS_DENIED, ERROR_LOCK_VIOLATION, ERROR_SHARING_VIOLATION};
+use std::{io, ptr, thread};
+use windows_sys::Win32::Foundation::{
+    ERROR_ACCESS_DENIED, ERROR_DISK_FULL, ERROR_LOCK_VIOLATION, ERROR_SHARING_VIOLATION,
+};
 use windows_sys::Win32::Storage::FileSystem::{
-    BY_HANDLE_FILE_INFORMATION, FILE_FLAG_OPEN_REPARSE_POINT, FILE_TYPE_PIPE, GetFileInformationByHandle,
-    GetFileType, LOCKFILE_EXCLUSIVE_LOCK, LOCKFILE_FAIL_IMMEDIATELY, LockFileEx,
+    BY_HANDLE_FILE_INFORMATION, FILE_FLAG_OPEN_REPARSE_POINT, FILE_TYPE_PIPE, GetDiskFreeSpaceExW,
+    GetFileInformationByHandle, GetFileType, LOCKFILE_EXCLUSIVE_LOCK, LOCKFILE_FAIL_IMMEDIATELY, LockFileEx,
 };
 use windows_sys::Win32::System::IO::OVERLAPPED;
 
@@ -41,6 +44,19 @@ pub fn open_for_writing(path: &Path) -> io::Result<File> {
 /// Writes at `offset`, and returns the number of bytes written.
 pub fn write_at(file: &File, bytes: &[u8], offset: u64) -> io::Result<usize> {
     file.seek_write(bytes, offset)
+}
+
+/// Fails as a write to a full disk does, unless the file system of `folder` has `bytes` free for this user.
+pub fn check_free_bytes(folder: &Path, bytes: u64) -> io::Result<()> {
+    // The name of a share must end with a separator, which `join` adds.
+    let folder: Vec<u16> = folder.join("").as_os_str().encode_wide().chain([0]).collect();
+    let mut free = 0;
+    // SAFETY: `folder` ends with a zero, both it and `free` outlive the call, and the other results are optional.
+    check(unsafe { GetDiskFreeSpaceExW(folder.as_ptr(), &mut free, ptr::null_mut(), ptr::null_mut()) })?;
+    if free < bytes {
+        return Err(io::Error::from_raw_os_error(ERROR_DISK_FULL as i32));
+    }
+    Ok(())
 }
 
 /// Whether `path` refers to the open `file`.

@@ -30,7 +30,7 @@ fn contains_the_whole_keyspace() {
     for keyspace in [Keyspace::default(), sample(2_000, 3), large()] {
         let mut file = tempfile::tempfile().expect("a file");
         let snapshot = Snapshot::take(vec![&keyspace], uncompressed()).expect("a snapshot");
-        let written = write_file(&snapshot, &file).expect("room for the file");
+        let written = write_file(&snapshot, &file, |_| Ok(())).expect("room for the file");
         let mut bytes = Vec::new();
         file.rewind().expect("a file");
         file.read_to_end(&mut bytes).expect("a file");
@@ -47,7 +47,7 @@ fn stops_after_a_failed_sync() {
     // Accepts writes, but fails to sync.
     let file = File::options().write(true).open("/dev/null").expect("the device");
     let snapshot = Snapshot::take(vec![&keyspace], uncompressed()).expect("a snapshot");
-    let refusal = write_file(&snapshot, &file).expect_err("a device that cannot be synced");
+    let refusal = write_file(&snapshot, &file, |_| Ok(())).expect_err("a device that cannot be synced");
     assert_eq!(refusal.raw_os_error(), Some(libc::EINVAL));
     assert!(
         snapshot.bytes() < 20 << 20,
@@ -62,5 +62,8 @@ fn is_cancelled_with_the_snapshot() {
     let file = tempfile::tempfile().expect("a file");
     let snapshot = Snapshot::take(vec![&keyspace], uncompressed()).expect("a snapshot");
     snapshot.give_up();
-    assert_eq!(write_file(&snapshot, &file).expect("no refusal"), None);
+    assert_eq!(
+        write_file(&snapshot, &file, |_| Ok(())).expect("no refusal"),
+        None
+    );
 }

@@ -1,6 +1,6 @@
 //! Writes a snapshot to a file. One thread writes and also encodes, another one syncs.
 
-use super::new_file::NewFile;
+use super::new_file::{NewFile, folder_of};
 use super::snapshot::{Snapshot, Source, Step, ThreadKind};
 use crate::platform;
 use std::fs::File;
@@ -25,10 +25,10 @@ const WAIT: Duration = Duration::from_millis(2);
 /// Saves a snapshot atomically. Returns the file size, or `None` if the snapshot was cancelled.
 ///
 /// # Errors
-/// Those of the system.
-pub fn save<S: Source>(snapshot: &Snapshot<S>, path: &Path) -> io::Result<Option<u64>> {
+/// Those of the system. The disk counts as full if a write would leave less than `headroom_bytes` free.
+pub fn save<S: Source>(snapshot: &Snapshot<S>, path: &Path, headroom_bytes: u64) -> io::Result<Option<u64>> {
     let new = NewFile::create(path)?;
-    let written = write_file(snapshot, new.file())?;
+    let written = write_file(snapshot, new.file(), leaving(headroom_bytes, new.temporary()))?;
     if written.is_some() {
         new.commit()?;
     }
@@ -39,21 +39,37 @@ pub fn save<S: Source>(snapshot: &Snapshot<S>, path: &Path) -> io::Result<Option
 /// cancelled.
 ///
 /// # Errors
-/// Those of the system. The file is then incomplete.
-pub fn save_in_place<S: Source>(snapshot: &Snapshot<S>, path: &Path) -> io::Result<Option<u64>> {
+/// As for [`save`]. The file is then incomplete.
+pub fn save_in_place<S: Source>(
+    snapshot: &Snapshot<S>,
+    path: &Path,
+    headroom_bytes: u64,
+) -> io::Result<Option<u64>> {
     let file = File::options().write(true).truncate(true).open(path)?;
-    write_file(snapshot, &file)
+    write_file(snapshot, &file, leaving(headroom_bytes, path))
 }
 
-/// Writes the whole snapshot to an empty file and syncs it.
-pub(in crate::rdb) fn write_file<S: Source>(snapshot: &Snapshot<S>, file: &File) -> io::Result<Option<u64>> {
+/// Returns the check that writing a number of bytes to `path` leaves `headroom_bytes` free (rule S14).
+fn leaving(headroom_bytes: u64, path: &Path) -> impl Fn(u64) -> io::Result<()> {
+    move |bytes| match headroom_bytes {
+        0 => Ok(()),
+        _ => platform::check_free_bytes(folder_of(path), headroom_bytes + bytes),
+    }
+}
+
+/// Writes the whole snapshot to an empty file and syncs it. `check_space` receives the size of each write first.
+pub(in crate::rdb) fn write_file<S: Source>(
+    snapshot: &Snapshot<S>,
+    file: &File,
+    check_space: impl Fn(u64) -> io::Result<()>,
+) -> io::Result<Option<u64>> {
     let written = thread::scope(|scope| {
         // Without capacity, so that a position is only sent while the other thread waits for one.
         let (sender, receiver) = sync_channel(0);
         let sync_thread = thread::Builder::new()
             .name("holdfast-sync".into())
             .spawn_scoped(scope, move || sync_early(file, &receiver))?;
-        let written = write_all(snapshot, file, sender);
+        let written = write_all(snapshot, file, check_space, sender);
         // The system reports each failure only once, so the last sync could succeed.
         sync_thread.join().expect("the sync thread does not panic")?;
         written
@@ -81,10 +97,12 @@ fn sync_early(file: &File, positions: &Receiver<u64>) -> io::Result<()> {
 fn write_all<S: Source>(
     snapshot: &Snapshot<S>,
     mut file: &File,
+    check_space: impl Fn(u64) -> io::Result<()>,
     sender: SyncSender<u64>,
 ) -> io::Result<Option<u64>> {
     let (mut written, mut sent) = (0, 0);
     write_pieces(snapshot, |piece| {
+        check_space(piece.len() as u64)?;
         file.write_all(piece)?;
         written += piece.len() as u64;
         if written - sent >= SYNC_BYTES {

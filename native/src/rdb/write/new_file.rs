@@ -132,7 +132,7 @@ fn temporary_of<'n>(name: &'n OsStr, prefix: &OsStr) -> Option<&'n OsStr> {
     letters.iter().all(u8::is_ascii_alphanumeric).then_some(owner)
 }
 
-fn folder_of(path: &Path) -> &Path {
+pub(super) fn folder_of(path: &Path) -> &Path {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
     folder.unwrap_or(Path::new("."))
 }

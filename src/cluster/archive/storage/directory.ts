@@ -5,6 +5,7 @@ import { link, lstat, opendir, rmdir, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { HoldfastError } from '../../../base/errors.js';
 import { codeOf, isError, messageOf } from '../../../base/kinds.js';
+import { Headroom } from '../../../disk/log-headroom.js';
 import { fsyncDirectory, NO_LINKS, retryWhileBusy, unlinkOpenFile } from '../../../platform/files.js';
 import {
   isGranted,
@@ -75,6 +76,8 @@ export class DirectoryStorage implements ObjectStorage {
     return this.#step(`write ${name}`, async (call) => {
       call.allowTimeFor(bytes.length);
       await this.#removeLeftFiles(call.signal);
+      const headroom = await Headroom.at(this.#root);
+      if (!(await headroom.allows(bytes.length))) throw headroom.error(name);
       const temporary = this.#temporaryPath();
       try {
         await writePrivate(temporary, bytes);

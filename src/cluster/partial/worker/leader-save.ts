@@ -6,9 +6,8 @@ import { checkCopyIsComplete } from '../../../engine/upstream-status.js';
 import { type NativeSnapshot, native } from '../../../native/addon.js';
 import { inspect } from '../../../native/inspection.js';
 import type { Milliseconds, ReadState, Term } from '../../../raft/types.js';
-import { resultOf, translated } from '../../../rdb/native-jobs.js';
 import type { SaveFormat } from '../../../rdb/partial-files.js';
-import { takeSnapshot } from '../../../rdb/save.js';
+import { takeSnapshot, writeSnapshot } from '../../../rdb/save.js';
 import type { Clock } from '../../clock.js';
 import type { ShardDriver } from '../../shard/shard-driver.js';
 import type { StateMachine } from '../../shard/state-machine.js';
@@ -206,8 +205,7 @@ export class LeaderSave {
       // Until the snapshot is written, it keeps the old value of each changed key, and client writes block if too many
       // pile up. This job therefore must not queue behind other shards' jobs. It uses no extra threads, because all
       // shards led by this process are written concurrently.
-      const job = translated(() => snapshot.save(path, 0, false), path);
-      await resultOf(job, path, { signal: this.#ending.signal });
+      await writeSnapshot({ snapshot, path }, 0, { signal: this.#ending.signal });
       return (await openFileSource(store.io, path, entryId)) ?? replyOf('refused', 'its file was removed');
     } finally {
       await store.remove(path).catch(() => {});

@@ -8,8 +8,8 @@ import { open } from 'node:fs/promises';
 import type { MessagePort } from 'node:worker_threads';
 import { HoldfastError, ioError } from '../../../base/errors.js';
 import { sleep } from '../../../base/timers.js';
+import { writerWithHeadroom } from '../../../disk/log-headroom.js';
 import { ThreadLink } from '../../../native/thread-link.js';
-import { writeAll } from '../../../platform/new-file.js';
 import type { MemberId, Milliseconds } from '../../../raft/types.js';
 import type { SaveFormat } from '../../../rdb/partial-files.js';
 import { processClock } from '../../clock.js';
@@ -165,11 +165,12 @@ class Attempt {
     const file = await open(part.path, 'r+');
     try {
       await file.truncate();
+      const write = writerWithHeadroom(file, part.path);
       for (let receivedBytes = 0; part.done < 1; ) {
         const { state, sizeBytes, bytes } = await this.#ask(part, 'read');
         if (state === 'wait') await sleep(POLL_MS);
         else {
-          await writeAll(file, bytes);
+          await write(bytes);
           receivedBytes += bytes.length;
           part.done = receivedBytes / sizeBytes;
           onChunk();

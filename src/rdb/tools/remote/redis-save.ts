@@ -1,6 +1,9 @@
 /** Saves the data of a holdfast peer, of a Redis server, or of all masters of a Redis Cluster as a single file. */
+import { isAbsolute } from 'node:path';
 import { HoldfastError } from '../../../base/errors.js';
+import { keepHeadroom } from '../../../disk/log-headroom.js';
 import type { NewFile } from '../../../platform/new-file.js';
+import { isDataDirectory } from '../../../platform/ownership.js';
 import { type RedisAddress, redisLabel, serverAt } from '../../../resp/client/redis-address.js';
 import { type ReachOptions, RedisConnection } from '../../../resp/client/redis-connection.js';
 import { mastersOf, type SlotRange, slotRanges } from '../../../resp/client/redis-slots.js';
@@ -38,7 +41,11 @@ export async function dumpRedis(addresses: Addresses, output: NewFile, options: 
   const { address, connection, isHoldfast } = await patiently(options, () =>
     firstContact(addresses, { timeoutMs, replyMs, signal }, stale ? SURVIVOR_ADVICE : ''),
   );
-  connection.close();
+  try {
+    if (isHoldfast) await protectLocalLog(connection);
+  } finally {
+    connection.close();
+  }
   if (isHoldfast) {
     // Each peer sends all shards. It is not asked for its slots, which it names only with a majority.
     const declarations = [['holdfast-save', stale ? 'stale' : 'fresh']];
@@ -49,6 +56,16 @@ export async function dumpRedis(addresses: Addresses, output: NewFile, options: 
     throw new TypeError("option 'version' needs a holdfast store: Redis writes its own version");
   if (stale) throw new TypeError("option 'stale' needs a holdfast store");
   return dumpMasters(address, await clusterOf(address, options), output, options);
+}
+
+/** S14: the peer may run on this machine, with its log on the file system of the output. */
+async function protectLocalLog(peer: RedisConnection): Promise<void> {
+  const reply = await peer.call('CONFIG', 'GET', 'dir').catch((error) => {
+    // The user may not be allowed to run `CONFIG`. If the connection has failed, the save itself reports that.
+    if (!(error instanceof HoldfastError)) throw error;
+  });
+  const dir = Array.isArray(reply) ? String(reply[1]) : '';
+  if (isAbsolute(dir) && (await isDataDirectory(dir))) keepHeadroom(dir);
 }
 
 /** `before`: the slots of a Redis Cluster, or an empty array if the server at `address` has all keys. */
