@@ -9,11 +9,15 @@ import { WRITES } from '../writes.js';
 const CENTURY_MS = 100 * 365 * 86_400_000;
 const LIBRARY = "#!lua name=library\nredis.register_function('answer', function() return 42 end)";
 const MIB = 2 ** 20;
+/** A set that a long member has turned into a hash table. */
+const TABLE = { key: 'table', members: [...'abcdefghijklmnop', 'long'.repeat(20)] };
 
 /** What an application may keep from one release to the next. */
 export interface Tokens {
   readonly feedPosition: string;
   readonly scanCursor: string;
+  /** Of `SSCAN` on {@link TABLE}. */
+  readonly setCursor: string;
   readonly scriptSha: string;
   /** `DUMP` payloads in base64, by key. */
   readonly dumps: Readonly<Record<string, string>>;
@@ -50,22 +54,26 @@ export async function writeStore(home: string): Promise<{ tokens: Tokens; meanin
   await archived.close();
 
   await using store = await open({ dir: join(home, 'directory'), backup, on });
+  await store.sadd(TABLE.key, TABLE.members);
+  const setCursor = (await store.sscan(TABLE.key, '0', { count: 8 })).cursor;
   await store.set('before', 'the position');
   const feedPosition = String((await store.changes('*')).position);
   await write(store);
   const dumps: Record<string, string> = {};
   for (const key of (await store.keys('*')).sort())
     dumps[key] = ((await store.bytes.call('DUMP', key)) as Buffer).toString('base64');
-  const tokens = { feedPosition, scanCursor: (await store.scan('0', { count: 3 })).cursor, scriptSha, dumps };
+  const scanCursor = (await store.scan('0', { count: 3 })).cursor;
+  const tokens = { feedPosition, scanCursor, setCursor, scriptSha, dumps };
   return { tokens, meaning: await readStore(store, tokens) };
 }
 
 /** Returns what the application sees in the store of {@link writeStore}. */
-export async function readStore(store: Store, { scanCursor, scriptSha }: Tokens): Promise<object> {
+export async function readStore(store: Store, { scanCursor, setCursor, scriptSha }: Tokens): Promise<object> {
   return {
     digest: await store.digest(),
     values: await readValues(store),
     afterCursor: (await store.scan(scanCursor, { count: 10_000 })).keys.sort(),
+    afterSetCursor: (await store.sscan(TABLE.key, setCursor, { count: 10_000 })).members.sort(),
     script: await store.call('EVALSHA', scriptSha, 0),
     function: await store.call('FCALL', 'answer', 0),
     lock: await store.lock('lock', { ttlMs: 1, waitMs: 0 }).catch(({ code }) => code),
