@@ -146,6 +146,19 @@ export class Peer {
     this.state.setPhase('open');
     this.directory?.opened(() => this.#upkeep());
     this.#upkeep();
+    if (this.#options.backup !== undefined) await this.#outlastVisitor();
+  }
+
+  /**
+   * A visitor does not check the archive, so it may be running an old copy of the directory (rule W9). It hands over as soon
+   * as this process counts as open. The application must not get the store until the promotion has made that check.
+   */
+  async #outlastVisitor(): Promise<void> {
+    const { state, directory, clock } = this;
+    while (state.isIn('open') && state.isIn('standby', 'promoting') && directory?.isRunByVisitor)
+      await delay(clock, POLL_MS);
+    await this.#rescued;
+    this.ended.throwIfAborted();
   }
 
   /** Resolves to the role in which the worker starts (rule W1), or to undefined if this attempt to open has ended. */

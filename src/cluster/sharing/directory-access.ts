@@ -91,6 +91,11 @@ export class DirectoryAccess {
     return this.#lock?.isHeld === true;
   }
 
+  /** Whether the last process to run the store is a visitor, which leaves an empty line of options in the lock file (rule W9). */
+  get isRunByVisitor(): boolean {
+    return this.#lock?.message('options') === '';
+  }
+
   /** See {@link DirectoryLock.secondWriter}. */
   get secondWriter(): HoldfastError | undefined {
     return this.#lock?.secondWriter;

@@ -4,7 +4,7 @@ import { type OpenOptions, open } from 'holdfast';
 import { expect, test, vi } from 'vitest';
 import { openAsVisitor } from '../../../dist/store/open/open.js';
 import { run } from '../../cli/run-cli.js';
-import { SOON, Workers } from '../sharing/workers.js';
+import { Workers } from '../sharing/workers.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 
@@ -61,17 +61,22 @@ test('is refused after a visitor has written in the term of the archive', async 
   await expect(open(options)).rejects.toMatchObject(REFUSAL);
 });
 
-test('faults each worker that has joined a visitor, when it gets the lock', async () => {
+test('is refused by each worker that starts while a visitor runs it', async () => {
   await using workers = new Workers();
   const { backup } = await withOldCopy(workers, 'same');
   await using _ = await openAsVisitor({ dir: workers.dir, on: { fault() {} } });
-  const joined = [workers.start({ backup }), workers.start({ backup })];
-  const faults = joined.map(async (starting) => {
-    const worker = await starting;
-    return vi.waitUntil(() => worker.ask('fault'), SOON);
-  });
-  for (const fault of faults.map((one) => one.catch((error) => error)))
-    expect(await fault).toMatchObject(REFUSAL);
+  const outcomes = await Promise.allSettled([workers.start({ backup }), workers.start({ backup })]);
+  expect(outcomes).toMatchObject([{ reason: REFUSAL }, { reason: REFUSAL }]);
+});
+
+test('the current directory opens in workers that start while a visitor runs it', async () => {
+  await using workers = new Workers();
+  const options = optionsOf(workers);
+  await write(options, 'new');
+  await using _ = await openAsVisitor({ dir: workers.dir });
+  const { backup } = options;
+  for (const worker of await Promise.all([workers.start({ backup }), workers.start({ backup })]))
+    expect(await worker.ask('call', 'GET', 'k')).toBe('new');
 });
 
 test("the current directory starts after a visitor's writes, and archives them", async () => {
