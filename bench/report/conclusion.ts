@@ -1,6 +1,6 @@
 /** The conclusion of a result in words. Every verdict is computed from the samples, so a loss cannot be left out. */
 import type { Answer, Result, Table } from '../harness/result.js';
-import { type Standing, standingsIn, type Verdict } from './comparison.js';
+import { LEVEL, type Standing, standingsIn, type Verdict } from './comparison.js';
 import { byGroup, formatFactor, formatNumber } from './format.js';
 
 const LIST = new Intl.ListFormat('en');
@@ -61,16 +61,21 @@ export function verdictOn(answer: Answer): string | undefined {
   return sentences.filter((sentence) => sentence !== false).join(' ');
 }
 
-/**
- * Some questions, such as `memory`, take only one sample. The report must still show where holdfast loses.
- */
+/** A quick run takes too few samples for a verdict, and so do questions such as `memory`. Their medians still inform. */
 function describeUncertain(standings: readonly Standing[]): string | false {
   if (standings.length === 0) return false;
-  const behind = standings.filter(({ advantage }) => advantage < 1);
-  const start = `Too few samples in ${counted(standings.length, 'case')}`;
-  if (behind.length === 0) return `${start}.`;
-  const worst = 1 / Math.min(...behind.map(({ advantage }) => advantage));
-  return `${start}; holdfast is behind in ${behind.length}, by up to ${formatFactor(worst)}.`;
+  const sides = (['better', 'worse', 'tied'] as const).flatMap((side) => {
+    const cases = standings.filter((standing) => sideOf(standing) === side);
+    if (cases.length === 0) return [];
+    return side === 'tied' ? `tied with ${describeRivals(cases)}` : describeCases(cases, side);
+  });
+  return `With too few samples for a verdict, holdfast's median is ${sides.join(', and ')}.`;
+}
+
+/** Compares only the medians. */
+function sideOf({ advantage }: Standing): 'better' | 'worse' | 'tied' {
+  if (Math.max(advantage, 1 / advantage) < LEVEL) return 'tied';
+  return advantage > 1 ? 'better' : 'worse';
 }
 
 function outcomeOf(standings: readonly Standing[]): string {
@@ -93,12 +98,18 @@ function describeStandings({ answers }: Result): string {
   const standings = answers.flatMap(standingsOf);
   if (standings.length === 0) return 'This run does not compare holdfast with any rival.';
   const count = (verdict: Verdict) => withVerdict(standings, verdict).length;
-  return (
-    `This run compares holdfast with the best rival in ${counted(standings.length, 'case')}. ` +
-    `holdfast is better in ${count('better')} and worse in ${count('worse')}. ` +
-    `The difference is small or within the noise in ${count('within noise')}, ` +
-    `and there are too few samples to tell in ${count('too few samples')}.`
-  );
+  const uncertain = withVerdict(standings, 'too few samples');
+  const countSide = (side: string) => uncertain.filter((standing) => sideOf(standing) === side).length;
+  const sentences = [
+    `This run compares holdfast with the best rival in ${counted(standings.length, 'case')}.`,
+    uncertain.length < standings.length &&
+      `holdfast is better in ${count('better')} and worse in ${count('worse')}. ` +
+        `The difference is small or within the noise in ${count('within noise')}.`,
+    uncertain.length > 0 &&
+      `There are too few samples for a verdict in ${uncertain.length}, ` +
+        `where holdfast's median is better in ${countSide('better')} and worse in ${countSide('worse')}.`,
+  ];
+  return sentences.filter((sentence) => sentence !== false).join(' ');
 }
 
 /** Returns the rows of a table that counts faults, each with a function that reads a column by its name. */

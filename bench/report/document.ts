@@ -1,9 +1,18 @@
 /** Renders a result as an HTML page. */
-import type { Answer, Bars, Curves, Figure, Gap, Result, System, Table } from '../harness/result.js';
-import { byFigure, CHANGE_HEADS, cellsOf, changesBetween, describeComparison, LEVEL } from './comparison.js';
+import type { Answer, Bar, Bars, Curves, Figure, Gap, Result, System, Table } from '../harness/result.js';
+import { median } from '../harness/statistics.js';
+import {
+  byFigure,
+  CHANGE_HEADS,
+  cellsOf,
+  changesBetween,
+  describeComparison,
+  LEVEL,
+  type Standing,
+} from './comparison.js';
 import { answersByOutcome, conclusionOf, verdictOn } from './conclusion.js';
 import { drawFigure } from './figures.js';
-import { formatDuration } from './format.js';
+import { formatDuration, formatNumber } from './format.js';
 import { comparedIn, describeAdvantage, drawOverview, OVERVIEW_TITLE } from './overview.js';
 import { type Content, callout, card, facts, folded, html, page, type Section, table } from './page.js';
 import { colourOf, inline } from './plot.js';
@@ -59,27 +68,29 @@ function answerSection(answer: Answer): Section {
   return { id, title, content };
 }
 
-function overview(result: Result): Section[] {
+/** A table with more cases is folded, or it would push the verdicts out of sight. */
+const OPEN_CASES_MAX = 20;
+
+function caseCells({ group, quantity, own, rival, advantage }: Standing): Content[] {
+  const medianOf = ({ samples }: Bar) => `${formatNumber(median(samples))} ${quantity.unit}`;
+  const result = describeAdvantage(advantage);
+  return [group, nameOf(own.system), medianOf(own), nameOf(rival.system), medianOf(rival), result];
+}
+
+function overview(result: Result): Content {
   const compared = comparedIn(result);
-  if (compared.length === 0) return [];
+  if (compared.length === 0) return undefined;
   const rows = compared.flatMap(({ question, title, standings }) => [
     [html`<strong>${question.id}: ${title}</strong>`],
-    ...standings.map(({ group, own, rival, advantage }) => [
-      group,
-      nameOf(own.system),
-      describeAdvantage(advantage),
-      nameOf(rival.system),
-    ]),
+    ...standings.map(caseCells),
   ]);
-  const cases = folded('All cases, with their rivals', table(['', 'Measured', 'Result', 'Best rival'], rows));
+  const cases = table(['', 'Measured', 'Median', 'Best rival', 'Median', 'Result'], rows, [2, 4, 5]);
+  const isShort = compared.flatMap(({ standings }) => standings).length <= OPEN_CASES_MAX;
   const note =
     'holdfast is represented by the first configuration in each plot, not by its best. The systems give different ' +
     'guarantees for an acknowledged write, which are listed in each plot below.';
-  const content = folded(
-    'All cases in one plot',
-    card(OVERVIEW_TITLE, [inline(drawOverview(compared), OVERVIEW_TITLE), cases], note),
-  );
-  return [{ id: 'at-a-glance', title: 'At a glance', content }];
+  const plot = inline(drawOverview(compared), OVERVIEW_TITLE);
+  return card(OVERVIEW_TITLE, [plot, isShort ? cases : folded('All cases, with their medians', cases)], note);
 }
 
 function changesSection(before: Result, after: Result): Section {
@@ -139,6 +150,7 @@ export function documentOf(result: Result, before?: Result): string {
         'bad',
         html`Measurements failed in:${failed.map(({ id }) => html` <a href="#${id}">${id}</a>`)}`,
       ),
+    overview(result),
     verdictLists(result),
     html`<h3>How it was measured</h3><p>holdfast and its rivals were measured in one run. All servers and clients shared one machine, so there is no
 network latency, and they competed for its ${result.machine.cores} cores. A bar or dot is the median of its samples, and
@@ -146,7 +158,6 @@ its whisker runs from the minimum to the maximum. All samples are in <a href="re
     facts(circumstancesOf(result)),
   ];
   return page('holdfast benchmarks', introduction, [
-    ...overview(result),
     ...result.answers.map(answerSection),
     ...(before === undefined ? [] : [changesSection(before, result)]),
     systemsSection(result),

@@ -13,6 +13,7 @@ import { answersByOutcome, conclusionOf, verdictOn } from '../../../bench/report
 import { documentOf } from '../../../bench/report/document.js';
 import { readResult, writeReport } from '../../../bench/report/files.js';
 import { formatNumber } from '../../../bench/report/format.js';
+import { OVERVIEW_TITLE } from '../../../bench/report/overview.js';
 import { closingText } from '../../../bench/report/text.js';
 import { bars, resultOf, system } from './fixtures/results.js';
 
@@ -175,7 +176,16 @@ test.each([
   [[29, 30, 31], 'is worse', 'holdfast is 3× worse than Redis in 1 case (pause).'],
   [[4, 5, 10], 'are tied', 'No clear difference from Redis in 1 case (pause).'],
   [[9.5, 9.6, 9.7], 'are tied', 'No clear difference from Redis in 1 case (pause).'],
-  [[30], 'too few', 'Too few samples in 1 case; holdfast is behind in 1, by up to 3×.'],
+  [
+    [30],
+    'too few',
+    "With too few samples for a verdict, holdfast's median is 3× worse than Redis in 1 case (pause).",
+  ],
+  [
+    [2],
+    'too few',
+    "With too few samples for a verdict, holdfast's median is 5× better than Redis in 1 case (pause).",
+  ],
 ])('the conclusion for pauses of %j beside pauses of about 10 is: %s', (holdfast, heading, verdict) => {
   const outcomes = answersByOutcome(resultOf(bars({ holdfast, 'Redis, tuned': [9.9, 10, 10.1] })));
   expect(outcomes.map(([text, answers]) => [text, answers.map(verdictOn)])).toEqual([
@@ -211,11 +221,20 @@ test('the recorded result has a conclusion on speed and on faults', () => {
   ]);
 });
 
-test('the page begins with its conclusion, and folds every figure away', () => {
+test('the page begins with its conclusion, and the overview, and folds the other figures away', () => {
   const result = resultOf(bars({ holdfast: [4, 5, 6], Redis: [1, 2, 3] }), ...FIGURES);
   const { document } = parseHTML(documentOf(result, result));
   expect(document.querySelector('h1 + p')?.textContent).toContain('better in 0 and worse in 1');
   const figures = [...document.querySelectorAll('figure')];
   expect(figures.length).toBeGreaterThan(FIGURES.length);
-  expect(figures.filter((figure) => figure.closest('details:not([open])') === null)).toEqual([]);
+  const shown = figures.filter((figure) => figure.closest('details:not([open])') === null);
+  expect(shown.map((figure) => figure.querySelector('figcaption')?.textContent)).toEqual([OVERVIEW_TITLE]);
+  expect(figures[0]).toBe(shown[0]);
+});
+
+test('a single sample still shows its medians and their ratio', () => {
+  const { document } = parseHTML(documentOf(resultOf(bars({ holdfast: [179], Redis: [2_820] }))));
+  expect(document.querySelector('h1 + p')?.textContent).toContain('median is better in 1 and worse in 0');
+  const cells = [...document.querySelectorAll('header figure > .scroll td')].map((cell) => cell.textContent);
+  expect(cells).toEqual(expect.arrayContaining(['179 ms', '2,820 ms', '16× better']));
 });
