@@ -23,12 +23,12 @@ const refuses = (reply: Comparable, text: RegExp): boolean => isRefusal(reply) &
 /** Differences in replies that leave the same data on both sides. */
 export const SERVER_REPLIES: readonly Meant[] = [
   {
-    servers: ['Redis 8', 'Valkey'],
-    reason: 'newer servers check the arguments of BITCOUNT and BITPOS before the key, holdfast after it',
+    servers: ['Redis 7.0'],
+    reason: 'Redis 7.0 checks the arguments of BITCOUNT and BITPOS only after the key',
     applies: (request, theirs, ours) =>
       isOneOf(request, /^BIT(COUNT|POS)$/) &&
-      refuses(theirs, /syntax error|not an integer/) &&
-      (ours === '0' || ours === '-1' || refuses(ours, /^WRONGTYPE/)),
+      refuses(ours, /syntax error|not an integer/) &&
+      (theirs === '0' || theirs === '-1' || refuses(theirs, /^WRONGTYPE/)),
   },
   {
     servers: OTHERS,

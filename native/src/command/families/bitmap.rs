@@ -98,24 +98,27 @@ fn bit_range(start: i64, end: i64, len: usize, in_bits: bool) -> Range<usize> {
 }
 
 fn bitcount(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    let bounds = match argv[2..] {
+        [] => None,
+        [start, end, ref unit @ ..] if unit.len() <= 1 => {
+            Some((int(start)?, int(end)?, in_bits(unit.first())?))
+        }
+        _ => return Err(Status::Syntax),
+    };
     let Some(bytes) = db.string(argv[1])? else {
         return Ok(Reply::Int(0));
     };
-    let count = match argv[2..] {
-        [] => {
+    let count = match bounds {
+        None => {
             db.charge(bytes.len() / BYTES_PER_STEP)?;
             bits::count(bytes)
         }
-        [start, end, ref unit @ ..] if unit.len() <= 1 => {
-            let (start, end) = (int(start)?, int(end)?);
-            if start < 0 && end < 0 && start > end {
-                return Ok(Reply::Int(0));
-            }
-            let range = bit_range(start, end, bytes.len(), in_bits(unit.first())?);
+        Some((start, end, _)) if start < 0 && end < 0 && start > end => 0,
+        Some((start, end, in_bits)) => {
+            let range = bit_range(start, end, bytes.len(), in_bits);
             db.charge(range.len() / 8 / BYTES_PER_STEP)?;
             bits::count_within(bytes, range)
         }
-        _ => return Err(Status::Syntax),
     };
     Ok(Reply::Int(count as i64))
 }
@@ -126,15 +129,15 @@ fn bitpos(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         1 => true,
         _ => return Err(Status::Text("ERR The bit argument must be 1 or 0.")),
     };
-    let Some(bytes) = db.string(argv[1])? else {
-        return Ok(Reply::Int(if bit { -1 } else { 0 }));
-    };
     if argv.len() > 6 {
         return Err(Status::Syntax);
     }
     let start = argv.get(3).map_or(Ok(0), |arg| int(arg))?;
     let in_bits = in_bits(argv.get(5))?;
     let end = argv.get(4).map(|arg| int(arg)).transpose()?;
+    let Some(bytes) = db.string(argv[1])? else {
+        return Ok(Reply::Int(if bit { -1 } else { 0 }));
+    };
     let range = bit_range(start, end.unwrap_or(-1), bytes.len(), in_bits);
     db.expect_work(|| range.len() / 8 / BYTES_PER_STEP);
     let found = bits::find_within(bytes, range.clone(), bit);

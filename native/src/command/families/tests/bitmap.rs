@@ -83,7 +83,7 @@ fn counts_of_ranges() {
 }
 
 #[test]
-fn counts_are_checked_after_the_key() {
+fn arguments_are_checked_before_the_key() {
     let db = TestDb::new();
     db.run(&["SET", "k", "v"]);
     assert_eq!(db.status(&["BITCOUNT", "k", "0"]), Status::Syntax);
@@ -93,10 +93,12 @@ fn counts_are_checked_after_the_key() {
         Status::Syntax
     );
     assert_eq!(db.status(&["BITCOUNT", "k", "0", "x"]), Status::NotInteger);
-    assert_eq!(db.int(&["BITCOUNT", "none", "0"]), 0);
-    assert_eq!(db.int(&["BITCOUNT", "k", "-1", "-2", "x"]), 0);
+    assert_eq!(db.status(&["BITCOUNT", "none", "0"]), Status::Syntax);
+    assert_eq!(db.status(&["BITCOUNT", "k", "-1", "-2", "x"]), Status::Syntax);
+    assert_eq!(db.status(&["BITPOS", "none", "0", "x"]), Status::NotInteger);
     db.put_collection("list", "list");
-    assert_eq!(db.status(&["BITCOUNT", "list", "x"]), Status::WrongType);
+    assert_eq!(db.status(&["BITCOUNT", "list", "0"]), Status::Syntax);
+    assert_eq!(db.status(&["BITCOUNT", "list", "0", "1"]), Status::WrongType);
 }
 
 #[test]
@@ -126,7 +128,6 @@ fn the_first_bit_of_a_value() {
         (&["ones", "1", "2", "1"], -1),
         (&["none", "0"], 0),
         (&["none", "1"], -1),
-        (&["none", "0", "x"], 0),
     ] {
         let argv = [&["BITPOS"], argv].concat();
         assert_eq!(db.int(&argv), position, "{argv:?}");
@@ -149,7 +150,7 @@ fn the_first_bit_of_a_value() {
         Status::Syntax
     );
     db.put_collection("hash", "hash");
-    assert_eq!(db.status(&["BITPOS", "hash", "1", "x"]), Status::WrongType);
+    assert_eq!(db.status(&["BITPOS", "hash", "1", "0"]), Status::WrongType);
 }
 
 #[test]
