@@ -409,9 +409,16 @@ export async function withSecretKeys(options: CheckedOptions): Promise<CheckedOp
   return { ...options, secretKeys, storeSecrets: { ...options.storeSecrets, secret } };
 }
 
+/** What other embedded stores call the option `dir`. */
+const DIR_SYNONYMS = ['path', 'directory', 'dataDir', 'filename', 'location'];
+
 /** Refuses unknown names, and the options of other kinds of store. */
 function checkNames(options: OpenOptions): void {
-  unknownNames(object(options, 'options', OPTIONS_EXAMPLE), Object.keys(OPTIONS));
+  object(options, 'options', OPTIONS_EXAMPLE);
+  const synonym = DIR_SYNONYMS.find((name) => Object.hasOwn(options, name));
+  if (synonym !== undefined)
+    throw new TypeError(`unknown option '${synonym}'; did you mean dir, the directory for the data?`);
+  unknownNames(options, Object.keys(OPTIONS));
   if (isSet(options.username ?? options.password))
     throw new TypeError('username and password need connect; for Redis clients, set resp.password');
   const [foreign] = refusedNames(OPTIONS, options, 'data');

@@ -106,6 +106,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
 
   /** @internal Use {@link open}. */
   constructor(name: string, engine: Engine, events: StoreEmitter, timeoutMs: number, health = new Health()) {
+    if (engine === undefined) throw new TypeError('Store has no public constructor; use await open(options)');
     super(name, engine);
     this.name = name;
     this.bytes = new AsyncCommands(engine.executor(true), true, this[METER]);

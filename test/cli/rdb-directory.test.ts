@@ -57,7 +57,10 @@ test('restore creates a store with its filters and fixed options, and save finds
   expect((await rdb('save out.rdb')).stderr).toContain('contains no store');
   expect(existsSync(dir)).toBe(false);
   const created = await rdb('restore in.rdb --match key:? --shards 2 --limits hash-max-listpack-entries=7');
-  expect(created).toMatchObject({ ...QUIET, stdout: expect.stringMatching(/next start.*take-over/s) });
+  expect(created).toMatchObject({
+    ...QUIET,
+    stdout: expect.stringMatching(/start the application now\.\n$/),
+  });
   await using store = await open({ dir, name: 'shop', shards: 2, limits: { hashMaxListpackEntries: 7 } });
   expect(await store.dbsize()).toBe(10);
   expect((await rdb('restore in.rdb')).stderr).toMatch(/BUSYKEY.*empty store.*loses jobs/);

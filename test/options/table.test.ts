@@ -6,6 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { runInThisContext } from 'node:vm';
 import { Command } from 'commander';
+import { Store } from 'holdfast';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { directory } from '../../src/base/option-checks.js';
 import { flagValuesOf, withFlags } from '../../src/cli/common/flags.js';
@@ -297,6 +298,13 @@ describe('other usual forms of a value', () => {
     expect(() => check('redis://:x@a', 'redis://:y@b')).toThrow('the same password');
     expect(() => check('redis://a', 'rediss://b')).toThrow('TLS for all addresses');
   });
+});
+
+test('the first guesses of a JavaScript user lead to open({ dir })', () => {
+  expect(() => checkOpenOptions({ path: 'data' } as never)).toThrow(
+    /^unknown option 'path'; did you mean dir/,
+  );
+  expect(() => Reflect.construct(Store, [{ dir: 'data' }])).toThrow('use await open(options)');
 });
 
 test('the text of a URL is not taken for a relative directory', () => {

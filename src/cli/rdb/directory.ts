@@ -43,8 +43,6 @@ const PROGRESS_EVERY_MS = 200;
 
 const STOPPED_NOTE =
   'The application is not running. If it sets maxMemory or backup, eviction and archiving happen at its next start.';
-const ARCHIVE_NOTE =
-  "An archive with another store's backups receives nothing until you run the `holdfast backups take-over` command from the application's backupFailed warning.";
 
 /** Returns the options that the identity in `dir` dictates. Changes no file. `instead` is the command for a cluster. */
 function optionsOf(dir: string, instead: string): OpenOptions {
@@ -160,8 +158,7 @@ export class DirectoryRestore {
       return visit({ ...this.#fixed, dir: staging }, watch, restore);
     });
     this.unfinished = undefined;
-    const created = `Created a store in ${dir}. The application's shards and limits must match --shards and --limits, and its timers the defaults.`;
-    this.outcome.notes.push(created, STOPPED_NOTE, ARCHIVE_NOTE);
+    this.outcome.notes.push(`Created a store in ${dir}. You can start the application now.`);
     warnOfContainerStorage({ dir, isOneMachine: true, backup: undefined });
     return report;
   }
