@@ -206,7 +206,8 @@ export const REDACTED = '(redacted)';
 
 /** Removes user and password from addresses such as `redis://user:password@host`, even from malformed ones. */
 export function withoutCredentials(text: string): string {
-  const [colon, end] = [text.indexOf(':'), text.lastIndexOf('@')];
+  const colon = text.indexOf(':');
+  const end = text.lastIndexOf('@');
   const start = text.startsWith('://', colon) ? colon + '://'.length : colon + 1;
   return colon >= 0 && start < end ? text.slice(0, start) + REDACTED + text.slice(end) : text;
 }

@@ -76,10 +76,8 @@ export class DiskThread {
     applied?: LogIndex,
   ): Promise<{ writer: LogWriter; content: LogContent }> {
     const { queueBytesMax = limits.logQueueBytesMax } = this.options;
-    const [id, options] = [
-      ++this.#lastId,
-      { ...nativeOptions(this.options), ...(applied !== undefined && { applied }) },
-    ];
+    const id = ++this.#lastId;
+    const options = { ...nativeOptions(this.options), ...(applied !== undefined && { applied }) };
     this.#running ??= this.start();
     const { disk } = this.#running;
     if (!this.#waitsForResources) disk.stopWaiting();

@@ -66,7 +66,8 @@ export function stampAsIntact(path: string): void {
 
 function hasTrailer(path: string, size: number): boolean {
   if (size < TRAILER.bytes) return false;
-  const [fd, byte] = [openPrivateSync(path, 'r'), Buffer.alloc(1)];
+  const fd = openPrivateSync(path, 'r');
+  const byte = Buffer.alloc(1);
   try {
     readSync(fd, byte, 0, 1, size - TRAILER.bytes);
     return byte[0] === TRAILER.opcode;

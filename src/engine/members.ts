@@ -26,8 +26,10 @@ export async function untilDone(
   ask: (request: MemberRequest) => Promise<MemberReply>,
   timeoutMs: number,
 ): Promise<Done> {
-  const [watch, copying] = [new MoveWatch(), new ProgressWatch()];
-  let [isExpired, hasBegun] = [false, false];
+  const watch = new MoveWatch();
+  const copying = new ProgressWatch();
+  let isExpired = false;
+  let hasBegun = false;
   const timer = setTimeout(() => {
     isExpired = true;
   }, timeoutMs).unref();

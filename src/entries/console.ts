@@ -126,10 +126,8 @@ export function serveConsole(
 ): Promise<ConsoleServer> {
   const health = healthOf(store);
   const checked = checkOptions(options, ['port', 'host', 'token']);
-  const [port, host] = [
-    whole(options.port ?? 0, 'port', 0, 65_535),
-    text(options.host ?? '127.0.0.1', 'host'),
-  ];
+  const port = whole(options.port ?? 0, 'port', 0, 65_535);
+  const host = text(options.host ?? '127.0.0.1', 'host');
   if (options.token !== undefined && !VALID_TOKEN.test(text(options.token, 'token')))
     throw new TypeError('token must have at least 16 characters, and only letters, digits and . _ ~ -');
   const address = { host, port };

@@ -146,7 +146,8 @@ class Bridge {
   }
 
   start(): void {
-    const [socket, stream] = [this.#socket, this.#stream];
+    const socket = this.#socket;
+    const stream = this.#stream;
     socket._writev = (pieces, done) => this.#write(Buffer.concat(pieces.map(bytesOf)), done);
     socket._write = (chunk, encoding, done) => this.#write(bytesOf({ chunk, encoding }), done);
     socket._final = (done) => void stream.end(() => done());

@@ -84,6 +84,7 @@ export function offerPsk([key]: SecretKeys): { psk: Buffer; identity: string } {
  */
 export function selectPsk(keys: SecretKeys, identity: string): Buffer {
   const bytes = Buffer.from(identity, 'hex');
-  const [nonce, mac] = [bytes.subarray(0, NONCE_BYTES), bytes.subarray(NONCE_BYTES)];
+  const nonce = bytes.subarray(0, NONCE_BYTES);
+  const mac = bytes.subarray(NONCE_BYTES);
   return macOf(keys.find((key) => isSameMac(mac, macOf(key, 'identity', nonce))) ?? keys[0], 'psk');
 }

@@ -80,7 +80,9 @@ export class TlsSource {
   async load(): Promise<TlsMaterial> {
     const { option, certFile, keyFile, caFile, rules } = this.#setup;
     try {
-      const [cert, key, ca] = [await read(certFile), await read(keyFile), await read(caFile)];
+      const cert = await read(certFile);
+      const key = await read(keyFile);
+      const ca = await read(caFile);
       const material = { cert, key, ca, ...rules };
       if (isDeepStrictEqual(material, this.#material) && native.wallMs() <= this.#expiresAtMs)
         return this.current;

@@ -98,7 +98,8 @@ function variablesOfOptionIn(name: string): string[] {
 function isTypo(given: string, meant: string): boolean {
   let at = 0;
   while (at < meant.length && given[at] === meant[at]) at++;
-  const [a, b] = [given.slice(at), meant.slice(at)];
+  const a = given.slice(at);
+  const b = meant.slice(at);
   const isSwap = a[0] === b[1] && a[1] === b[0] && a.slice(2) === b.slice(2);
   return isSwap || a.slice(1) === b || a === b.slice(1) || a.slice(1) === b.slice(1);
 }

@@ -76,7 +76,9 @@ export function differingOptions(one: StoreOptions, other: StoreOptions): string
  */
 export function riskyOptions(next: StoreOptions, inForce: StoreOptions): string[] {
   return Object.keys(next).filter((name) => {
-    const [row, value, before] = [ROWS[name], next[name], inForce[name]];
+    const row = ROWS[name];
+    const value = next[name];
+    const before = inForce[name];
     if (row?.keeps !== undefined) return (value?.keeps ?? 0) < (before?.keeps ?? row.keeps({}));
     return row?.mayLoseData === true && value?.digest !== before?.digest;
   });

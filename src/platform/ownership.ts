@@ -147,7 +147,8 @@ export function accessError(dir: string, cause: unknown): HoldfastError {
   const error = ioError(cause, dir);
   if (codeOf(cause) !== 'EACCES') return error;
   const { path = dir } = cause as NodeJS.ErrnoException;
-  const [owner, user] = [ownerOf(path), userId()];
+  const owner = ownerOf(path);
+  const user = userId();
   const chown = `sudo chown -R ${user} '${dir}'`;
   const remedy =
     owner === undefined || owner === user

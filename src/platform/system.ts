@@ -83,7 +83,8 @@ function mainThreadColumns(): string[] | undefined {
  * because in Bun each thread has its own `timeOrigin`.
  */
 export function processStart(): string {
-  const [boot, ticks] = [kernelBootId(), mainThreadColumns()?.[20]];
+  const boot = kernelBootId();
+  const ticks = mainThreadColumns()?.[20];
   return boot && ticks ? `${boot}/${ticks}` : String(performance.timeOrigin);
 }
 

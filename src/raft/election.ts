@@ -11,7 +11,9 @@ export type VoteResult = 'pending' | 'won' | 'lost';
  * The states of a vote. They are ordered so that the highest value that a quorum has reached is the result of
  * the round. It is `PENDING` while the missing replies could still complete a quorum.
  */
-const [REFUSED, PENDING, GRANTED] = [0, 1, 2];
+const REFUSED = 0;
+const PENDING = 1;
+const GRANTED = 2;
 
 /** Campaigns and votes (E1 to E6). Returns the result of a round; `Raft` changes the role. */
 export class Election {

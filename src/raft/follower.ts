@@ -113,7 +113,10 @@ export class Follower {
   #measureDelay({ echoAt, leased, isResting }: Heartbeat): void {
     const { now, timers, delay } = this.#core;
     // The gap after a resting leader's heartbeat is not latency.
-    if (isResting) [this.#restedAt, this.#echo] = [now, undefined];
+    if (isResting) {
+      this.#restedAt = now;
+      this.#echo = undefined;
+    }
     if (echoAt <= (this.#echo?.at ?? this.#restedAt)) return;
     const since = Math.min(this.#echo?.arrivedAt ?? now, leased ? echoAt : now);
     delay.observe(now - since - timers.heartbeatMs);

@@ -93,7 +93,9 @@ export async function readAll(
   try {
     const found = await file.stat();
     if (found.isFIFO()) throw new HoldfastError('IO', `${path}: it is a pipe`);
-    for (let [taken, reported, isOver] = [0, 0, false]; !isOver; ) {
+    let taken = 0;
+    let reported = 0;
+    for (let isOver = false; !isOver; ) {
       const bytesRead = readSync(file.fd, buffer, 0, buffer.length, null);
       isOver = bytesRead === 0;
       if (!isOver) await take(buffer.subarray(0, bytesRead));

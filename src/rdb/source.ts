@@ -157,7 +157,8 @@ async function* readAhead(
   bytesMax: number,
   from: number | null,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  let [filled, free] = [Buffer.allocUnsafe(bytesMax), Buffer.allocUnsafe(bytesMax)];
+  let filled = Buffer.allocUnsafe(bytesMax);
+  let free = Buffer.allocUnsafe(bytesMax);
   let position = from;
   const read = () => {
     const reading = file.read(filled, 0, bytesMax, position);
@@ -205,7 +206,8 @@ export async function feed(
   done = 0,
   total = source.total,
 ): Promise<Trailing> {
-  let [bytes, read] = [0, 0];
+  let bytes = 0;
+  let read = 0;
   for await (const chunk of source.chunks) {
     bytes += await push(chunk);
     read += chunk.length;

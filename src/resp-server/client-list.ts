@@ -99,7 +99,9 @@ function parseFilter(
   { users }: ServerContext,
 ): ClientFilter | string {
   if (value === undefined) return SYNTAX_ERROR;
-  const [text, word, number] = [excerpt(value), nameOf(value), Number(integerOf(value))];
+  const text = excerpt(value);
+  const word = nameOf(value);
+  const number = Number(integerOf(value));
   switch (option) {
     case 'ID':
       return number > 0 ? { id: number } : encode.error('ERR client-id should be greater than 0');

@@ -117,7 +117,8 @@ function parseOutputLimits(value: string, settings: ClientSettings): Partial<Cli
     const [name, hard = '', soft = '', time = ''] = words.slice(at, at + 4);
     const known = CLASSES.find((one) => one === (name === 'replica' ? 'slave' : name));
     if (known === undefined) return 'the class of clients must be normal, replica or pubsub';
-    const [hardBytes, softBytes] = [parseSize(hard), parseSize(soft)];
+    const hardBytes = parseSize(hard);
+    const softBytes = parseSize(soft);
     if (hardBytes === undefined || softBytes === undefined || !/^\d{1,10}$/.test(time))
       return 'the limits must be memory values, and the time must be a number of seconds';
     output[known] = [hardBytes, softBytes, Number(time)];

@@ -71,7 +71,8 @@ export function timeoutOf(argument: Buffer | undefined): number | string {
 
 /** Parses the arguments `numreplicas timeout`. Returns an error reply if they are invalid. */
 export function countGoalOf(argv: readonly Buffer[]): Omit<Goal<number>, 'progressOf'> | string {
-  const [wanted, timeoutMs] = [integerOf(argv[1]), timeoutOf(argv[2])];
+  const wanted = integerOf(argv[1]);
+  const timeoutMs = timeoutOf(argv[2]);
   if (wanted === undefined) return encode.error(NOT_INTEGER);
   return typeof timeoutMs === 'string' ? timeoutMs : { timeoutMs, isEnough: (count) => count >= wanted };
 }

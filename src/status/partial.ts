@@ -78,7 +78,8 @@ export function activityText(move: Pick<MoveStatus, 'shard' | 'from' | 'to'>): s
 /** Returns the warning for a cluster in which `members` members stay, or `undefined` if they are enough for `copies`. */
 export function tooFewMembersText(members: number, copies: number): string | undefined {
   if (members >= copies) return undefined;
-  const [has, lacks] = [members === 1 ? '1 member' : `${members} members`, copies - members];
+  const has = members === 1 ? '1 member' : `${members} members`;
+  const lacks = copies - members;
   return `The cluster has only ${has} for ${copies} copies of each shard, so it tolerates fewer failures. Add ${lacks} more`;
 }
 

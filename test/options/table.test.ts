@@ -6,7 +6,6 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { runInThisContext } from 'node:vm';
 import { Command } from 'commander';
-import { Store } from 'holdfast';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { directory } from '../../src/base/option-checks.js';
 import { flagValuesOf, withFlags } from '../../src/cli/common/flags.js';
@@ -21,6 +20,7 @@ import { namesFor, type Row, type Rows, type RowsOf } from '../../src/options/ro
 import { OPTIONS } from '../../src/options/table.js';
 import * as kind from '../../src/options/value-kinds.js';
 import { Health } from '../../src/status/health.js';
+import { Store } from '../../src/store/store.js';
 import { ROOT } from '../support/markdown.js';
 
 const code = (text: string): string => `\`${text}\``;

@@ -22,6 +22,7 @@ import {
   machinePaths,
   messageSearches,
   outsidePaths,
+  packedVariables,
   platformUses,
   preloadedThreads,
   publicFiles,
@@ -45,6 +46,19 @@ interface Rule {
 const file = (path: string, text: string): SourceFile => ({ path, text });
 
 const RULES: readonly Rule[] = [
+  {
+    name: 'each variable has its own statement',
+    check: packedVariables,
+    broken: [
+      file('src/store/store.ts', 'const [{ clock }, watch] = [this, new ProgressWatch()];'),
+      file('src/store/store.ts', 'if (isNew) [this.#first, this.#parts] = [piece, []];'),
+      file('src/store/store.ts', 'const [uploads, archive] = [\n  this.uploads,\n  this.#archive,\n];'),
+    ],
+    kept: [
+      file('src/store/store.ts', '[filled, free] = [free, filled];'),
+      file('src/store/store.ts', 'const [keys, expires] = [0, 1].map((at) => sizes[at]);'),
+    ],
+  },
   {
     name: 'imports go down',
     check: importDirections,

@@ -4,7 +4,8 @@ import { connect, createServer, type Socket } from 'node:net';
 import { timeoutSignal } from '../../base/timers.js';
 import { isAnyAddress } from '../../net/address.js';
 
-const [IPV4, IPV6] = ['127.0.0.1', '::1'];
+const IPV4 = '127.0.0.1';
+const IPV6 = '::1';
 /** A free port refuses a connection at once, unless a firewall drops the packets. */
 const CONNECT_WITHIN_MS = 250;
 

@@ -134,7 +134,9 @@ export class DirectoryRestore {
 
   /** Verifies the file before it opens or creates the store, so that a damaged file leaves no trace. */
   async run(path: string, options: RestoreRdbOptions & { signal: AbortSignal }): Promise<RestoreReport> {
-    const [dir, bar, { signal }] = [this.#dir, this.#bar, options];
+    const dir = this.#dir;
+    const bar = this.#bar;
+    const { signal } = options;
     checkDataDirectory(dir);
     const checked = await checkFile(path, { signal, onProgress: (done, total) => bar.show(done, total) });
     const restore: Work<RestoreReport> = (store, signal) => {

@@ -71,7 +71,8 @@ export class PeerState {
   }
 
   setRole(role: Role): void {
-    const [from, to] = [this.#role.name, role.name];
+    const from = this.#role.name;
+    const to = role.name;
     invariant(from === to || NEXT_ROLES[from].includes(to), `a peer cannot go from ${from} to ${to}`);
     this.#role = role;
   }

@@ -415,7 +415,8 @@ export class Peer {
    */
   async #replaceDamage(): Promise<void> {
     if (!this.directory?.isLocked || this.id === 0) return;
-    const [{ clock }, watch] = [this, new ProgressWatch()];
+    const { clock } = this;
+    const watch = new ProgressWatch();
     const stallMs = Math.max(this.#options.closeTimeoutMs, REPAIR_STALL_MS_MIN);
     for (let isFirst = true, sinceMs = clock.now(); clock.now() - sinceMs <= stallMs; isFirst = false) {
       const work = await this.threads.unlessHung(this.worker.call('replaceDamage', isFirst), 0);

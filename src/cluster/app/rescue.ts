@@ -37,10 +37,14 @@ export async function rescue(fault: Fault, deps: RescueDeps): Promise<Fault> {
 
 /** Resolves to the reason if the rescue has failed or stalled. */
 async function untilSaved({ clock, poll }: RescueDeps): Promise<string | undefined> {
-  for (let [bytes, sinceMs] = [0, clock.now()]; ; await delay(clock, POLL_MS)) {
+  let bytes = 0;
+  let sinceMs = clock.now();
+  for (; ; await delay(clock, POLL_MS)) {
     const progress = await within(poll(), STALL_MS, { clock });
     if (progress?.outcome !== undefined) return progress.outcome.failure;
-    if (progress !== undefined && progress.bytes > bytes) [bytes, sinceMs] = [progress.bytes, clock.now()];
-    else if (clock.now() - sinceMs >= STALL_MS) return `nothing was written for ${STALL_MS / 1_000} s`;
+    if (progress !== undefined && progress.bytes > bytes) {
+      bytes = progress.bytes;
+      sinceMs = clock.now();
+    } else if (clock.now() - sinceMs >= STALL_MS) return `nothing was written for ${STALL_MS / 1_000} s`;
   }
 }

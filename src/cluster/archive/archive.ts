@@ -281,7 +281,8 @@ export class Archive {
     const steps = tip && (await history.stepsTo(tip).catch(unlessDamaged));
     const logs = steps?.filter((step) => step.kind === 'log') ?? [];
     const snapshot = steps?.find((step) => step.kind === 'snapshot');
-    const [oldest, last] = [snapshot ?? logs[0], steps?.at(-1)];
+    const oldest = snapshot ?? logs[0];
+    const last = steps?.at(-1);
     return {
       tip: tip?.end ?? NO_ENTRY,
       tipCrc: last !== undefined && 'endCrc' in last ? last.endCrc : 0,

@@ -188,7 +188,8 @@ function afterWriter(state: ArchiveState, claimant: Claimant, intervals: number,
 }
 
 function hasStopped(state: ArchiveState, { bootstrap, directoryId, knowsRun, renewals }: Claimant): boolean {
-  const [{ manifest }, writer] = [state, writerOf(state)];
+  const { manifest } = state;
+  const writer = writerOf(state);
   if (writer === undefined) return true;
   // A store with `dir` keeps its data when it closes, as in every deploy. If an empty process restored the archive
   // meanwhile, that store would be refused at its next start.

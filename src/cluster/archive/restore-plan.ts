@@ -179,7 +179,8 @@ export function lostBaseText({ location }: Objects, { shard, timeline }: Place, 
 export const START_WITH_DATA = 'If the store still has its data, start it with that';
 
 async function incomplete(objects: Objects, history: ShardHistory, timeline: Timeline): Promise<Error> {
-  const [{ number, start }, { shard }] = [timeline, history];
+  const { number, start } = timeline;
+  const { shard } = history;
   const where = `shard ${shard} in timeline ${number} of ${objects.location}`;
   const good = await history.newestRestorable(number);
   if (good === undefined && history.missingTimeline !== undefined)

@@ -223,12 +223,10 @@ export class Backups {
    */
   loaded(bootstrapped: Bootstrapped, hasServed: boolean): Promise<boolean> | undefined {
     const { clock, settings } = this.#deps;
-    const [uploads, ownership, archive, options] = [
-      this.uploads,
-      this.#ownership,
-      this.#archive,
-      settings.backup,
-    ];
+    const uploads = this.uploads;
+    const ownership = this.#ownership;
+    const archive = this.#archive;
+    const options = settings.backup;
     if (uploads === undefined) return undefined;
     uploads.areLoaded = true;
     if (ownership === undefined || archive === undefined || options === undefined) return undefined;
@@ -379,7 +377,8 @@ export class Backups {
   }
 
   #flushUntil(deadlineMs: Milliseconds, continues: Continues): Promise<boolean> {
-    const [uploads, ownership] = [this.uploads, this.#ownership];
+    const uploads = this.uploads;
+    const ownership = this.#ownership;
     return this.#until(deadlineMs, () => {
       if (ownership === undefined || !uploads?.haveBeenLed) return true;
       ownership.tick();

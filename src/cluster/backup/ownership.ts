@@ -161,7 +161,9 @@ export class Ownership {
   /** What an operator has to do before this cluster uploads. Undefined if it uploads, or only has to wait. */
   get refusal(): string | undefined {
     const { options, network, peers } = this.#deps;
-    const [state, verdict, bootstrap] = [this.#state, this.verdict, network.bootstrap];
+    const state = this.#state;
+    const verdict = this.verdict;
+    const bootstrap = network.bootstrap;
     if (state === undefined || verdict === undefined || bootstrap === undefined) return undefined;
     if (state.newest === undefined) return whyNotBegun(options, peers, state.archiveId);
     const ahead = this.#hasMissedManifest && peers.aheadOf(this.target, this.manifestNumber);
@@ -231,7 +233,9 @@ export class Ownership {
       clusterId === this.#readFor ? 2 * this.#pauseMs : FIRST_PAUSE_MS,
       options.intervalMs,
     );
-    [this.#state, this.#readFor, this.#readAtMs] = [state, clusterId, beganAtMs];
+    this.#state = state;
+    this.#readFor = clusterId;
+    this.#readAtMs = beganAtMs;
     this.#judge();
     // B1: a copy of an archive has the same id, so only the manifest numbers reveal that two peers use different
     // locations. Without this check, each leader would upload its shards to its own copy, and no copy could be
@@ -283,8 +287,11 @@ export class Ownership {
   }
 
   #nextStep(): (() => Promise<unknown>) | undefined {
-    const [state, verdict, target] = [this.#state, this.verdict, this.#target];
-    const [{ bootstrap }, shards] = [this.#deps.network, this.#deps.shards()];
+    const state = this.#state;
+    const verdict = this.verdict;
+    const target = this.#target;
+    const { bootstrap } = this.#deps.network;
+    const shards = this.#deps.shards();
     if (state === undefined || bootstrap === undefined || !shards?.areLoaded) return undefined;
     if (verdict?.kind === 'resume' && target !== undefined)
       return () => shards.resume(target, state.manifest?.number ?? 0);

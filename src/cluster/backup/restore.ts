@@ -79,7 +79,8 @@ export class Restore {
 
   /** Undefined unless a restore is running. The total grows whenever another shard begins. */
   get work(): Work | undefined {
-    const [done, total] = [this.#doneBytes, this.#totalBytes];
+    const done = this.#doneBytes;
+    const total = this.#totalBytes;
     const { wait } = this;
     return wait && { step: 'restore', done, total, position: done, endsByItself: wait.endsByItself };
   }
@@ -161,7 +162,8 @@ export class Restore {
     const { points, skippedTimeline, isComplete = false } = start;
     const { shard, bootstrap, machine, store } = empty;
     const { archive, clock, signal } = this.#deps;
-    const [point, archiveId] = [points[shard], bootstrap.origin?.archiveId ?? ''];
+    const point = points[shard];
+    const archiveId = bootstrap.origin?.archiveId ?? '';
     if (archive === undefined || point === undefined) throw archiveError('this process has no backup option');
     this.#listAhead(empty, points, archive.calls);
     const steps =

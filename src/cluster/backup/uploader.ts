@@ -563,7 +563,8 @@ export class Uploader {
     const { tip: from } = state;
     const applied = this.#applied.index;
     const boundary = this.#boundary?.index ?? 0;
-    const [cutAtMs, currentAtMs] = [clock.now(), this.#currentAtMs];
+    const cutAtMs = clock.now();
+    const currentAtMs = this.#currentAtMs;
     const range = [from.index, from.index < boundary ? boundary : applied, OBJECT_BYTES] as const;
     // A read from disk counts as large, so that the shards do not all hold one at the same time.
     chain.isLarge = true;

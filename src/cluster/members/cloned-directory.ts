@@ -52,7 +52,8 @@ const hasMajority = (hello: Hello): boolean => hasPeers(hello) && hello.cluster?
  * which is constant until the process restarts.
  */
 function hasServedLonger(one: Hello, other: Hello, clearLeadMs: number): boolean {
-  const [{ served: ours = NEVER }, { served: theirs = NEVER }] = [one, other];
+  const ours = one.served ?? NEVER;
+  const theirs = other.served ?? NEVER;
   if (Math.abs(ours.forMs - theirs.forMs) > clearLeadMs) return ours.forMs > theirs.forMs;
   return ours.sinceMs === theirs.sinceMs ? one.runId < other.runId : ours.sinceMs < theirs.sinceMs;
 }

@@ -481,7 +481,8 @@ export class MemberChanges {
 
   /** Appends `next`, as a joint configuration if the voters differ. Returns false if the change is not safe. */
   protected begin(current: Configuration, next: Configuration): boolean {
-    const [before, after] = [votersOf(current), votersOf(next)];
+    const before = votersOf(current);
+    const after = votersOf(next);
     const isEqual = before.length === after.length && before.every((id) => after.includes(id));
     if (!isEqual && !this.#isSafe(before, after)) return false;
     this.change(current, { ...next, outgoing: isEqual ? [] : before });

@@ -16,9 +16,11 @@ export function memberDigest({ name, address }: LinkPeer): string {
 
 /** Returns why `process` must stop in favor of `rival`, or undefined if it need not. Both sides compute this. */
 export function reasonToYield(process: Hello, rival: Hello): HoldfastError | undefined {
-  const [own, other] = [process.cluster, rival.cluster];
+  const own = process.cluster;
+  const other = rival.cluster;
   if (own === undefined || !other?.isServing) return undefined;
-  const [ownAncestors, otherAncestors] = [own.ancestors ?? [], other.ancestors ?? []];
+  const ownAncestors = own.ancestors ?? [];
+  const otherAncestors = other.ancestors ?? [];
   if (ownAncestors.includes(rival.clusterId)) return undefined;
   // If `holdfast recover` was run on two peers of one cluster, neither result descends from the other. The cluster with
   // more recoveries wins, and then the lower id. Comparing ids alone could form a cycle: A loses to B, B loses to A's

@@ -57,7 +57,8 @@ export class ServedTime {
   /** Updates and returns how long this directory has been part of a working majority, for use in a handshake. */
   get served(): Served {
     this.#open();
-    const [before, sample] = [this.#sample, { atMs: processClock.now(), isServing: this.#isServing() }];
+    const before = this.#sample;
+    const sample = { atMs: processClock.now(), isServing: this.#isServing() };
     if (before.isServing || sample.isServing) this.#servedMs += sample.atMs - before.atMs;
     this.#sample = sample;
     return {

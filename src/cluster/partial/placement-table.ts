@@ -117,7 +117,8 @@ class Planner {
     const { costs, shards, sources } = this.#cheapestPaths(first);
     const totals = costs.map((cost, member) => cost + this.#loadCost * (this.#held[member]?.size ?? 0));
     for (let member = totals.indexOf(Math.min(...totals)); member !== NONE; ) {
-      const [shard, source] = [shards[member] as ShardId, sources[member] as number];
+      const shard = shards[member] as ShardId;
+      const source = sources[member] as number;
       this.#rows[shard] = [...(this.#rows[shard] ?? []).filter((other) => other !== source), member];
       this.#costs[shard] = this.#costsOf(shard);
       this.#held[member]?.add(shard);
@@ -147,13 +148,16 @@ class Planner {
 
   /** Relaxation step: updates the members for which taking `shard` from `source` beats their best known path. */
   #passOn({ costs, shards, sources }: Paths, shard: ShardId, source: number, changed: Set<number>): void {
-    const [zones, added] = [this.#zones, this.#costs[shard] as Float64Array];
+    const zones = this.#zones;
+    const added = this.#costs[shard] as Float64Array;
     const before = (costs[source] as number) - this.#costOf(shard, source);
     for (let member = 0; member < costs.length; member++) {
       const freed = zones[member] === zones[source] ? this.#zoneCost : 0;
       const cost = before + (added[member] as number) - freed;
       if (cost >= (costs[member] as number)) continue;
-      [costs[member], shards[member], sources[member]] = [cost, shard, source];
+      costs[member] = cost;
+      shards[member] = shard;
+      sources[member] = source;
       changed.add(member);
     }
   }

@@ -21,10 +21,12 @@ export class RowRevisions {
    */
   observe(committed: Configuration): void {
     if (this.#last === committed) return;
-    const [seen, newest] = [this.#last === undefined ? -1 : revisionOf(this.#last), revisionOf(committed)];
+    const seen = this.#last === undefined ? -1 : revisionOf(this.#last);
+    const newest = revisionOf(committed);
     const missed = this.#logged().filter((one) => revisionOf(one) > seen && revisionOf(one) < newest);
     for (const next of [...missed, committed]) {
-      const [last, revision] = [this.#last, revisionOf(next)];
+      const last = this.#last;
+      const revision = revisionOf(next);
       const isSuccessor = last !== undefined && [0, 1].includes(revision - revisionOf(last));
       this.#revisions = (next.placement ?? []).map((row, shard) => {
         const isSame = isSuccessor && isDeepStrictEqual(row, last.placement?.[shard]);

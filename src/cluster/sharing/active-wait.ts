@@ -39,7 +39,9 @@ export class ActiveWait {
    * `onChange` if it has changed.
    */
   read(message: string | undefined): ArchiveWait | undefined {
-    const [before, nowMs, reason] = [this.#wait, this.#clock.now(), message?.slice(1)];
+    const before = this.#wait;
+    const nowMs = this.#clock.now();
+    const reason = message?.slice(1);
     if (reason !== before?.reason) this.#changedAtMs = nowMs;
     const endsByItself = message?.[0] === ENDS.byItself && nowMs - this.#changedAtMs < STALE_MS;
     this.#wait = reason === undefined ? undefined : { reason, endsByItself };

@@ -131,7 +131,8 @@ export class OptionWatch {
   /** Records this process's options as those in effect. Skipped until open, so a failed `open()` never counts. */
   record(): void {
     if (!this.#own.isOpen || this.#presence.isVisitor) return;
-    const [before, { options }] = [this.#readRecord(), this.#own];
+    const before = this.#readRecord();
+    const { options } = this.#own;
     this.#inForce = { ...this.#inForce, ...options };
     const text = JSON.stringify({ options, inForce: this.#inForce } satisfies OptionRecord);
     if (text !== JSON.stringify(before)) attempt(() => replaceFile(join(this.#dir, RECORD_FILE), text));
@@ -250,7 +251,8 @@ export class OptionWatch {
    * @param isServing - Whether this process is running the store, so that a hand-over costs a failover.
    */
   beginHandOver({ isServing }: { isServing: boolean }): boolean {
-    const [candidate, nowMs] = [this.betterCandidate(), this.#clock.now()];
+    const candidate = this.betterCandidate();
+    const nowMs = this.#clock.now();
     if (this.#presence.isVisitor) return candidate !== undefined;
     if (candidate?.process !== this.#candidate?.process)
       this.#candidate = candidate && { process: candidate.process, sinceMs: nowMs };

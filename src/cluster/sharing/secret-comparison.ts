@@ -52,7 +52,8 @@ export class SecretProver {
  * HMACs of its secrets for the other.
  */
 export function comparable(one: Party, other: Party): [StoreOptions, StoreOptions] {
-  const [oneMacs, otherMacs] = [macsBetween(one, other), macsBetween(other, one)];
+  const oneMacs = macsBetween(one, other);
+  const otherMacs = macsBetween(other, one);
   if (oneMacs === undefined || otherMacs === undefined) return [one.options, other.options];
   return [withMacs(one.options, oneMacs), withMacs(other.options, otherMacs)];
 }

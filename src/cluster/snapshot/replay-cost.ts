@@ -33,7 +33,8 @@ export function indexBeforeWork(
   workMs: number,
 ): LogIndex {
   const limitMs = machine.workMsAfter(end) + workMs;
-  let [low, high] = [0, end];
+  let low = 0;
+  let high = end;
   while (high - low > 1) {
     const middle = Math.floor((low + high) / 2);
     if (machine.workMsAfter(middle) > limitMs) low = middle;

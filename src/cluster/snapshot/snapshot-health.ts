@@ -73,7 +73,8 @@ export class SnapshotHealth {
 
   async #verify(): Promise<void> {
     const { store, log, clock } = this.#deps;
-    const [{ base }, { files, io }] = [log, store];
+    const { base } = log;
+    const { files, io } = store;
     if (files === undefined) return;
     const onProgress = (done: number, total: number) => {
       this.#verified = { done, total };

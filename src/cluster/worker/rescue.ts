@@ -89,7 +89,8 @@ export class Rescue {
     clusterId: string,
   ): Promise<OwnSnapshot> {
     const { platform } = this.#run;
-    const [log, machine] = [this.#run.logOf(shard), platform.machine(keyspace)];
+    const log = this.#run.logOf(shard);
+    const machine = platform.machine(keyspace);
     invariant(log !== undefined, 'S11: a process that has the data has a log');
     machine.follow(log);
     // The fault does not stop an entry that is running on another thread, and the keys match no index until it has finished.

@@ -680,7 +680,9 @@ export class ShardWorker {
    */
   #clockGap(): { readonly least: number; readonly most: number } {
     const { clock } = this.#platform;
-    const [before, now, after] = [clock.awake(), clock.now(), clock.awake()];
+    const before = clock.awake();
+    const now = clock.now();
+    const after = clock.awake();
     return { least: now - after, most: now - before };
   }
 

@@ -122,11 +122,9 @@ export class Terminals {
 
   /** The stream `command`. */
   async *run(input: Input, signal: AbortSignal): AsyncIterable<CommandLine> {
-    const [name, db, text] = [
-      input.text('terminal', /^.{1,64}$/),
-      input.db,
-      input.bytes('line', LINE_BYTES_MAX),
-    ];
+    const name = input.text('terminal', /^.{1,64}$/);
+    const db = input.db;
+    const text = input.bytes('line', LINE_BYTES_MAX);
     const startedAtMs = stopwatchMs();
     const words = wordsOf(text);
     // A line with an open quote can be any command.

@@ -22,7 +22,8 @@ function skipInaccessible(error: unknown): undefined {
  */
 export async function usedBytesOf(root: string, entriesMax = ENTRIES_MAX): Promise<number | undefined> {
   const dirs = [root];
-  let [bytes, count] = [0, 0];
+  let bytes = 0;
+  let count = 0;
   for (const dir of dirs) {
     const entries = await opendir(dir).catch(dir === root ? undefined : skipInaccessible);
     for await (const entry of entries ?? []) {

@@ -40,8 +40,10 @@ function alsoIn(processes: readonly StoreMetrics[], other: readonly StoreMetrics
 
 /** Calls, clients and resident memory are sums over the processes that share the directory. Each of them has all the data. */
 export function sampleOf(atMs: number, earlier: StoreMetrics, metrics: StoreMetrics): Sample {
-  const [then, now] = [allProcesses(earlier), allProcesses(metrics)];
-  const [before, after] = [totalsOf(alsoIn(then, now)), totalsOf(alsoIn(now, then))];
+  const then = allProcesses(earlier);
+  const now = allProcesses(metrics);
+  const before = totalsOf(alsoIn(then, now));
+  const after = totalsOf(alsoIn(now, then));
   const sumOf = (read: (one: StoreMetrics) => number | undefined) =>
     read(metrics) === undefined ? null : now.reduce((sum, one) => sum + (read(one) ?? 0), 0);
   const seconds = (metrics.uptimeMs - earlier.uptimeMs) / 1_000;

@@ -58,7 +58,8 @@ export class Watcher {
   /** Ends after a line with the state `closing`, because an open stream would delay the end of the HTTP server. */
   async *lines(signal: AbortSignal): AsyncIterable<StateLine> {
     this.#pages++;
-    let [lastSample, lastEvent]: [Sample | undefined, PastEvent | undefined] = [undefined, undefined];
+    let lastSample: Sample | undefined;
+    let lastEvent: PastEvent | undefined;
     try {
       for (;;) {
         const { atMs, view } = detached(() => this.#current());

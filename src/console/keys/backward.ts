@@ -36,7 +36,9 @@ export function membersBackward(read: PartReader, skip: number, count: number): 
  * Skipping to the end of a stream would visit each entry. But a stream finds an id at once, so this is a binary search of the ids.
  */
 function startOf(read: PartReader, newest: bigint, count: number): bigint {
-  let [low, high, start] = [0n, newest, 0n];
+  let low = 0n;
+  let high = newest;
+  let start = 0n;
   while (low <= high) {
     const { rows } = read({ fromId: textOf(start), skip: count - 1, rows: 2, cellBytes: ID_BYTES_MAX });
     const found = rows.filter((row) => idOf(row) <= newest).length;

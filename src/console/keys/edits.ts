@@ -101,7 +101,8 @@ async function runIf(
 
 /** Replaces `HSETEX` if the server or the user lacks it. `HSET` removes the expiry of a field, so the field must have none. */
 async function plainSetField(input: Input, connection: Connection): Promise<Argument[]> {
-  const [key, field] = [input.bytes('key'), input.bytes('field')];
+  const key = input.bytes('key');
+  const field = input.bytes('field');
   const [ttlMs = -1] = input.has('absent') ? [] : await fieldTtlsMs(connection, key, [field]);
   if (ttlMs < 0) return ['HSET', key, field, input.bytes('value')];
   const reason =

@@ -78,7 +78,8 @@ export class RemoteSource implements KeySource {
       SCAN_COUNT,
       ...(type ? ['TYPE', type] : []),
     ];
-    let [cursor, passed] = ['0', 0];
+    let cursor = '0';
+    let passed = 0;
     do {
       const [next, found] = itemsOf(await connection.call('SCAN', cursor, ...options));
       const inFolder = itemsOf(found)

@@ -112,7 +112,8 @@ export async function* tree(
   signal: AbortSignal,
 ): AsyncIterable<TreeProgress | Folder> {
   const selection = selectionOf(input);
-  const [start, isFlat] = [selection.prefix.length, input.isSet('isFlat')];
+  const start = selection.prefix.length;
+  const isFlat = input.isSet('isFlat');
   const cursor = input.has('cursor') ? input.text('cursor', CURSOR) : undefined;
   const after = cursor && Buffer.from(cursor.slice(1), 'hex').toString('latin1');
   const isInKeys = cursor?.startsWith('k');

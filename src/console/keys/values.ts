@@ -103,7 +103,9 @@ export async function valuePage(input: Input, source: KeySource, signal: AbortSi
 
 export async function element(input: Input, source: KeySource): Promise<Chunk> {
   const key = keyOf(input);
-  const [row, cell, offset] = [input.whole('row', 0, ROW_MAX), input.whole('cell'), input.whole('offset')];
+  const row = input.whole('row', 0, ROW_MAX);
+  const cell = input.whole('cell');
+  const offset = input.whole('offset');
   const type = await typeOf(key, source);
   const { rows } = await source.rows(key, type, {
     cursor: cursorOf(input, type),

@@ -42,7 +42,10 @@ export class MoveWatch {
     const before = this.#left;
     this.#left = left;
     if (left > before) this.#rises++;
-    if (left < this.#leftMin) [this.#leftMin, this.#rises] = [left, 0];
+    if (left < this.#leftMin) {
+      this.#leftMin = left;
+      this.#rises = 0;
+    }
     if (left === before || this.#rises > RISES_MAX) return false;
     this.#lagMin = Number.POSITIVE_INFINITY;
     this.#sentBytesMax = 0;

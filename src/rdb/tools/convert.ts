@@ -71,7 +71,8 @@ export async function convertRdb(
   options: ConvertOptions = {},
 ): Promise<Converted> {
   const toolOptions = toolOptionsOf(options);
-  const [from, to] = [pathOf(source), pathOf(target)];
+  const from = pathOf(source);
+  const to = pathOf(target);
   if (from !== undefined && to !== undefined)
     return runWatched(toolWork({ tool: 'convert', from, to, toolOptions }), options);
   options.signal?.throwIfAborted();

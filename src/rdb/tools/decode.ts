@@ -126,10 +126,13 @@ export class Decoder<B extends RdbBytes> {
   }
 
   #beginKey(reader: FactReader): Current<B> {
-    const [flags, rdbType, freq] = [reader.u8(), reader.u8(), reader.u8()];
+    const flags = reader.u8();
+    const rdbType = reader.u8();
+    const freq = reader.u8();
     const db = Number(reader.count());
     const offset = Number(reader.count());
-    const [expireAtMs, idleS] = [reader.instant(), reader.count()];
+    const expireAtMs = reader.instant();
+    const idleS = reader.count();
     const key = this.#options.bytesOf(reader.bytes());
     // An array has no facts for its elements, and `FACT.unsupported` discards it before it can be returned.
     const type = reader.text() as RdbTyped['type'];
@@ -163,7 +166,8 @@ export class Decoder<B extends RdbBytes> {
         value.elements.push(bytes());
         return;
       case FACT.pair: {
-        const [field, text] = [bytes(), bytes()];
+        const field = bytes();
+        const text = bytes();
         if (current.head.type === 'stream') this.#entry?.fields.push([field, text]);
         else value.fields.push({ field, value: text });
         return;
@@ -210,18 +214,22 @@ export class Decoder<B extends RdbBytes> {
         streamHead(reader, stream);
         return;
       case FACT.group: {
-        const [lastId, entriesRead] = [reader.id(), reader.signedCount()];
+        const lastId = reader.id();
+        const entriesRead = reader.signedCount();
         this.#group = { name: bytes(), lastId, entriesRead, pending: [], consumers: [] };
         stream.groups.push(this.#group);
         return;
       }
       case FACT.pending: {
-        const [id, deliveredAtMs, deliveries] = [reader.id(), reader.instant(), reader.count()];
+        const id = reader.id();
+        const deliveredAtMs = reader.instant();
+        const deliveries = reader.count();
         this.#group?.pending.push({ id, deliveredAtMs, deliveries });
         return;
       }
       case FACT.consumer: {
-        const [seenAtMs, activeAtMs] = [reader.instant(), reader.instant()];
+        const seenAtMs = reader.instant();
+        const activeAtMs = reader.instant();
         this.#consumer = { name: bytes(), seenAtMs, activeAtMs, pending: [] };
         this.#group?.consumers.push(this.#consumer);
         return;

@@ -88,7 +88,8 @@ async function batches(
   options: DiffOptions,
 ): Promise<AsyncIterable<Uint8Array>> {
   const { tmpDir: folder = tmpdir(), signal, onProgress } = options;
-  const [first, second] = [pathOf(before), pathOf(after)];
+  const first = pathOf(before);
+  const second = pathOf(after);
   if (first !== undefined && second !== undefined) {
     const task = { tool: 'diff', before: first, after: second, folder } as const;
     return pieces(toolWork(task), signal, onProgress);

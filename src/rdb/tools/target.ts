@@ -85,7 +85,8 @@ class StreamTarget implements OpenTarget {
    * failures.
    */
   #taken(chunk: Uint8Array): Promise<void> {
-    const [stream, signal] = [this.#stream, this.#signal];
+    const stream = this.#stream;
+    const signal = this.#signal;
     return new Promise((resolve) => {
       const over = () => {
         // `process.stdout` resets this property immediately.

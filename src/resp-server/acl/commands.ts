@@ -98,7 +98,8 @@ function categories(argv: readonly Buffer[]): string {
 }
 
 function dryRun([, , name, ...argv]: readonly Buffer[], _: Client, { users }: ServerContext): string {
-  const [user, command] = [users.named(name?.toString('latin1') ?? ''), descriptionOf(argv)];
+  const user = users.named(name?.toString('latin1') ?? '');
+  const command = descriptionOf(argv);
   if (user === undefined) return error(`ERR User '${excerpt(name)}' not found`);
   if (command === undefined) return error(`ERR Command '${excerpt(argv[0])}' not found`);
   if (!fitsArity(command.arity, argv.length)) return wrongArity(command.name);

@@ -137,7 +137,8 @@ function serverFields(server: ServerContext, { name }: StoreStatus, client: Clie
 
 /** As in Redis, each kind of listener has a fixed number. */
 function listenerFields({ settings, port, discovery }: ServerContext): Record<string, string> {
-  const [host, path] = [settings.get('bind'), settings.get('unixsocket')];
+  const host = settings.get('bind');
+  const path = settings.get('unixsocket');
   const [field, name] = discovery?.isTls ? ['listener2', 'tls'] : ['listener0', 'tcp'];
   return {
     ...(host && { [field]: `name=${name},bind=${host},port=${port}` }),
@@ -191,7 +192,8 @@ function replication(server: ServerContext, status: StoreStatus): Field[] {
 
 /** Counts the keys that clients wait for. Readers of a consumer group also stop waiting when their key is deleted. */
 function blockingKeyFields(clients: readonly Client[]): Field[] {
-  const [all, ofGroups] = [new Set<string>(), new Set<string>()];
+  const all = new Set<string>();
+  const ofGroups = new Set<string>();
   for (const { blocking, database } of clients) {
     for (const argv of blocking.requests) {
       const command = storeCommandOf(nameOf(argv[0]));

@@ -67,7 +67,8 @@ function graph([, , event]: readonly Buffer[], { protocol }: Client, server: Ser
     return error(`ERR No samples available for event '${excerpt(event)}'`);
   }
   const times = spikes.map(([, ms]) => ms);
-  const [high, low] = [Math.max(...times), Math.min(...times)];
+  const high = Math.max(...times);
+  const low = Math.min(...times);
   const bars = spikes.map(([atSeconds, ms]) => {
     const bar = '#'.repeat(Math.ceil((BAR_COLUMNS * ms) / high));
     return `${new Date(atSeconds * 1000).toISOString()} ${bar} ${ms} ms\n`;

@@ -13,7 +13,8 @@ export async function replicaOf(argv: readonly Buffer[], _: Client, server: Serv
   const hasOption = nameOf(argv[3]) === (isCutover ? 'FORCE' : 'REPLACE');
   if (argv.length !== (hasOption ? 4 : 3)) return encode.error('ERR syntax error');
   if (isCutover) return server.store.cutOver(hasOption).then(() => encode.OK);
-  const [host, port] = [String(argv[1]), Number(integerOf(argv[2]))];
+  const host = String(argv[1]);
+  const port = Number(integerOf(argv[2]));
   if (!(port >= 1 && port <= 0xffff)) return encode.error('ERR Invalid master port');
   if (!/^[\w.:-]+$/.test(host) || !isAddress(formatAddress({ host, port })))
     return encode.error('ERR Invalid master host');

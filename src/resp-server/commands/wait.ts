@@ -49,7 +49,9 @@ export const wait: Run = async (argv, client, server, signal) => {
 
 /** Runs `WAITAOF`. As in Redis, the first number is about the disk of this peer, and the second counts the other peers. */
 export const waitAof: Run = async (argv, client, server, signal) => {
-  const [local, wanted, timeoutMs] = [integerOf(argv[1]), integerOf(argv[2]), timeoutOf(argv[3])];
+  const local = integerOf(argv[1]);
+  const wanted = integerOf(argv[2]);
+  const timeoutMs = timeoutOf(argv[3]);
   if (local === undefined) return encode.error(NOT_INTEGER);
   if (local < 0 || local > 1) return encode.error('ERR value is out of range, value must between 0 and 1');
   if (wanted === undefined || wanted < 0) return encode.error('ERR value is out of range, must be positive');

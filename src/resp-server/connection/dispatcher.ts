@@ -444,7 +444,8 @@ export class Dispatcher {
 
   /** Runs `RESTORE` in another database, for a light client that loads a file. */
   #restoreIn([, index, ...argv]: readonly Buffer[]): Dispatched {
-    const [database, command] = [databaseOf(index), storeCommandOf(nameOf(argv[0]))];
+    const database = databaseOf(index);
+    const command = storeCommandOf(nameOf(argv[0]));
     if (command?.name !== 'restore' || this.#queue !== undefined)
       return this.#refuse(unknownCommand(argv, this.server));
     return typeof database === 'string' ? database : this.#execute(argv, command, database);

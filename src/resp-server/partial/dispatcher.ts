@@ -165,7 +165,8 @@ class PartialModePipelines extends Pipelines {
     const { handle, leaderReads } = this.executor;
     const reads = input.subarray(0, state[PipelineState.end]);
     const requests = handle.encodePipeline(reads, state, state[PipelineState.count] ?? 0);
-    const [count, shard] = [state[PipelineState.count] ?? 0, state[PipelineState.shard] ?? 0];
+    const count = state[PipelineState.count] ?? 0;
+    const shard = state[PipelineState.shard] ?? 0;
     if (count === 0 || !this.mayStart(shard, true)) return undefined;
     const replies = leaderReads?.batch(shard, { requests, count, failure }, this.client.protocol);
     return replies && this.recorded(reads, state, replies);

@@ -36,7 +36,8 @@ export function partialModeDistribution(reads: LeaderReads, nodeSteps: typeof CL
     // them from the other shards. So the section is omitted if a leader does not reply in time. If the client has asked for it by
     // name, the command waits as a read does, and fails with the error of that shard.
     async keyspaceFields(server, status, client, wanted) {
-      const [topology, isNamed] = [topologyOf(server, status), wanted.includes('keyspace')];
+      const topology = topologyOf(server, status);
+      const isNamed = wanted.includes('keyspace');
       const shards = client.cluster.isEnabled
         ? readableShards(topology, client)
         : status.shards.map(({ shard }) => shard);
@@ -74,7 +75,8 @@ export function partialModeDistribution(reads: LeaderReads, nodeSteps: typeof CL
 }
 
 function memoryScope({ keyspaces }: ServerContext, { shards }: StoreStatus): MemoryScope {
-  const [held, total] = [shards.filter(({ isHosted }) => isHosted).length, shards.length];
+  const held = shards.filter(({ isHosted }) => isHosted).length;
+  const total = shards.length;
   const info = { holdfast_hosted_shards: held, holdfast_total_shards: total };
   const stats = { 'shards.hosted': integer(held), 'shards.total': integer(total) };
   const doctor = [`These are the keys of the ${held} of ${total} shards that this process hosts.`];

@@ -20,7 +20,8 @@ export function noteWrite(client: Client, shard: number): void {
  * `store.waitaof` and pools send the command on a connection of its own.
  */
 export async function awaitedStatus(client: Client, server: ServerContext): Promise<StoreStatus> {
-  const [written, status] = [WRITTEN_SHARDS.get(client), await server.status()];
+  const written = WRITTEN_SHARDS.get(client);
+  const status = await server.status();
   return { ...status, shards: status.shards.filter(({ shard }) => written?.has(shard) ?? true) };
 }
 

@@ -76,7 +76,8 @@ export function isMovable({ keyword, counted }: KeySpec): boolean {
 /** Returns the keys with fixed positions in the form of Redis 6. */
 export function keyRange(specs: readonly KeySpec[]): [first: number, last: number, step: number] {
   const fixed = specs.filter((spec) => !isMovable(spec));
-  const [first, final] = [fixed[0], fixed.at(-1)];
+  const first = fixed[0];
+  const final = fixed.at(-1);
   if (first === undefined || final === undefined) return [0, 0, 0];
   return [first.index, final.last < 0 ? final.last : final.index, final.step];
 }

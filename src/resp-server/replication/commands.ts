@@ -27,7 +27,8 @@ export const DECLARED = new WeakMap<Client, RedisReplicaOptions>();
 
 /** Parses an option of `REPLCONF`. Returns the text of an error if it is invalid. */
 function parseOption(name: Buffer | undefined, value: Buffer | undefined): RedisReplicaOptions | string {
-  const [text, number] = [value?.toString('latin1', 0, 256) ?? '', Number(integerOf(value))];
+  const text = value?.toString('latin1', 0, 256) ?? '';
+  const number = Number(integerOf(value));
   switch (nameOf(name)) {
     case 'LISTENING-PORT':
       return number >= 0 && number <= 65_535 ? { port: number } : NOT_INTEGER;

@@ -2,7 +2,9 @@
 import { HoldfastError } from '../../base/errors.js';
 
 /** The positions of the integers before the JSON text. */
-const [LOCK, VERSION, LENGTH] = [0, 1, 2];
+const LOCK = 0;
+const VERSION = 1;
+const LENGTH = 2;
 const HEADER_BYTES = 12;
 /** A thread only holds the lock while it copies the text. After this time, the thread must have failed. */
 const LOCK_MS_MAX = 5_000;

@@ -24,7 +24,8 @@ export function rangesOf({ masters }: Pick<Topology, 'masters'>, only?: Node): S
   const ranges: SlotRange[] = [];
   for (const [shard, master] of masters.entries()) {
     if (master === undefined || master !== (only ?? master)) continue;
-    const [previous, last] = [ranges.at(-1), firstSlotOf(shard + 1, masters.length) - 1];
+    const previous = ranges.at(-1);
+    const last = firstSlotOf(shard + 1, masters.length) - 1;
     if (previous !== undefined && masters[shard - 1] === master) previous.last = last;
     else ranges.push({ first: firstSlotOf(shard, masters.length), last, master });
   }

@@ -52,7 +52,8 @@ export function redirectionOfRequest(
   client: Client,
   server: ServerContext,
 ) {
-  const [command, topology] = [descriptionOf(argv, name), server.recentTopology?.()];
+  const command = descriptionOf(argv, name);
+  const topology = server.recentTopology?.();
   if (command === undefined || topology === undefined || SERVED_EVERYWHERE.includes(command.name))
     return undefined;
   const slots = keysOf(argv, command).map((key) => native.slotOf(key));

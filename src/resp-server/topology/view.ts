@@ -49,7 +49,8 @@ export function topologyOf(server: ServerContext, status: StoreStatus, client?: 
 /** Counts the members with a vote. */
 export function votesOfMembers({ peers }: StoreStatus): Votes {
   const voters = peers.filter(({ hasVote }) => hasVote);
-  const [reached, quorum] = [voters.filter(({ isConnected }) => isConnected).length, majority(voters.length)];
+  const reached = voters.filter(({ isConnected }) => isConnected).length;
+  const quorum = majority(voters.length);
   const lackText = `this peer reaches ${reached} of the ${quorum} members that it needs; ask another peer`;
   return { reached, quorum, lackText };
 }

@@ -59,7 +59,8 @@ export class TopologyWatcher {
 
   /** Returns the messages about the differences to the previous topology. */
   *#changes(topology: Topology, name: string): Iterable<[channel: string, text: string]> {
-    const [oldMaster, before] = [this.#master, this.#instances];
+    const oldMaster = this.#master;
+    const before = this.#instances;
     const master = topology.masters[0] ?? oldMaster;
     if (master === undefined) return;
     this.#master = master;

@@ -159,7 +159,8 @@ export class RequestParser {
     if (unread >= this.#minBytes) return true;
     if (unread + this.#pieceBytes < this.#minBytes) return false;
     // Much input can wait. Joining all of it would double its memory, and each argument would keep all of it alive.
-    let [count, bytes] = [0, 0];
+    let count = 0;
+    let bytes = 0;
     for (const piece of this.#pieces) {
       if (bytes >= this.#minBytes - unread + PIECE_BYTES) break;
       bytes += piece.length;

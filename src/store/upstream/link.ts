@@ -95,7 +95,9 @@ export class UpstreamLink {
   async catchUp(signal: AbortSignal): Promise<void> {
     const source = await this.#connect(signal);
     try {
-      for (let [from, to] = [-1, -1]; ; await sleep(CATCH_UP_POLL_MS, { signal })) {
+      let from = -1;
+      let to = -1;
+      for (; ; await sleep(CATCH_UP_POLL_MS, { signal })) {
         const server = await positionOf(source);
         const own = this.#status.state === 'streaming' ? this.#writer.committed : undefined;
         if (own?.replicationId !== server.replicationId || own.offset < to) continue;

@@ -281,7 +281,8 @@ function resolve(name: unknown): string | undefined {
  * Thus a database on another port of the same host stays reachable.
  */
 function redirectLookups(): void {
-  const [withCallback, withPromise] = [dns.lookup, dns.promises.lookup];
+  const withCallback = dns.lookup;
+  const withPromise = dns.promises.lookup;
   // The proxy keeps the property with which `util.promisify` builds its result.
   dns.lookup = new Proxy(withCallback, {
     apply(_, self, args) {

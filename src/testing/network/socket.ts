@@ -96,7 +96,8 @@ class Redirection {
   }
 
   #destroy(error: Error | null, done: Done): void {
-    const [socket, link] = [this.#socket, this.#link];
+    const socket = this.#socket;
+    const link = this.#link;
     this.#link = undefined;
     clearTimeout(this.#idleTimer);
     // The socket can connect again, also to an address that is not redirected.

@@ -16,7 +16,8 @@ const hasInstance = Function.prototype[Symbol.hasInstance];
 /** Changes the classes of `global`, unless it is the main context. Can be called several times. */
 export function acceptMainInstances(global: typeof globalThis): void {
   for (const name of NAMES) {
-    const [own, main] = [global[name], mainGlobal[name]];
+    const own = global[name];
+    const main = mainGlobal[name];
     // An application can replace a class, for example by Bluebird, which calls private methods of each instance.
     if (own === main || !Function.prototype.toString.call(own).includes('[native code]')) continue;
     Object.defineProperty(own, Symbol.hasInstance, {

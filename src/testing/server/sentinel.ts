@@ -6,7 +6,8 @@ import { TopologyWatcher } from '../../resp-server/topology/watcher.js';
 import type { StoreStatus } from '../../status/status.js';
 import { OWN_PORT } from '../network/addresses.js';
 
-const [FIRST_PORT, SECOND_PORT] = [OWN_PORT + 1, OWN_PORT + 2];
+const FIRST_PORT = OWN_PORT + 1;
+const SECOND_PORT = OWN_PORT + 2;
 const nameOf = (port: number): string => `node-${port}`;
 
 /** The two nodes. They have the IP address of the store, and are identified by their ports. */

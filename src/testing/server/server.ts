@@ -20,7 +20,8 @@ import type { CheckedTestOptions } from './options.js';
 import { SentinelGroup } from './sentinel.js';
 
 /** Clients appear to connect from the ports that systems use for that. */
-const [CLIENT_PORT_MIN, CLIENT_PORTS] = [49_152, 16_384];
+const CLIENT_PORT_MIN = 49_152;
+const CLIENT_PORTS = 16_384;
 
 /** An open connection. */
 interface Session {

@@ -106,6 +106,16 @@ const HOT_PROMISES = [
   'src/engine/light-client/call.ts',
 ];
 
+/** Several variables that are set through one array literal. The reader has to count positions to pair them with their values. */
+export function packedVariables({ path, text }: SourceFile): string[] {
+  if (!path.startsWith('src/')) return [];
+  const assignments = text.matchAll(/(?:^ *|(?:const|let|\)) )\[(.+, .+)\] = \[(?:$|(.*)\];)/gm);
+  const isSwap = (names: string, values = '') => names.split(', ').reverse().join(', ') === values;
+  return [...assignments]
+    .filter(([, names = '', values]) => !isSwap(names, values))
+    .map(([found]) => `${path}: ${found.trim()} packs several variables; give each its own statement`);
+}
+
 /** Races, deferred promises and pauses that are written by hand. They easily leave a timer or a listener behind. */
 export function handMadeWaits({ path, text }: SourceFile): string[] {
   if (!/^src\/(?!console\/page\/).*\.ts$/.test(path) || path === 'src/base/wait.ts') return [];

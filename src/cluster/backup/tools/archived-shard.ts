@@ -231,12 +231,15 @@ export function* batchesOf<T extends { readonly sizeBytes: number }>(
   width = DOWNLOADS_MAX,
 ): Generator<T[]> {
   let batch: T[] = [];
-  let [bytes, countMax] = [0, width];
+  let bytes = 0;
+  let countMax = width;
   for (const object of objects) {
     bytes += object.sizeBytes;
     if (batch.push(object) < countMax && bytes < DOWNLOADS_MAX * OBJECT_BYTES) continue;
     yield batch;
-    [batch, bytes, countMax] = [[], 0, Math.min(2 * countMax, DOWNLOADS_MAX)];
+    batch = [];
+    bytes = 0;
+    countMax = Math.min(2 * countMax, DOWNLOADS_MAX);
   }
   if (batch.length > 0) yield batch;
 }

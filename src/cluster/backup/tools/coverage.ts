@@ -42,7 +42,8 @@ async function timelineCoverageText(shards: readonly ArchivedShard[]): Promise<s
   }
   if (timeline.owner === undefined)
     return `Timeline ${timeline.number} was started by a rewind at ${agedText(storedAtMs)}, and has no writes of its own.`;
-  let [untilMs, isComplete] = [Number.POSITIVE_INFINITY, true];
+  let untilMs = Number.POSITIVE_INFINITY;
+  let isComplete = true;
   for (const shard of shards) {
     const [newest] = await shard.spans();
     untilMs = Math.min(untilMs, (newest && coveredUntilMs(shard, newest)) || storedAtMs);

@@ -105,7 +105,8 @@ export class LeaderPages {
     const reads = new Map(shards.map(Number).map((at) => [at, this.#start(at, pattern, parts[at] ?? '')]));
     await waitBriefly([...reads.values()].filter(({ isLate }) => !isLate));
     const rowsMax = rows.length + POSITIONS_BYTES_MAX / position.length;
-    let [mayHaveMore, hasFailed] = [false, false];
+    let mayHaveMore = false;
+    let hasFailed = false;
     for (const [shard, read] of this.#reads) {
       if (reads.get(shard) !== read) this.#reads.delete(shard);
       else if (read.rows === undefined || rows.length > rowsMax) read.isLate = true;

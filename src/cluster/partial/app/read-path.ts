@@ -142,7 +142,8 @@ export function leaderReadsOf(clients: readonly ShardClient[], patientReads?: Pa
     requestBytes: async (shard, argv) => readerOf(clients, shard).request(argv, decodeBytes),
     lacks: (shard) => shard !== 0 && shard in clients && !partialModeClientOf(clients, shard).isHosted,
     batch(shard, batch, encoding) {
-      const [reader, decode] = [readerOf(clients, shard), encodeReplyAs(encoding)];
+      const reader = readerOf(clients, shard);
+      const decode = encodeReplyAs(encoding);
       if (patientReads === undefined) return reader.batch(batch, decode);
       const failAll = (error: unknown) => new Array(batch.count).fill(batch.failure(error));
       return forward(() => wholeBatch(reader, batch, decode), patientReads).catch(failAll);

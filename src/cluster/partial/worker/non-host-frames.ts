@@ -100,7 +100,11 @@ export class Pieces {
 
   /** Returns the outcomes if `piece` completes them. They get a dedicated buffer, because they go to another thread. */
   add(piece: Piece): SentOutcomes | undefined {
-    if (piece.offset === 0) [this.#first, this.#parts, this.#bytes] = [piece, [], 0];
+    if (piece.offset === 0) {
+      this.#first = piece;
+      this.#parts = [];
+      this.#bytes = 0;
+    }
     const first = this.#first;
     const isSame = first?.isRead === piece.isRead && first.key === piece.key && first.index === piece.index;
     if (!isSame || piece.total !== first.total || piece.offset !== this.#bytes) return undefined;
@@ -111,7 +115,8 @@ export class Pieces {
     if (!isLast) return undefined;
     const outcomes = Buffer.allocUnsafeSlow(this.#bytes);
     this.#parts.reduce((at, part) => at + part.copy(outcomes, at), 0);
-    [this.#first, this.#parts] = [undefined, []];
+    this.#first = undefined;
+    this.#parts = [];
     return { isRead: piece.isRead, key: piece.key, index: piece.index, outcomes };
   }
 }

@@ -92,15 +92,19 @@ export class OwnReads {
     this.#round++;
     this.#execution = 0;
     this.#mustCancel = false;
-    [this.#sent, this.#sentBytes] = [0, 0];
+    this.#sent = 0;
+    this.#sentBytes = 0;
     this.#inquiries.restart(now);
     if (this.hasPending) this.#retryAtMs = now + delayMs;
   }
 
   tick(now: Milliseconds): void {
     // Resend without changing `#round`, so that replies to the first attempt are still accepted if they are just late.
-    if (this.#sent > 0 && this.#inquiries.due(now))
-      [this.#sent, this.#sentBytes, this.#retryAtMs] = [0, 0, now];
+    if (this.#sent > 0 && this.#inquiries.due(now)) {
+      this.#sent = 0;
+      this.#sentBytes = 0;
+      this.#retryAtMs = now;
+    }
     if (now >= this.#retryAtMs) this.#send();
   }
 

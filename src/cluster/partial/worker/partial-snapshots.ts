@@ -48,7 +48,8 @@ export class PartialModeSnapshots extends Snapshots {
 
   /** Returns a follower's progress in copying the shard: bytes sent during a snapshot transfer, otherwise `lag`. */
   copyingOf(id: MemberId, lag: number): Copying {
-    const [outgoing, failure] = [this.outgoing.get(id), this.refusals.get(id)?.reason];
+    const outgoing = this.outgoing.get(id);
+    const failure = this.refusals.get(id)?.reason;
     if (outgoing === undefined) return { id, lag, failure };
     const { transfer, sentBytes, totalBytes } = outgoing;
     return { id, transfer, sentBytes, totalBytes, failure };

@@ -125,7 +125,8 @@ export class TreeModel {
    * without a click, and the tree is empty after `FLUSHALL`. A running request is left alone, because a refresh would abort it.
    */
   followStore(): void {
-    const [before, now] = [this.#keysInStore, keysInStore()];
+    const before = this.#keysInStore;
+    const now = keysInStore();
     if (before === now || [...this.#open.values()].some(({ progress }) => progress !== undefined)) return;
     const keys = Math.min(before, now);
     const waitMs = keys <= FOLLOWED_KEYS_MAX ? 0 : (1_000 * keys) / FOLLOWED_KEYS_MAX;
