@@ -4,7 +4,8 @@ const { RedisStore } = require('connect-redis');
 const express = require('express');
 const session = require('express-session');
 const { createClient } = require('redis');
-const { redis, bullmqOptions, nodeRedisOptions, close } = require('./redis.cjs');
+const { redis, bullmqOptions, nodeRedisOptions } = require('./redis.cjs');
+const { onShutdown } = require('./shutdown.cjs');
 
 const queue = new Queue('mail', bullmqOptions);
 const client = createClient(nodeRedisOptions).on('error', console.error);
@@ -27,11 +28,8 @@ app.get('/mails', async (_, response) => response.json(await redis.scard('sent')
 
 client.connect().then(() => {
   const server = app.listen(3000);
-  process.once('SIGTERM', async () => {
-    // If the other peers have stopped, a request waits forever in `queue.add()`. Closing the store ends that wait.
-    setTimeout(close, 15_000).unref();
+  onShutdown(async () => {
     await new Promise((resolve) => server.close(resolve));
     await Promise.all([queue.close(), client.close()]);
-    await close();
   });
 });

@@ -9,7 +9,6 @@ import { createApp } from './app.js';
 const { PORT = '3000', DRAIN_SECONDS = '0' } = process.env;
 /** These timeouts, plus DRAIN_SECONDS and `store.close()`, must fit the grace period in kubernetes.yaml. */
 const REQUESTS_MS = 10_000;
-const JOBS_MS = 10_000;
 const OTHER_MEMBERS_MS = 30_000;
 
 const stopping = new AbortController();
@@ -37,6 +36,14 @@ const store = await open({ ...options, shards: 1 }).catch((error) => {
   process.exit(1); // PM2 would only log the rejection, and not restart this worker
 });
 
+let hasQuorum = true;
+store.on('quorum', ({ isLost }) => {
+  hasQuorum = !isLost;
+});
+async function untilQuorumIsLost() {
+  while (hasQuorum) await sleep(100, undefined, { ref: false });
+}
+
 try {
   service = await createApp(store);
   if (cluster.isWorker) await once(server.listen(Number(PORT)), 'listening');
@@ -47,8 +54,8 @@ try {
   await sleep(Number(DRAIN_SECONDS) * 1_000);
   setTimeout(() => server.closeAllConnections(), REQUESTS_MS).unref();
   await once(server.close(), 'close');
-  // If the other pods have stopped, an active job waits for a majority until the store closes.
-  await Promise.race([service.close(), sleep(JOBS_MS, undefined, { ref: false })]);
+  // If the other pods have stopped too, an active job would wait for a majority forever.
+  await Promise.race([service.close(), untilQuorumIsLost()]);
   // A rollout may stop this pod while another member is down. The cluster then needs this pod's vote for a
   // majority, so wait for the missing member to return.
   if (!(await store.safeToStop())) {

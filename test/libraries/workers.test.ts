@@ -1,7 +1,7 @@
 /** BullMQ workers in several processes. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Queue } from 'bullmq';
 import { type OpenOptions, open } from 'holdfast';
@@ -36,15 +36,15 @@ test('getWorkers() finds the workers of all processes of a directory', async () 
   await expect.poll(() => Promise.all(peers.map((peer) => peer.call('workers')))).toEqual([3, 3, 3]);
 });
 
-/** Starts the worker of `examples/compose` with the guide's `redis.cjs`, further options, and a shorter timer. */
+/** Starts the worker of `examples/compose` with the guide's `redis.cjs` and further options. */
 function startExampleWorker(cwd: string, options: OpenOptions) {
   const connection = (diffsOf('start/drop-redis.md').get('redis.cjs')?.after ?? '')
     .replace("'holdfast'", `'${ROOT}dist/index.js'`)
     .replaceAll(/'holdfast\/([\w-]+)'/g, `'${ROOT}dist/entries/$1.js'`)
     .replace('logger: console', `...${JSON.stringify(options)}`);
   writeFileSync(join(cwd, 'redis.cjs'), connection);
-  const source = readFileSync(join(ROOT, 'examples/compose/worker.cjs'), 'utf8');
-  writeFileSync(join(cwd, 'worker.cjs'), source.replace('15_000', '200'));
+  for (const name of ['worker.cjs', 'shutdown.cjs'])
+    copyFileSync(join(ROOT, 'examples/compose', name), join(cwd, name));
   const env = { ...process.env, NODE_PATH: join(import.meta.dirname, 'node_modules') };
   const worker = spawn(process.execPath, ['worker.cjs'], { cwd, env, stdio: 'inherit' });
   onTestFinished(() => kill(worker));

@@ -28,7 +28,10 @@ async function serveViews(instance: Instance, prefix: string) {
 const connectRedis: Library = {
   name: 'connect-redis',
   connection: 'new RedisStore({ client })',
-  differences: ['In a sharded store, `all` and `clear` need a hash tag in `prefix`.'],
+  differences: [
+    'After a login, redirect from `req.session.save()`.',
+    'In a sharded store, `all` and `clear` need a hash tag in `prefix`.',
+  ],
   cases: {
     async 'session shared by two servers'(a, b, name) {
       const [first, second] = [await serveViews(a, name), await serveViews(b, name)];
