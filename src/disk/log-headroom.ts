@@ -57,12 +57,20 @@ export class Headroom {
   }
 }
 
-/** Returns a function that appends to the optional `file` at `path`, and rejects with `DISK_FULL` at the headroom. */
-export function writerWithHeadroom(file: Writable, path: string): (bytes: Uint8Array) => Promise<void> {
+/**
+ * Returns a function that appends to the optional `file` at `path`, and rejects with `DISK_FULL` at the headroom.
+ *
+ * @param finalPath - Where a temporary file will end up, for the error.
+ */
+export function writerWithHeadroom(
+  file: Writable,
+  path: string,
+  finalPath = path,
+): (bytes: Uint8Array) => Promise<void> {
   let headroom: Headroom | undefined;
   return async (bytes) => {
     headroom ??= await Headroom.at(path);
-    if (!(await headroom.allows(bytes.length))) throw headroom.error(path);
+    if (!(await headroom.allows(bytes.length))) throw headroom.error(finalPath);
     await writeAll(file, bytes);
   };
 }

@@ -173,6 +173,7 @@ test.runIf(has('mounts')).each(['new', 'running'])(
     const args = ['rdb', 'restore', join(path, 'in.rdb'), '--dir', disk.dir, '--retry-ms', '5000'];
     const { exitCode, stderr } = await runThrough(disk.enter, args);
     expect([exitCode, stderr]).toEqual([1, expect.stringContaining('the disk is full')]);
+    expect(stderr).not.toContain('FLUSHALL');
   },
 );
 

@@ -85,7 +85,8 @@ async function throwWithDiskProblem(error: unknown, store: Store): Promise<never
   if (error instanceof HoldfastError && error.code === 'TIMEOUT') {
     const status = await store.status().catch(() => undefined);
     const problem = status?.problems.find(({ name }) => name === 'DiskFull' || name === 'DiskHung');
-    if (problem !== undefined) error.message = `${problem.title}. ${problem.detail} (${error.message})`;
+    // The timeout's own advice, to flush the store, would be wrong in the middle of a restore.
+    if (problem !== undefined) error.message = `${problem.title}. ${problem.detail}`;
   }
   throw error;
 }

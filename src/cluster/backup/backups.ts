@@ -89,9 +89,9 @@ export class Backups {
   /** Set while the loaded shards wait for the startup check that the archive has not superseded their data. */
   #admission: Admission | undefined;
   /**
-   * Whether this process reopens its shards without having met a process that checks the archive. It may have joined a
-   * visitor (W9) on an old copy of the directory, so it must pass the startup check itself. Until then it does not report
-   * its `runId`, or the next standby would rely on a check that is about to fail.
+   * Whether this process may be running an old copy of the directory: it has neither passed the startup check, nor met a
+   * process that has. A standby of a visitor (W9) must therefore pass the check when it is promoted. An unchecked process
+   * reports no runs, or its standbys would rely on a check that is about to fail.
    */
   #isUnchecked: boolean;
   #cancelTimer: (() => void) | undefined;
@@ -105,7 +105,7 @@ export class Backups {
     const { backup: options, self, peerKind, shards: shardCount } = settings;
     const onChange = () => this.#tick();
     this.#deps = deps;
-    this.#isUnchecked = deps.knownRuns?.size === 0;
+    this.#isUnchecked = deps.knownRuns === undefined ? settings.isOneMachine : deps.knownRuns.size === 0;
     // During an archive outage, every download of a restore listens on this signal. Node.js would warn of a leak above
     // ten listeners.
     setMaxListeners(0, this.#ending.signal);
@@ -271,7 +271,7 @@ export class Backups {
       archiveId,
       clusterId: this.#deps.network.bootstrap?.clusterId,
       runId: this.#ownership && !this.#isUnchecked ? this.#deps.runId : undefined,
-      writer: this.#peers.writer,
+      writer: this.#isUnchecked ? undefined : this.#peers.writer,
       timeline: target?.timeline,
       manifestNumber,
       progress,

@@ -8,8 +8,8 @@ import { type BackupPeers, SAME_ARCHIVE } from './peers.js';
 export type Continued = Extract<Foreign, 'successor' | 'diverged' | 'copy'>;
 
 /** An election also writes an entry, so an old copy has the later write as soon as anything has opened it (rule P6). */
-const LATER_WRITE =
-  'This directory has the later write, so keep it. But merely opening it, as `holdfast rdb save --dir` does, counts as a write, so compare with `holdfast backups list` before you choose';
+const OPENING_COUNTS =
+  'Merely opening a directory, as `holdfast rdb save --dir` does, counts as a write, so compare with `holdfast backups list` before you choose';
 
 /**
  * Returns why uploads to an empty archive have not started, if a voter uses a different archive or none. A process
@@ -76,7 +76,9 @@ export function whyNotStarted(
   // A related archive need not be newer, as after failing back to a former bucket. Only a rewind is older on purpose.
   const isAhead =
     writerOf(state) !== undefined && (lastWrites.ownMs ?? 0) > (lastWrites.archivedMs || Infinity);
-  const advice = isAhead ? LATER_WRITE : howToChoose(why);
+  const choice =
+    isAhead && why !== 'copy' ? 'This directory has the later write, so keep it' : howToChoose(why);
+  const advice = isAhead ? `${choice}. ${OPENING_COUNTS}` : choice;
   return `this store does not start with ${options.archive}, because ${whoHasContinued(state, why)}. ${times}. ${advice}. ${replacing(takeOver)}. If this is a copy for a test, give it another archive, or backup.readOnly`;
 }
 

@@ -41,7 +41,7 @@ export async function openNewFile(path: string, signal: AbortSignal | undefined)
     await created.remove();
     throw error;
   });
-  const write = writerWithHeadroom(file, created.temporary);
+  const write = writerWithHeadroom(file, created.temporary, path);
   return {
     keeps: false,
     write: (chunk) => ofFile(path, () => write(chunk)),

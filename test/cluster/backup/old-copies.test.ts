@@ -4,7 +4,7 @@ import { type OpenOptions, open } from 'holdfast';
 import { expect, test, vi } from 'vitest';
 import { openAsVisitor } from '../../../dist/store/open/open.js';
 import { run } from '../../cli/run-cli.js';
-import { Workers } from '../sharing/workers.js';
+import { SOON, Workers } from '../sharing/workers.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 
@@ -50,6 +50,7 @@ test('is still refused after `rdb save --dir`, also by `recover`', async () => {
   const opening = open(options);
   await expect(opening).rejects.toMatchObject(REFUSAL);
   await expect(opening).rejects.toThrow('counts as a write');
+  await expect(opening).rejects.not.toThrow('so keep it');
   const { stderr } = await run(['recover', dir, '--backup-archive', backup.archive]);
   expect(stderr).toContain('which that log does not have');
 });
@@ -67,6 +68,15 @@ test('is refused by each worker that starts while a visitor runs it', async () =
   await using _ = await openAsVisitor({ dir: workers.dir, on: { fault() {} } });
   const outcomes = await Promise.allSettled([workers.start({ backup }), workers.start({ backup })]);
   expect(outcomes).toMatchObject([{ reason: REFUSAL }, { reason: REFUSAL }]);
+});
+
+test('is refused by the standby of a process that has not checked the archive', async () => {
+  await using workers = new Workers();
+  const { backup } = await withOldCopy(workers, 'same');
+  const drill = await workers.start({ backup: { ...backup, readOnly: true } });
+  const standby = await workers.start({ backup });
+  await workers.end(drill, 'kill');
+  expect(await vi.waitUntil(() => standby.ask('fault'), SOON)).toMatchObject(REFUSAL);
 });
 
 test('the current directory opens in workers that start while a visitor runs it', async () => {
