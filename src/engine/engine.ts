@@ -129,6 +129,8 @@ export interface SharedRespAddress {
 export interface SiblingRequest {
   readonly topic: string;
   readonly value?: unknown;
+  /** Whether a live process that is not connected, as after a pause or a promotion, yields {@link NO_REPLY} too. */
+  readonly countsAbsent?: boolean | undefined;
 }
 
 /** Stands in for the answer of a process that has failed, or has not replied in time. Real answers are never empty. */

@@ -15,7 +15,7 @@ export interface NativeSubscriber {
    * empty inbox has the lowest number that its next message can have.
    */
   readonly nextNumber: number;
-  /** Whether the inbox has overflowed because this process has skipped log entries (rule S13). */
+  /** Whether messages were lost because this process has skipped log entries (rule S13), rather than in an overflow. */
   readonly hasSkipped: boolean;
   /** Sets the memory above which the inbox overflows. Default: 32 MiB. */
   setLimit(bytes: number): void;

@@ -121,7 +121,7 @@ export class ClientLimits {
 
   /** Disconnects a client that may have missed messages or invalidations, which is how it learns that (rule S13). */
   dropAfterSkip(client: Client): void {
-    this.#drop(client, 'outputDisconnections', ENTRIES_SKIPPED);
+    this.#drop(client, undefined, ENTRIES_SKIPPED);
   }
 
   /** Emits the event `clientDropped` for the client with this address. */
@@ -133,11 +133,15 @@ export class ClientLimits {
     this.#server.store.reportDropped({ client, code, message }).catch(() => {});
   }
 
-  #drop(client: Client, counter: 'inputDisconnections' | 'outputDisconnections', message: string): void {
+  #drop(
+    client: Client,
+    counter: 'inputDisconnections' | 'outputDisconnections' | undefined,
+    message: string,
+  ): void {
     if (client.isKilled) return;
     client.isKilled = true;
     client.connection.destroy();
-    this.#server.counters.add(counter, 1);
+    if (counter !== undefined) this.#server.counters.add(counter, 1);
     this.report(client.info.address, 'OVERFLOW', message);
   }
 

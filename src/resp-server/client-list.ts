@@ -1,6 +1,8 @@
 /** `CLIENT LIST`, `KILL` and `UNBLOCK`, which select among the clients of all processes that share the directory. */
 
+import { sleep } from '../base/timers.js';
 import { isReply } from '../engine/engine.js';
+import { native } from '../native/addon.js';
 import * as encode from '../resp/codec/encode.js';
 import type { Client, ServerContext } from './client.js';
 import {
@@ -17,6 +19,10 @@ import { onEveryThread } from './threads.js';
 /** Peers do not connect to the RESP server, so `MASTER` selects no client. */
 const TYPES = ['NORMAL', 'PUBSUB', 'MASTER', 'REPLICA'] as const;
 type ClientType = (typeof TYPES)[number];
+
+/** How long `CLIENT LIST` waits for processes that are not connected. */
+const RECONNECT_MS = 1_000;
+const RECONNECT_POLL_MS = 50;
 
 const UNANSWERED = encode.error(
   'TIMEOUT another process that shares the directory has not replied, and may still run this command; check whether it is paused or its event loop is blocked, and try again',
@@ -188,10 +194,20 @@ async function actInDirectory(
   const isInOneProcess = (request.filter.id ?? request.filter.address) !== undefined;
   const own = await actInProcess(server, request);
   if (isInOneProcess && own.matches.length > 0) return { ...own, isComplete: true };
-  const answers = (await server.askSiblings?.({ topic: 'clients', value: request })) ?? [];
+  const answers =
+    (await server.askSiblings?.({ topic: 'clients', value: request, countsAbsent: true })) ?? [];
   const replies = answers.filter(isReply) as ClientsAnswer[];
   const matches = [own, ...replies].flatMap((answer) => answer.matches);
   return { matches, isComplete: replies.length === answers.length || (isInOneProcess && matches.length > 0) };
+}
+
+/** Lists the clients of all processes. After a promotion, the standbys need a moment to reconnect. */
+async function listInDirectory(server: ServerContext, request: ClientsRequest): Promise<ClientsAnswer> {
+  const deadlineMs = native.boottimeMs() + RECONNECT_MS;
+  for (; ; await sleep(RECONNECT_POLL_MS)) {
+    const answer = await actInDirectory(server, request);
+    if (answer.isComplete || native.boottimeMs() >= deadlineMs) return answer;
+  }
 }
 
 /** Runs `CLIENT LIST`. Like the metrics, it omits a process that does not reply in time. */
@@ -203,7 +219,7 @@ export const listClients: Run = async (argv, { id: caller, protocol }, server) =
   if (argv.length > 2 && ids === undefined && !hasType) return SYNTAX_ERROR;
   const filter = hasType ? parseFilter(option, argv[3], server) : {};
   if (typeof filter === 'string') return filter;
-  const { matches } = await actInDirectory(server, { action: 'list', filter, caller });
+  const { matches } = await listInDirectory(server, { action: 'list', filter, caller });
   const lines = new Map(matches.toSorted((a, b) => a.id - b.id).map(({ id, line }) => [id, line]));
   const selected = ids === undefined ? lines.keys() : ids.map(Number);
   return encode.verbatim(Array.from(selected, (id) => lines.get(id)).join(''), protocol);

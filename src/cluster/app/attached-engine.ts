@@ -74,9 +74,8 @@ class AttachedPeer implements AttachedEngine {
     return storeStatusOf(this.#own, this.#link.peers, opened);
   }
 
-  async askSiblings(request: SiblingRequest): Promise<readonly unknown[]> {
-    const hasSiblings = this.#link.peers.some(({ name, processes }) => name === this.#own.name && processes);
-    return hasSiblings ? this.#link.askSiblings(request) : [];
+  askSiblings(request: SiblingRequest): Promise<readonly unknown[]> {
+    return this.#link.askSiblings(request);
   }
 
   #fault(error: HoldfastError): void {

@@ -292,7 +292,7 @@ export class PeerEngine implements Engine, Cluster {
   async askSiblings(request: SiblingRequest): Promise<readonly unknown[]> {
     const { worker, peers, id, isStandby, ended } = this.peer;
     const hasSiblings = isStandby || peers.some((peer) => peer.id === id && peer.processes);
-    if (!hasSiblings || ended.aborted) return [];
+    if (!(hasSiblings || request.countsAbsent) || ended.aborted) return [];
     return worker.askSiblings(request);
   }
 

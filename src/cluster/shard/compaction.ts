@@ -53,8 +53,8 @@ function positions(followers: readonly FollowerStatus[], sent: SentSnapshots): L
  * Returns the index after which standbys need the log, or undefined if there are none (rule S5). A standby serves
  * the application like a member, so its subscribers should not lose messages to a snapshot after a pause.
  *
- * The position of a standby that is not replicating is unknown. It has not passed the start of the log, though, which was
- * retained for that standby until then.
+ * The position of a standby that is not replicating is unknown. But the log was retained for that standby until it
+ * stopped, so it needs nothing before `base`.
  */
 export function indexForStandbys(
   raft: Pick<Raft, 'followers' | 'base'>,

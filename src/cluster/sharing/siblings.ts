@@ -2,7 +2,7 @@
  * Sends a request to the other processes that share this directory, and collects their answers (rule W8). Standbys are
  * not connected to each other, so the active process relays both.
  */
-import { anything, count, listOf, objectOf, optional, string } from '../../base/json-shape.js';
+import { anything, boolean, count, listOf, objectOf, optional, string } from '../../base/json-shape.js';
 import { deferred, within } from '../../base/wait.js';
 import { NO_REPLY, type SiblingRequest } from '../../engine/engine.js';
 import { FrameKind } from '../../net/codec/frame.js';
@@ -21,6 +21,8 @@ export interface SiblingsDeps {
   readonly clock: Pick<Clock, 'now' | 'after'>;
   /** Returns the id of the process with the directory lock, or undefined if this process has it. */
   active(): MemberId | undefined;
+  /** Returns how many live processes wait for the lock that this process has. */
+  countStandbys(): number;
   /** Asks the application's thread for the answer of this process, if it has one. */
   answer(request: SiblingRequest): Promise<unknown>;
 }
@@ -34,7 +36,9 @@ interface Body {
 
 export const BODY = objectOf<Body>({
   id: count,
-  request: optional(objectOf<SiblingRequest>({ topic: string, value: anything })),
+  request: optional(
+    objectOf<SiblingRequest>({ topic: string, value: anything, countsAbsent: optional(boolean) }),
+  ),
   answers: optional(listOf(objectOf<unknown>({}))),
 });
 
@@ -53,7 +57,9 @@ export class Siblings {
     const active = this.#deps.active();
     const timeoutMs = active === undefined ? REPLY_MS.direct : REPLY_MS.relayed;
     const asked = (active === undefined ? this.#neighbours() : [active]).filter((id) => id !== except);
-    return (await Promise.all(asked.map((id) => this.#ask(id, request, timeoutMs)))).flat();
+    const isAnyAbsent = request.countsAbsent && this.#deps.countStandbys() > this.#neighbours().length;
+    const answers = (await Promise.all(asked.map((id) => this.#ask(id, request, timeoutMs)))).flat();
+    return isAnyAbsent ? [...answers, NO_REPLY] : answers;
   }
 
   /** Handles a request or a reply. */

@@ -206,7 +206,7 @@ export class Snapshots {
     return driver.leads ? indexForStandbys(driver.raft, transport) : undefined;
   }
 
-  /** A standby must never cost a write, so the log is retained for it only while the next log and snapshot fit beside it. */
+  /** A standby must never make a write fail, so the log is retained for it only while the next log and snapshot fit beside it. */
   #affordableStandbyIndex(): LogIndex | undefined {
     const { budget, store } = this.#deps;
     const index = this.#standbyIndex;

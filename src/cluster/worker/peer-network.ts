@@ -82,6 +82,7 @@ export class PeerNetwork implements Network {
       network: this,
       clock: platform.clock,
       active: () => this.sockets.active,
+      countStandbys: () => this.sockets.countStandbys(),
       answer: run.lasting.answerSibling,
     });
     this.hints = new AccessHints(setup.shards, this, run.lasting.hasJoined);
@@ -162,7 +163,7 @@ export class PeerNetwork implements Network {
   up(peer: ConnectedPeer): void {
     const { run } = this;
     this.connected.set(peer.id, peer);
-    // With the old count, a new standby would pass for one that is absent.
+    // With the old count, a new standby would mask an absent one.
     if (peer.waiting !== undefined) this.roster.liveStandbys = this.sockets.countStandbys();
     // The application must know the process before it gets an event about it.
     this.changed('none');

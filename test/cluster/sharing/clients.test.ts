@@ -114,3 +114,20 @@ test('a paused process is left out of CLIENT LIST, and its clients are not repor
   expect(ids).toHaveLength(3);
   expect(await first.call('CLIENT', 'KILL', 'ID', String(await second.client('ID')))).toBe(1);
 });
+
+test('a process that has not reconnected after a promotion is awaited, and is not taken for gone', async () => {
+  await using workers = new Workers();
+  const active = await workers.start();
+  const [heir, late] = (await workers.startTogether(2)) as [PeerProcess, PeerProcess];
+  const id = await send<number>(late, 'CLIENT', 'ID');
+  late.signal('SIGSTOP');
+  await workers.end(active, 'kill');
+  await vi.waitUntil(() => heir.ask('hasLock'), SOON);
+  await expect(send(heir, 'CLIENT', 'KILL', 'ID', id)).rejects.toThrow('TIMEOUT another process');
+
+  // The reply needs either the process, or a whole second without it.
+  const sentAtMs = performance.now();
+  const list = send<string>(heir, 'CLIENT', 'LIST');
+  late.signal('SIGCONT');
+  expect((await list).includes(`id=${id} `) || performance.now() - sentAtMs >= 1_000).toBe(true);
+});

@@ -3,7 +3,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { RawClient } from '../../resp-server/raw-client.js';
 import { IS_LONG } from '../../support/effort.js';
 import type { PeerProcess } from '../../support/processes.js';
-import { SOON, threeMembers, Workers, writeUntilSnapshot } from './workers.js';
+import { firstShard, SOON, threeMembers, Workers, writeUntilSnapshot } from './workers.js';
 
 vi.setConfig({ testTimeout: 90_000 });
 
@@ -49,7 +49,10 @@ describe.concurrent('after a pause', () => {
     const options = { ...SMALL_LOG, resp: { port: 0 } };
     const processes = await Promise.all(names.map((name) => members[name].start(options)));
     const [leader, follower] = processes as [PeerProcess, PeerProcess];
-    await leader.ask('transfer', 0, 'a');
+    await vi.waitFor(async () => {
+      await leader.ask('transfer', 0, 'a');
+      expect((await firstShard(leader)).role).toBe('leader');
+    }, SOON);
 
     const standby = await members.b.start(options);
     await standby.ask('openFeed', 'news', 'subscribe', 'news');
@@ -65,7 +68,9 @@ describe.concurrent('after a pause', () => {
     await cache.ask(['CLIENT', 'TRACKING', 'ON']);
     await follower.ask('openFeed', 'news', 'subscribe', 'news');
     await pause(follower, leader);
-    await expect(follower.ask('nextOfFeed', 'news')).rejects.toMatchObject({
+    // The first message may have been waiting in the socket.
+    const next = () => follower.ask('nextOfFeed', 'news');
+    await expect(next().then(next)).rejects.toMatchObject({
       code: 'OVERFLOW',
       message: expect.stringContaining('has loaded a snapshot'),
     });

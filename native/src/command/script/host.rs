@@ -266,8 +266,8 @@ impl<'d> Commands<'d, '_> {
         if let Some(result) = self.observed_reply(spec, argv, steps) {
             return result;
         }
-        // A script that may write runs on every peer. Cursors and numbers of receivers differ between
-        // processes, so these commands must not return them as they are.
+        // A script that may write runs on every peer. The pages of a scan and the numbers of receivers
+        // differ between processes, so these commands must not return them as they are.
         match spec.name {
             "hscan" | "sscan" | "zscan" if self.may_write => self.scan_in_replicated_order(spec, argv, steps),
             "publish" | "spublish" if self.must_agree() => {
@@ -335,8 +335,8 @@ impl<'d> Commands<'d, '_> {
         self.may_write && self.db.is_replicated()
     }
 
-    /// Runs `HSCAN`, `SSCAN` or `ZSCAN`. The usual order of their pages depends on a secret of the process, so a
-    /// script that deleted the first page would delete different elements on each peer.
+    /// Runs `HSCAN`, `SSCAN` or `ZSCAN`. The order within a usual page depends on the layout of this process's
+    /// hash table, so a script that deleted the first element would delete a different one on each peer.
     fn scan_in_replicated_order(&mut self, spec: &Spec, argv: Args<'_>, steps: &mut usize) -> CommandResult {
         let cursor = Cursor::decode(scan::cursor(argv[2])?).replicated();
         let mut digits = itoa::Buffer::new();

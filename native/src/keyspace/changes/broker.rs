@@ -365,7 +365,7 @@ impl Broker {
         self.table.lock().invalidate_all();
     }
 
-    /// Ends all subscribers and caches in this process, because it has skipped log entries. An empty inbox would
+    /// Disconnects all subscribers and caches in this process, because it has skipped log entries. An empty inbox would
     /// tell them that nothing was published or changed.
     pub(in crate::keyspace) fn skip(&self) {
         let table = self.table.lock();

@@ -131,7 +131,7 @@ impl Inbox {
         self.wake();
     }
 
-    /// Whether the inbox has overflowed because this process has skipped log entries, and not because of its reader.
+    /// Whether messages were lost because this process has skipped log entries, rather than in an overflow.
     pub fn has_skipped(&self) -> bool {
         self.queue.lock().loss == Some(Loss::Skipped)
     }
