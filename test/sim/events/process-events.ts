@@ -24,6 +24,8 @@ interface Subscription {
   readonly subscriber: NativeSubscriber;
   /** By shard. */
   readonly deliveries: readonly Deliveries[];
+  /** How many snapshots the process had loaded at the start of the subscription. */
+  readonly loadsBefore: number;
 }
 
 /** One shard, as this process receives it. */
@@ -53,6 +55,7 @@ export class ProcessEvents {
   readonly #startedAtMs: number;
   #count = 0;
   #pending = 0;
+  #loads = 0;
 
   constructor(world: World, messages: Messages, peer: Peer, process: Process) {
     this.#world = world;
@@ -116,6 +119,7 @@ export class ProcessEvents {
   /** The process has loaded the snapshot at `index`. */
   restored(shard: number, index: LogIndex): void {
     const source = this.#sources[shard] as Source;
+    this.#loads++;
     source.snapshots.set(this.#peer.id, Math.max(index, source.snapshots.get(this.#peer.id) ?? 0));
     // A host skips the entries of its snapshot, even if it turns to the leader in the same callback.
     if (source.isHost) source.skipped = Math.max(source.skipped, index);
@@ -147,6 +151,7 @@ export class ProcessEvents {
     const matches = (other: string) => (topic === Topic.pattern ? CHANNELS : [channel]).includes(other);
     const subscription: Subscription = {
       name,
+      loadsBefore: this.#loads,
       deliveries: this.#sources.map(
         ({ log, hasNews }, shard) =>
           new Deliveries(name, log, matches, hasNews, this.#peer.driver(shard)?.applied ?? 0),
@@ -168,14 +173,16 @@ export class ProcessEvents {
   }
 
   /** Checks the messages in the inbox. Returns false if the subscriber was removed because messages are missing. */
-  #read({ name, subscriber, deliveries }: Subscription): boolean {
+  #read({ name, subscriber, deliveries, loadsBefore }: Subscription): boolean {
     for (let taken = subscriber.take(false); taken?.length !== 0; taken = subscriber.take(false)) {
       if (taken === null) {
         // The journals of a schedule stay far below their limit, so only a snapshot removes records. It concerns this
         // subscriber only if it covers entries that the subscriber has not passed.
-        const hasReason = this.#sources.some(
+        const isJournalShort = this.#sources.some(
           ({ skipped }, shard) => shard > 0 && skipped > (deliveries[shard]?.passedIndex ?? 0),
         );
+        // Rule S13 also removes the subscribers of a host that loads a snapshot itself.
+        const hasReason = subscriber.hasSkipped ? this.#loads > loadsBefore : isJournalShort;
         check(hasReason, 'no needless overflow', () => `${name} is removed`);
         return false;
       }
