@@ -193,7 +193,8 @@ async function actInDirectory(
   // All clients with the same id or address belong to one process, so a match makes the other answers irrelevant.
   const isInOneProcess = (request.filter.id ?? request.filter.address) !== undefined;
   const own = await actInProcess(server, request);
-  if (isInOneProcess && own.matches.length > 0) return { ...own, isComplete: true };
+  const hasDirectory = Boolean(server.settings.get('dir'));
+  if (!hasDirectory || (isInOneProcess && own.matches.length > 0)) return { ...own, isComplete: true };
   const answers =
     (await server.askSiblings?.({ topic: 'clients', value: request, countsAbsent: true })) ?? [];
   const replies = answers.filter(isReply) as ClientsAnswer[];

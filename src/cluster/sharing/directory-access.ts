@@ -74,6 +74,8 @@ export class DirectoryAccess {
   readonly #platform: DirectoryPlatform;
   #lock: Lock | undefined;
   #otherThreadSeenAtMs: number | undefined;
+  /** The last line of options that was read from the lock file, which is empty for a moment whenever it is rewritten. */
+  #activeOptions: string | undefined;
   /** Set from {@link opened} until {@link beginClose}. */
   #cancelUpkeep: (() => void) | undefined;
 
@@ -93,7 +95,14 @@ export class DirectoryAccess {
 
   /** Whether the last process to run the store is a visitor, which leaves an empty line of options in the lock file (rule W9). */
   get isRunByVisitor(): boolean {
-    return this.#lock?.message('options') === '';
+    this.#readActiveOptions();
+    return this.#activeOptions === '';
+  }
+
+  #readActiveOptions(): string | undefined {
+    const text = this.#lock?.message('options');
+    this.#activeOptions = text ?? this.#activeOptions;
+    return text;
   }
 
   /** See {@link DirectoryLock.secondWriter}. */
@@ -306,7 +315,7 @@ export class DirectoryAccess {
     if (this.isLocked) {
       this.options.checkAsActive();
       this.#lock?.setMessage('options', this.options.lockFileText());
-    } else this.options.checkAsWaiter(this.#lock?.message('options'));
+    } else this.options.checkAsWaiter(this.#readActiveOptions());
   }
 
   /** Removes temporary RDB files left behind by killed processes. Errors are ignored, since the next start retries. */

@@ -28,14 +28,14 @@ export interface DirectorySocket {
   readonly dials: boolean;
   /** On the dialing side: the id of the process with the directory lock. */
   readonly active?: MemberId;
+  /** While this process listens: counts the other processes of the directory, connected or not. */
+  readonly standbys?: Pick<Presence, 'countLiveOthers' | 'countOpenOthers'> | undefined;
   /** The secret that authenticates connections through the socket, on platforms that need one. */
   readonly secret: string | undefined;
   /** Returns the processes to connect to, given the members that have an address. */
   route(targets: readonly LinkTarget[]): readonly LinkTarget[];
   /** Called at startup and then periodically. `accept` receives incoming connections, and `onListen` each outcome. */
   maintain(accept: (socket: Socket) => void, onListen: (failure?: string) => void): void;
-  /** On the listening side: returns the number of other live processes in the directory, connected or not. */
-  countStandbys?(): number;
   close(): void;
 }
 
@@ -112,8 +112,8 @@ class SocketListener implements DirectorySocket {
     }
   }
 
-  countStandbys(): number {
-    return this.#listening === undefined ? 0 : this.#presence.countLiveOthers();
+  get standbys(): Presence | undefined {
+    return this.#listening && this.#presence;
   }
 
   /** Closing the server also removes the socket file. */

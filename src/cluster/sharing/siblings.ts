@@ -21,8 +21,8 @@ export interface SiblingsDeps {
   readonly clock: Pick<Clock, 'now' | 'after'>;
   /** Returns the id of the process with the directory lock, or undefined if this process has it. */
   active(): MemberId | undefined;
-  /** Returns how many live processes wait for the lock that this process has. */
-  countStandbys(): number;
+  /** Returns how many open processes wait for the lock that this process has, connected or not. */
+  countOpenStandbys(): number;
   /** Asks the application's thread for the answer of this process, if it has one. */
   answer(request: SiblingRequest): Promise<unknown>;
 }
@@ -57,7 +57,7 @@ export class Siblings {
     const active = this.#deps.active();
     const timeoutMs = active === undefined ? REPLY_MS.direct : REPLY_MS.relayed;
     const asked = (active === undefined ? this.#neighbours() : [active]).filter((id) => id !== except);
-    const isAnyAbsent = request.countsAbsent && this.#deps.countStandbys() > this.#neighbours().length;
+    const isAnyAbsent = request.countsAbsent && this.#isAnyAbsent();
     const answers = (await Promise.all(asked.map((id) => this.#ask(id, request, timeoutMs)))).flat();
     return isAnyAbsent ? [...answers, NO_REPLY] : answers;
   }
@@ -73,6 +73,13 @@ export class Siblings {
   /** Resolves the pending requests to a disconnected process. */
   down(peer: MemberId): void {
     for (const { to, end } of this.#pending.values()) if (to === peer) end([NO_REPLY]);
+  }
+
+  /** A process that is opening or closing does not count, or every deploy would make the answers incomplete. */
+  #isAnyAbsent(): boolean {
+    const { network, countOpenStandbys } = this.#deps;
+    const reports = this.#neighbours().map((id) => network.connected.get(id)?.report);
+    return countOpenStandbys() > reports.filter((report) => report?.hasJoined).length;
   }
 
   /** The processes of this directory to which this one has a connection. */

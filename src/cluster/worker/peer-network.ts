@@ -82,7 +82,7 @@ export class PeerNetwork implements Network {
       network: this,
       clock: platform.clock,
       active: () => this.sockets.active,
-      countStandbys: () => this.sockets.countStandbys(),
+      countOpenStandbys: () => this.sockets.standbys?.countOpenOthers() ?? 0,
       answer: run.lasting.answerSibling,
     });
     this.hints = new AccessHints(setup.shards, this, run.lasting.hasJoined);
@@ -113,7 +113,7 @@ export class PeerNetwork implements Network {
   #maintain(): void {
     const { self, worker, membership, platform } = this.run;
     this.sockets.maintainDirectory();
-    this.roster.liveStandbys = this.sockets.countStandbys();
+    this.roster.liveStandbys = this.sockets.standbys?.countLiveOthers() ?? 0;
     const statuses = worker.status();
     this.hints.tick(statuses);
     this.#sampleWork(statuses);
@@ -164,7 +164,7 @@ export class PeerNetwork implements Network {
     const { run } = this;
     this.connected.set(peer.id, peer);
     // With the old count, a new standby would mask an absent one.
-    if (peer.waiting !== undefined) this.roster.liveStandbys = this.sockets.countStandbys();
+    if (peer.waiting !== undefined) this.roster.liveStandbys = this.sockets.standbys?.countLiveOthers() ?? 0;
     // The application must know the process before it gets an event about it.
     this.changed('none');
     run.worker.up(peer.id);

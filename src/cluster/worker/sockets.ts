@@ -73,9 +73,9 @@ export class Sockets {
     }, onListen);
   }
 
-  /** Returns how many live processes are waiting for the directory lock that this process has. */
-  countStandbys(): number {
-    return this.#directory?.countStandbys?.() ?? 0;
+  /** See {@link DirectorySocket.standbys}. */
+  get standbys(): DirectorySocket['standbys'] {
+    return this.#directory?.standbys;
   }
 
   /** Set while this process waits for its directory's lock: the process that has the lock. */
