@@ -211,7 +211,7 @@ export class MemoryArchive {
       },
       appliedTerm: term,
       workMsAfter: (index: number) => this.entryMs * ((applied[shard]?.index ?? 0) - index),
-      terms: [],
+      terms: [{ index: base.index + 1, term }],
       save: () => ({ time: { wallMs: clock.wall() } }),
     };
     const termAt = (index: number) =>

@@ -66,7 +66,9 @@ test('is refused by each worker that starts while a visitor runs it', async () =
   await using workers = new Workers();
   const { backup } = await withOldCopy(workers, 'same');
   await using _ = await openAsVisitor({ dir: workers.dir, on: { fault() {} } });
-  const outcomes = await Promise.allSettled([workers.start({ backup }), workers.start({ backup })]);
+  // If one worker takes the free lock directly, the other may open as its standby, and is refused at its first call.
+  const read = async () => (await workers.start({ backup })).ask('call', 'GET', 'k');
+  const outcomes = await Promise.allSettled([read(), read()]);
   expect(outcomes).toMatchObject([{ reason: REFUSAL }, { reason: REFUSAL }]);
 });
 
