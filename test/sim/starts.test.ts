@@ -491,7 +491,7 @@ describe('a standby', UNTIMED, () => {
     stage.allow(({ type, to }) => type !== 'append' || to !== joining.peer.id);
     await stage.write(a, 30, 500);
     await stage.wait(500);
-    expect(a.driver(0)?.raft.base.index, 'a later lag retains nothing').toBeGreaterThan(applied);
+    expect(a.driver(0)?.raft.base.index, 'S5: a later lag retains the log too').toBeLessThanOrEqual(applied);
   });
 
   it.each([

@@ -61,8 +61,8 @@ export async function dumpRedis(addresses: Addresses, output: NewFile, options: 
 /** S14: the peer may run on this machine, with its log on the file system of the output. */
 async function protectLocalLog(peer: RedisConnection): Promise<void> {
   const reply = await peer.call('CONFIG', 'GET', 'dir').catch((error) => {
-    // The user may not be allowed to run `CONFIG`. If the connection has failed, the save itself reports that.
-    if (!(error instanceof HoldfastError)) throw error;
+    // The user may not be allowed to run `CONFIG`. But after a broken connection, the save would run unprotected.
+    if (!(error instanceof HoldfastError) || error.code === 'IO') throw error;
   });
   const dir = Array.isArray(reply) ? String(reply[1]) : '';
   if (isAbsolute(dir) && (await isDataDirectory(dir))) keepHeadroom(dir);
