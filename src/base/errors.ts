@@ -4,6 +4,7 @@
  * which ends the process unless the application handles the fault.
  */
 import { types } from 'node:util';
+import { isBug } from './bugs.js';
 import { messageOf } from './kinds.js';
 
 /** Error codes specific to holdfast. */
@@ -185,9 +186,16 @@ export function storeClosed(): HoldfastError {
   return new HoldfastError('CLOSED', 'the store is closed');
 }
 
-/** Converts an error of a file or a connection to `IO`. `place` names it. */
+/** Returns the error for a call that has hit a bug. Code `INTERNAL`. Its `cause` has the stack, and `isBug` recognizes it. */
+export function internalError(bug: unknown): HoldfastError {
+  if (hasErrorCode(bug, 'INTERNAL')) return bug;
+  return new HoldfastError('INTERNAL', `internal error: ${messageOf(bug)}`, { cause: bug ?? null });
+}
+
+/** Converts an error of a file or a connection to `IO`, and a bug to `INTERNAL`. `place` names the file or connection. */
 export function ioError(cause: unknown, place: string): HoldfastError {
   if (cause instanceof HoldfastError) return cause;
+  if (isBug(cause)) return internalError(cause);
   return new HoldfastError('IO', `${place}: ${messageOf(cause)}`, { cause });
 }
 

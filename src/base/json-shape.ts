@@ -90,3 +90,14 @@ export function unionOf<T extends Record<Tag, string>, Tag extends string>(
 function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
+
+/** Returns the value of a JSON text, or undefined if the text is not valid JSON. */
+// biome-ignore lint/suspicious/noExplicitAny: as the result of `JSON.parse`.
+export function parseJson(text: string): any {
+  try {
+    return JSON.parse(text);
+  } catch {
+    // Catch-all: only the parser runs here.
+    return undefined;
+  }
+}

@@ -1,6 +1,6 @@
 /** The one classification of system errors that pass by themselves. All other errors of a disk are final. */
 
-import { attempt } from './attempt.js';
+import { attempt } from './bugs.js';
 import { codeOf, isError } from './kinds.js';
 
 /** What the process or the machine lacks for the moment. */

@@ -1,7 +1,7 @@
 /** `holdfast exec`: runs a command with a store in memory, which it finds through the variables for Redis. */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { attempt } from '../base/attempt.js';
+import { attempt } from '../base/bugs.js';
 import { codeOf, messageOf } from '../base/kinds.js';
 import { formatAddress } from '../net/address.js';
 import { type Flag, optionsOf } from '../options/flags.js';

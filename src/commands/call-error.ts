@@ -1,6 +1,6 @@
 /** Relates the error of an executor to the call that has failed. */
 
-import { attempt } from '../base/attempt.js';
+import { attempt } from '../base/bugs.js';
 import { copyError, HoldfastError } from '../base/errors.js';
 import { native } from '../native/addon.js';
 import type { Request } from './executor.js';

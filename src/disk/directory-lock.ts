@@ -2,7 +2,7 @@ import { closeSync, ftruncateSync, openSync, readdirSync, writeSync } from 'node
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { threadId } from 'node:worker_threads';
-import { attempt } from '../base/attempt.js';
+import { attempt } from '../base/bugs.js';
 import { HoldfastError } from '../base/errors.js';
 import { codeOf } from '../base/kinds.js';
 import { shortageOf } from '../base/shortage.js';

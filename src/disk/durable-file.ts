@@ -12,7 +12,8 @@ import {
   writeSync,
 } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { HoldfastError } from '../base/errors.js';
+import { isBug } from '../base/bugs.js';
+import { HoldfastError, internalError } from '../base/errors.js';
 import { codeOf, messageOf } from '../base/kinds.js';
 import { fsyncDirectorySync, isSameFile, renameSync, userId } from '../platform/files.js';
 import { checkDataDirectory } from '../platform/ownership.js';
@@ -36,8 +37,9 @@ function deniedReason(): string {
   return `permission denied. Run this process as the owner of the directory${chown}`;
 }
 
-/** Creates the error for a failed file operation. `doing` is a verb, such as `write`. */
+/** Creates the error for a failed file operation: `IO`, or `INTERNAL` for a bug. `doing` is a verb, such as `write`. */
 export function fileError(doing: string, path: string, cause: unknown): HoldfastError {
+  if (isBug(cause)) return internalError(cause);
   const code = codeOf(cause) ?? '';
   const reason = code === 'EACCES' ? deniedReason() : (REASONS[code] ?? messageOf(cause));
   return new HoldfastError('IO', `cannot ${doing} ${path}: ${reason}`, { cause });

@@ -1,6 +1,6 @@
 import { readdirSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import { attempt } from '../base/attempt.js';
+import { attempt } from '../base/bugs.js';
 import { limits } from '../base/limits.js';
 import { freeBytesOf } from './durable-file.js';
 

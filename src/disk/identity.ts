@@ -7,7 +7,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { attempt } from '../base/attempt.js';
+import { attempt } from '../base/bugs.js';
 import { HoldfastError } from '../base/errors.js';
 import { codeOf } from '../base/kinds.js';
 import { SHORTAGE_RETRY_MS, shortageOf } from '../base/shortage.js';

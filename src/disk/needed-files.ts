@@ -1,7 +1,7 @@
 /** The files without which a store cannot start, and their names. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { attempt } from '../base/attempt.js';
+import { attempt } from '../base/bugs.js';
 import { HoldfastError } from '../base/errors.js';
 
 /** The file contains JSON. With that ending, tools such as nodemon would restart the application at each write. */

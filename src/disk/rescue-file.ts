@@ -4,7 +4,7 @@
  */
 import { closeSync, fstatSync, readSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { attempt } from '../base/attempt.js';
+import { attempt } from '../base/bugs.js';
 import { digestOf } from '../base/digest.js';
 import { fsyncDirectory, removeLeftover, rename } from '../platform/files.js';
 import { ofFile, writeAll } from '../platform/new-file.js';

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { closeSync, existsSync, readdirSync, readSync, type Stats, statSync, utimesSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { attempt } from '../base/attempt.js';
+import { attempt } from '../base/bugs.js';
 import { isSameFile, removeLeftover } from '../platform/files.js';
 import { openPrivateSync } from '../platform/private-files.js';
 import type { EntryId } from '../raft/types.js';

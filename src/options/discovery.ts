@@ -1,7 +1,7 @@
 /** Peers without names: the forms of the `peers` option that have none, and the options that follow from them. */
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { attempt } from '../base/attempt.js';
+import { attempt } from '../base/bugs.js';
 import { formatAddress, parseAddress } from '../net/address.js';
 import type { PeerKind } from '../net/handshake.js';
 import { DISCOVERY_DEFAULTS } from './member-rows.js';

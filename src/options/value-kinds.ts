@@ -1,7 +1,7 @@
 /** The kinds of values that options have. Each kind has a check, a description, and if possible a text form. */
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
-import { attempt } from '../base/attempt.js';
+import { attempt } from '../base/bugs.js';
 import { withoutCredentials } from '../base/errors.js';
 import { isUrl, messageOf } from '../base/kinds.js';
 import { limits } from '../base/limits.js';

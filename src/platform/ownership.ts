@@ -18,7 +18,7 @@ import {
 } from 'node:fs';
 import { lstat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { attempt } from '../base/attempt.js';
+import { attempt } from '../base/bugs.js';
 import { HoldfastError, ioError } from '../base/errors.js';
 import { codeOf } from '../base/kinds.js';
 import { native } from '../native/addon.js';

@@ -7,7 +7,7 @@ import { availableParallelism } from 'node:os';
 import { MessageChannel } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
 import { detached } from '../base/async-context.js';
-import { attempt } from '../base/attempt.js';
+import { attempt } from '../base/bugs.js';
 import { HoldfastError } from '../base/errors.js';
 import { messageOf } from '../base/kinds.js';
 import { shortageError } from '../base/shortage.js';

@@ -1,5 +1,6 @@
 /** Source rules that no linter checks. Each rule comes with an example that breaks it. */
 import { describe, expect, test } from 'vitest';
+import { catchAlls } from './tidy/handlers.js';
 import {
   addonLoaders,
   folderCycles,
@@ -46,6 +47,31 @@ interface Rule {
 const file = (path: string, text: string): SourceFile => ({ path, text });
 
 const RULES: readonly Rule[] = [
+  {
+    name: 'no handler hides a bug',
+    check: catchAlls,
+    broken: [
+      'try { work(); } catch {}',
+      'try { work(); } catch (error) { retry(messageOf(error)); }',
+      "try { work(); } catch (error) { throw new HoldfastError('CORRUPT', messageOf(error)); }",
+      'try { work(); } catch (error) { fail(other); }',
+      'try { work(); } catch {\n  // It does not matter.\n}',
+      'work().catch(() => {});',
+      'work()?.catch(messageOf);',
+      'work().then(done, done);',
+      'await Promise.allSettled(all);',
+    ].map((text) => file('src/store/store.ts', text)),
+    kept: [
+      "try { work(); } catch (error) { if (codeOf(error) !== 'ENOENT') throw error; }",
+      "try { work(); } catch (error) { throw fileError('read', path, error); }",
+      'try { work(); } catch (error) { rethrowBug(error); retry(); }',
+      'try { work(); } catch (error) { this.#fault(failureOf(error)); }',
+      'try { listener(); } catch {\n  // Catch-all: the listener belongs to the application.\n}',
+      '// Catch-all: the caller awaits the same promise.\nwork.catch(() => {});',
+      'work().catch(logBug);',
+      'work().then(resolve, reject);',
+    ].map((text) => file('src/store/store.ts', text)),
+  },
   {
     name: 'each variable has its own statement',
     check: packedVariables,

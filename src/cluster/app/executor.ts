@@ -4,7 +4,7 @@
  * lease, and otherwise after a read barrier. A read that would block this thread is deferred to another (rule G10).
  */
 
-import { attempt } from '../../base/attempt.js';
+import { attempt } from '../../base/bugs.js';
 import { copyError, HoldfastError } from '../../base/errors.js';
 import { stopwatchMs } from '../../base/histogram.js';
 import type { BlockedClients } from '../../commands/blocking/blocked-clients.js';

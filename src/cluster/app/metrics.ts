@@ -1,4 +1,4 @@
-import { attempt } from '../../base/attempt.js';
+import { attempt } from '../../base/bugs.js';
 import { addDuration, histogramOf, newDurations } from '../../base/histogram.js';
 import { within } from '../../base/wait.js';
 import type { ShardId } from '../../engine/router.js';

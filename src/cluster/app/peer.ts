@@ -3,7 +3,7 @@
  * on the application's thread and makes every transition. `PeerWorker` executes the steps that involve the shards.
  */
 
-import { attempt } from '../../base/attempt.js';
+import { attempt } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';

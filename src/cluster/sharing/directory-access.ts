@@ -5,7 +5,7 @@
 import { existsSync, statSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { attempt } from '../../base/attempt.js';
+import { attempt } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { delay } from '../../base/wait.js';
 import {

@@ -9,8 +9,8 @@
 import { closeSync, existsSync, readdirSync, rmSync, writeSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { attempt } from '../../base/attempt.js';
 import { backoffMs } from '../../base/backoff.js';
+import { attempt } from '../../base/bugs.js';
 import { replaceFile } from '../../disk/durable-file.js';
 import {
   destructiveOptions,

@@ -4,7 +4,7 @@
  */
 import { closeSync, existsSync, fstatSync, ftruncateSync, lstatSync, readdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { attempt } from '../../base/attempt.js';
+import { attempt } from '../../base/bugs.js';
 import { digestOf } from '../../base/digest.js';
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf } from '../../base/kinds.js';

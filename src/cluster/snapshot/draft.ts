@@ -1,6 +1,6 @@
 /** Temporary storage for an incoming snapshot until the Raft core accepts it. */
 import { existsSync } from 'node:fs';
-import { attempt } from '../../base/attempt.js';
+import { attempt } from '../../base/bugs.js';
 import { within } from '../../base/wait.js';
 import { listSnapshots, type SnapshotFile } from '../../disk/snapshot-files.js';
 import type { SnapshotOffer } from '../../net/codec/snapshot-codec.js';

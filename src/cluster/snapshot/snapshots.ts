@@ -4,7 +4,7 @@
  * and sessions in AUX fields (rules S1 to S9, X5).
  */
 
-import { attempt } from '../../base/attempt.js';
+import { attempt } from '../../base/bugs.js';
 import { storeClosed } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { shortageOf } from '../../base/shortage.js';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { closeSync, lstatSync, rmSync, statSync } from 'node:fs';
 import { connect, createServer, type ListenOptions, type Server } from 'node:net';
 import { dirname } from 'node:path';
-import { attempt } from '../../base/attempt.js';
+import { attempt } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { sleep } from '../../base/timers.js';

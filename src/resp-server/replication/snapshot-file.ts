@@ -2,7 +2,7 @@
 
 import { closeSync, createReadStream, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { attempt } from '../../base/attempt.js';
+import { attempt } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { checkCopyIsComplete } from '../../engine/upstream-status.js';
 import { type NativeSnapshot, native } from '../../native/addon.js';

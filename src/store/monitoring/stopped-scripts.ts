@@ -1,4 +1,4 @@
-import { attempt } from '../../base/attempt.js';
+import { attempt } from '../../base/bugs.js';
 import { clearInterval, queueMicrotask, setInterval } from '../../base/timers.js';
 import { native } from '../../native/addon.js';
 import type { StoreEmitter } from './emitter.js';

@@ -2,7 +2,7 @@
 import { realpathSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, sep } from 'node:path';
-import { attempt } from '../../base/attempt.js';
+import { attempt } from '../../base/bugs.js';
 import type { CheckedOptions } from '../../options/open.js';
 import { isOnOverlay } from '../../platform/system.js';
 

@@ -1,6 +1,6 @@
 /** The addresses that a test store takes over, and the one that it has for itself. */
 
-import { attempt } from '../../base/attempt.js';
+import { attempt } from '../../base/bugs.js';
 import { messageOf } from '../../base/kinds.js';
 import { whole } from '../../base/option-checks.js';
 import { testGlobal } from '../../base/test-global.js';
