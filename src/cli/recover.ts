@@ -1,6 +1,7 @@
 /** `holdfast recover`: makes a new cluster of one surviving peer, or of an RDB file. */
 import { rmSync, statSync } from 'node:fs';
 import { HoldfastError } from '../base/errors.js';
+import { readRescue } from '../cluster/damage/rescue-file.js';
 import { lastEntries } from '../cluster/members/log-listing.js';
 import {
   type RecoveredShard,
@@ -10,7 +11,6 @@ import {
 } from '../cluster/offline/recover.js';
 import { unlessCorrupt } from '../disk/durable-file.js';
 import { checkFileNames, readIdentity, readName, storeFiles } from '../disk/identity.js';
-import { readRescue } from '../disk/rescue-file.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
 import { open } from '../store/open/open.js';
 import { type SurvivorArchiveFlags, survivorCheck } from './backups/survivor.js';

@@ -19,6 +19,3 @@ export function failureOf(error: unknown): Fault {
   const code = 'code' in error && NATIVE_CODES.has(error.code) ? String(error.code) : 'FAULTED';
   return { code, message: code === 'FAULTED' ? `internal error: ${error.message}` : error.message };
 }
-
-/** Whether a fault comes from damaged or missing files, and so casts no doubt on the data in memory. */
-export const isDamage = ({ code, isMoved }: Fault): boolean => code === 'CORRUPT' || isMoved === true;

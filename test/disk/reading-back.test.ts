@@ -14,8 +14,9 @@ import { devNull } from 'node:os';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { expect, onTestFinished, test } from 'vitest';
+import { LogHealth, type LogHealthDeps } from '../../src/cluster/damage/log-health.js';
 import { DiskLog } from '../../src/cluster/shard/log-storage.js';
-import { LogUpkeep } from '../../src/cluster/shard/log-upkeep.js';
+import { LogUpkeep, type LogUpkeepDeps } from '../../src/cluster/shard/log-upkeep.js';
 import type { LogContent } from '../../src/disk/log-content.js';
 import { LogFile, readWatermark } from '../../src/disk/log-file.js';
 import { frameHeaderBytes } from '../../src/net/codec/frame.js';
@@ -74,7 +75,7 @@ async function start(dir: string, isCommitted = true) {
   /** Runs the periodic work once, and returns what it has done. */
   const upkeep = (keepsAllChanges = true): string[] => {
     const done: string[] = [];
-    new LogUpkeep({
+    const deps: LogUpkeepDeps & LogHealthDeps = {
       replicated: log,
       log: new DiskLog(writer, content.base, (index) => log.native.bytesAfter(index)),
       machine: { compact: (index) => done.push(`forget changes up to ${index}`) },
@@ -87,7 +88,9 @@ async function start(dir: string, isCommitted = true) {
       keepsAllChanges: () => keepsAllChanges,
       failed: ({ code }) => done.push(`failed ${code}`),
       fault: ({ code }) => done.push(`fault ${code}`),
-    }).tick();
+    };
+    new LogUpkeep(deps).tick();
+    new LogHealth(deps).tick();
     return done;
   };
   return { disk, log, logs, replay, upkeep };

@@ -1,8 +1,8 @@
 /** Salvaging a log in which the leader's snapshot replaced a deposed leader's entries (rule S3). */
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { readSalvage } from '../../src/cluster/damage/log-salvage.js';
 import { LogFile } from '../../src/disk/log-file.js';
-import { readSalvage } from '../../src/disk/log-salvage.js';
 import { snapshotPath } from '../../src/disk/snapshot-files.js';
 import { temporaryDirectory } from '../support/cluster.js';
 

@@ -2,8 +2,8 @@
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { readSalvage } from '../../src/cluster/damage/log-salvage.js';
 import { hasSnapshot } from '../../src/disk/log-content.js';
-import { readSalvage } from '../../src/disk/log-salvage.js';
 import { temporaryDirectory } from '../support/cluster.js';
 
 test('a failed lookup counts as neither a lost snapshot nor a lost shard', async () => {

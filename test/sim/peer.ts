@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Attempt } from '../../src/cluster/members/repair.js';
+import type { Attempt } from '../../src/cluster/app/attempt.js';
 import type { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
 import { identityOptionsOf } from '../../src/cluster/sharing/settings.js';
 import { unlessCorrupt } from '../../src/disk/durable-file.js';

@@ -1,9 +1,10 @@
 import { EventEmitter } from 'node:events';
 import { deferred } from '../../src/base/wait.js';
+import { type Attempt, nextAttempt } from '../../src/cluster/app/attempt.js';
 import type { ShardClient } from '../../src/cluster/app/client.js';
 import { PeerEngine } from '../../src/cluster/app/peer-engine.js';
 import type { Clock } from '../../src/cluster/clock.js';
-import { type Attempt, LOST_CODES, nextAttempt } from '../../src/cluster/members/repair.js';
+import { LOST_CODES } from '../../src/cluster/damage/repair.js';
 import { PartialModeEngine } from '../../src/cluster/partial/app/partial-engine.js';
 import { type FromWorker, KEYS_DROPPED, type WorkerSetup } from '../../src/cluster/protocol.js';
 import type { Run } from '../../src/cluster/worker/run.js';

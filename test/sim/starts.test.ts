@@ -1,7 +1,7 @@
 /** Starts that take much longer than `openTimeoutMs`, and what they load (rules S4, and S7 to S9). */
 import { readFileSync, rmSync, truncateSync, utimesSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { Attempt } from '../../src/cluster/members/repair.js';
+import type { Attempt } from '../../src/cluster/app/attempt.js';
 import type { DriverStatus } from '../../src/cluster/protocol.js';
 import { openingPids } from '../../src/cluster/sharing/presence.js';
 import { shardDirectory } from '../../src/disk/identity.js';

@@ -25,8 +25,8 @@ import type { ClusterMetrics } from '../../status/metrics.js';
 import type { Work } from '../../status/progress.js';
 import type { RespPort, StoreStatus } from '../../status/status.js';
 import type { Clock } from '../clock.js';
-import { type Attempt, nextAttempt } from '../members/repair.js';
 import type { UnsafeClose, WorkerEvent } from '../protocol.js';
+import { type Attempt, nextAttempt } from './attempt.js';
 import { decodeText, type ShardClient } from './client.js';
 import {
   type ExecutorDeps,

@@ -12,14 +12,15 @@ import type { StoredIdentity } from '../../disk/identity.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import { type CheckedOptions, workerSettingsOf } from '../../options/open.js';
 import type { MemberId } from '../../raft/types.js';
-import { ProgressWatch } from '../../status/progress.js';
 import type { StoreStatus } from '../../status/status.js';
 import type { Clock } from '../clock.js';
+import { LOST_CODES } from '../damage/repair.js';
+import { untilReplaced } from '../damage/replacement.js';
+import { isDamage, rescue } from '../damage/rescue.js';
 import { serveListPeers } from '../discovery/function-reader.js';
-import { failureOf, isDamage } from '../failure.js';
+import { failureOf } from '../failure.js';
 import { newId } from '../members/bootstrap.js';
 import { hasSuccessor } from '../members/life-cycle.js';
-import { LOST_CODES } from '../members/repair.js';
 import {
   CallerId,
   type Failure,
@@ -42,7 +43,6 @@ import type { ShardClient } from './client.js';
 import { LocalShards } from './local-shards.js';
 import { PeerState, type Role } from './peer-state.js';
 import type { PeerPlatform } from './platform.js';
-import { rescue } from './rescue.js';
 import { portsOf, Threads } from './threads.js';
 import { WorkerLink } from './worker-link.js';
 
@@ -52,8 +52,6 @@ const FINAL_CODES: ReadonlySet<unknown> = new Set(['FOREIGN', 'VERSION']);
 const WANTED_EVERY_MS = 100;
 /** How long a closing standby waits for the lock of an active process that has disconnected, and may only be paused. */
 const ORPHAN_WAIT_MS = 1_000;
-/** How long a repair in `close()` may show no progress even with a shorter `closeTimeoutMs`. A sync shows none. */
-const REPAIR_STALL_MS_MIN = 5_000;
 
 /** The options of the store, and what a {@link Peer} needs beyond them. The callbacks must not throw. */
 export interface PeerDeps {
@@ -415,15 +413,10 @@ export class Peer {
    */
   async #replaceDamage(): Promise<void> {
     if (!this.directory?.isLocked || this.id === 0) return;
-    const { clock } = this;
-    const watch = new ProgressWatch();
-    const stallMs = Math.max(this.#options.closeTimeoutMs, REPAIR_STALL_MS_MIN);
-    for (let isFirst = true, sinceMs = clock.now(); clock.now() - sinceMs <= stallMs; isFirst = false) {
+    await untilReplaced(this.clock, this.#options.closeTimeoutMs, async (isFirst) => {
       const work = await this.threads.unlessHung(this.worker.call('replaceDamage', isFirst), 0);
-      if (typeof work !== 'object' || work.length === 0) return;
-      if (watch.advancing(work).length > 0) sinceMs = clock.now();
-      await delay(clock, POLL_MS);
-    }
+      return typeof work === 'object' ? work : [];
+    });
   }
 
   #withdraw(): void {

@@ -3,31 +3,22 @@
  * 2.17). It operates on the data directory while that peer is stopped.
  */
 
-import { dirname, join } from 'node:path';
 import { HoldfastError } from '../../base/errors.js';
-import { codeOf } from '../../base/kinds.js';
 import { DirectoryLock } from '../../disk/directory-lock.js';
-import { beyondRepair, isPresent, unlessCorrupt } from '../../disk/durable-file.js';
 import {
   type BootstrapRecord,
-  checkLogEnd,
   hasRescue,
   Identity,
   RESCUE_FILE,
   restoreIdentity,
   shardDirectory,
 } from '../../disk/identity.js';
-import { LogFile, readWatermark } from '../../disk/log-file.js';
-import { endOf, includes, type LogHistory, withLogTerms } from '../../disk/log-history.js';
-import { readSalvage, type Salvaged, writeSalvage } from '../../disk/log-salvage.js';
+import { LogFile } from '../../disk/log-file.js';
+import type { LogHistory } from '../../disk/log-history.js';
 import { lostDirectory, moveLostFiles } from '../../disk/lost-files.js';
-import { publishChunks, type RescuedShard, readRescue, readRescued } from '../../disk/rescue-file.js';
-import { SnapshotFiles, snapshotPath } from '../../disk/snapshot-files.js';
 import { native } from '../../native/addon.js';
-import type { LogPosition } from '../../native/addon-disk.js';
 import { probePeer } from '../../net/status-client.js';
 import type { PeerCredentials } from '../../net/tls.js';
-import { readBootId } from '../../platform/system.js';
 import {
   type Configuration,
   encodeConfiguration,
@@ -36,12 +27,13 @@ import {
   withOnlyVoter,
 } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
-import { checkRdb } from '../../rdb/check.js';
+import { writeSalvage } from '../damage/log-salvage.js';
+import { readRescue } from '../damage/rescue-file.js';
+import { historyOf, type ReadLog, readLog } from '../damage/salvage.js';
 import { newestTime } from '../entry-payload.js';
 import { recoveredBootstrap } from '../members/bootstrap.js';
 import { type ListedEntry, listEntries } from '../members/log-listing.js';
 import { awaitedMembers, tablesOf } from '../partial/offline.js';
-import { rescuedHistory, snapshotHistory } from '../snapshot/snapshot-history.js';
 
 /** How many dropped entries of a shard are listed. A log can have millions, which would not fit into the heap. */
 const LISTED_MAX = 1_000;
@@ -67,7 +59,7 @@ export interface RecoverOptions extends PeerCredentials {
 }
 
 /** The end of a shard's log. */
-export interface RecoveredShard {
+export interface RecoveredShard extends Pick<ReadLog, 'salvage' | 'rescue'> {
   readonly shard: number;
   readonly lastIndex: number;
   /** The entries up to `lastIndex`. */
@@ -78,13 +70,6 @@ export interface RecoveredShard {
   readonly dropped: readonly ListedEntry[];
   /** How many further entries were discarded, if `dropped` has reached its limit. */
   readonly unlistedCount: number;
-  /** Set if the files were damaged or incomplete: the part that is kept, and the directory with the previous files. */
-  readonly salvage?: Salvaged & { readonly keptIn: string };
-  /**
-   * Set if the directory had a rescue file. `complete`: together with the log, it has every write that reached the disk.
-   * `partial`: the log may have had later ones. `outdated`: the other files have all its entries.
-   */
-  readonly rescue?: 'complete' | 'partial' | 'outdated' | 'unusable' | undefined;
 }
 
 /**
@@ -170,112 +155,6 @@ export async function refuseMajority(members: readonly Member[], options: Recove
   const text = `${up.join(', ')} can be reached, so with ${name} the cluster still has a majority`;
   const hint = 'If the others have lost their data or elect no leader, stop them and try again';
   throw new HoldfastError('HAS_QUORUM', `${text}: start ${name} instead of recovering it. ${hint}`);
-}
-
-/** The content of a log, or what is left of it. */
-interface ReadLog extends Pick<Salvaged, 'base' | 'entries'>, Pick<RecoveredShard, 'salvage' | 'rescue'> {}
-
-interface ReadLogOptions {
-  readonly dir: string;
-  readonly shard: number;
-  readonly bootstrap: BootstrapRecord;
-  /** Where the log ended at the last clean shutdown. */
-  readonly closedAt: LogPosition | undefined;
-  /** The directory in which the original files of a damaged log will be kept. */
-  readonly lost: string;
-  /** The shard's snapshot in the rescue file. */
-  readonly saved: RescuedShard | undefined;
-}
-
-/**
- * Reads the log of a shard, or its intact part if a normal start would refuse it. Changes no log file.
- *
- * If the log is damaged or shorter, the snapshot in the rescue file joins the shard's other snapshots. The salvage starts from
- * the newest intact one and adds the entries that continue it, so the result reaches at least as far as either source.
- */
-async function readLog({ dir, shard, bootstrap, closedAt, lost, saved }: ReadLogOptions): Promise<ReadLog> {
-  const location = { dir: shardDirectory(dir, shard), shard, clusterId: bootstrap.logId };
-  const log = unlessCorrupt(() => {
-    checkLogEnd(location.dir, closedAt);
-    return LogFile.read(location, readBootId());
-  });
-  const isWhole = log && (log.base.index === 0 || (await isIntact(snapshotPath(location.dir, log.base))));
-  const kept = saved && (log ?? (await readSalvage(location, closedAt, isIntact)));
-  const isCovered = saved && kept && (await includesRescued(dir, shard, kept, saved));
-  const isBehind = log && saved && !isCovered;
-  if (isWhole && isCovered) return { ...log, rescue: 'outdated' };
-  const isExtracted = saved !== undefined && (await extract(dir, location.dir, saved));
-  let rescue: ReadLog['rescue'] = hasRescue(dir) ? 'unusable' : undefined;
-  if (isWhole && !isExtracted) return { ...log, rescue };
-  const refuse = (reason: string) => beyondRepair(`${location.dir} is damaged or incomplete, and ${reason}`);
-  if (bootstrap.copies !== undefined)
-    throw refuse('with the copies option, its missing entries may have moved the shard to another member');
-  const salvaged = await readSalvage(location, closedAt, isIntact);
-  if (salvaged === undefined) throw refuse('has neither an intact snapshot nor the start of its log');
-  if (isExtracted) {
-    const isEndKnown = !isBehind && unlessCorrupt(() => readWatermark(location.dir)) !== undefined;
-    if (salvaged.base.index > saved.entryId.index) rescue = 'outdated';
-    else rescue = isEndKnown && salvaged.missingBytes === 0 ? 'complete' : 'partial';
-  }
-  return { ...salvaged, rescue, salvage: { ...salvaged, keptIn: shardDirectory(lost, shard) } };
-}
-
-/** Returns the history of a log up to `lastIndex`. Without its snapshot, only the terms from `base` on are known. */
-async function historyOf(
-  shardDir: string,
-  { base, entries }: ReadLog,
-  lastIndex: number,
-): Promise<LogHistory> {
-  const path = snapshotPath(shardDir, base);
-  const snapshot = isPresent(path) ? await snapshotHistory(path, base) : undefined;
-  const terms = withLogTerms(snapshot?.terms ?? [base], entries).filter(({ index }) => index <= lastIndex);
-  return { terms, last: { index: lastIndex, term: entries.termAt(lastIndex) ?? base.term } };
-}
-
-/**
- * Returns true if `log` has all entries of the `saved` shard, and false if that has all entries of `log` or is damaged.
- *
- * Otherwise throws `NOT_ALLOWED`, because an index cannot tell which side matters (rule P6). An operator has moved the
- * rescue file away and has put it back later. The store may have served for a year meanwhile, or only elected a leader.
- */
-async function includesRescued(
-  dir: string,
-  shard: number,
-  log: ReadLog,
-  saved: RescuedShard,
-): Promise<boolean> {
-  const shardDir = shardDirectory(dir, shard);
-  const own = await historyOf(shardDir, log, log.entries.lastIndex);
-  const rescued = await rescuedHistory(dir, saved);
-  if (rescued === undefined) return false;
-  if (includes(own, endOf(rescued))) return true;
-  if (includes(rescued, endOf(own))) return false;
-  const rescue = join(dir, RESCUE_FILE);
-  const text = `the store has continued without ${rescue}, so that file and ${shardDir} each have entries that the other is missing`;
-  const remedy = `To keep the writes since then, move ${rescue} out of ${dir}. To go back to the rescue file instead, move all shard folders out, and run the command again`;
-  throw new HoldfastError('NOT_ALLOWED', `${text}. ${remedy}`);
-}
-
-/** Copies a snapshot from the rescue file into the directory of its shard. Resolves to false if it is damaged. */
-function extract(dir: string, shardDir: string, saved: RescuedShard): Promise<boolean> {
-  const files = SnapshotFiles.open(shardDir);
-  return publishChunks(
-    readRescued(dir, saved),
-    files.draftPath(saved.entryId),
-    files.path(saved.entryId),
-    isIntact,
-  );
-}
-
-async function isIntact(snapshot: string): Promise<boolean> {
-  if (!isPresent(snapshot)) return false;
-  try {
-    await checkRdb(snapshot, { tmpDir: dirname(snapshot) });
-    return true;
-  } catch (error) {
-    if (codeOf(error) === 'CORRUPT') return false;
-    throw error;
-  }
 }
 
 /** Describes where a log will end once the entries from index `before` onward are dropped. */

@@ -14,7 +14,7 @@ import {
   type Member,
 } from '../../raft/configuration.js';
 import { readAuxFields } from '../../rdb/aux-fields.js';
-import { DROPPED_FIELD, MEMBERS_FIELD, parseField } from '../snapshot/snapshot-store.js';
+import { DROPPED_FIELD, MEMBERS_FIELD, parseField } from '../snapshot-fields.js';
 import { firstPlacement } from './placement-table.js';
 import { missingShardsError } from './recovery-plan.js';
 

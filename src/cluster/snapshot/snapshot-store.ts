@@ -1,20 +1,20 @@
 /** Encodes and stores one shard's snapshots: their AUX fields, and their files in the data directory. */
 import { dirname } from 'node:path';
 import { HoldfastError } from '../../base/errors.js';
-import { boolean, count, listOf, number, objectOf, optional, type Shape } from '../../base/json-shape.js';
+import { boolean, number, objectOf, type Shape } from '../../base/json-shape.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { retryDuringShortage } from '../../base/shortage.js';
 import { damaged, freeBytesOf } from '../../disk/durable-file.js';
 import { SnapshotFiles, stampAsIntact } from '../../disk/snapshot-files.js';
 import type { NativeSnapshot } from '../../native/addon.js';
 import { inspect } from '../../native/inspection.js';
-import { decodeJson } from '../../net/codec/json-body.js';
 import { CONFIGURATION } from '../../net/configuration-shapes.js';
 import type { Configuration } from '../../raft/configuration.js';
 import type { EntryId } from '../../raft/types.js';
 import { takeSnapshot, type Watched } from '../../rdb/index.js';
 import type { SnapshotIo } from '../shard/platform.js';
 import type { MachineState } from '../shard/state-machine.js';
+import { DROPPED_FIELD, MEMBERS_FIELD, parseField, TERM_STARTS, TERMS_FIELD } from '../snapshot-fields.js';
 import type { TakenSnapshot } from './shared-stream.js';
 
 /** Callers retry every few milliseconds, so these attempts outlast a read-only script with the default limits. */
@@ -34,12 +34,6 @@ export interface SnapshotState extends MachineState {
   readonly isDropped?: boolean;
 }
 
-/** The AUX field that marks the empty snapshot written when a process stops hosting a shard. */
-export const DROPPED_FIELD = 'holdfast-dropped';
-/** The AUX field with the configuration as JSON. */
-export const MEMBERS_FIELD = 'holdfast-members';
-/** The AUX field with the terms as JSON (rule P5). */
-export const TERMS_FIELD = 'holdfast-terms';
 const SESSIONS = 'holdfast-sessions';
 /** All fields of this release. A snapshot with another `holdfast-` field has state that would be lost (rule V3). */
 const FIELDS: ReadonlySet<string> = new Set([
@@ -59,9 +53,6 @@ const FIELDS: ReadonlySet<string> = new Set([
 /** Sessions are split into fields of this size, because large cached replies could exceed the string size limit. */
 const SESSIONS_FIELD_BYTES = 16 * 1024 * 1024;
 
-export const TERM_STARTS = listOf(
-  objectOf<MachineState['terms'][number]>({ index: count, term: count, crc: optional(count) }),
-);
 export const GROUP_TIME = objectOf<MachineState['time']>({
   groupMs: number,
   wallMs: number,
@@ -282,15 +273,6 @@ export class SnapshotStore {
   /** Removes a temporary snapshot file. */
   remove(path: string): Promise<void> {
     return this.io.remove(path);
-  }
-}
-
-/** Parses the JSON in an AUX field of the snapshot `source`. Throws `CORRUPT` if it does not have this shape. */
-export function parseField<T>(source: string, name: string, text: string, shape: Shape<T>): T {
-  try {
-    return decodeJson(Buffer.from(text), shape, `field ${name}`);
-  } catch (error) {
-    throw new HoldfastError('CORRUPT', `${source}: ${messageOf(error)}`);
   }
 }
 

@@ -23,6 +23,7 @@ import {
 import type { EntryId, LogIndex, MemberId, Term } from '../../raft/types.js';
 import type { Watched } from '../../rdb/index.js';
 import type { Work } from '../../status/progress.js';
+import { SnapshotHealth } from '../damage/snapshot-health.js';
 import { isCloseBehind } from '../followers.js';
 import { indexForStandbys, lagBytes } from '../shard/compaction.js';
 import { ApplyPause, RECEIVE_MS_MAX } from './apply-pause.js';
@@ -30,7 +31,6 @@ import type { LogUsage } from './log-budget.js';
 import { ACK_TIMEOUT_MS, LOAD_BYTES_PER_MS, OutgoingTransfer } from './outgoing-transfer.js';
 import { indexBeforeWork, loadMs } from './replay-cost.js';
 import { describeApplied, isEnding, logExceedsData, type SnapshotsDeps } from './snapshot-deps.js';
-import { SnapshotHealth } from './snapshot-health.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
 import { openFileSource, type SnapshotSource } from './snapshot-source.js';
 import { SnapshotStatistics } from './snapshot-statistics.js';

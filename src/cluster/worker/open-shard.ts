@@ -13,6 +13,7 @@ import { Raft } from '../../raft/raft.js';
 import type { RaftOptions } from '../../raft/types.js';
 import type { Work } from '../../status/progress.js';
 import type { Backups } from '../backup/backups.js';
+import { LogHealth } from '../damage/log-health.js';
 import { timeOf } from '../entry-payload.js';
 import { failureOf } from '../failure.js';
 import type { LeaderReports } from '../leader-reports.js';
@@ -73,6 +74,7 @@ export interface OpenedShard {
   readonly replicated: ReplicatedLog;
   readonly snapshots: Snapshots;
   readonly upkeep: LogUpkeep;
+  readonly logHealth: LogHealth;
   readonly members: MemberChanges;
   readonly versions: VersionChanges;
   /** Aborts snapshot transfers and closes the log. The driver must already be stopped. */
@@ -172,7 +174,8 @@ function withDriver(
     driver,
     replicated,
     snapshots,
-    upkeep: new LogUpkeep({ ...parts, snapshots, keepsAllChanges }),
+    upkeep: new LogUpkeep({ ...parts, keepsAllChanges }),
+    logHealth: new LogHealth({ ...parts, snapshots }),
     members,
     versions,
     close: async () => {

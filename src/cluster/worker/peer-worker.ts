@@ -7,6 +7,7 @@ import type { MemberReply, MemberRequest } from '../../engine/member-requests.js
 import { type LinkMessage, ThreadLink } from '../../native/thread-link.js';
 import { closePreloadedArchive, preloadArchive } from '../archive/thread.js';
 import type { Caller, Callers } from '../callers.js';
+import { RescueWriter } from '../damage/rescue-writer.js';
 import { failureOf } from '../failure.js';
 import { joined, type LifeCycleDeps, leave } from '../members/life-cycle.js';
 import type {
@@ -22,7 +23,6 @@ import { type Prepared, preparePromotion } from '../sharing/preparation.js';
 import { catchUp } from './catch-up.js';
 import { layoutOf } from './layout.js';
 import type { WorkerPlatform } from './platform.js';
-import { Rescue } from './rescue.js';
 import { type Lasting, Run } from './run.js';
 
 /** In a handover: the timeout for the leadership transfers, and again for the final backup upload. */
@@ -42,7 +42,7 @@ export class PeerWorker {
   #postponed: (() => void)[] | undefined;
   /** Created when `close()` starts. Resolves once leadership is transferred where possible and no request is pending. */
   #drained: Deferred | undefined;
-  #rescue: Rescue | undefined;
+  #rescue: RescueWriter | undefined;
 
   constructor(setup: WorkerSetup, port: MessagePort, platformOf: (setup: WorkerSetup) => WorkerPlatform) {
     const { respPort } = setup;
@@ -96,7 +96,7 @@ export class PeerWorker {
     },
     replaceDamage: (isFirst) => this.run.worker.replaceDamage(isFirst),
     rescue: (dir) => {
-      this.#rescue ??= new Rescue(this.run, dir);
+      this.#rescue ??= new RescueWriter(dir, this.run.platform.clock, () => this.run.rescueSource());
       return this.#rescue.progress;
     },
     leave: (timeoutMs) => this.leave(timeoutMs),

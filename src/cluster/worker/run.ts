@@ -14,7 +14,9 @@ import {
   memberOf,
   versionOf,
 } from '../../raft/configuration.js';
+import { invariant } from '../../raft/invariant.js';
 import type { StoreEvents } from '../../status/events.js';
+import type { RescueSource } from '../damage/rescue-writer.js';
 import { failureOf } from '../failure.js';
 import { bootstrapOf, checkTimers } from '../members/bootstrap.js';
 import type { Membership, MembershipRun } from '../members/membership.js';
@@ -29,6 +31,7 @@ import type {
 } from '../protocol.js';
 import type { KeptShard } from '../sharing/promotion.js';
 import { lastFeedRead } from '../snapshot/feed-use.js';
+import { SnapshotStore } from '../snapshot/snapshot-store.js';
 import type { Layout } from './layout.js';
 import { PeerNetwork } from './peer-network.js';
 import type { WorkerPlatform } from './platform.js';
@@ -168,6 +171,26 @@ export class Run {
   /** Returns the log that has applied the last entry of a shard. That is the previous run's if this one could not open it. */
   logOf(shard: number): KeptShard['replicated'] | undefined {
     return this.worker.logOf(shard) ?? this.#kept?.[shard]?.replicated;
+  }
+
+  /** After a fault: hands the shards to a rescue, or throws if their keys cannot be trusted (rule S11). */
+  rescueSource(): RescueSource {
+    const { setup, platform } = this;
+    const { bootstrap } = this.membership;
+    this.worker.prepareRescue();
+    invariant(bootstrap !== undefined, 'S11: a process that has the data belongs to a cluster');
+    const own = { name: setup.settings.self.name, members: this.identity?.members ?? [] };
+    const stores = setup.shards.map(
+      ({ shard }) => new SnapshotStore({ clusterId: bootstrap.logId, shard }, undefined, platform.io),
+    );
+    return {
+      shards: setup.shards,
+      member: { ...(setup.joined?.identity ?? own), bootstrap },
+      machineOf: (keyspace) => platform.machine(keyspace),
+      logOf: (shard) => this.logOf(shard),
+      encode: ({ shard, keyspace }, entryId, state) =>
+        stores[shard]?.stream(keyspace, entryId, state)?.stream,
+    };
   }
 
   /** Ends the last run. */

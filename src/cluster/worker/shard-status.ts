@@ -8,7 +8,7 @@ import type { OpenedShard } from './open-shard.js';
 
 /** Builds the public status of a shard. `synced` is the last index that each process has fsynced, for `WAITAOF`. */
 export function shardStatusOf(
-  { snapshots, upkeep }: OpenedShard,
+  { snapshots, logHealth }: OpenedShard,
   state: DriverStatus,
   synced: DriverStatus['matches'],
   peers: readonly PeerInfo[],
@@ -23,7 +23,7 @@ export function shardStatusOf(
       }),
     );
   const { isHosted, copies: voters, connectedVoters, usedBytes } = state;
-  const damage = snapshots.health.damage ?? upkeep.damage;
+  const damage = snapshots.health.damage ?? logHealth.damage;
   return {
     shard: state.shard,
     role: state.role,
@@ -47,14 +47,6 @@ export function shardStatusOf(
     ...(state.backup && { archivedIndex: state.backup.archived.index }),
     ...(isHosted !== undefined && { isHosted, voters, connectedVoters, usedBytes }),
   };
-}
-
-/** Returns why the next start may refuse the files of a shard, and why they could not be replaced (rule S9). */
-export function damageOf({ snapshots, upkeep }: OpenedShard): string | undefined {
-  const damage = snapshots.health.suspicion?.reason ?? upkeep.damage;
-  return damage && snapshots.lastFailure
-    ? `${damage}, and a new snapshot has failed (${snapshots.lastFailure})`
-    : damage;
 }
 
 /** After a peer has caught up, only a command that runs this long counts as progress. Shorter ones may never stop coming. */

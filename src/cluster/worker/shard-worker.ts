@@ -19,7 +19,9 @@ import { diskStallOf } from '../../status/disk-stall.js';
 import type { Work } from '../../status/progress.js';
 import { Backups } from '../backup/backups.js';
 import { decodeDigestReport } from '../comparison.js';
-import { failureOf, isDamage } from '../failure.js';
+import { damageOf, hurryReplacements } from '../damage/replacement.js';
+import { isDamage } from '../damage/rescue.js';
+import { failureOf } from '../failure.js';
 import { transfereeOf } from '../followers.js';
 import { LeaderReports } from '../leader-reports.js';
 import { firstLedBy } from '../members/bootstrap.js';
@@ -49,7 +51,7 @@ import { diskOptionsOf } from './disk-options.js';
 import { DiskWaits } from './disk-waits.js';
 import { LogDriver } from './log-driver.js';
 import { type OpenedShard, openShard } from './open-shard.js';
-import { damageOf, replayOf, shardStatusOf, storedOf, syncsFirst } from './shard-status.js';
+import { replayOf, shardStatusOf, storedOf, syncsFirst } from './shard-status.js';
 
 /**
  * If `Clock.now` gains this much between two ticks on `Clock.awake`, which stops during sleep, the system was
@@ -473,17 +475,13 @@ export class ShardWorker {
 
   /** See `WorkerCalls.replaceDamage`. */
   replaceDamage(isFirst: boolean): Work[] {
-    const shards = this.#faulted ? [] : [...this.#shards.values()];
-    if (isFirst)
-      for (const { snapshots, upkeep } of shards) for (const part of [snapshots, upkeep]) part.hurry();
-    // Sample the inspections first. In the other order, one could find damage and finish between the two samples.
-    const inspections =
-      this.#diskWaits.own === 'hung' ? [] : shards.flatMap(({ upkeep }) => upkeep.work ?? []);
-    // Without other members, a failed snapshot is retried until `close()` gives up, because a shortage may pass.
-    const isAlone = this.#network.members?.members.length === 1;
-    const pending = shards.filter((one) => damageOf(one) && (isAlone || one.snapshots.failure === undefined));
-    if (pending.length > 0) this.alarm.changed();
-    return [...inspections, ...pending.map(({ snapshots }) => snapshots.progress)];
+    if (this.#faulted) return [];
+    return hurryReplacements([...this.#shards.values()], {
+      isFirst,
+      isDiskHung: this.#diskWaits.own === 'hung',
+      isAlone: this.#network.members?.members.length === 1,
+      wake: () => this.alarm.changed(),
+    });
   }
 
   /** After a fault: frees the keys for the snapshots of a rescue, or throws if they cannot be trusted (rule S11). */
@@ -649,10 +647,10 @@ export class ShardWorker {
   #tick(maintains: boolean): void {
     const wasSuspended = this.#wasSuspended();
     const now = this.#platform.clock.now();
-    for (const { driver, upkeep, snapshots, members, versions } of this.#shards.values()) {
+    for (const { driver, upkeep, logHealth, snapshots, members, versions } of this.#shards.values()) {
       if (wasSuspended) driver.stepDown();
       if (maintains) driver.hooks.maintain();
-      if (maintains) for (const part of [upkeep, snapshots, members, versions]) part.tick();
+      if (maintains) for (const part of [upkeep, logHealth, snapshots, members, versions]) part.tick();
       if (maintains && driver.isSettling) this.alarm.resetBackoff();
       const { wakeAt } = driver;
       if (maintains || now >= wakeAt) driver.tick(driver.leads && this.#diskWaits.blockQuorum(driver));

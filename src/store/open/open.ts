@@ -1,7 +1,7 @@
 /** `open`: chooses the engine for the options, and starts the store. */
 
 import type { EventEmitter } from 'node:events';
-import { type Attempt, nextAttempt } from '../../cluster/members/repair.js';
+import { type Attempt, nextAttempt } from '../../cluster/app/attempt.js';
 import { throwWithCaller } from '../../commands/call-error.js';
 import type { Engine } from '../../engine/engine.js';
 import { memoryEngine } from '../../engine/memory-engine.js';

@@ -1,7 +1,7 @@
 /** A platform that runs identical processes: it starts, closes and replaces them, and publishes their addresses. */
 import { cpSync } from 'node:fs';
 import { limits } from '../../../src/base/limits.js';
-import type { Attempt } from '../../../src/cluster/members/repair.js';
+import type { Attempt } from '../../../src/cluster/app/attempt.js';
 import type { Failure } from '../../../src/cluster/protocol.js';
 import { splitAddress } from '../../../src/net/address.js';
 import type { PeerKind } from '../../../src/net/handshake.js';

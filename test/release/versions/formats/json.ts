@@ -30,7 +30,7 @@ export const JSON_FORMATS: Readonly<Record<string, Source>> = {
   // Log entries and snapshots.
   configuration: ['net/configuration-shapes.ts', 'CONFIGURATION'],
   snapshotClock: ['cluster/snapshot/snapshot-store.ts', 'GROUP_TIME'],
-  snapshotTerms: ['cluster/snapshot/snapshot-store.ts', 'TERM_STARTS'],
+  snapshotTerms: ['cluster/snapshot-fields.ts', 'TERM_STARTS'],
   upstreamPosition: ['engine/upstream-status.ts', 'ShardPosition'],
   // The archive.
   archiveId: ['cluster/archive/shapes.ts', 'ARCHIVE_IDENTITY'],

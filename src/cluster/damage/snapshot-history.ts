@@ -2,11 +2,11 @@
 import { Readable } from 'node:stream';
 import { codeOf } from '../../base/kinds.js';
 import type { LogHistory } from '../../disk/log-history.js';
-import { type RescuedShard, readRescued } from '../../disk/rescue-file.js';
 import type { EntryId } from '../../raft/types.js';
 import { readAuxFields } from '../../rdb/aux-fields.js';
 import type { RdbSource } from '../../rdb/source.js';
-import { parseField, TERM_STARTS, TERMS_FIELD } from './snapshot-store.js';
+import { parseField, TERM_STARTS, TERMS_FIELD } from '../snapshot-fields.js';
+import { type RescuedShard, readRescued } from './rescue-file.js';
 
 /** Returns the history of the snapshot at `last`, or undefined if its fields are damaged. */
 export async function snapshotHistory(source: RdbSource, last: EntryId): Promise<LogHistory | undefined> {

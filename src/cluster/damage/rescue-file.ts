@@ -4,14 +4,14 @@
  */
 import { closeSync, fstatSync, readSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { attempt } from '../base/bugs.js';
-import { digestOf } from '../base/digest.js';
-import { fsyncDirectory, removeLeftover, rename } from '../platform/files.js';
-import { ofFile, writeAll } from '../platform/new-file.js';
-import { openPrivate, openPrivateSync } from '../platform/private-files.js';
-import type { EntryId } from '../raft/types.js';
-import { fileError, isPresent, newerFormat } from './durable-file.js';
-import { RESCUE_FILE, type StoredIdentity } from './identity.js';
+import { attempt } from '../../base/bugs.js';
+import { digestOf } from '../../base/digest.js';
+import { fileError, isPresent, newerFormat } from '../../disk/durable-file.js';
+import { RESCUE_FILE, type StoredIdentity } from '../../disk/identity.js';
+import { fsyncDirectory, removeLeftover, rename } from '../../platform/files.js';
+import { ofFile, writeAll } from '../../platform/new-file.js';
+import { openPrivate, openPrivateSync } from '../../platform/private-files.js';
+import type { EntryId } from '../../raft/types.js';
 
 const FORMAT = 1;
 /** The size of each read. The last line always fits into one. */

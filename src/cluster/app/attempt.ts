@@ -1,16 +1,13 @@
 /**
- * Decides when `open()` retries starting a peer, with a new Raft identity. This is how a member that has lost data
- * repairs itself (rule C10): once the cluster works without it, it moves its old files aside and copies the data. It is
- * also how a process without a directory discards the record of a cluster that no longer exists (rule C15).
+ * Decides when `open()` starts its peer again, with a new Raft identity: for a repair (rule C10), and when a process without a
+ * directory discards the record of a cluster that no longer exists (C15).
  */
 
 import type { HoldfastError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import type { CheckedOptions } from '../../options/open.js';
+import { canRepair } from '../damage/repair.js';
 import { KEYS_DROPPED } from '../protocol.js';
-
-/** Error codes which mean that a peer may have lost acknowledged data. */
-export const LOST_CODES: ReadonlySet<unknown> = new Set(['CORRUPT', 'LOST_STATE']);
 
 /** One attempt to start a peer within a call of `open()`. */
 export interface Attempt {
@@ -44,11 +41,12 @@ export class OrphanedError extends Error {
  * @param hasLock - False if another process held the directory lock. The error then says nothing about the files.
  */
 export function nextAttempt(
-  { self, peers, isDiscovered, dir, openTimeoutMs: timeoutMs }: CheckedOptions,
+  options: CheckedOptions,
   failed: Attempt,
   error: unknown,
   hasLock: boolean,
 ): Attempt | undefined {
+  const { dir, openTimeoutMs: timeoutMs } = options;
   const lastFailure = messageOf(error);
   if (codeOf(error) === KEYS_DROPPED) return { timeoutMs, keepsStaleKeys: true, lastFailure };
   const { keepsStaleKeys } = failed;
@@ -56,9 +54,7 @@ export function nextAttempt(
   // error (`failed.lost`): another process was using the directory, and may have repaired the files.
   if (error instanceof OrphanedError)
     return { ...(dir === undefined && failed), keepsStaleKeys, lastFailure, timeoutMs: error.leftMs };
-  // A repair needs other peers to copy from, and is tried only once in each call of `open()`.
-  const hasOthers = isDiscovered || peers.some(({ name }) => name !== self.name);
-  const isLost = LOST_CODES.has(codeOf(error)) && hasOthers && hasLock;
-  if (!isLost || failed.lost !== undefined) return undefined;
+  // A repair is tried only once in each call of `open()`.
+  if (failed.lost !== undefined || !hasLock || !canRepair(options, error)) return undefined;
   return { timeoutMs, keepsStaleKeys, lost: error as HoldfastError };
 }

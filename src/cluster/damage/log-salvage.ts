@@ -5,16 +5,16 @@
 
 import { closeSync, fdatasyncSync, linkSync, openSync, readSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { HoldfastError } from '../base/errors.js';
-import { native } from '../native/addon.js';
-import type { LogPosition } from '../native/addon-disk.js';
-import { openPrivateSync } from '../platform/private-files.js';
-import type { EntryId, HardState } from '../raft/types.js';
-import { onLogFiles } from './disk-errors.js';
-import { fileError, isPresent, makeDirectory, syncDirectory, writeAll } from './durable-file.js';
-import { contentOf, type LogLocation } from './log-content.js';
-import { SnapshotFiles } from './snapshot-files.js';
-import type { StoredEntries } from './stored-entries.js';
+import { HoldfastError } from '../../base/errors.js';
+import { onLogFiles } from '../../disk/disk-errors.js';
+import { fileError, isPresent, makeDirectory, syncDirectory, writeAll } from '../../disk/durable-file.js';
+import { contentOf, type LogLocation } from '../../disk/log-content.js';
+import { SnapshotFiles } from '../../disk/snapshot-files.js';
+import type { StoredEntries } from '../../disk/stored-entries.js';
+import { native } from '../../native/addon.js';
+import type { LogPosition } from '../../native/addon-disk.js';
+import { openPrivateSync } from '../../platform/private-files.js';
+import type { EntryId, HardState } from '../../raft/types.js';
 
 /** The part of a log that can be kept. */
 export interface Salvaged {

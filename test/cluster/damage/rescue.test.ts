@@ -1,6 +1,6 @@
 /** How long a fault waits for its rescue (rule S11). `sharing/damaged-log.test.ts` runs real ones. */
 import { expect, test } from 'vitest';
-import { rescue } from '../../../src/cluster/app/rescue.js';
+import { rescue } from '../../../src/cluster/damage/rescue.js';
 import type { RescueProgress } from '../../../src/cluster/protocol.js';
 import { TestClock } from '../test-clock.js';
 

@@ -1,26 +1,55 @@
-/** Writes the memory of a faulted store into its rescue file (rule S11). `app/rescue.ts` decides whether to, and waits. */
+/** Writes the memory of a faulted store into its rescue file (rule S11). Runs on the shard worker, while `rescue.ts` waits. */
+
 import { storeClosed } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { delay } from '../../base/wait.js';
 import { endOf, includes, type LogHistory } from '../../disk/log-history.js';
+import type { ShardId } from '../../engine/router.js';
+import { native } from '../../native/addon.js';
+import type { Configuration } from '../../raft/configuration.js';
+import { invariant } from '../../raft/invariant.js';
+import { Field } from '../../raft/native-log.js';
+import type { EntryId } from '../../raft/types.js';
+import type { Clock } from '../clock.js';
+import type { RescueProgress, WorkerSetup } from '../protocol.js';
+import type { Platform } from '../shard/platform.js';
+import type { ReplicatedLog } from '../shard/replicated-log.js';
+import type { MachineState } from '../shard/state-machine.js';
 import {
   CHUNK_BYTES,
   type RescuedShard,
+  type RescueRecord,
   readRescue,
   readRescued,
   type ShardSnapshot,
   writeRescue,
-} from '../../disk/rescue-file.js';
-import { native } from '../../native/addon.js';
-import { invariant } from '../../raft/invariant.js';
-import { Field } from '../../raft/native-log.js';
-import type { EntryId } from '../../raft/types.js';
-import type { RescueProgress, WorkerSetup } from '../protocol.js';
-import { rescuedHistory } from '../snapshot/snapshot-history.js';
-import { SnapshotStore } from '../snapshot/snapshot-store.js';
-import type { Run } from './run.js';
+} from './rescue-file.js';
+import { rescuedHistory } from './snapshot-history.js';
 
 const POLL_MS = 5;
+
+type Shard = WorkerSetup['shards'][number];
+
+/** An encoded snapshot that is being read. */
+interface SnapshotBytes {
+  read(bytesMax: number): Promise<Uint8Array>;
+  close(): Promise<void>;
+}
+
+/** The faulted store whose memory is saved. */
+export interface RescueSource {
+  readonly machineOf: Platform['machine'];
+  readonly shards: readonly Shard[];
+  /** Describes the member that the directory belongs to. */
+  readonly member: Omit<RescueRecord, 'shards'>;
+  logOf(shard: ShardId): ReplicatedLog | undefined;
+  /** Starts a snapshot, or returns undefined while keys are locked. */
+  encode(
+    shard: Shard,
+    entryId: EntryId,
+    state: MachineState & { readonly configuration: Configuration },
+  ): SnapshotBytes | undefined;
+}
 
 interface OwnSnapshot extends ShardSnapshot {
   readonly history: LogHistory;
@@ -41,16 +70,20 @@ async function newerOf(
   return { entryId: saved.entryId, chunks: readRescued(dir, saved) };
 }
 
-export class Rescue {
+export class RescueWriter {
   progress: RescueProgress = { bytes: 0 };
-  readonly #run: Run;
+  readonly #clock: Clock;
   readonly #done: Promise<void>;
   #isClosed = false;
 
-  /** Starts the rescue. `run` must have faulted, and this process must hold the lock of `dir`. */
-  constructor(run: Run, dir: string) {
-    this.#run = run;
-    this.#done = this.#save(dir)
+  /**
+   * Starts the rescue. The store must have faulted, and this process must hold the lock of `dir`.
+   *
+   * @param prepare - Throws if the keys in memory cannot be trusted.
+   */
+  constructor(dir: string, clock: Clock, prepare: () => RescueSource) {
+    this.#clock = clock;
+    this.#done = this.#save(dir, prepare)
       .then(() => undefined, messageOf)
       .then((failure) => {
         this.progress = { ...this.progress, outcome: { failure } };
@@ -63,53 +96,43 @@ export class Rescue {
     return this.#done;
   }
 
-  async #save(dir: string): Promise<void> {
-    const { worker, setup, membership, identity } = this.#run;
-    worker.prepareRescue();
-    const { bootstrap } = membership;
-    invariant(bootstrap !== undefined, 'S11: a process that has the data belongs to a cluster');
-    const own = await Promise.all(setup.shards.map((parts) => this.#snapshotOf(parts, bootstrap.logId)));
+  async #save(dir: string, prepare: () => RescueSource): Promise<void> {
+    const source = prepare();
+    const { bootstrap } = source.member;
+    const own = await Promise.all(source.shards.map((shard) => this.#snapshotOf(source, shard)));
     // The standbys get the lock in turn, and each may have applied more or less of a shard than the previous one.
     const previous = readRescue(dir);
     const saved = previous?.bootstrap.clusterId === bootstrap.clusterId ? previous.shards : [];
     const snapshots = await Promise.all(own.map((snapshot, shard) => newerOf(dir, snapshot, saved[shard])));
     if (snapshots.every((snapshot, shard) => snapshot !== own[shard])) return;
-    const member = setup.joined?.identity ?? {
-      name: setup.settings.self.name,
-      members: identity?.members ?? [],
-    };
-    await writeRescue(dir, { ...member, bootstrap }, snapshots, (bytes) => {
+    await writeRescue(dir, source.member, snapshots, (bytes) => {
       if (this.#isClosed) throw storeClosed();
       this.progress = { bytes };
     });
   }
 
-  async #snapshotOf(
-    { shard, keyspace }: WorkerSetup['shards'][number],
-    clusterId: string,
-  ): Promise<OwnSnapshot> {
-    const { platform } = this.#run;
-    const log = this.#run.logOf(shard);
-    const machine = platform.machine(keyspace);
+  async #snapshotOf(source: RescueSource, { shard, keyspace }: Shard): Promise<OwnSnapshot> {
+    const log = source.logOf(shard);
+    const machine = source.machineOf(keyspace);
     invariant(log !== undefined, 'S11: a process that has the data has a log');
     machine.follow(log);
     // The fault does not stop an entry that is running on another thread, and the keys match no index until it has finished.
     if (log.get(Field.executing) >= 0) {
       while (native.machineIsExecuting(keyspace, false)) await this.#pause();
-      machine.finishEntry(platform.clock.now());
+      machine.finishEntry(this.#clock.now());
     }
     native.checkNotFaulted(keyspace);
     const entryId: EntryId = { index: machine.applied, term: machine.appliedTerm };
     const state = { ...machine.save(), configuration: log.configurations.at(entryId.index) };
-    const store = new SnapshotStore({ clusterId, shard }, undefined, platform.io);
     const history = { terms: state.terms, last: entryId };
-    return { entryId, history, chunks: this.#encode(() => store.stream(keyspace, entryId, state)) };
+    const chunks = this.#chunksOf(() => source.encode({ shard, keyspace }, entryId, state));
+    return { entryId, history, chunks };
   }
 
-  async *#encode(take: () => ReturnType<SnapshotStore['stream']>): AsyncGenerator<Uint8Array> {
+  async *#chunksOf(take: () => SnapshotBytes | undefined): AsyncGenerator<Uint8Array> {
     let taken = take();
     for (; taken === undefined; taken = take()) await this.#pause();
-    const { read, close } = taken.stream;
+    const { read, close } = taken;
     try {
       for (let chunk = await read(CHUNK_BYTES); chunk.length > 0; chunk = await read(CHUNK_BYTES))
         yield chunk;
@@ -119,7 +142,7 @@ export class Rescue {
   }
 
   async #pause(): Promise<void> {
-    await delay(this.#run.platform.clock, POLL_MS);
+    await delay(this.#clock, POLL_MS);
     if (this.#isClosed) throw storeClosed();
   }
 }

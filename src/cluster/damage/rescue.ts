@@ -4,12 +4,16 @@ import { delay, within } from '../../base/wait.js';
 import { rescueAdvice } from '../../disk/identity.js';
 import type { Clock } from '../clock.js';
 import type { Fault, RescueProgress } from '../protocol.js';
-import { POLL_MS } from '../sharing/directory-access.js';
 
+/** How often to check on the rescue. */
+const POLL_MS = 20;
 /** How long a rescue may write nothing. It may first have to wait for a long command, or for a save by the application. */
 const STALL_MS = 30_000;
 /** After a whole log has disappeared, how long an `rm -rf` gets to remove the rest. A new file would make it fail. */
 const REMOVAL_MS = 1_000;
+
+/** Whether a fault comes from damaged or missing files, and so casts no doubt on the data in memory. */
+export const isDamage = ({ code, isMoved }: Fault): boolean => code === 'CORRUPT' || isMoved === true;
 
 export interface RescueDeps {
   readonly dir: string;

@@ -1,13 +1,25 @@
 import { backoffMs } from '../../base/backoff.js';
 import { messageOf } from '../../base/kinds.js';
+import type { SnapshotFiles } from '../../disk/snapshot-files.js';
+import type { ShardId } from '../../engine/router.js';
 import type { EntryId } from '../../raft/types.js';
 import type { Work } from '../../status/progress.js';
-import type { SnapshotsDeps } from './snapshot-deps.js';
+import type { Clock } from '../clock.js';
+import type { Failure } from '../protocol.js';
+import type { LogStorage } from '../shard/log-storage.js';
+import type { SnapshotIo } from '../shard/platform.js';
 
 /** The pauses between verifications. A receiver that can load nothing blames the file after every transfer. */
 const VERIFY_PAUSES = { minMs: 10_000, maxMs: 600_000 } as const;
 
-type Deps = Pick<SnapshotsDeps, 'shard' | 'store' | 'log' | 'clock' | 'failed'>;
+interface Deps {
+  readonly shard: ShardId;
+  readonly store: { readonly files?: SnapshotFiles | undefined; readonly io: SnapshotIo };
+  readonly log: Pick<LogStorage, 'base'>;
+  readonly clock: Clock;
+  /** Reports a damaged snapshot. */
+  readonly failed: (failure: Failure) => void;
+}
 
 interface Suspicion {
   /** The object in `log.base`. Every new snapshot replaces that object, even one at the same index. */

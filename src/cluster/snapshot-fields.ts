@@ -1,0 +1,24 @@
+/** What other code needs to read the AUX fields of a snapshot without loading it. `snapshot/snapshot-store.ts` writes them. */
+import { HoldfastError } from '../base/errors.js';
+import { count, listOf, objectOf, optional, type Shape } from '../base/json-shape.js';
+import { messageOf } from '../base/kinds.js';
+import type { TermStart } from '../disk/log-history.js';
+import { decodeJson } from '../net/codec/json-body.js';
+
+/** The AUX field that marks the empty snapshot written when a process stops hosting a shard. */
+export const DROPPED_FIELD = 'holdfast-dropped';
+/** The AUX field with the configuration as JSON. */
+export const MEMBERS_FIELD = 'holdfast-members';
+/** The AUX field with the terms as JSON (rule P5). */
+export const TERMS_FIELD = 'holdfast-terms';
+
+export const TERM_STARTS = listOf(objectOf<TermStart>({ index: count, term: count, crc: optional(count) }));
+
+/** Parses the JSON in an AUX field of the snapshot `source`. Throws `CORRUPT` if it does not have this shape. */
+export function parseField<T>(source: string, name: string, text: string, shape: Shape<T>): T {
+  try {
+    return decodeJson(Buffer.from(text), shape, `field ${name}`);
+  } catch (error) {
+    throw new HoldfastError('CORRUPT', `${source}: ${messageOf(error)}`);
+  }
+}
