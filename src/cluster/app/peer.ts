@@ -6,8 +6,7 @@
 import { attempt } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
-import { limits } from '../../base/limits.js';
-import { deferred, delay, within } from '../../base/wait.js';
+import { deferred, delay } from '../../base/wait.js';
 import type { StoredIdentity } from '../../disk/identity.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import { type CheckedOptions, workerSettingsOf } from '../../options/open.js';
@@ -15,12 +14,10 @@ import type { MemberId } from '../../raft/types.js';
 import type { StoreStatus } from '../../status/status.js';
 import type { Clock } from '../clock.js';
 import { LOST_CODES } from '../damage/repair.js';
-import { untilReplaced } from '../damage/replacement.js';
 import { isDamage, rescue } from '../damage/rescue.js';
 import { serveListPeers } from '../discovery/function-reader.js';
 import { failureOf } from '../failure.js';
 import { newId } from '../members/bootstrap.js';
-import { hasSuccessor } from '../members/life-cycle.js';
 import {
   CallerId,
   type Failure,
@@ -29,7 +26,6 @@ import {
   type OpenedStatus,
   type PeerInfo,
   type ShardVoteState,
-  type UnsafeClose,
   type WorkerEvent,
   type WorkerSetup,
 } from '../protocol.js';
@@ -40,6 +36,7 @@ import { standbySetupOf } from '../sharing/settings.js';
 import { Standby } from '../sharing/standby.js';
 import { nameAmong, storeStatusOf } from '../store-status.js';
 import type { ShardClient } from './client.js';
+import { Closing, type ClosingListener } from './closing.js';
 import { LocalShards } from './local-shards.js';
 import { PeerState, type Role } from './peer-state.js';
 import type { PeerPlatform } from './platform.js';
@@ -50,11 +47,9 @@ import { WorkerLink } from './worker-link.js';
 const FINAL_CODES: ReadonlySet<unknown> = new Set(['FOREIGN', 'VERSION']);
 /** How often a faulted process checks whether another process wants its lock. */
 const WANTED_EVERY_MS = 100;
-/** How long a closing standby waits for the lock of an active process that has disconnected, and may only be paused. */
-const ORPHAN_WAIT_MS = 1_000;
 
 /** The options of the store, and what a {@link Peer} needs beyond them. The callbacks must not throw. */
-export interface PeerDeps {
+export interface PeerDeps extends ClosingListener {
   readonly options: CheckedOptions;
   readonly platform: PeerPlatform;
   readonly Client?: typeof ShardClient | undefined;
@@ -63,10 +58,6 @@ export interface PeerDeps {
   /** See `Attempt.keepsStaleKeys`. */
   readonly keepsStaleKeys?: boolean | undefined;
   readonly onEvent: (event: WorkerEvent) => void;
-  /** Called if `close()` could not leave the cluster safely. */
-  readonly onUnsafeClose: (unsafe: UnsafeClose) => void;
-  /** Called if `close()` could not upload the last writes to the archive. */
-  readonly onNotUploaded: (reason: string) => void;
   /** Called if `close()` leaves a damaged file in the directory. */
   readonly onDamageLeft: (damage: string) => void;
   /** Restarts `open()`: another process has held the directory lock, so this attempt's view of the files is stale. */
@@ -319,8 +310,9 @@ export class Peer {
   #handOverIfDue(directory: DirectoryAccess): void {
     // A handover would disconnect the RESP server's clients. It also closes the logs, which a full disk would delay.
     const isPossible = this.state.isIn('open') && this.#options.resp === undefined && !this.#isDiskFull;
-    if (!isPossible || !this.state.isIn('active') || !directory.options.beginHandOver({ isServing: true }))
-      return;
+    if (!isPossible || !this.state.isIn('active')) return;
+    const hasBegun = directory.options.beginHandOver({ isServing: true });
+    if (!hasBegun) return;
     const member = directory.readIdentity();
     if (member === undefined) return;
     directory.presence.announce();
@@ -345,31 +337,36 @@ export class Peer {
     if (switching === undefined) return;
     const action = this.state.isIn('handingOver') ? 'hand over' : 'become the active process of';
     const message = `cannot ${action} ${dir}: its log could not be written for ${timeoutMs} ms; check the disk, and open the store again`;
-    void switching.then(this.clock.after(timeoutMs, () => this.#fault({ code: 'IO', message })));
+    const cancelTimeout = this.clock.after(timeoutMs, () => this.#fault({ code: 'IO', message }));
+    void switching.then(cancelTimeout);
   }
 
   /** Transfers leadership, drains pending requests, hands off the vote, and stops all threads. Called once. Never rejects. */
   async close(error: HoldfastError): Promise<void> {
+    const closing = new Closing(this, this.#options, this.#deps);
+    this.#beginClose(error);
+    await closing.drainCalls();
+    await closing.awaitPromotionIfOrphaned();
+    await closing.awaitPromotionIfDue();
+    this.#withdraw();
+    await closing.replaceDamagedFiles();
+    // Damage that no snapshot can replace faults the store. Its rescue needs the worker, which must not leave before that.
+    await this.#rescued;
+    await closing.handOffVote();
+    await closing.uploadFinalWrites();
+    await closing.replaceNewlyDamagedFiles();
+    await this.#finishClose(error);
+  }
+
+  #beginClose(error: HoldfastError): void {
     this.#restoreFiles();
     if (!this.state.isIn('faulted')) this.state.setPhase('closing');
     this.directory?.beginClose();
     for (const client of this.worker.mailbox.clients) client.close(error);
-    // A standby keeps polling the lock during the drain: pending calls may get no leader unless it is promoted.
-    const drained = this.worker.call('drain').then(() => this.worker.deferredReads.drain());
-    await within(drained, limits.closeDrainMs, { clock: this.clock }).catch(() => {});
-    await this.#inheritFiles();
-    const notPromoted = await this.#settleRole();
-    await this.#replaceDamage();
-    await this.#rescued;
-    const checkedAtMs = this.clock.now();
-    const deadlineMs = checkedAtMs + this.#options.closeTimeoutMs;
-    const unsafe = this.isStandby ? notPromoted : await this.#leave();
-    const { isLastCopy = false } = unsafe ?? {};
-    // With backups, exiting with the last copy of the data loses nothing, unless the final upload fails.
-    const isArchived = isLastCopy && this.#options.backup?.readOnly === false;
-    if (unsafe !== undefined && !isArchived) this.#deps.onUnsafeClose(unsafe);
-    await this.#flush(deadlineMs, isLastCopy);
-    if (this.isAlone && this.clock.now() - checkedAtMs > limits.logCheckMs) await this.#replaceDamage();
+  }
+
+  async #finishClose(error: HoldfastError): Promise<void> {
+    // A rescue can start until the phase is `closed`, and stopping the threads would abort it.
     if (this.#rescued) await this.#rescued;
     this.state.setPhase('closed');
     this.#refuse(error);
@@ -377,72 +374,9 @@ export class Peer {
     this.shards.close();
   }
 
-  /**
-   * If the active process of a store without peers has just died, gives this closing standby the time to be promoted. Only
-   * that reveals damaged files while memory still has the data (rule S11).
-   */
-  async #inheritFiles(): Promise<void> {
-    const { state, clock, directory } = this;
-    const deadlineMs = clock.now() + ORPHAN_WAIT_MS;
-    const isOrphaned = () =>
-      state.isIn('standby') && this.#hasOnlyCopy && !state.standby?.reachesActive(this.peers);
-    while (isOrphaned() && directory?.isLeftUnchecked && clock.now() < deadlineMs)
-      await delay(clock, POLL_MS);
-  }
-
-  /** Makes a closing standby end up `active` or `withdrawn`. Resolves to a warning if it was due for promotion, but failed. */
-  async #settleRole(): Promise<UnsafeClose | undefined> {
-    const { state, clock } = this;
-    const deadlineMs = clock.now() + this.#options.closeTimeoutMs;
-    const isDue = () =>
-      state.isIn('handingOver') || (state.isIn('standby', 'promoting') && state.standby?.isPromotionDue);
-    while (isDue() && !state.standby?.hasDeclined && clock.now() < deadlineMs) await delay(clock, POLL_MS);
-    const hasFailed = isDue();
-    // Stop retrying disk writes, or a promotion or a handover would take as long as the disk stays full.
-    if (state.switching !== undefined) this.worker.tell('stopWaiting');
-    await state.switching;
-    this.#withdraw();
-    const reason = `it is the last process in ${this.#options.dir}, but could not become the active process`;
-    const cause = state.standby?.declinedWith;
-    return hasFailed ? { reason: cause ? `${reason} (${cause.message})` : reason } : undefined;
-  }
-
-  /**
-   * Waits until damaged files are replaced (rules S9, S10). Memory may hold the only good copy, so `closeTimeoutMs` limits only the
-   * time without progress.
-   */
-  async #replaceDamage(): Promise<void> {
-    if (!this.directory?.isLocked || this.id === 0) return;
-    await untilReplaced(this.clock, this.#options.closeTimeoutMs, async (isFirst) => {
-      const work = await this.threads.unlessHung(this.worker.call('replaceDamage', isFirst), 0);
-      return typeof work === 'object' ? work : [];
-    });
-  }
-
   #withdraw(): void {
     const { standby } = this.state;
     if (standby !== undefined) this.#become({ name: 'withdrawn', standby });
-  }
-
-  /** Leaves the cluster (rule C12), unless a standby inherits the vote along with the lock (W7). */
-  async #leave(): Promise<UnsafeClose | undefined> {
-    const { role } = this.state;
-    const { peerKind, isDiscovered, closeTimeoutMs: timeoutMs } = this.#options;
-    if (role.name !== 'active' || this.id === 0 || peerKind === 'replica') return undefined;
-    const isAwaited = () => hasSuccessor(this.peers, isDiscovered);
-    if (await this.directory?.leaveVoteToOthers(isAwaited, role.promotedAtMs)) return undefined;
-    const unsafe = await this.threads.unlessHung(this.worker.call('leave', timeoutMs), timeoutMs);
-    return typeof unsafe === 'string' ? { reason: unsafe } : unsafe;
-  }
-
-  /** Uploads the last writes (rule B8). That gets a minimum of time even if leaving the cluster has taken until the deadline. */
-  async #flush(deadlineMs: number, isLastCopy: boolean): Promise<void> {
-    const { backup, closeTimeoutMs } = this.#options;
-    if (backup === undefined || this.id === 0) return;
-    const leastMs = Math.min(closeTimeoutMs, limits.closeDrainMs);
-    const timeoutMs = Math.round(Math.max(deadlineMs - this.clock.now(), leastMs));
-    const reason = await this.threads.unlessHung(this.worker.call('flush', timeoutMs, isLastCopy), timeoutMs);
-    if (reason !== undefined) this.#deps.onNotUploaded(reason);
   }
 
   /** Stops the threads that use the directory, and then releases its lock. Idempotent. */
@@ -468,13 +402,13 @@ export class Peer {
   }
 
   /** Whether this process has the data, and no other member does. With `copies`, `recover` could not use a rescue file. */
-  get #hasOnlyCopy(): boolean {
+  get hasOnlyCopy(): boolean {
     const { peerKind, copies } = this.#options;
     return this.isAlone && this.shards.isReady && peerKind === 'member' && copies === undefined;
   }
 
   #needsRescue(fault: Fault): boolean {
-    return isDamage(fault) && this.#hasOnlyCopy && this.directory?.isInPlace === true;
+    return isDamage(fault) && this.hasOnlyCopy && this.directory?.isInPlace === true;
   }
 
   /** Pending calls keep waiting meanwhile, because an unhandled rejection would end the process too. */
