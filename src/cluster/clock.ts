@@ -1,6 +1,7 @@
 /** The clocks, timers and random numbers of a process. Tests replace them. */
 
 import { randomInt } from 'node:crypto';
+import { isPromise } from 'node:util/types';
 import { setImmediate } from '../base/timers.js';
 import { realTimers, type TimerSource } from '../base/wait.js';
 import { native } from '../native/addon.js';
@@ -57,4 +58,25 @@ export function repeat(clock: TimerSource, ms: Milliseconds, work: () => void): 
   };
   let cancel = clock.after(ms, run);
   return () => cancel();
+}
+
+/** Returns a clock that passes the errors of its callbacks to `fail`. On the application's thread, they would end the process. */
+export function guardedClock(clock: Clock, fail: (error: unknown) => void): Clock {
+  const guarded = (work: () => unknown) => (): void => {
+    try {
+      const result = work();
+      if (isPromise(result)) result.catch(fail);
+    } catch (error) {
+      fail(error);
+    }
+  };
+  return {
+    now: () => clock.now(),
+    awake: () => clock.awake(),
+    wall: () => clock.wall(),
+    isWallAccepted: () => clock.isWallAccepted(),
+    random32: () => clock.random32(),
+    defer: (work) => clock.defer(guarded(work)),
+    after: (ms, work, options) => clock.after(ms, guarded(work), options),
+  };
 }

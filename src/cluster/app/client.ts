@@ -3,7 +3,8 @@
  * worker, and settles their promises.
  */
 
-import { copyError, HoldfastError } from '../../base/errors.js';
+import { isBug } from '../../base/bugs.js';
+import { copyError, HoldfastError, internalError } from '../../base/errors.js';
 import { limits } from '../../base/limits.js';
 import type { Attempt, RequestBatch } from '../../commands/executor.js';
 import type { ShardId } from '../../engine/router.js';
@@ -316,6 +317,7 @@ export class ShardClient {
       write();
       return undefined;
     } catch (error) {
+      // Catch-all: the caller rejects the request with this error.
       return error;
     }
   }
@@ -367,8 +369,9 @@ export class ShardClient {
     try {
       this.channel.submit(this.shard, firstId, chunk, continues, this.#isPatient);
       return true;
-    } catch {
-      for (let id = firstId; id <= this.#lastId; id++) this.#remove(id)?.reject(noMemory());
+    } catch (error) {
+      const failure = () => (isBug(error) ? internalError(error) : noMemory());
+      for (let id = firstId; id <= this.#lastId; id++) this.#remove(id)?.reject(failure());
       return false;
     } finally {
       chunk.clear();

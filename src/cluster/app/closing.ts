@@ -1,3 +1,4 @@
+import { logBug } from '../../base/bugs.js';
 import { limits } from '../../base/limits.js';
 import { delay, within } from '../../base/wait.js';
 import type { CheckedOptions } from '../../options/open.js';
@@ -43,7 +44,7 @@ export class Closing {
   async drainCalls(): Promise<void> {
     const { worker, clock } = this.#peer;
     const drained = worker.call('drain').then(() => worker.deferredReads.drain());
-    await within(drained, limits.closeDrainMs, { clock }).catch(() => {});
+    await within(drained, limits.closeDrainMs, { clock }).catch(logBug);
   }
 
   /**

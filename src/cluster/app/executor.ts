@@ -4,7 +4,7 @@
  * lease, and otherwise after a read barrier. A read that would block this thread is deferred to another (rule G10).
  */
 
-import { attempt } from '../../base/bugs.js';
+import { attempt, isBug } from '../../base/bugs.js';
 import { copyError, HoldfastError } from '../../base/errors.js';
 import { stopwatchMs } from '../../base/histogram.js';
 import type { BlockedClients } from '../../commands/blocking/blocked-clients.js';
@@ -152,10 +152,11 @@ export function sendToLog<R>(deps: ExecutorDeps, operation: Operation<R>, writes
  * other shards, and the caller must not conclude that nothing happened.
  */
 export async function afterAllShards(replies: readonly Promise<unknown>[], writes = true): Promise<void> {
+  // Catch-all: one of the errors is rethrown below.
   const results = await Promise.allSettled(replies);
   const errors = results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []));
   if (errors.length === 0) return;
-  const error = errors.find((one) => one?.code !== 'ERR') ?? errors[0];
+  const error = errors.find(isBug) ?? errors.find((one) => one?.code !== 'ERR') ?? errors[0];
   const isPartial = writes && (errors.length < results.length || errors.some((one) => one?.mayTakeEffect));
   if (!isPartial || !(error instanceof HoldfastError) || error.code === 'ERR' || error.mayTakeEffect)
     throw error;

@@ -1,4 +1,4 @@
-import { attempt } from '../../base/bugs.js';
+import { attempt, logBug } from '../../base/bugs.js';
 import { addDuration, histogramOf, newDurations } from '../../base/histogram.js';
 import { within } from '../../base/wait.js';
 import type { ShardId } from '../../engine/router.js';
@@ -67,7 +67,7 @@ export class PeerMetrics {
   }
 
   #ask(): Promise<StoreStatus | undefined> {
-    const status = this.#peer.status().catch(() => undefined);
+    const status = this.#peer.status().catch(logBug);
     void status.then(() => {
       this.#query = undefined;
     });

@@ -34,6 +34,7 @@ export class PatientReads {
           if (round === this.#round && mayRetry(error) && !this.#hasGone()) this.#resendAll();
           else if (finish()) reject(error);
         };
+        // Catch-all: only a timeout is retried, and a resent read would hit a bug again.
         read().then((reply) => finish() && resolve(reply), onError);
       };
       this.#pending.add(send);

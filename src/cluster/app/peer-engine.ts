@@ -1,5 +1,6 @@
 import type { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
+import { logBug } from '../../base/bugs.js';
 import { HoldfastError, storeClosed } from '../../base/errors.js';
 import { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import type { Executor } from '../../commands/executor.js';
@@ -24,7 +25,8 @@ import type { StoreEvents } from '../../status/events.js';
 import type { ClusterMetrics } from '../../status/metrics.js';
 import type { Work } from '../../status/progress.js';
 import type { RespPort, StoreStatus } from '../../status/status.js';
-import type { Clock } from '../clock.js';
+import { type Clock, guardedClock } from '../clock.js';
+import { failureOf } from '../failure.js';
 import type { UnsafeClose, WorkerEvent } from '../protocol.js';
 import { type Attempt, nextAttempt } from './attempt.js';
 import { decodeText, type ShardClient } from './client.js';
@@ -74,8 +76,9 @@ export class PeerEngine implements Engine, Cluster {
     options: CheckedOptions,
     events: EventEmitter<StoreEvents>,
     attempt: Attempt,
-    platform = processPeerPlatform,
+    host = processPeerPlatform,
   ) {
+    const platform = { ...host, clock: guardedClock(host.clock, (error) => this.peer.fail(error)) };
     this.options = options;
     this.dir = options.dir;
     this.reporter = new Reporter(events, options.logger !== undefined);
@@ -161,10 +164,7 @@ export class PeerEngine implements Engine, Cluster {
     const { shards, state } = this.peer;
     // A read barrier ends a rest immediately, whereas the flag has to wait for the next heartbeat.
     if (Atomics.exchange(shards.watchesStaleness, 0, 1) === 0 && state.isIn('standby'))
-      for (const shard of served)
-        this.#client(shard)
-          .barrier()
-          .catch(() => {});
+      for (const shard of served) this.#client(shard).barrier().catch(logBug);
     return shards.staleness(served);
   }
 
@@ -245,8 +245,8 @@ export class PeerEngine implements Engine, Cluster {
     return this.quorum.hasQuorum;
   }
 
-  fault({ code, message }: HoldfastError): void {
-    this.peer.worker.tell('fault', { code, message });
+  fault(error: HoldfastError): void {
+    this.peer.worker.tell('fault', failureOf(error));
   }
 
   hasLostOnlyDirectory(): boolean {

@@ -3,8 +3,8 @@
  * on the application's thread and makes every transition. `PeerWorker` executes the steps that involve the shards.
  */
 
-import { attempt } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
+import { attempt, isBug, logBug, rethrowBug } from '../../base/bugs.js';
+import { HoldfastError, internalError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { deferred, delay } from '../../base/wait.js';
 import type { StoredIdentity } from '../../disk/identity.js';
@@ -124,7 +124,7 @@ export class Peer {
     const { standby } = this.state;
     const { lostData, keepsStaleKeys } = this.#deps;
     const setup = { ...this.#newSetup(standby), lostData, dropsStaleKeys: !keepsStaleKeys };
-    this.threads.startWorker(setup, (notice) => this.#receive(notice));
+    this.threads.startWorker(setup, (notice) => this.#guard(() => this.#receive(notice)));
     this.worker.tell('setOptionDifferences', this.directory?.options.differences ?? []);
     if (standby !== undefined) this.#event({ event: 'directory', hasLock: false });
     await Promise.all([this.#caughtUp.promise, standby && this.#reachActive(standby)]);
@@ -236,7 +236,7 @@ export class Peer {
       }
     } catch (error) {
       standby.directory.release();
-      this.#fault(asFailure(error));
+      this.fail(error);
     }
   }
 
@@ -245,7 +245,7 @@ export class Peer {
     const { promise: done, resolve } = deferred();
     this.#become({ name, standby, done });
     void steps()
-      .catch((error) => this.#fault(asFailure(error)))
+      .catch((error) => this.fail(error))
       .finally(resolve);
   }
 
@@ -255,6 +255,7 @@ export class Peer {
     try {
       directory.checkCluster(member);
     } catch (error) {
+      rethrowBug(error);
       return this.#decline(standby, asFailure(error));
     }
     const setup = this.#newSetup();
@@ -263,7 +264,7 @@ export class Peer {
     if (failure !== undefined) return this.#decline(standby, failure);
     this.#become({ name: 'active', promotedAtMs: this.clock.now() });
     this.#event({ event: 'directory', hasLock: true });
-    void directory.removeLeftRdbFiles();
+    directory.removeLeftRdbFiles().catch(logBug);
     directory.activate();
   }
 
@@ -295,7 +296,8 @@ export class Peer {
       directory.compareOptions();
       this.#handOverIfDue(directory);
       return true;
-    } catch {
+    } catch (error) {
+      rethrowBug(error);
       return false;
     }
   }
@@ -343,6 +345,12 @@ export class Peer {
 
   /** Transfers leadership, drains pending requests, hands off the vote, and stops all threads. Called once. Never rejects. */
   async close(error: HoldfastError): Promise<void> {
+    // No step expects an error. After a bug, the threads and the lock must still be released.
+    await this.#closeGracefully(error).catch((bug) => logBug(internalError(bug)));
+    await this.#finishClose(error);
+  }
+
+  async #closeGracefully(error: HoldfastError): Promise<void> {
     const closing = new Closing(this, this.#options, this.#deps);
     this.#beginClose(error);
     await closing.drainCalls();
@@ -355,11 +363,10 @@ export class Peer {
     await closing.handOffVote();
     await closing.uploadFinalWrites();
     await closing.replaceNewlyDamagedFiles();
-    await this.#finishClose(error);
   }
 
   #beginClose(error: HoldfastError): void {
-    this.#restoreFiles();
+    this.#guard(() => this.#restoreFiles());
     if (!this.state.isIn('faulted')) this.state.setPhase('closing');
     this.directory?.beginClose();
     for (const client of this.worker.mailbox.clients) client.close(error);
@@ -389,6 +396,20 @@ export class Peer {
       this.directory?.release();
     });
     return this.#stopping;
+  }
+
+  /** Faults the store after an error in its background work on this thread. */
+  fail(error: unknown): void {
+    if (this.state.isIn('faulted', 'closed')) logBug(error);
+    else this.#fault(asFailure(error));
+  }
+
+  #guard(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      this.fail(error);
+    }
   }
 
   #fault(fault: Fault): undefined {
@@ -529,5 +550,7 @@ export class Peer {
 }
 
 function asFailure(error: unknown, code = 'IO'): Fault {
-  return error instanceof HoldfastError ? failureOf(error) : { code, message: messageOf(error) };
+  return error instanceof HoldfastError || isBug(error)
+    ? failureOf(error)
+    : { code, message: messageOf(error) };
 }

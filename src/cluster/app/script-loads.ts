@@ -2,7 +2,9 @@
  * Loads the script of an `EVAL` on the other shards, too. Clients such as ioredis send the code once, and then use
  * `EVALSHA` with any keys. In a transaction or a pipeline, they cannot recover from `NOSCRIPT`.
  */
+
 import { createHash } from 'node:crypto';
+import { logBug } from '../../base/bugs.js';
 import type { Request } from '../../commands/executor.js';
 import { runsScript, withoutCaller } from '../../commands/script-caller.js';
 import type { Route } from '../../engine/router.js';
@@ -36,9 +38,11 @@ export function loadOnOtherShards(
       if (shard === route || sent.has(load)) continue;
       if (sent.size >= REMEMBERED_MAX) sent.clear();
       sentTo.set(client, sent.add(load));
-      client
-        .request(['HOLDFAST.CACHE', source], () => null, undefined, isPatient)
-        .catch(() => sent.delete(load));
+      const loaded = client.request(['HOLDFAST.CACHE', source], () => null, undefined, isPatient);
+      loaded.catch((error) => {
+        logBug(error);
+        sent.delete(load);
+      });
     }
   }
 }

@@ -1,5 +1,7 @@
 /** Starts and stops the shard worker of a peer, which starts all further threads. */
+
 import { MessageChannel, type MessagePort, type Transferable, type Worker } from 'node:worker_threads';
+import { logBug } from '../../base/bugs.js';
 import { newDurations } from '../../base/histogram.js';
 import { limits } from '../../base/limits.js';
 import { deferred, firstEvent, within } from '../../base/wait.js';
@@ -60,7 +62,7 @@ export class Threads {
     const onLate = () => 'its worker threads are not responding';
     const limitMs = Math.min(timeoutMs + STOP_MS, limits.timerMsMax);
     // A rejection means that the store has faulted, which is already reported. To its peers, that looks like a crash.
-    return within(step, limitMs, { clock: this.#platform.clock, onLate }).catch(() => undefined);
+    return within(step, limitMs, { clock: this.#platform.clock, onLate }).catch(logBug);
   }
 
   /** Resolves when no thread uses the directory or the keys any more. */

@@ -1,5 +1,7 @@
 /** Connects a calling thread to the shard worker: the mailbox carries writes, and a message port carries the rest. */
+
 import type { MessagePort, Transferable, Worker } from 'node:worker_threads';
+import { rethrowBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { limits } from '../../base/limits.js';
 import { within } from '../../base/wait.js';
@@ -64,7 +66,7 @@ export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
 
   /** Returns the answers of the other processes of the directory, or only {@link NO_REPLY} if the worker fails or is late. */
   async askSiblings(request: SiblingRequest): Promise<readonly unknown[]> {
-    return (await within(this.call('askSiblings', request), STATUS_MS).catch(() => {})) ?? [NO_REPLY];
+    return (await within(this.call('askSiblings', request), STATUS_MS).catch(rethrowBug)) ?? [NO_REPLY];
   }
 
   /** Rejects all pending and future requests and calls. */

@@ -1,4 +1,5 @@
 /** Delays the fault of a store without peers until its memory is saved, because the fault ends the process (rule S11). */
+import { logBug } from '../../base/bugs.js';
 import { messageOf } from '../../base/kinds.js';
 import { delay, within } from '../../base/wait.js';
 import { rescueAdvice } from '../../disk/identity.js';
@@ -31,7 +32,10 @@ export async function rescue(fault: Fault, deps: RescueDeps): Promise<Fault> {
   if (!isInPlace()) return fault;
   const warning = `${dir} has damaged files, so this process is saving the data from its memory. Do not kill it`;
   process.emitWarning(warning, { code: 'HOLDFAST_DAMAGED_FILE' });
-  const failure = await untilSaved(deps).catch(messageOf);
+  const failure = await untilSaved(deps).catch((error) => {
+    logBug(error);
+    return messageOf(error);
+  });
   const advice =
     failure === undefined
       ? rescueAdvice(dir)

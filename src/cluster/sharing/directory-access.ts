@@ -5,7 +5,7 @@
 import { existsSync, statSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { attempt } from '../../base/bugs.js';
+import { attempt, logBug, rethrowBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { delay } from '../../base/wait.js';
 import {
@@ -27,7 +27,7 @@ import {
   shardDirectory,
 } from '../../disk/identity.js';
 import { IDENTITY_FILE } from '../../disk/needed-files.js';
-import { type Address, formatAddress, parseAddress } from '../../net/address.js';
+import { type Address, formatAddress, isAddress, parseAddress } from '../../net/address.js';
 import type { CheckedOptions } from '../../options/open.js';
 import { warnIfRootCreatesStore } from '../../platform/ownership.js';
 import { removeLeftRdbFiles } from '../../platform/temporary-files.js';
@@ -251,7 +251,8 @@ export class DirectoryAccess {
 
   /** The address on which the active process's RESP server listens. Undefined until that process has published it. */
   get respAddress(): Address | undefined {
-    return attempt(() => parseAddress(this.#lock?.message('resp') ?? ''));
+    const address = attempt(() => this.#lock?.message('resp'));
+    return address && isAddress(address) ? parseAddress(address) : undefined;
   }
 
   /** Tells the standbys where this process's RESP server listens. */
@@ -278,7 +279,7 @@ export class DirectoryAccess {
       // On a hung mount, these async calls stall first, so the synchronous calls below never block the application.
       // They run one at a time, so that they cannot occupy the application's whole thread pool.
       const stats = [];
-      for (const path of paths) stats.push(await stat(path).catch(() => undefined));
+      for (const path of paths) stats.push(await stat(path).catch(rethrowBug));
       if (this.#cancelUpkeep === undefined) return;
       const times = stats.map((found) => found?.mtimeMs).join();
       const rounds = times === lastTimes ? quietRounds : 0;
@@ -321,7 +322,7 @@ export class DirectoryAccess {
   /** Removes temporary RDB files left behind by killed processes. Errors are ignored, since the next start retries. */
   async removeLeftRdbFiles(): Promise<void> {
     this.presence.removeStale();
-    await this.#platform.removeLeftRdbFiles(this.#dir, (pid) => isWaiting(this.#dir, pid)).catch(() => {});
+    await this.#platform.removeLeftRdbFiles(this.#dir, (pid) => isWaiting(this.#dir, pid)).catch(logBug);
   }
 
   /** Tells the other processes not to count on this one any more. */

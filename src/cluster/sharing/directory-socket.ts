@@ -2,9 +2,11 @@
  * The socket in a data directory, through which waiting processes reach the one with the directory lock (rule W2). Its
  * folder is private, so only processes that can read the data can connect.
  */
+
 import { randomUUID } from 'node:crypto';
 import { existsSync, rmSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
+import { rethrowBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
@@ -107,6 +109,7 @@ class SocketListener implements DirectorySocket {
       if (socketsAreFiles) rmSync(socket.path, { force: true });
       server.listen({ path: socket.path, exclusive: true }, onListen);
     } catch (error) {
+      rethrowBug(error);
       onListen(messageOf(error));
       this.close();
     }
@@ -162,8 +165,9 @@ class SocketRoute implements DirectorySocket {
       if (!old.isOutdated()) return;
       this.#socket = socketOf(this.#dir);
       old.close();
-    } catch {
+    } catch (error) {
       // The application thread reports a missing directory.
+      rethrowBug(error);
     }
   }
 

@@ -11,6 +11,7 @@ import { basename, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { backoffMs } from '../../base/backoff.js';
 import { attempt } from '../../base/bugs.js';
+import { parseJson } from '../../base/json-shape.js';
 import { replaceFile } from '../../disk/durable-file.js';
 import {
   destructiveOptions,
@@ -353,8 +354,9 @@ function listGroups(groups: readonly (readonly [text: string, names: readonly st
   return groups.flatMap(([text, names]) => (names.length === 0 ? [] : `${text} ${names.join(', ')}`));
 }
 
-/** Returns undefined for missing or partially written JSON. */
+/** Returns undefined for missing, partially written or damaged JSON. */
 function parse<T = Published>(text: string | undefined): T | undefined {
-  const parsed = attempt(() => JSON.parse(text ?? ''));
-  return typeof parsed?.options === 'object' && parsed.options !== null ? parsed : undefined;
+  const parsed = parseJson(text ?? '');
+  const options = parsed?.options;
+  return options && typeof options === 'object' && Object.values(options).every(Boolean) ? parsed : undefined;
 }

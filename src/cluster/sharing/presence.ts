@@ -4,7 +4,7 @@
  */
 import { closeSync, existsSync, fstatSync, ftruncateSync, lstatSync, readdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { attempt } from '../../base/bugs.js';
+import { attempt, rethrowBug } from '../../base/bugs.js';
 import { digestOf } from '../../base/digest.js';
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf } from '../../base/kinds.js';
@@ -116,13 +116,8 @@ export function isVoteDue(dir: string): boolean {
  */
 export function setVoteDue(dir: string, isDue: boolean): void {
   const path = join(processesFolder(dir), VOTE_DUE);
-  try {
-    if (isDue) closeSync(openPrivateSync(path, 'a'));
-    else rmSync(path, { force: true });
-  } catch {
-    // The folder exists only if the directory was ever shared. After any other error, the vote is still safe on the
-    // disk.
-  }
+  // The folder exists only if the directory was ever shared. After any other error, the vote is still safe on the disk.
+  attempt(() => (isDue ? closeSync(openPrivateSync(path, 'a')) : rmSync(path, { force: true })));
 }
 
 /** Whether `pid` has a presence file in `dir`. */
@@ -145,7 +140,8 @@ export function presenceFiles(dir: string): string[] {
   try {
     if (!lstatSync(folder).isDirectory()) return [];
     return readdirSync(folder).flatMap((name) => (name.startsWith(PREFIX) ? join(folder, name) : []));
-  } catch {
+  } catch (error) {
+    rethrowBug(error);
     // The folder exists only if the directory was ever shared.
     return [];
   }
@@ -159,8 +155,9 @@ function stateOf(path: string): number | undefined {
     // A process extends its file only after locking it. An empty file may be about to be locked, so leave it alone.
     if (state === State.created || native.lockFile(fd) !== 0) return state;
     rmSync(path, { force: true });
-  } catch {
-    // The process has just removed its file.
+  } catch (error) {
+    // The process may just have removed its file.
+    rethrowBug(error);
   } finally {
     if (fd !== undefined) closeSync(fd);
   }

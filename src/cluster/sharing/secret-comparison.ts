@@ -30,11 +30,11 @@ export class SecretProver {
 
   /**
    * Returns our public key and, for each of `others`, HMACs with which it can check that our secrets equal its own.
-   * Throws if one of their keys is malformed.
+   * Throws an error with a code if one of their keys is malformed.
    */
   proofsFor(others: readonly Party[]): SecretProofs {
     const { publicKey, macs } = this.#proofs;
-    const keys = others.flatMap(({ proofs }) => proofs?.publicKey ?? []);
+    const keys = others.map(({ proofs }) => proofs?.publicKey).filter((key) => typeof key === 'string');
     const entries = keys.map((key) => [key, macs[key] ?? this.#macsFor(key)]);
     this.#proofs = { publicKey, macs: Object.fromEntries(entries) };
     return this.#proofs;

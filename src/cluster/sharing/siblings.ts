@@ -2,6 +2,7 @@
  * Sends a request to the other processes that share this directory, and collects their answers (rule W8). Standbys are
  * not connected to each other, so the active process relays both.
  */
+import { logBug } from '../../base/bugs.js';
 import { anything, boolean, count, listOf, objectOf, optional, string } from '../../base/json-shape.js';
 import { deferred, within } from '../../base/wait.js';
 import { NO_REPLY, type SiblingRequest } from '../../engine/engine.js';
@@ -100,12 +101,19 @@ export class Siblings {
     return answers;
   }
 
+  async #ownAnswer(request: SiblingRequest): Promise<unknown> {
+    const { clock, answer } = this.#deps;
+    try {
+      return await within(answer(request), REPLY_MS.direct, { clock, onLate: () => NO_REPLY });
+    } catch (error) {
+      logBug(error);
+      return NO_REPLY;
+    }
+  }
+
   async #reply(to: MemberId, id: number, request: SiblingRequest): Promise<void> {
-    const { network, clock, answer } = this.#deps;
-    const [own, others] = await Promise.all([
-      within(answer(request), REPLY_MS.direct, { clock, onLate: () => NO_REPLY }).catch(() => NO_REPLY),
-      this.ask(request, to),
-    ]);
+    const { network } = this.#deps;
+    const [own, others] = await Promise.all([this.#ownAnswer(request), this.ask(request, to)]);
     const answers = own === undefined ? others : [own, ...others];
     network.send(to, 'control', encodeJson(FrameKind.siblings, { id, answers } satisfies Body));
   }

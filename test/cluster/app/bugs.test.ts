@@ -1,0 +1,49 @@
+/** A bug on the application's thread is reported, and an error of the system at the same place is not. */
+import { open } from 'holdfast';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { Closing } from '../../../dist/cluster/app/closing.js';
+import { DirectoryAccess } from '../../../dist/cluster/sharing/directory-access.js';
+import { emptyDirectory } from '../../disk/directories.js';
+
+const SOON = { timeout: 10_000 };
+
+async function openWatched(dir = emptyDirectory()) {
+  const faults: Error[] = [];
+  const store = await open({ dir, on: { fault: (error) => faults.push(error) } });
+  onTestFinished(() => store.close());
+  return { store, faults };
+}
+
+const throwing = (error: Error) => () => {
+  throw error;
+};
+
+test.each(['compareOptions', 'restoreFiles'] as const)('a bug in %s faults the store', async (step) => {
+  const { store, faults } = await openWatched();
+  const bug = new TypeError('planted');
+  using _ = vi.spyOn(DirectoryAccess.prototype, step).mockImplementation(throwing(bug));
+  await expect.poll(() => faults, SOON).toMatchObject([{ code: 'FAULTED', cause: bug }]);
+  await expect(store.set('key', 'value')).rejects.toMatchObject({ code: 'FAULTED' });
+});
+
+test('the upkeep outlasts a lack of descriptors', async () => {
+  const { store, faults } = await openWatched();
+  const shortage = Object.assign(new Error('too many open files'), { code: 'EMFILE' });
+  using step = vi.spyOn(DirectoryAccess.prototype, 'compareOptions').mockImplementation(throwing(shortage));
+  await expect.poll(() => step.mock.calls.length, SOON).toBeGreaterThan(1);
+  expect(await store.set('key', 'value')).toBe('OK');
+  expect(faults).toEqual([]);
+});
+
+test('after a bug in one of its steps, close() warns and still releases the directory', async () => {
+  const dir = emptyDirectory();
+  const { store } = await openWatched(dir);
+  await store.set('key', 'value');
+  using warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  using _ = vi.spyOn(Closing.prototype, 'handOffVote').mockRejectedValueOnce(new TypeError('planted'));
+  await store.close();
+  expect(warn.mock.calls).toMatchObject([
+    [expect.any(String), { code: 'HOLDFAST_BUG', detail: expect.stringContaining('planted') }],
+  ]);
+  expect(await (await openWatched(dir)).store.get('key')).toBe('value');
+});
