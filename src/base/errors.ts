@@ -5,7 +5,7 @@
  */
 import { types } from 'node:util';
 import { isBug } from './bugs.js';
-import { messageOf } from './kinds.js';
+import { codeOf, isError, messageOf } from './kinds.js';
 
 /** Error codes specific to holdfast. */
 type StoreErrorCode =
@@ -197,6 +197,25 @@ export function ioError(cause: unknown, place: string): HoldfastError {
   if (cause instanceof HoldfastError) return cause;
   if (isBug(cause)) return internalError(cause);
   return new HoldfastError('IO', `${place}: ${messageOf(cause)}`, { cause });
+}
+
+/** Codes of native errors, which are not instances of `HoldfastError`. */
+export const NATIVE_CODES: ReadonlySet<unknown> = new Set(['CLOSED', 'CORRUPT', 'FAULTED', 'OOM', 'VERSION']);
+
+/** Like {@link ioError}, for a call that may have failed anywhere. Keeps the message, and the code of a native error. */
+export function toHoldfastError(cause: unknown): HoldfastError {
+  if (cause instanceof HoldfastError) return cause;
+  if (isBug(cause)) return internalError(cause);
+  const code = codeOf(cause) ?? '';
+  return new HoldfastError(NATIVE_CODES.has(code) ? code : 'IO', messageOf(cause), { cause });
+}
+
+/** Copies the message and the stack of a bug for another thread. Posting the original throws if its `cause` cannot be cloned. */
+export function postableBug(bug: unknown): Error {
+  const original = hasErrorCode(bug, 'INTERNAL') ? (bug.cause ?? bug) : bug;
+  const copy = new Error(messageOf(original));
+  if (isError(original)) copy.stack = String(original.stack);
+  return copy;
 }
 
 /** Returns an error for malformed data of another process. Its connection is closed. Code `PROTOCOL`. */

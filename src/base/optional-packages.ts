@@ -3,7 +3,6 @@
  * enforces the range of an optional peer too, even in a project that uses the package for something unrelated.
  */
 import { createRequire } from 'node:module';
-import { attempt } from './bugs.js';
 import { HoldfastError } from './errors.js';
 
 /** The paths are literals, because bundlers and file tracers cannot follow a computed one. */
@@ -26,7 +25,12 @@ const PACKAGES = {
  */
 export function checkPackageVersion(name: keyof typeof PACKAGES, feature: string): void {
   const { oldest, manifest } = PACKAGES[name];
-  const found: string | undefined = attempt(manifest)?.version;
+  let found: string | undefined;
+  try {
+    found = manifest().version;
+  } catch {
+    // Catch-all: bundlers and test runners replace `require`, and throw errors of their own.
+  }
   if (found === undefined || sortable(found) >= sortable(oldest)) return;
   const text = `${feature} needs ${name} ${oldest} or later, but found ${found}`;
   throw new HoldfastError('NEEDS_PACKAGE', `${text}: npm install ${name}@latest`);

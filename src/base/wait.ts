@@ -38,6 +38,7 @@ export function deferred<T = void>(): Deferred<T> {
     resolve = yes;
     reject = no;
   });
+  // Catch-all: whoever awaits `promise` still gets the error.
   promise.catch(ignore);
   return { promise, resolve, reject };
 }

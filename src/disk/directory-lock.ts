@@ -2,7 +2,7 @@ import { closeSync, ftruncateSync, openSync, readdirSync, writeSync } from 'node
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { threadId } from 'node:worker_threads';
-import { attempt } from '../base/bugs.js';
+import { attempt, logBug, rethrowBug } from '../base/bugs.js';
 import { HoldfastError } from '../base/errors.js';
 import { codeOf } from '../base/kinds.js';
 import { shortageOf } from '../base/shortage.js';
@@ -213,7 +213,8 @@ export class DirectoryLock {
     try {
       if (isStillThere(old)) return false;
       this.#file = openLockFile(this.#directory.path);
-    } catch {
+    } catch (error) {
+      rethrowBug(error);
       return false;
     }
     closeSync(old.fd);
@@ -278,7 +279,8 @@ export class DirectoryLock {
       const next = new DirectoryLock(this.#directory.path);
       this.release();
       return next;
-    } catch {
+    } catch (error) {
+      rethrowBug(error);
       return this;
     }
   }
@@ -330,10 +332,10 @@ export function lockPath(dir: string): string {
  * without the file, so errors are ignored.
  */
 export function hideFromGit(dir: string): void {
-  try {
+  attempt(() => {
     const isNew = readdirSync(dir).every((name) => name === fileName);
     if (isNew && resolve(dir) !== process.cwd()) replaceFile(join(dir, '.gitignore'), '*\n');
-  } catch {}
+  });
 }
 
 function openLockFile(dir: string): OpenFile {
@@ -357,7 +359,9 @@ function writeNote(fd: number, note: string): void {
   try {
     ftruncateSync(fd);
     writeSync(fd, note, 0);
-  } catch {}
+  } catch (error) {
+    logBug(error);
+  }
 }
 
 /**

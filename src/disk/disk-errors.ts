@@ -1,6 +1,7 @@
 /** The messages for the failures of native log files. */
 
-import { HoldfastError } from '../base/errors.js';
+import { isBug } from '../base/bugs.js';
+import { HoldfastError, internalError } from '../base/errors.js';
 import { systemError } from '../base/system-error.js';
 import type { NativeDiskFailure } from '../native/addon-disk.js';
 import { corrupt, fileError, movedError, newerFormat } from './durable-file.js';
@@ -34,6 +35,7 @@ export function onLogFiles<T>(call: () => T): T {
     return call();
   } catch (error) {
     const thrown = error as NativeDiskFailure | (Error & { code: string });
-    throw 'failure' in thrown ? diskError(thrown) : new HoldfastError(thrown.code, thrown.message);
+    if ('failure' in thrown) throw diskError(thrown);
+    throw isBug(error) ? internalError(error) : new HoldfastError(thrown.code, thrown.message);
   }
 }

@@ -160,6 +160,7 @@ export class DiskThread {
     try {
       events = onLogFiles(() => this.#running?.disk.takeEvents() ?? []);
     } catch (error) {
+      // Catch-all: each log reports the error, which faults the store.
       this.#abort(error as HoldfastError);
     }
     for (const event of events) this.#dispatch(event);

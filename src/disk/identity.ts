@@ -7,8 +7,9 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { attempt } from '../base/bugs.js';
+import { attempt, logBug, rethrowBug } from '../base/bugs.js';
 import { HoldfastError } from '../base/errors.js';
+import { parseJson } from '../base/json-shape.js';
 import { codeOf } from '../base/kinds.js';
 import { SHORTAGE_RETRY_MS, shortageOf } from '../base/shortage.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
@@ -338,9 +339,9 @@ export class Identity {
 
   /** S12: writes the identity again if its file is missing or damaged. After an error, the caller finds it so again. */
   restore(): void {
-    try {
+    attempt(() => {
       if (!this.#closed && isIdentityDamaged(this.dir)) writeRecord(this.#path, this.#record);
-    } catch {}
+    });
   }
 
   #writeAgain(): void {
@@ -349,6 +350,7 @@ export class Identity {
       // The directory may have been removed and created again by another store, which must keep its identity.
       if (readRecord(this.#path)?.incarnation === this.incarnation) writeRecord(this.#path, this.#record);
     } catch (error) {
+      rethrowBug(error);
       // A timer has no caller for other errors. The next change, or the next write of the log, reports a broken disk.
       if (shortageOf(error) !== undefined)
         this.#retry = setTimeout(() => this.#writeAgain(), SHORTAGE_RETRY_MS).unref();
@@ -402,7 +404,9 @@ export class Identity {
       const record = { ...this.#record, lost: reason };
       writeRecord(this.#path, record);
       this.#record = record;
-    } catch {}
+    } catch (error) {
+      logBug(error);
+    }
   }
 
   /**
@@ -456,10 +460,9 @@ function readRecord(path: string): IdentityRecord | undefined {
     if (codeOf(error) === 'ENOENT') return undefined;
     throw fileError('read', path, error);
   }
-  let file: { format?: unknown; checksum?: unknown; identity?: unknown } | null;
-  try {
-    file = JSON.parse(text);
-  } catch {
+  const file: { format?: unknown; checksum?: unknown; identity?: unknown } | null | undefined =
+    parseJson(text);
+  if (file === undefined) {
     throw beyondRepair(`${path}, offset 0: the identity of the peer is damaged, it is not valid JSON`);
   }
   if (file?.checksum !== checksumOf(file?.format, file?.identity)) {
@@ -511,7 +514,7 @@ function readableBootstrap(path: string): BootstrapRecord | undefined {
     // A lack of descriptors or memory is no damage. The file may be intact and belong to another cluster, and
     // its logs must then not be moved away.
     if (shortageOf(error) !== undefined) throw error;
-    return undefined;
+    return rethrowBug(error);
   }
 }
 

@@ -571,6 +571,7 @@ function loadAddon(): Native {
       try {
         return require(path) as Native;
       } catch (error) {
+        // Catch-all: the first failure is thrown below.
         if ((error as NodeJS.ErrnoException).code !== 'MODULE_NOT_FOUND') failure ??= error;
       }
     }

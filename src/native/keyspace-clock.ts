@@ -172,6 +172,7 @@ export function trackConnect<T>(connection: Promise<T>): Promise<T> {
 
 /** Resolves when no connection in memory waits for a module. Never rejects. */
 export function untilConnected(): Promise<unknown> {
+  // Catch-all: whoever has started a connection gets its error.
   return Promise.allSettled(connecting);
 }
 

@@ -4,9 +4,10 @@
  */
 
 import type { MessagePort, Transferable, Worker } from 'node:worker_threads';
+import { isBug } from '../base/bugs.js';
 import { type ErrorTag, tagged, tagOf } from '../base/error-tags.js';
-import { copyError, HoldfastError } from '../base/errors.js';
-import { codeOf, isError, messageOf } from '../base/kinds.js';
+import { copyError, HoldfastError, postableBug, toHoldfastError } from '../base/errors.js';
+import { codeOf, isError } from '../base/kinds.js';
 import { type Deferred, deferred } from '../base/wait.js';
 
 /** By default, with this number of pending calls, further ones are rejected with `BUSY`. */
@@ -60,7 +61,7 @@ export class ThreadLink<Own extends Functions<Own>, Other extends Functions<Othe
     return link;
   }
 
-  /** Calls a function of the other thread. Rejects with its error, or with `BUSY`. */
+  /** Calls a function of the other thread. Rejects with its error as {@link toHoldfastError} converts it, or with `BUSY`. */
   call<Name extends keyof Other & string>(name: Name, ...args: Parameters<Other[Name]>): Result<Other[Name]> {
     return this.callWith([], name, ...args);
   }
@@ -118,20 +119,19 @@ export class ThreadLink<Own extends Functions<Own>, Other extends Functions<Othe
       const result = run() as PromiseLike<unknown> | undefined;
       this.#post({ id, result: typeof result?.then === 'function' ? await result : result });
     } catch (thrown) {
-      this.#post({ id, error: sentError(thrown) });
+      this.#post({ id, error: sentError(toHoldfastError(thrown)) });
     }
   }
 }
 
-function sentError(thrown: unknown): SentError {
-  if (!(thrown instanceof HoldfastError))
-    return { code: 'INTERNAL', message: messageOf(thrown), mayTakeEffect: false };
-  const { code, message, mayTakeEffect, cause } = thrown;
+function sentError(error: HoldfastError): SentError {
+  const { code, message, mayTakeEffect, cause } = error;
+  if (isBug(error)) return { code, message, mayTakeEffect, cause: postableBug(error) };
   return {
     code,
     message,
     mayTakeEffect,
-    tag: tagOf(thrown),
+    tag: tagOf(error),
     ...(isError(cause) && { cause, causeCode: codeOf(cause) }),
   };
 }

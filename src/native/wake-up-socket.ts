@@ -6,8 +6,7 @@
 
 import { Socket, type SocketConstructorOpts } from 'node:net';
 import { detached } from '../base/async-context.js';
-import { HoldfastError } from '../base/errors.js';
-import { messageOf } from '../base/kinds.js';
+import { HoldfastError, toHoldfastError } from '../base/errors.js';
 import { setImmediate } from '../base/timers.js';
 import { type Argument, type NativeHandle, native, type WaiterKind } from './addon.js';
 import type { NativeSubscriber } from './addon-subscriber.js';
@@ -56,7 +55,7 @@ export function listenForWakeUps(
     const socket = readWakeUps(open(), onWake, onClose);
     return () => void socket.off('close', onClose).destroy();
   } catch (error) {
-    onError(new HoldfastError('IO', messageOf(error)));
+    onError(toHoldfastError(error));
     return () => {};
   }
 }

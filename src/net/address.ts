@@ -48,6 +48,7 @@ export function isAddress(address: string): boolean {
     if (address !== '') parseAddress(address);
     return true;
   } catch {
+    // Catch-all: only the parser runs here, and it refuses an address with a `TypeError`.
     return false;
   }
 }

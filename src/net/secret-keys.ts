@@ -42,6 +42,7 @@ function deriveKey(secret: string): Promise<Uint8Array> {
   return new Promise<Uint8Array>((resolve, reject) => {
     scrypt(secret, SALT, KEY_BYTES, COST, (error, key) => (error ? reject(error) : resolve(key)));
   }).catch((cause) => {
+    // Catch-all: only the runtime's `scrypt` runs here.
     const problem = `secret needs scrypt, which has failed in this runtime: ${messageOf(cause)}`;
     const remedy = 'in FIPS mode, set tls (--tls-cert) instead of secret';
     throw new HoldfastError('NOT_SUPPORTED', `${problem}; ${remedy}`, { cause });

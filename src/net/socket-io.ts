@@ -9,6 +9,7 @@ import { writeSync, writevSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
+import { logBug } from '../base/bugs.js';
 
 /** Node.js has no public access to the handle of a socket. */
 type WithHandle = Duplex & {
@@ -103,7 +104,8 @@ export function writeAtOnce(socket: Socket, pieces: readonly Uint8Array[]): numb
     return pieces.length === 1
       ? writeSync(descriptor, first, 0, first.length)
       : writevSync(descriptor, pieces);
-  } catch {
+  } catch (error) {
+    logBug(error);
     return 0;
   }
 }
@@ -113,7 +115,8 @@ export function writeStart(socket: Socket, bytes: Uint8Array, length: number): n
   const descriptor = directDescriptorOf(socket);
   try {
     return descriptor < 0 ? 0 : writeSync(descriptor, bytes, 0, length);
-  } catch {
+  } catch (error) {
+    logBug(error);
     return 0;
   }
 }
@@ -125,8 +128,9 @@ export function writeText(socket: Duplex, text: string): void {
   if (descriptor >= 0) {
     try {
       written = writeSync(descriptor, text, null, 'latin1');
-    } catch {
+    } catch (error) {
       // The stream waits for capacity, or reports the error.
+      logBug(error);
     }
   }
   if (written < text.length) socket.write(text.slice(written), 'latin1');

@@ -169,6 +169,7 @@ export class StatusClient {
     const timer = setTimeout(() => this.#connection.destroy(timeout), this.#timeoutMs);
     const stop = () => clearTimeout(timer);
     this.#pending = deferred();
+    // Catch-all: the caller gets the same promise.
     this.#pending.promise.then(stop, stop);
     this.#connection.send(encodeJson(FrameKind.statusRequest, request));
     return this.#pending.promise;

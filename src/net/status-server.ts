@@ -1,6 +1,6 @@
-import { HoldfastError, protocolError } from '../base/errors.js';
+import { logBug } from '../base/bugs.js';
+import { protocolError, toHoldfastError } from '../base/errors.js';
 import { anything } from '../base/json-shape.js';
-import { messageOf } from '../base/kinds.js';
 import { type Frame, FrameKind } from './codec/frame.js';
 import { decodeJson, encodeJson } from './codec/json-body.js';
 import type { Connection } from './connection.js';
@@ -68,8 +68,10 @@ export class StatusServer {
     try {
       return { ok: true, value: await this.#getStatus(request) };
     } catch (error) {
-      const code = error instanceof HoldfastError ? error.code : 'INTERNAL';
-      return { ok: false, code, message: messageOf(error) };
+      // The reply has no stack, so a bug is also reported here.
+      logBug(error);
+      const { code, message } = toHoldfastError(error);
+      return { ok: false, code, message };
     }
   }
 }

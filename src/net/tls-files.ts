@@ -3,7 +3,8 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import type { EventEmitter } from 'node:events';
 import type { ConnectionOptions } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
-import { HoldfastError } from '../base/errors.js';
+import { isBug, logBug, rethrowBug } from '../base/bugs.js';
+import { HoldfastError, internalError } from '../base/errors.js';
 import { messageOf } from '../base/kinds.js';
 import { clearTimeout, queueMicrotask, setTimeout } from '../base/timers.js';
 import { native } from '../native/addon.js';
@@ -47,7 +48,7 @@ export class TlsSource {
 
   /** The content for a new connection. Needs {@link load}. */
   get current(): TlsMaterial {
-    if (this.#material === undefined) throw new Error(`${this.#setup.option} is not loaded`);
+    if (this.#material === undefined) throw new TypeError(`${this.#setup.option} is not loaded`);
     return this.#material;
   }
 
@@ -90,6 +91,7 @@ export class TlsSource {
       this.#material = material;
       return material;
     } catch (error) {
+      if (isBug(error)) throw internalError(error);
       throw new HoldfastError('TLS', `${option}: ${messageOf(error)}`);
     }
   }
@@ -100,7 +102,7 @@ export class TlsSource {
     let failure: string | undefined;
     const timer = setTimeout(async () => {
       const previous = this.#material;
-      const result = await this.load().catch((error: HoldfastError) => error);
+      const result = await this.load().catch((error: HoldfastError) => logBug(error) ?? error);
       if (this.#timer !== timer) return;
       timer.refresh();
       if (result instanceof HoldfastError) {
@@ -127,7 +129,10 @@ export class TlsSource {
 async function read(path: string | undefined): Promise<string | undefined> {
   if (path === undefined) return undefined;
   return readConfigFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
-    throw error instanceof HoldfastError ? error : new Error(`${path} cannot be read (${error.code})`);
+    rethrowBug(error);
+    throw error instanceof HoldfastError
+      ? error
+      : new HoldfastError('TLS', `${path} cannot be read (${error.code})`);
   });
 }
 
@@ -138,8 +143,8 @@ function check(material: TlsMaterial, { certFile, keyFile, caFile, usages }: Tls
   if (cert === undefined) return Number.POSITIVE_INFINITY;
   const [own, ...intermediates] = parseCertificates(cert, certFile);
   if (!own.checkPrivateKey(parseKey(key, keyFile)))
-    throw new Error(`${keyFile} is not the key of ${certFile}`);
-  const refusal = (reason: string) => new Error(`the certificate ${certFile} ${reason}`);
+    throw new HoldfastError('TLS', `${keyFile} is not the key of ${certFile}`);
+  const refusal = (reason: string) => new HoldfastError('TLS', `the certificate ${certFile} ${reason}`);
   const trustedUntilMs = trustedUntil(own, authorities, intermediates);
   if (peerName !== undefined) {
     const problem = peerNameProblem(own, peerName);
@@ -159,8 +164,12 @@ function check(material: TlsMaterial, { certFile, keyFile, caFile, usages }: Tls
     const subject = expiresAtMs === expiryOf(own) ? '' : 'has an authority that ';
     throw refusal(`${subject}expired at ${new Date(expiresAtMs).toJSON()}; renew it`);
   }
-  // OpenSSL has further rules, such as the minimum size of a key.
-  contextOf(material);
+  try {
+    contextOf(material);
+  } catch (error) {
+    // Catch-all: OpenSSL has further rules, such as the minimum size of a key, and not all of its errors have a code.
+    throw new HoldfastError('TLS', messageOf(error));
+  }
   return expiresAtMs;
 }
 
@@ -195,7 +204,8 @@ function parseCertificates(pem: string, path: string | undefined): [X509Certific
   try {
     return [parse(first), ...others.map(parse)];
   } catch {
-    throw new Error(`${path} must contain complete certificates in PEM format`);
+    // Catch-all: only OpenSSL's parser runs here.
+    throw new HoldfastError('TLS', `${path} must contain complete certificates in PEM format`);
   }
 }
 
@@ -203,6 +213,10 @@ function parseKey(pem: string, path: string | undefined) {
   try {
     return createPrivateKey(pem);
   } catch {
-    throw new Error(`${path} must contain a complete private key in PEM format, without a passphrase`);
+    // Catch-all: only OpenSSL's parser runs here.
+    throw new HoldfastError(
+      'TLS',
+      `${path} must contain a complete private key in PEM format, without a passphrase`,
+    );
   }
 }

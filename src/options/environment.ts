@@ -1,6 +1,7 @@
 /** Reads options from the environment variables that the table of options defines. `holdfast serve` uses the same code. */
 
 import { readFileSync } from 'node:fs';
+import { rethrowBug } from '../base/bugs.js';
 import { HoldfastError, withoutCredentials } from '../base/errors.js';
 import { messageOf } from '../base/kinds.js';
 import { object } from '../base/option-checks.js';
@@ -112,6 +113,7 @@ export function parseVariable({ variable, syntax = yesOrNo }: Flag, env: Environ
   try {
     return syntax.parse(text);
   } catch (error) {
+    // Catch-all: only the parser runs here, and its message is passed on.
     const message = withoutCredentials(`the value '${text}' of ${variable} is invalid. ${messageOf(error)}`);
     throw (error as Error).name === 'RangeError' ? new RangeError(message) : new TypeError(message);
   }
@@ -179,6 +181,7 @@ export function readSecret(
   try {
     secret = readFileSync(file, 'utf8').trimEnd();
   } catch (cause) {
+    rethrowBug(cause);
     throw new HoldfastError('IO', `the ${noun} file cannot be read: ${messageOf(cause)}`, { cause });
   }
   if (secret === '') throw new HoldfastError('IO', `the ${noun} file ${file} is empty`);

@@ -101,6 +101,7 @@ export const hostAndPort: Syntax<string> = {
     try {
       parseAddress(text);
     } catch (error) {
+      // Catch-all: only the parser runs here, and its message is passed on.
       throw new TypeError(`${messageOf(error)}.`);
     }
     return text;
@@ -173,6 +174,7 @@ export const limitList: Syntax<CollectionLimits> = {
     try {
       return checkLimits(Object.fromEntries(given));
     } catch (error) {
+      // Catch-all: only the check runs here, and its message is passed on.
       // The user has written the name of Redis, and would not recognize that of the option.
       const named = messageOf(error).replace(/^limits\.(\w+)/, (_, name: string) => redisNameOf(name));
       throw new RangeError(`${named}.`);

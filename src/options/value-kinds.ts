@@ -1,8 +1,8 @@
 /** The kinds of values that options have. Each kind has a check, a description, and if possible a text form. */
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
-import { attempt } from '../base/bugs.js';
 import { withoutCredentials } from '../base/errors.js';
+import { parseJson } from '../base/json-shape.js';
 import { isUrl, messageOf } from '../base/kinds.js';
 import { limits } from '../base/limits.js';
 import * as checks from '../base/option-checks.js';
@@ -204,7 +204,7 @@ export const reachableHost: Kind<string> = {
     try {
       if (!isAnyAddress(parseAddress(formatAddress({ host, port: 1 })).host)) return host;
     } catch {
-      // The error of the parser would name a port that the user has not written.
+      // Catch-all: the parser's `TypeError` would name a port that the user has not written.
     }
     throw new TypeError(`${name} must be a host name or the IP address of a machine, without a port`);
   },
@@ -231,6 +231,7 @@ function fromText(value: unknown, name: string, { parse }: syntax.Syntax<unknown
   try {
     return typeof value === 'string' ? parse(value) : value;
   } catch (error) {
+    // Catch-all: only the parser runs here, and its message is passed on.
     throw new TypeError(`${name} is invalid. ${withoutCredentials(messageOf(error))}`);
   }
 }
@@ -318,7 +319,7 @@ export const secrets: Kind<readonly string[]> = {
     if (typeof value !== 'string' || !LOOKS_LIKE_LIST.test(value.trim()))
       return secretList.check(value, name, store);
     // The error of `JSON.parse` would quote the secret.
-    const list: unknown = attempt(() => JSON.parse(value.trim()));
+    const list: unknown = parseJson(value.trim());
     if (Array.isArray(list)) return secretList.check(list, name, store);
     throw new TypeError(
       `${name} looks like a list, but is not a JSON array; write ["first","second"] with the double quotes and no quotes around it, or ["[value]"] for one value with brackets`,

@@ -11,6 +11,7 @@ import {
 import { open, readFile, rename as renameOnce, stat, unlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { rethrowBug } from '../base/bugs.js';
 import { HoldfastError } from '../base/errors.js';
 import { codeOf } from '../base/kinds.js';
 import { sleep } from '../base/timers.js';
@@ -200,7 +201,7 @@ export async function pinDirectory(path: string): Promise<PinnedDirectory> {
   // One call at a time, because a hanging mount must not occupy further threads of the pool.
   const isUsable = await stat(alias)
     .then(async (byAlias) => isSameFile(byAlias, await directory.stat()))
-    .catch(() => false);
+    .catch(rethrowBug);
   return { path: isUsable ? alias : path, close: () => directory.close() };
 }
 

@@ -1,6 +1,7 @@
 /** The sockets between the processes of one host: Unix domain sockets, and named pipes on Windows. */
 import { closeSync, existsSync, fstatSync, openSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { rethrowBug } from '../base/bugs.js';
 import { digestOf } from '../base/digest.js';
 import { codeOf } from '../base/kinds.js';
 import { limits } from '../base/limits.js';
@@ -90,6 +91,7 @@ export class FolderSocket {
     try {
       return readFileSync(this.#file, 'utf8').includes(this.secret);
     } catch (error) {
+      rethrowBug(error);
       // Another error, such as a lack of descriptors, proves nothing about the file.
       return codeOf(error) !== 'ENOENT';
     }

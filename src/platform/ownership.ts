@@ -18,7 +18,7 @@ import {
 } from 'node:fs';
 import { lstat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { attempt } from '../base/bugs.js';
+import { attempt, rethrowBug } from '../base/bugs.js';
 import { HoldfastError, ioError } from '../base/errors.js';
 import { codeOf } from '../base/kinds.js';
 import { native } from '../native/addon.js';
@@ -174,7 +174,7 @@ export function warnIfRootCreatesStore(dir: string): void {
   process.emitWarning(`${problem}. ${remedy}`, { code: 'HOLDFAST_ROOT_STORE' });
 }
 
-const find = (file: string) => lstat(file).catch(() => undefined);
+const find = (file: string) => lstat(file).catch(rethrowBug);
 
 /** Whether this process can see the files of a store in `dir`. */
 export async function isDataDirectory(dir: string): Promise<boolean> {

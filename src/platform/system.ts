@@ -52,12 +52,10 @@ function kernelBootId(): string | undefined {
  * the directory has it. Without a boot id, each call returns a new one. Undefined if the directory cannot be read.
  */
 export function directoryId(dir: string): string | undefined {
-  try {
+  return attempt(() => {
     const { dev, ino } = statSync(dir, { bigint: true });
     return createHash('sha256').update(`${readBootId()}/${dev}/${ino}`).digest('hex').slice(0, 32);
-  } catch {
-    return undefined;
-  }
+  });
 }
 
 const OVERLAYFS_SUPER_MAGIC = 0x794c7630;

@@ -1,5 +1,6 @@
 /** The state of a store for liveness and readiness probes, and the HTTP routes that report it. */
 
+import { logBug } from '../base/bugs.js';
 import { codeOf, messageOf } from '../base/kinds.js';
 import { object, trueOrFalse, unknownNames } from '../base/option-checks.js';
 import { stepText, type Work, withAmount } from './progress.js';
@@ -191,6 +192,7 @@ export class Health {
       // An `async` function returns a promise, which would always count as true.
       return this.#isStarted() === true;
     } catch {
+      // Catch-all: `isStarted` is the application's callback.
       return false;
     }
   }
@@ -203,6 +205,7 @@ export class Health {
       try {
         return [200, (await this.#source?.metricsText()) ?? ''];
       } catch (error) {
+        logBug(error);
         return [500, `${messageOf(error)}\n`];
       }
     }

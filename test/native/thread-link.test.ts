@@ -1,8 +1,13 @@
+import { readFileSync } from 'node:fs';
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import { expect, onTestFinished, test } from 'vitest';
+import { isBug } from '../../src/base/bugs.js';
 import { HoldfastError } from '../../src/base/errors.js';
 import { deferred } from '../../src/base/wait.js';
 import { type LinkMessage, ThreadLink } from '../../src/native/thread-link.js';
+
+/** A function cannot be posted to another thread. */
+const BUG = new TypeError('planted', { cause: () => {} });
 
 function linked() {
   const { port1, port2 } = new MessageChannel();
@@ -11,6 +16,8 @@ function linked() {
   const functions = {
     read: (port: MessagePort) => receiveMessageOnPort(port)?.message,
     fail: () => Promise.reject(new HoldfastError('NO_QUORUM', 'no leader', { mayTakeEffect: true })),
+    readMissing: () => readFileSync('/no/such/file'),
+    hitBug: () => Promise.reject(BUG),
     hang: () => deferred().promise,
     note: (text: string) => told.resolve(text),
   };
@@ -25,6 +32,15 @@ test('a call transfers its ports, and an error keeps its code', async () => {
   port1.postMessage('moved');
   expect(await link.callWith([port2], 'read', port2)).toBe('moved');
   await expect(link.call('fail')).rejects.toMatchObject({ code: 'NO_QUORUM', mayTakeEffect: true });
+});
+
+test('a system error stays an expected error, and a bug stays a bug with its stack', async () => {
+  const { link } = linked();
+  const expected = await link.call('readMissing').catch((error) => error);
+  const bug = await link.call('hitBug').catch((error) => error);
+  expect(expected).toMatchObject({ code: 'IO', cause: { code: 'ENOENT' } });
+  expect(bug).toMatchObject({ code: 'INTERNAL', cause: { stack: BUG.stack } });
+  expect([isBug(expected), isBug(bug)]).toEqual([false, true]);
 });
 
 test('a refusal rejects pending and further calls with the first error, but the other thread can still be told', async () => {

@@ -5,6 +5,7 @@
 
 import { closeSync, fdatasyncSync, linkSync, openSync, readSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { rethrowBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { onLogFiles } from '../../disk/disk-errors.js';
 import { fileError, isPresent, makeDirectory, syncDirectory, writeAll } from '../../disk/durable-file.js';
@@ -106,7 +107,8 @@ function tryLink(from: string, to: string): boolean {
   try {
     linkSync(from, to);
     return true;
-  } catch {
+  } catch (error) {
+    rethrowBug(error);
     return false;
   }
 }

@@ -2,10 +2,12 @@
  * The file `rescue`, in which a store without peers saves its memory before it faults because of damaged files (rule S11).
  * It contains a snapshot of each shard, one after the other, and then a line of JSON that describes them.
  */
+
 import { closeSync, fstatSync, readSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { attempt } from '../../base/bugs.js';
 import { digestOf } from '../../base/digest.js';
+import { parseJson } from '../../base/json-shape.js';
 import { fileError, isPresent, newerFormat } from '../../disk/durable-file.js';
 import { RESCUE_FILE, type StoredIdentity } from '../../disk/identity.js';
 import { fsyncDirectory, removeLeftover, rename } from '../../platform/files.js';
@@ -50,7 +52,7 @@ export function readRescue(dir: string): RescueRecord | undefined {
   if (!isPresent(rescuePath(dir))) return undefined;
   const end = Buffer.concat([...readRescued(dir)]);
   const line = end.subarray(end.lastIndexOf('\n') + 1).toString();
-  const { format, checksum, rescue } = attempt(() => JSON.parse(line)) ?? {};
+  const { format, checksum, rescue } = parseJson(line) ?? {};
   if (checksum !== digestOf([format, rescue])) return undefined;
   if (format !== FORMAT) throw newerFormat(rescuePath(dir), format);
   return rescue;

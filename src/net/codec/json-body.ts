@@ -22,6 +22,7 @@ export function decodeJson<T>(body: Uint8Array, shape: Shape<T>, noun: string): 
   try {
     value = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(body));
   } catch {
+    // Catch-all: only the decoder and the parser run here.
     throw protocolError(`a malformed ${noun}: it is not valid JSON`);
   }
   return checkJson(value, shape, noun);
