@@ -393,6 +393,8 @@ export interface Fault extends Failure {
   readonly isMoved?: true;
   /** See `DamageError.description`. */
   readonly description?: string;
+  /** After a bug: its message and stack, from `postableBug`. Only for the application's error, not for events or peers. */
+  readonly cause?: unknown;
 }
 
 /** The code of a {@link Failure} after which `open()` starts over from the files (rule S8). The application never sees it. */

@@ -1,4 +1,5 @@
 /** What other code needs to read the AUX fields of a snapshot without loading it. `snapshot/snapshot-store.ts` writes them. */
+import { rethrowBug } from '../base/bugs.js';
 import { HoldfastError } from '../base/errors.js';
 import { count, listOf, objectOf, optional, type Shape } from '../base/json-shape.js';
 import { messageOf } from '../base/kinds.js';
@@ -19,6 +20,7 @@ export function parseField<T>(source: string, name: string, text: string, shape:
   try {
     return decodeJson(Buffer.from(text), shape, `field ${name}`);
   } catch (error) {
+    rethrowBug(error);
     throw new HoldfastError('CORRUPT', `${source}: ${messageOf(error)}`);
   }
 }

@@ -67,6 +67,19 @@ describe('a simulated peer', UNTIMED, () => {
     await until(() => world.leader(0) === replacement);
   });
 
+  it('faults if a bug fails its promotion, instead of trying again forever', async () => {
+    const { world, member, until, addStandby } = await opened();
+    const standby = await addStandby();
+    world.faulted = () => {};
+    Object.assign(standby.run?.worker ?? {}, { logOf: undefined });
+    member.end('kill');
+    await until(() => stateOf(standby).isIn('faulted'));
+    expect(standby.engine.peer.ended.reason).toMatchObject({
+      code: 'FAULTED',
+      message: expect.stringContaining('logOf'),
+    });
+  });
+
   it('keeps the lock after a fault only until another process wants it', async () => {
     const { world, sharing, member, active, until } = await opened();
     world.faulted = () => {};

@@ -10,6 +10,8 @@ import {
   writeSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
+import { ioError } from '../../src/base/errors.js';
+import { systemError } from '../../src/base/system-error.js';
 import type { OpenFile, SnapshotIo } from '../../src/cluster/shard/platform.js';
 import { type NativeJob, type NativeSnapshot, native } from '../../src/native/addon.js';
 import { step } from '../../src/rdb/corrupt.js';
@@ -214,6 +216,7 @@ function encode(snapshot: NativeSnapshot): Buffer {
 function resultOf<T extends object>(job: NativeJob<T>, path: string): T {
   while (job.isRunning) Atomics.wait(sleeper, 0, 0, 0.05);
   const result = job.result();
-  if (result === null || 'errno' in result) throw new Error(`${path}: ${JSON.stringify(result)}`);
+  if (result === null) throw new Error(`${path}: the job was cancelled`);
+  if ('errno' in result) throw ioError(systemError(result.errno, result.syscall), path);
   return result;
 }

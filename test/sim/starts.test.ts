@@ -395,13 +395,18 @@ it('close() finishes replacing a damaged log file', UNTIMED, async () => {
   ]);
 });
 
+/** Throws an expected error. One without a code is a bug, and would fault the store. */
+function failLoad(message: string): never {
+  throw Object.assign(new Error(message), { code: 'IO' });
+}
+
 describe('a receiver with its own trouble', UNTIMED, () => {
   it('gives the reason, and makes the leader verify rarely and rewrite nothing', async () => {
     const { world, stage, a, restart, finish } = await cluster({ peers: 1 });
     world.openTimeoutMs = 20_000;
     const [before, added] = [statusOf(a)?.snapshots?.count, world.join('new')];
     const process = restart(added);
-    added.disk.onLoad = () => expect.fail('no memory');
+    added.disk.onLoad = () => failLoad('no memory');
     await stage.wait(2_000);
     const reply = a.process?.engine.changeMembers({ action: 'promote', name: 'new' });
     expect((await finish(process)).reasons).toMatch(/Last failure: .*no memory/);
@@ -424,7 +429,7 @@ describe('a receiver with its own trouble', UNTIMED, () => {
     borrow(-1);
     await stage.wait(60_000, () => Boolean(statusOf(nonHost, 1)?.snapshotIndex));
     let loads = 0;
-    nonHost.disk.onLoad = () => expect.fail(`load ${++loads} fails`);
+    nonHost.disk.onLoad = () => failLoad(`load ${++loads} fails`);
     borrow(1);
     const leader = world.leader(1) as Peer;
     await stage.write(leader, 150, 1, 1);
@@ -516,9 +521,7 @@ describe('a standby', UNTIMED, () => {
   it('falls back to chunks if it cannot read the file', async () => {
     const { a, finish, standbyOf } = await cluster({ peers: 1, ...SHARED });
     let loads = 0;
-    a.disk.onLoad = () => {
-      throw new Error(`load ${++loads} fails`);
-    };
+    a.disk.onLoad = () => failLoad(`load ${++loads} fails`);
     const standby = standbyOf(a);
     expect([(await finish(standby)).outcome, loads, lengthIn(standby)]).toEqual(['open', 1, 30]);
   });

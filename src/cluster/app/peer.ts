@@ -117,7 +117,7 @@ export class Peer {
 
   /** Starts the threads. Resolves once this peer has caught up and, if it is in line for a vote, has become a voter. */
   async start(): Promise<void> {
-    this.worker.mailbox.listen((error) => this.#fault(error));
+    this.worker.mailbox.listen((error) => this.fail(error));
     const role = await this.#enter().catch((error) => this.#fault(asFailure(error, 'FAULTED')));
     if (role === undefined || !this.state.isIn('opening')) return this.#caughtUp.promise;
     this.#become(role);
@@ -440,8 +440,8 @@ export class Peer {
     this.#reportFault(await rescue(fault, { dir, clock: this.clock, isInPlace, poll }));
   }
 
-  #reportFault({ code, message, isMoved }: Fault): void {
-    const error = new HoldfastError(code, message);
+  #reportFault({ code, message, isMoved, cause }: Fault): void {
+    const error = new HoldfastError(code, message, { cause });
     this.shards.revokeLeases();
     this.#refuse(error);
     this.#deps.onFault(error, isMoved === true);

@@ -1,3 +1,4 @@
+import { rethrowBug } from '../../base/bugs.js';
 import { native } from '../../native/addon.js';
 import { Field } from '../../raft/native-log.js';
 import type { LogIndex } from '../../raft/types.js';
@@ -89,7 +90,7 @@ export class LogHealth {
     this.#isRemoving = true;
     this.#deps.log.compact(until);
     // A failed log reports its own error.
-    await this.#deps.log.drained().catch(() => {});
+    await this.#deps.log.drained().catch(rethrowBug);
     this.#isRemoving = false;
   }
 }

@@ -1,5 +1,6 @@
 /** Writes the memory of a faulted store into its rescue file (rule S11). Runs on the shard worker, while `rescue.ts` waits. */
 
+import { logBug } from '../../base/bugs.js';
 import { storeClosed } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { delay } from '../../base/wait.js';
@@ -84,7 +85,11 @@ export class RescueWriter {
   constructor(dir: string, clock: Clock, prepare: () => RescueSource) {
     this.#clock = clock;
     this.#done = this.#save(dir, prepare)
-      .then(() => undefined, messageOf)
+      .then(() => undefined)
+      .catch((error) => {
+        logBug(error);
+        return messageOf(error);
+      })
       .then((failure) => {
         this.progress = { ...this.progress, outcome: { failure } };
       });

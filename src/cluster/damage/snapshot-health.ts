@@ -1,11 +1,13 @@
 import { backoffMs } from '../../base/backoff.js';
+import { rethrowBug } from '../../base/bugs.js';
 import { messageOf } from '../../base/kinds.js';
 import type { SnapshotFiles } from '../../disk/snapshot-files.js';
 import type { ShardId } from '../../engine/router.js';
 import type { EntryId } from '../../raft/types.js';
 import type { Work } from '../../status/progress.js';
 import type { Clock } from '../clock.js';
-import type { Failure } from '../protocol.js';
+import { failureOf } from '../failure.js';
+import type { Failure, Fault } from '../protocol.js';
 import type { LogStorage } from '../shard/log-storage.js';
 import type { SnapshotIo } from '../shard/platform.js';
 
@@ -19,6 +21,7 @@ interface Deps {
   readonly clock: Clock;
   /** Reports a damaged snapshot. */
   readonly failed: (failure: Failure) => void;
+  readonly fault: (fault: Fault) => void;
 }
 
 interface Suspicion {
@@ -77,9 +80,11 @@ export class SnapshotHealth {
   /** Starts verifying a suspect file if that is due. Returns the running verification, which never rejects. */
   verify(): Promise<void> | undefined {
     if (this.suspicion?.isConfirmed === false && this.#deps.clock.now() >= this.#backoff.untilMs)
-      this.#verifying ??= this.#verify().finally(() => {
-        this.#verifying = undefined;
-      });
+      this.#verifying ??= this.#verify()
+        .catch((error) => this.#deps.fault(failureOf(error)))
+        .finally(() => {
+          this.#verifying = undefined;
+        });
     return this.#verifying;
   }
 
@@ -91,9 +96,12 @@ export class SnapshotHealth {
     const onProgress = (done: number, total: number) => {
       this.#verified = { done, total };
     };
-    // Any failure counts, because a file that this process cannot verify may not load at the next start either.
+    // Any failure but a bug counts, because a file that this process cannot verify may not load at the next start either.
     const checked = io.check(files.path(base), { signal: this.#signal, onProgress });
-    const failure = await checked.then(() => undefined, messageOf);
+    const failure = await checked.then(
+      () => undefined,
+      (error) => rethrowBug(error) ?? messageOf(error),
+    );
     if (this.#signal.aborted || base !== log.base || this.damage !== undefined) return;
     const { count } = this.#backoff;
     this.#backoff = { count: count + 1, untilMs: clock.now() + backoffMs(count, VERIFY_PAUSES) };

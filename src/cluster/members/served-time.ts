@@ -5,6 +5,7 @@
 import { closeSync, readFileSync, write } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { rethrowBug } from '../../base/bugs.js';
 import { clearTimeout, setTimeout } from '../../base/timers.js';
 import type { Served } from '../../net/handshake.js';
 import { OPEN_OR_CREATE } from '../../platform/files.js';
@@ -92,8 +93,9 @@ export class ServedTime {
       const [, owner, ms] = /^(\w+) (\d{1,15})\n/.exec(readFileSync(fd, 'latin1')) ?? [];
       if (owner === this.#incarnation) this.#beforeMs = Number(ms);
       this.#fd = fd;
-    } catch {
+    } catch (error) {
       if (fd !== undefined) closeSync(fd);
+      rethrowBug(error);
     }
   }
 
@@ -107,7 +109,7 @@ export class ServedTime {
     const line = `${this.#incarnation} ${String(this.served.forMs).padStart(DIGITS, '0')}\n`;
     const fd = this.#fd;
     if (fd !== undefined)
-      this.#updating = this.#updating.then(() => promisify(write)(fd, line, 0)).catch(() => {});
+      this.#updating = this.#updating.then(() => promisify(write)(fd, line, 0)).catch(rethrowBug);
     return this.#updating;
   }
 }

@@ -3,7 +3,8 @@
  * that the leader of each shard reports, so that any process can tell whether a peer is safe to stop.
  */
 
-import { HoldfastError } from '../../base/errors.js';
+import { logBug } from '../../base/bugs.js';
+import { HoldfastError, toHoldfastError } from '../../base/errors.js';
 import { count, either, objectOf, string } from '../../base/json-shape.js';
 import { deferred, within } from '../../base/wait.js';
 import type { LeaderlessRequest, MemberReply, MemberRequest } from '../../engine/member-requests.js';
@@ -15,7 +16,6 @@ import { hasQuorum, majority } from '../../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import { namesOf } from '../../status/peers.js';
 import type { Clock } from '../clock.js';
-import { failureOf } from '../failure.js';
 import { LeaderReports } from '../leader-reports.js';
 import { waiting } from '../members/member-changes.js';
 import { describeSplit, type Mesh } from '../members/mesh.js';
@@ -123,7 +123,10 @@ export class MemberService {
     try {
       reply = request.action === 'stop' ? this.#reserve(request.name) : this.replyTo(request);
     } catch (error) {
-      reply = failureOf(error);
+      // The reply has no stack, so a bug is also reported here.
+      logBug(error);
+      const { code, message } = toHoldfastError(error);
+      reply = { code, message };
     }
     this.deps.network.send(from, 'control', encodeJson(FrameKind.memberReply, { id, reply }));
   }

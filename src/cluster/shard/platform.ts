@@ -134,7 +134,9 @@ export function timedIo({ io, clock }: Platform, timings: ShardTimings | undefin
   const timed = <T>(durations: Durations, start: () => Promise<T>): Promise<T> => {
     const startedAtMs = clock.now();
     const work = start();
-    work.then(() => addDuration(durations, clock.now() - startedAtMs)).catch(() => {});
+    const record = () => addDuration(durations, clock.now() - startedAtMs);
+    // Catch-all: the caller awaits `work`.
+    work.then(record, () => {});
     return work;
   };
   const timedStream = <S extends { ended: Promise<unknown> }>(durations: Durations, stream: S): S => {

@@ -1,4 +1,6 @@
 /** The state that results from committed entries. */
+
+import { rethrowBug } from '../../base/bugs.js';
 import { delay } from '../../base/wait.js';
 import { type NativeMachineState, native } from '../../native/addon.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
@@ -109,7 +111,8 @@ export class StateMachine {
         ready: after(onEnd),
         failed: after(() => this.#askLater(isRead, onEnd)),
       });
-    } catch {
+    } catch (error) {
+      rethrowBug(error);
       this.#askLater(isRead, onEnd);
     }
   }

@@ -1,6 +1,6 @@
 /** Temporary storage for an incoming snapshot until the Raft core accepts it. */
 import { existsSync } from 'node:fs';
-import { attempt } from '../../base/bugs.js';
+import { attempt, logBug } from '../../base/bugs.js';
 import { within } from '../../base/wait.js';
 import { listSnapshots, type SnapshotFile } from '../../disk/snapshot-files.js';
 import type { SnapshotOffer } from '../../net/codec/snapshot-codec.js';
@@ -71,6 +71,7 @@ export function sharedDraft({ store, machine }: DraftDeps, { path, entryId }: Sn
 function fileDraft({ store, machine, clock }: DraftDeps, { entryId }: SnapshotOffer): Draft {
   const path = store.draftPath(entryId);
   const opening = store.io.open(path, 'w');
+  // Catch-all: each step awaits `opening`.
   opening.catch(() => {});
   let unsyncedBytes = 0;
   // The latest background sync. It is replaced only after it has succeeded, because a later sync would not repeat its error.
@@ -86,6 +87,7 @@ function fileDraft({ store, machine, clock }: DraftDeps, { entryId }: SnapshotOf
         return;
       unsyncedBytes = 0;
       synced = file.sync().then(() => true);
+      // Catch-all: `sync` or `remove` awaits `synced`.
       synced.catch(() => {});
     },
     sync: async () => {
@@ -97,8 +99,8 @@ function fileDraft({ store, machine, clock }: DraftDeps, { entryId }: SnapshotOf
     load: (...how) => store.load(path, machine.id, entryId, ...how),
     publish: (wait) => store.publish(path, entryId, wait),
     remove: async () => {
-      await synced.catch(() => {});
-      await (await opening).close().catch(() => {});
+      await synced.catch(logBug);
+      await (await opening).close().catch(logBug);
       await store.remove(path);
     },
   };

@@ -1,3 +1,4 @@
+import { logBug } from '../../base/bugs.js';
 import { delay } from '../../base/wait.js';
 import type { EntryId, Milliseconds } from '../../raft/types.js';
 import type { SaveStream } from '../../rdb/streams.js';
@@ -74,6 +75,7 @@ export class SharedStream {
   async encoded(): Promise<void> {
     await this.#taken.stream.ended.catch((error: unknown) => {
       if (!this.#isCancelled) throw error;
+      logBug(error);
     });
   }
 

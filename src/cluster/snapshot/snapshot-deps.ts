@@ -5,7 +5,7 @@ import type { ShardId } from '../../engine/router.js';
 import type { Raft } from '../../raft/raft.js';
 import type { EntryId, LogIndex, MemberId } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
-import type { Failure } from '../protocol.js';
+import type { Failure, Fault } from '../protocol.js';
 import type { ShardHooks } from '../shard/hooks.js';
 import type { LogStorage } from '../shard/log-storage.js';
 import type { ShardDriver } from '../shard/shard-driver.js';
@@ -83,7 +83,7 @@ export interface SnapshotsDeps {
   readonly replayBytesMin: number;
   /** Returns the index after which the archive still needs the log, if it does. */
   readonly archivedIndex?: () => LogIndex | undefined;
-  readonly fault: (failure: Failure) => void;
+  readonly fault: (failure: Fault) => void;
   /** Tells a pending `open()` why a transfer to this process has to be retried. */
   readonly retrying?: (reason: string) => void;
   /** Reports a damaged snapshot, or one that could not be written or received. The store continues, and retries. */

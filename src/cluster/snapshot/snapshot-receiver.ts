@@ -3,6 +3,8 @@
  * snapshot is loaded, but heartbeats and votes continue.
  */
 
+import { isBug, logBug, rethrowBug } from '../../base/bugs.js';
+import { HoldfastError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { SHORTAGE_RETRY_MS, shortageOf } from '../../base/shortage.js';
 import { delay } from '../../base/wait.js';
@@ -18,6 +20,7 @@ import {
 import type { EntryId, MemberId } from '../../raft/types.js';
 import { ProgressWatch, type Work } from '../../status/progress.js';
 import { LOST_COMMIT } from '../comparison.js';
+import { failureOf } from '../failure.js';
 import { KEYS_DROPPED } from '../protocol.js';
 import { createDraft, type Draft, findSharedFile, sharedDraft } from './draft.js';
 import { ACK_TIMEOUT_MS } from './outgoing-transfer.js';
@@ -154,6 +157,7 @@ export class SnapshotReceiver {
     try {
       draft = file ? sharedDraft(this.#deps, file) : createDraft(this.#deps, offer);
     } catch (error) {
+      rethrowBug(error);
       // Without a directory, receiving needs a loader thread, which may fail to start. The leader will send another
       // offer.
       this.#deps.onFailed(messageOf(error), 'failed');
@@ -254,9 +258,11 @@ export class SnapshotReceiver {
   #enqueue(incoming: IncomingTransfer, step: () => Promise<void>): void {
     incoming.work = incoming.work.then(step);
     this.#deps.track(incoming.work);
-    incoming.work.catch((error) =>
-      this.#reject(incoming, messageOf(error), incoming.draft.isGone?.() ? 'refused' : 'failed'),
-    );
+    incoming.work.catch((error) => {
+      if (this.#deps.signal.aborted) logBug(error);
+      else if (isBug(error)) this.#deps.fault(failureOf(error));
+      this.#reject(incoming, messageOf(error), incoming.draft.isGone?.() ? 'refused' : 'failed');
+    });
   }
 
   /** Writes all buffered chunks up to the end of the ring in one call, because each write costs an event loop turn. */
@@ -282,6 +288,7 @@ export class SnapshotReceiver {
     await incoming.draft.sync();
     // A local snapshot in progress still reads the old keys. When it finishes, it records its own entry id and removes
     // all other snapshots, so it must finish before the received snapshot is installed.
+    // Catch-all: `Snapshots.runReporting` reports the failure of that snapshot.
     await this.#deps.taking()?.catch(() => {});
     if (incoming.ended || driver.raft.installSnapshot(clock.now(), entryId) === 'refused') {
       this.#reject(incoming, 'the log already has its entries');
@@ -313,7 +320,7 @@ export class SnapshotReceiver {
     const state = await this.#load(incoming);
     if (this.#hasAppliedLostEntry(entryId, state)) {
       fault({ code: 'LOST_STATE', message: LOST_COMMIT });
-      throw new Error(LOST_COMMIT);
+      throw new HoldfastError('LOST_STATE', LOST_COMMIT);
     }
     try {
       await incoming.draft.publish(async () => {
@@ -326,7 +333,8 @@ export class SnapshotReceiver {
         driver.snapshotLoaded(entryId, state);
       });
     } catch (error) {
-      fault({ code: 'FAULTED', message: `a snapshot was loaded but could not be kept: ${String(error)}` });
+      const message = `a snapshot was loaded but could not be kept: ${String(error)}`;
+      fault({ code: 'FAULTED', message, cause: failureOf(error).cause });
       throw error;
     }
   }
@@ -355,7 +363,8 @@ export class SnapshotReceiver {
       const message = messageOf(error);
       // Report first, because a fault closes the connections.
       this.#reportUnreadable(incoming, error);
-      if (codeOf(error) === 'VERSION') fault({ code: 'VERSION', message });
+      if (isBug(error)) fault(failureOf(error));
+      else if (codeOf(error) === 'VERSION') fault({ code: 'VERSION', message });
       else if (isReplaced) fault({ code: 'FAULTED', message: `a wrong snapshot was loaded: ${message}` });
       else if (dropping !== undefined && !signal.aborted) {
         this.#deps.failed({ code: 'IO', message: `${message}; this peer starts again from its own files` });
@@ -381,9 +390,9 @@ export class SnapshotReceiver {
     return start !== undefined && start.term !== appliedTerm;
   }
 
-  /** Damage can cause almost any error, so the owner of the file decides by verifying it (rule S9). */
+  /** Damage can cause almost any expected error, so the owner of the file decides by verifying it (rule S9). */
   #reportUnreadable({ owner, ended, draft }: IncomingTransfer, error: unknown): void {
-    if (ended || draft.isGone?.() || shortageOf(error) !== undefined) return;
+    if (ended || draft.isGone?.() || isBug(error) || shortageOf(error) !== undefined) return;
     const report = { transfer: NO_TRANSFER, state: 'unreadable', reason: messageOf(error) } as const;
     this.#unsentReport = [owner, encodeSnapshotRefusal(this.#deps.shard, report)];
     this.#sendReport();
@@ -407,7 +416,8 @@ export class SnapshotReceiver {
     incoming.ended = true;
     if (this.#incoming === incoming) this.#incoming = undefined;
     const { remove } = incoming.draft;
-    incoming.work = incoming.work.then(remove, remove).catch(() => {});
+    // Catch-all: `#enqueue` has handled the error of the last step.
+    incoming.work = incoming.work.then(remove, remove).catch(logBug);
     this.#deps.track(incoming.work);
   }
 

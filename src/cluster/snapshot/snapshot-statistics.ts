@@ -28,6 +28,7 @@ export class SnapshotStatistics {
     };
     snapshot.then(
       () => end(0),
+      // Catch-all: the caller gets the same promise.
       () => end(this.#counts.failures + 1),
     );
     return snapshot;

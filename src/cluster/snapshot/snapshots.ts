@@ -4,7 +4,7 @@
  * and sessions in AUX fields (rules S1 to S9, X5).
  */
 
-import { attempt } from '../../base/bugs.js';
+import { attempt, isBug, logBug } from '../../base/bugs.js';
 import { storeClosed } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { shortageOf } from '../../base/shortage.js';
@@ -24,6 +24,7 @@ import type { EntryId, LogIndex, MemberId, Term } from '../../raft/types.js';
 import type { Watched } from '../../rdb/index.js';
 import type { Work } from '../../status/progress.js';
 import { SnapshotHealth } from '../damage/snapshot-health.js';
+import { failureOf } from '../failure.js';
 import { isCloseBehind } from '../followers.js';
 import { indexForStandbys, lagBytes } from '../shard/compaction.js';
 import { ApplyPause, RECEIVE_MS_MAX } from './apply-pause.js';
@@ -376,6 +377,7 @@ export class Snapshots {
     const outgoing = new OutgoingTransfer(++this.#transfers, to, this.#deps.clock);
     this.outgoing.set(to, outgoing);
     const sending = this.#send(outgoing);
+    // Catch-all: `runReporting` gets the same promise.
     sending.catch(() => {
       this.#resendAtMs = this.#deps.clock.now() + RETRY_MS;
     });
@@ -436,13 +438,14 @@ export class Snapshots {
     this.#closing.abort(storeClosed());
     for (const outgoing of this.outgoing.values()) outgoing.end();
     this.receiver.close();
-    while (this.#pendingWork.size > 0) await Promise.allSettled(this.#pendingWork);
+    while (this.#pendingWork.size > 0) await Promise.all(this.#pendingWork);
     await this.health.close();
     this.inspect();
   }
 
   /** {@link Snapshots.close} waits for this work. */
   #track(work: Promise<void>): void {
+    // Catch-all: the caller handles the errors of `work`.
     const ended = work.finally(() => this.#pendingWork.delete(ended)).catch(() => {});
     this.#pendingWork.add(ended);
   }
@@ -553,6 +556,7 @@ export class Snapshots {
       // S6: if a newer snapshot fails, for example on a full disk, the follower can still use the previous one.
       const refreshed = this.#take().then(() => {});
       this.runReporting(refreshed);
+      // Catch-all: `runReporting` has got the same promise.
       await refreshed.catch(() => {});
     }
     this.inspect();
@@ -565,7 +569,9 @@ export class Snapshots {
 
   /** Returns `work`, which reads the snapshot file, and suspects that file if it fails. */
   #reading<T>(work: Promise<T>): Promise<T> {
-    work.catch((error) => shortageOf(error) ?? this.health.suspect(messageOf(error)));
+    work.catch((error) => {
+      if (!isBug(error) && shortageOf(error) === undefined) this.health.suspect(messageOf(error));
+    });
     return work;
   }
 
@@ -645,16 +651,15 @@ export class Snapshots {
   }
 
   /**
-   * Tracks `work`, and reports its failure. Errors other than `FAULTED` only start a backoff, because the log is still
-   * complete: the disk may have room for the log but not for a snapshot.
+   * Tracks `work`, and reports its failure. Errors other than a bug or `FAULTED` only start a backoff, because the log is
+   * still complete: the disk may have room for the log but not for a snapshot.
    */
   protected runReporting(work: Promise<void>): void {
     this.#track(work);
     work.catch((error: unknown) => {
-      if (this.#closed) return;
-      const code = codeOf(error);
+      if (this.#closed) return logBug(error);
       const message = `a snapshot of shard ${this.#deps.shard}: ${messageOf(error)}`;
-      if (code === 'FAULTED') this.#deps.fault({ code, message });
+      if (isBug(error) || codeOf(error) === 'FAULTED') this.#deps.fault({ ...failureOf(error), message });
       else {
         this.#retryAtMs = this.#deps.clock.now() + this.#retryMs;
         this.#failure = { reason: messageOf(error), informed: new Set() };

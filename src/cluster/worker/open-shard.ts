@@ -20,7 +20,7 @@ import type { LeaderReports } from '../leader-reports.js';
 import { MemberChanges, type MemberChangesDeps } from '../members/member-changes.js';
 import { VersionChanges } from '../members/version-changes.js';
 import { openPartialModeShard } from '../partial/worker/open-partial-shard.js';
-import type { Bootstrapped, Failure, PostFromShard, WorkerSetup } from '../protocol.js';
+import type { Bootstrapped, Fault, PostFromShard, WorkerSetup } from '../protocol.js';
 import type { Alarm } from '../shard/alarm.js';
 import { GroupClock } from '../shard/group-clock.js';
 import type { ShardHooks } from '../shard/hooks.js';
@@ -62,7 +62,7 @@ export interface ShardDeps extends Omit<Bootstrapped, 'type'> {
   /** Called with a function that samples the current step of opening the shard. */
   readonly onStep: (sample: () => Work) => void;
   readonly post: PostFromShard;
-  readonly fault: (failure: Failure) => void;
+  readonly fault: (failure: Fault) => void;
   readonly guard: (work: () => void) => void;
   /** Like `guard`, for the routine work of applying an entry, which needs no prompt maintenance pass. */
   readonly guardEntry: (work: () => void) => void;

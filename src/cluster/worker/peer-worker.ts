@@ -1,9 +1,9 @@
 /** The shard worker's half of a peer. `Peer` in `app/peer.ts` decides on each step of the lifecycle, and this class executes it. */
 
 import type { MessagePort } from 'node:worker_threads';
-import { HoldfastError, storeClosed } from '../../base/errors.js';
+import { isBug } from '../../base/bugs.js';
+import { HoldfastError, storeClosed, toHoldfastError } from '../../base/errors.js';
 import { type Deferred, deferred } from '../../base/wait.js';
-import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import { type LinkMessage, ThreadLink } from '../../native/thread-link.js';
 import { closePreloadedArchive, preloadArchive } from '../archive/thread.js';
 import type { Caller, Callers } from '../callers.js';
@@ -77,7 +77,7 @@ export class PeerWorker {
     },
     askSiblings: (request) => this.run.network.siblings.ask(request),
     voteStates: () => this.run.worker.status(),
-    changeMembers: (request) => this.#changeMembers(request),
+    changeMembers: (request) => this.run.network.request(request),
     transfer: (shard, to) => this.run.worker.transfer(shard, to),
     setTls: (tls) => this.run.network.sockets.setTls(tls),
     setResp: (resp) => this.run.network.setResp(resp),
@@ -124,13 +124,6 @@ export class PeerWorker {
     return link;
   }
 
-  #changeMembers(request: MemberRequest): Promise<MemberReply> {
-    return this.run.network.request(request).catch((error) => {
-      const { code, message } = failureOf(error);
-      throw new HoldfastError(code, message);
-    });
-  }
-
   /** A wait can outlast a promotion, so each function uses the run of that moment. */
   get #lifeCycle(): LifeCycleDeps {
     return {
@@ -140,7 +133,7 @@ export class PeerWorker {
       status: () => this.#status(),
       peers: () => this.run.peers,
       mesh: () => this.run.network.mesh,
-      ask: (request) => this.#changeMembers(request),
+      ask: (request) => this.run.network.request(request),
     };
   }
 
@@ -188,7 +181,9 @@ export class PeerWorker {
         onLogError: (error) => failure ?? this.run.fail(error),
       });
     } catch (error) {
-      failure = failureOf(error);
+      failure = failureOf(toHoldfastError(error));
+      // A standby that declines the lock tries again, and would hit the same bug forever.
+      if (isBug(error)) this.run.fail(error);
       network.subscribers.announceReturn(false);
       if (this.#drained === undefined) network.placement.isLeaving = false;
       await worker.disk.closeLogs();

@@ -119,6 +119,7 @@ export class Run {
     try {
       return this.setup.lostData ? undefined : this.platform.openIdentity(this.setup.settings);
     } catch (error) {
+      // Catch-all: this faults the store. `fail` needs the worker, which does not exist yet.
       this.hasEnded = true;
       this.lasting.post({ type: 'fault', failure: failureOf(error) });
       return undefined;
@@ -243,8 +244,8 @@ export class Run {
   }
 
   /** Reports a refused connection, in either direction. */
-  reportRefusal(name: string | undefined, error: unknown): void {
-    this.emit({ event: 'refused', name, ...failureOf(error) });
+  reportRefusal(name: string | undefined, { code, message }: Failure): void {
+    this.emit({ event: 'refused', name, code, message });
   }
 
   /** Returns when any process last had a change feed, after merging in the time `reported` by a peer. */

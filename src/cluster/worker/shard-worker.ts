@@ -30,6 +30,7 @@ import type {
   Bootstrapped,
   DriverStatus,
   Failure,
+  Fault,
   FromWorker,
   OpenedStatus,
   PeerInfo,
@@ -600,7 +601,7 @@ export class ShardWorker {
   }
 
   /** Faults the store, for example on a disk failure. Revokes the leases before notifying the application thread. */
-  fault(failure: Failure): void {
+  fault(failure: Fault): void {
     if (this.#faulted) return;
     this.#faulted = true;
     if (!isDamage(failure)) this.#doubt = failure.message;

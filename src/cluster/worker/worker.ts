@@ -7,9 +7,19 @@ import { workerPlatformOf } from './platform.js';
 
 if (parentPort === null) throw new Error('this file is the entry point of a worker thread');
 const peer = new PeerWorker(workerData, parentPort, workerPlatformOf);
+process.on('uncaughtException', faultOrExit).on('unhandledRejection', faultOrExit);
 const stopListening = listenForWakeUps(
   () => peer.run.worker.logDriver.logs.listen(),
   () => peer.run.worker.logDriver.wake(),
   (error) => peer.run.fail(error),
 );
 void peer.stopped.promise.then(stopListening);
+
+/**
+ * An orderly fault revokes the leases and closes the connections, which an exit of this thread would skip. Once the run has
+ * ended, the error may have interrupted the shutdown, so the thread exits rather than keep `close()` waiting.
+ */
+function faultOrExit(error: unknown): void {
+  if (peer.run.hasEnded) throw error;
+  peer.run.fail(error);
+}

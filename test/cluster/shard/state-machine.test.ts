@@ -31,7 +31,7 @@ test('a slow entry signals completion without polling, with the replies from bot
 
 test('a thread that cannot open its wake-up socket still finishes the entry', async () => {
   vi.spyOn(wakeUpSocket, 'register').mockImplementation(() => {
-    throw new Error('too many open files');
+    throw Object.assign(new Error('too many open files'), { code: 'IO' });
   });
   expect(await applyPending([LONG_SCRIPT])).toEqual([1]);
 });

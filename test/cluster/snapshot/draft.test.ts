@@ -54,7 +54,7 @@ test('a failed background sync fails the snapshot, although the next sync would 
   const failing = deferred();
   const { draft, write } = setUp(failing.promise);
   await write(2);
-  failing.reject(new Error('EIO'));
+  failing.reject(Object.assign(new Error('EIO'), { code: 'EIO' }));
   await expect(write(2)).rejects.toThrow('EIO');
   await expect(draft.sync()).rejects.toThrow('EIO');
 });

@@ -5,13 +5,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { storeClosed } from '../../../src/base/errors.js';
 import { processClock } from '../../../src/cluster/clock.js';
+import type { Fault } from '../../../src/cluster/protocol.js';
 import { systemIo } from '../../../src/cluster/shard/platform.js';
 import { LogBudget } from '../../../src/cluster/snapshot/log-budget.js';
 import { OutgoingTransfer } from '../../../src/cluster/snapshot/outgoing-transfer.js';
 import type { SnapshotsDeps } from '../../../src/cluster/snapshot/snapshot-deps.js';
 import { SnapshotStore } from '../../../src/cluster/snapshot/snapshot-store.js';
 import { Snapshots } from '../../../src/cluster/snapshot/snapshots.js';
+import { SnapshotFiles } from '../../../src/disk/snapshot-files.js';
 import { FrameKind, frameHeaderBytes } from '../../../src/net/codec/frame.js';
 import {
   decodeSnapshotAck,
@@ -64,6 +67,7 @@ interface Overrides {
 const setUp = (overrides: Overrides = {}) => {
   const { applied = 5, logBytes = 0, leads = false, isDurable = true, diskError } = overrides;
   const events: string[] = [];
+  const faults: Fault[] = [];
   const frames: { to: number; kind: number; body: Buffer }[] = [];
   const way = { isFull: false };
   const saving = gate();
@@ -203,7 +207,10 @@ const setUp = (overrides: Overrides = {}) => {
       random32: () => 0,
       ...overrides.clock,
     },
-    fault: ({ message }) => note(`fault: ${message}`),
+    fault: (fault) => {
+      faults.push(fault);
+      note(`fault: ${fault.message}`);
+    },
     failed: ({ message }) => note(`failed: ${message}`),
     guard: (work) => work(),
   };
@@ -232,7 +239,21 @@ const setUp = (overrides: Overrides = {}) => {
     frames
       .filter(({ to, kind }) => kind === FrameKind.snapshotAck && (from === undefined || to === from))
       .map(({ body }) => decodeSnapshotAck(body));
-  return { snapshots, parts, events, frames, way, acks, state, status, saving, loading, offer, chunk };
+  return {
+    faults,
+    snapshots,
+    parts,
+    events,
+    frames,
+    way,
+    acks,
+    state,
+    status,
+    saving,
+    loading,
+    offer,
+    chunk,
+  };
 };
 
 const aWhile = () => sleep(30);
@@ -312,6 +333,35 @@ describe('a follower without free descriptors', () => {
     await until(() => acks().some(({ state }) => state !== 'going'));
     expect(acks().at(-1)?.state).toBe('done');
     expect(events.filter((event) => event.startsWith('fault'))).toEqual([]);
+  });
+});
+
+describe('a bug faults the store, and is not retried', () => {
+  const bug = new TypeError('planted');
+  const fail = () => Promise.reject(bug);
+  const FAULT = { code: 'FAULTED', cause: { stack: bug.stack } };
+
+  it('while a snapshot is taken', async () => {
+    const { snapshots, faults } = setUp({ logBytes: 1_000, diskError: bug });
+    snapshots.tick();
+    await expect.poll(() => faults).toMatchObject([FAULT]);
+  });
+
+  it('while a snapshot is loaded, and the sender is not told that its file is unreadable', async () => {
+    const { offer, chunk, acks, faults } = setUp({ store: { load: fail } });
+    offer(1, 9, 3);
+    chunk(1, 0, 'abc', true);
+    await expect.poll(() => faults[0]).toMatchObject(FAULT);
+    expect(acks().map(({ state }) => state)).not.toContain('unreadable');
+  });
+
+  it('while a file is verified, and the file does not count as damaged', async () => {
+    const files = Object.assign(SnapshotFiles.open(dir), { signOfDamage: () => undefined });
+    const { snapshots, faults } = setUp({ leads: true, store: { files, io: { ...systemIo, check: fail } } });
+    snapshots.health.suspect('another process cannot load it');
+    await snapshots.health.verify();
+    expect(faults).toMatchObject([FAULT]);
+    expect(snapshots.health.damage).toBeUndefined();
   });
 });
 
@@ -485,7 +535,7 @@ describe('snapshots', () => {
 
   it('keep a start waiting only for a limited time while they cannot begin', async () => {
     const blocked = gate();
-    const save = () => blocked.passed.then(() => Promise.reject(new Error('closed')));
+    const save = () => blocked.passed.then(() => Promise.reject(storeClosed()));
     const { snapshots, state } = setUp({ store: { save } });
     snapshots.send(2);
     const early = snapshots.work?.endsByItself;

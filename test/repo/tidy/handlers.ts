@@ -19,6 +19,8 @@ const SINKS: ReadonlySet<string> = new Set([
   'internalError',
   'ioError',
   'fileError',
+  'toHoldfastError',
+  'failureReplyOf',
   'throwUncaught',
   'reject',
   'fail',

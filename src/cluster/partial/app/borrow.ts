@@ -119,6 +119,7 @@ export class Borrower {
     const earlier = this.#idle;
     const result = untilAborted(earlier, signal).then(work);
     // A call that is aborted while it waits must not let the next one start early.
+    // Catch-all: each call's own caller gets its error.
     this.#idle = detached(() => Promise.allSettled([earlier, result]).then(() => {}));
     return result;
   }

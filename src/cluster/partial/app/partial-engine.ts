@@ -1,11 +1,14 @@
 /** The application-thread engine of a peer with partial replication (the `copies` option). */
 
+import { isBug } from '../../../base/bugs.js';
 import type { LocalData } from '../../../engine/engine.js';
 import { shardOfSlot } from '../../../engine/router.js';
 import type { ReadPath } from '../../app/executor.js';
 import { Opening } from '../../app/opening.js';
+import type { Peer } from '../../app/peer.js';
 import { PeerEngine } from '../../app/peer-engine.js';
 import { type Clock, repeat } from '../../clock.js';
+import { failureOf } from '../../failure.js';
 import type { WorkerEvent } from '../../protocol.js';
 import { Borrower } from './borrow.js';
 import { LeaderPages, PartialModeReader } from './leader-pages.js';
@@ -70,13 +73,21 @@ export class PartialModeEngine extends PeerEngine {
 
   /** Emits `shardQuorum`. Only the worker knows a shard's members. It replies in order, so events stay in order. */
   async #reportShard(shard: number, isLost: boolean): Promise<void> {
-    const shards = await this.peer.voteStates().catch(() => undefined);
+    const shards = await pollVoteStates(this.peer);
     // The store is faulted or closed.
     if (shards === undefined) return;
     const members = shards.find((status) => status.shard === shard)?.copies ?? [];
     const missing = this.opening.missing.filter(({ name }) => members.includes(name));
     this.reporter.deliver('shardQuorum', { shard, isLost, members, missing });
   }
+}
+
+/** For background work, whose errors no caller would see. Resolves to undefined after an error. A bug faults the store. */
+function pollVoteStates(peer: Peer): Promise<Awaited<ReturnType<Peer['voteStates']>> | undefined> {
+  return peer.voteStates().catch((error) => {
+    if (isBug(error)) peer.worker.tell('fault', failureOf(error));
+    return undefined;
+  });
 }
 
 /** Additionally tracks which shards `open()` is waiting for. */
@@ -91,7 +102,7 @@ class PartialModeOpening extends Opening {
 
   /** Caches which shards `open()` is waiting for, so that they can be reported even if the worker thread hangs. */
   async #noteAwaited(): Promise<void> {
-    const shards = await this.peer.voteStates().catch(() => []);
+    const shards = (await pollVoteStates(this.peer)) ?? [];
     this.awaited = shards
       .filter(({ voteState, isReady, awaitsMove }) => voteState === 'joining' || !isReady || awaitsMove)
       .map(({ shard, leader, isReady, copies, awaitsMove }) => ({

@@ -146,6 +146,7 @@ export function leaderReadsOf(clients: readonly ShardClient[], patientReads?: Pa
       const decode = encodeReplyAs(encoding);
       if (patientReads === undefined) return reader.batch(batch, decode);
       const failAll = (error: unknown) => new Array(batch.count).fill(batch.failure(error));
+      // Catch-all: each request of the batch gets the error as its reply.
       return forward(() => wholeBatch(reader, batch, decode), patientReads).catch(failAll);
     },
   };

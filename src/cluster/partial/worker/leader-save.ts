@@ -1,5 +1,5 @@
-import { HoldfastError } from '../../../base/errors.js';
-import { messageOf } from '../../../base/kinds.js';
+import { logBug } from '../../../base/bugs.js';
+import { HoldfastError, toHoldfastError } from '../../../base/errors.js';
 import { deferred } from '../../../base/wait.js';
 import type { ShardId } from '../../../engine/router.js';
 import { checkCopyIsComplete } from '../../../engine/upstream-status.js';
@@ -162,7 +162,7 @@ export class LeaderSave {
     this.#barrier?.resolve(false);
     this.#ending.abort();
     await this.#writing;
-    if (this.#file !== undefined && 'close' in this.#file) await this.#file.close().catch(() => {});
+    if (this.#file !== undefined && 'close' in this.#file) await this.#file.close().catch(logBug);
   }
 
   /**
@@ -208,12 +208,15 @@ export class LeaderSave {
       await writeSnapshot({ snapshot, path }, 0, { signal: this.#ending.signal });
       return (await openFileSource(store.io, path, entryId)) ?? replyOf('refused', 'its file was removed');
     } finally {
-      await store.remove(path).catch(() => {});
+      await store.remove(path).catch(logBug);
     }
   }
 }
 
 /** Converts a step's exception to a `failed` reply. The store keeps running, because its keys are intact. */
 export function failureReplyOf(error: unknown): SaveReply {
-  return replyOf('failed', `${error instanceof HoldfastError ? error.code : 'IO'} ${messageOf(error)}`);
+  // The reply has no stack, so a bug is also reported here.
+  logBug(error);
+  const { code, message } = toHoldfastError(error);
+  return replyOf('failed', `${code} ${message}`);
 }

@@ -6,6 +6,7 @@
  *     outcomes:  u8 isRead | count key | count index | u32 offset | u32 total | bytes
  */
 
+import { rethrowBug } from '../../../base/bugs.js';
 import { protocolError } from '../../../base/errors.js';
 import { ByteReader, viewOf } from '../../../disk/byte-cursor.js';
 import type { ShardId } from '../../../engine/router.js';
@@ -83,11 +84,12 @@ export function decodePiece(body: Buffer): Piece {
   });
 }
 
-/** Parses a frame's body with `read`, and converts any exception to `PROTOCOL`. */
+/** Parses a frame's body with `read`, and names the frame in the `PROTOCOL` error if it is malformed. */
 export function decoded<T>(body: Buffer, what: string, read: (reader: ByteReader) => T): T {
   try {
     return read(new ByteReader(body));
-  } catch {
+  } catch (error) {
+    rethrowBug(error);
     throw protocolError(`a malformed frame with ${what}`);
   }
 }

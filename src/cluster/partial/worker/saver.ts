@@ -126,6 +126,7 @@ class Attempt {
     } catch (error) {
       this.#failing.abort(error);
       for (const part of this.#parts) this.#end(part);
+      // Catch-all: the first error is rethrown, and has aborted the other steps.
       await Promise.allSettled(steps);
       throw error;
     }
