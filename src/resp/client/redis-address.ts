@@ -81,6 +81,7 @@ function decoded(part: string): string | undefined {
   try {
     return decodeURIComponent(part);
   } catch {
+    // Catch-all: only the decoder runs here.
     throw new TypeError(
       'the name or the password in the address has a % that is not followed by two hex digits',
     );

@@ -14,11 +14,16 @@ export interface ConnectLimits {
   readonly signal: AbortSignal;
 }
 
+/** {@link failureOf} turns it into `IO`, with the address of the server. */
+class LateReplyError extends Error {
+  readonly code = 'ETIMEDOUT';
+}
+
 /** Rejects after the timeout. A stopped server still accepts connections, but never replies. */
 export function inTime<T>(limits: ConnectLimits, answer: Promise<T>): Promise<T> {
   const timeoutMs = limits.replyMs ?? limits.timeoutMs;
   const onLate = (): never => {
-    throw new Error(`no reply within ${timeoutMs} ms`);
+    throw new LateReplyError(`no reply within ${timeoutMs} ms`);
   };
   return within(answer, timeoutMs, { signal: limits.signal, onLate, clock: replyTimers });
 }

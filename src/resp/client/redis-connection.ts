@@ -3,14 +3,15 @@ import { once } from 'node:events';
 import { connect as connectPlain, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
-import { HoldfastError, ioError, protocolError, withoutArguments } from '../../base/errors.js';
+import { isBug } from '../../base/bugs.js';
+import { HoldfastError, internalError, protocolError, withoutArguments } from '../../base/errors.js';
 import { isError } from '../../base/kinds.js';
 import { clearTimeout, setTimeout } from '../../base/timers.js';
 import type { Argument, ReplyValue } from '../../native/addon.js';
 import { serverNameOf } from '../../net/tls.js';
 import { passwordWanted, type RedisAddress, redisLabel } from './redis-address.js';
 import { type ConnectLimits, failureOf, inTime } from './redis-client.js';
-import { RespClient } from './resp-client.js';
+import { RespClient, streamError } from './resp-client.js';
 
 /** Errors for a password that is not needed. */
 const OPEN_TO_ALL = /without any password configured|no password is set/;
@@ -67,6 +68,7 @@ export class RedisConnection extends RespClient {
       return connection;
     } catch (error) {
       attempt.abort();
+      if (isBug(error) && error !== limits.signal.reason) throw internalError(error);
       throw error instanceof HoldfastError ? error : failureOf(error, address);
     }
   }
@@ -81,6 +83,7 @@ export class RedisConnection extends RespClient {
     const sent = this.tryPipeline([argv]);
     const timed = this.#callLimits === undefined ? sent : inTime(this.#callLimits, sent);
     const { replies, failure } = await timed.catch((error) => {
+      // Catch-all: `sent` never rejects, so this is the time limit or the reason of the signal.
       throw failureOf(error, this.#address);
     });
     if (failure !== undefined) throw failure;
@@ -117,7 +120,8 @@ export class RedisConnection extends RespClient {
   async enableForwarding(): Promise<boolean> {
     return this.call('HOLDFAST.FORWARD', 'UNORDERED').then(
       () => true,
-      (error: HoldfastError) => (['IO', 'PROTOCOL'].includes(error.code) ? Promise.reject(error) : false),
+      (error: HoldfastError) =>
+        ['IO', 'PROTOCOL', 'INTERNAL'].includes(error.code) ? Promise.reject(error) : false,
     );
   }
 
@@ -145,23 +149,26 @@ async function openSocket(address: RedisAddress, options: ReachOptions): Promise
   const { timeoutMs, silenceMs, signal } = options;
   signal?.throwIfAborted();
   const { host, port, tls } = address;
+  const label = redisLabel(address);
   const socket = tls
     ? connectTls({ ...serverNameOf(host), ...tls, host, port })
     : connectPlain({ host, port });
-  const aborted = () => socket.destroy(isError(signal?.reason) ? signal.reason : new Error('aborted'));
+  const aborted = () =>
+    socket.destroy(isError(signal?.reason) ? signal.reason : streamError('aborted', label));
   signal?.addEventListener('abort', aborted, { once: true });
   socket.once('close', () => signal?.removeEventListener('abort', aborted));
-  const late = new Error(`no connection within ${timeoutMs} ms`);
+  const late = new HoldfastError('IO', `${label}: no connection within ${timeoutMs} ms`);
   const timer = setTimeout(() => socket.destroy(late), timeoutMs);
   try {
     await once(socket, tls ? 'secureConnect' : 'connect');
   } catch (cause) {
+    // Catch-all: only the socket runs here.
     signal?.throwIfAborted();
-    throw ioError(cause, redisLabel(address));
+    throw streamError(cause, label);
   } finally {
     clearTimeout(timer);
   }
-  const silent = new Error(`no data for ${silenceMs} ms`);
+  const silent = new HoldfastError('IO', `${label}: no data for ${silenceMs} ms`);
   socket.setTimeout(silenceMs, () => socket.destroy(silent));
   return socket;
 }

@@ -27,6 +27,7 @@ export class RedisConnections {
   #connect(server: string): Promise<RedisConnection> {
     const connection = this.#connectTo(server);
     this.#open.set(server, connection);
+    // Catch-all: the caller of `to` receives the error.
     connection.catch(() => this.#open.delete(server));
     return connection;
   }
@@ -36,6 +37,7 @@ export class RedisConnections {
     this.#closed = true;
     const connections = [...this.#open.values()];
     this.#open.clear();
+    // Catch-all: the caller of `to` receives the error.
     for (const connection of connections) (await connection.catch(() => undefined))?.close();
   }
 }

@@ -1,10 +1,9 @@
 /** The client for all code that sends requests in RESP and awaits their replies in order. */
 import type { Duplex } from 'node:stream';
-import { tagged, tagOf } from '../../base/error-tags.js';
-import { HoldfastError, ioError, protocolError } from '../../base/errors.js';
+import { HoldfastError, ioError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import type { Argument, ReplyValue } from '../../native/addon.js';
-import { decodeReply } from '../codec/reply.js';
+import { decodeReply, replyError } from '../codec/reply.js';
 import { type ReplyLimits, ReplySplitter } from '../codec/reply-splitter.js';
 import { encodeCommands } from '../codec/request-encoder.js';
 
@@ -150,11 +149,10 @@ export class RespClient {
       return { replies };
     } catch (error) {
       this.close();
-      // A reply that is nested too deeply overflows the stack of the decoder, which also counts as invalid.
-      const failure = this.hasFailed
-        ? ioError(error, this.label)
-        : tagged(tagOf(error), protocolError(messageOf(error), this.label));
-      return { replies, failure };
+      return {
+        replies,
+        failure: this.hasFailed ? ioError(error, this.label) : replyError(error, this.label),
+      };
     }
   }
 
@@ -162,10 +160,17 @@ export class RespClient {
     try {
       const { value, done } = await this.#chunks.next();
       if (!done && value !== undefined) return value;
-      throw this.#trouble ?? new Error('the connection was closed');
+      throw this.#trouble ?? new HoldfastError('IO', `${this.label}: the connection was closed`);
     } catch (cause) {
+      // Catch-all: only the stream runs here.
       this.hasFailed = true;
-      throw ioError(cause, this.label);
+      throw streamError(cause, this.label);
     }
   }
+}
+
+/** Converts the error of a stream to `IO`. It is never a bug, although TLS or the reason of a signal may give it no code. */
+export function streamError(cause: unknown, label: string): HoldfastError {
+  if (cause instanceof HoldfastError) return cause;
+  return new HoldfastError('IO', `${label}: ${messageOf(cause)}`, { cause });
 }

@@ -3,7 +3,8 @@
  * replies of the others.
  */
 
-import { HoldfastError } from '../../base/errors.js';
+import { isBug, logBug } from '../../base/bugs.js';
+import { HoldfastError, internalError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import type { Encoded, ReplyEncoding } from '../../native/addon.js';
 
@@ -111,6 +112,7 @@ const CODES: Readonly<Record<string, string>> = {
 const STORE_CODES = [
   ...Object.keys(CODES).filter((code) => CODES[code] !== 'ERR'),
   'FAULTED',
+  'INTERNAL',
   'IO',
   'CORRUPT',
 ];
@@ -127,8 +129,13 @@ export function thrownBy(error: HoldfastError): HoldfastError {
   return new HoldfastError(code, message.slice(code.length + 1), { mayTakeEffect: true });
 }
 
-/** Encodes an exception as an error reply. */
+/** Encodes an exception as an error reply. A bug is also logged, because only the client would learn of it otherwise. */
 export function failure(thrown: unknown): string {
+  if (isBug(thrown)) {
+    logBug(thrown);
+    // The command may have taken effect, so the code is not replaced.
+    return error(`INTERNAL ${internalError(thrown).message}`);
+  }
   if (!(thrown instanceof HoldfastError)) return error(`ERR ${messageOf(thrown)}`);
   const { code, message, mayTakeEffect } = thrown;
   if (message.startsWith(`${code} `)) return error(message);

@@ -4,7 +4,11 @@
  * The encoding is RESP3 with three exceptions: pairs are a push, replies with keys are an attribute, and a null array is
  * that of RESP2.
  */
-import { HoldfastError } from '../../base/errors.js';
+
+import { isBug, logBug } from '../../base/bugs.js';
+import { tagged, tagOf } from '../../base/error-tags.js';
+import { HoldfastError, internalError, protocolError } from '../../base/errors.js';
+import { isError, messageOf } from '../../base/kinds.js';
 import type { Encoded, ReplyValue } from '../../native/addon.js';
 
 const LINE_END_BYTES = 2;
@@ -59,6 +63,18 @@ function smallInteger(resp: Buffer, start: number): number | undefined {
 export function tooLong(bytes: Buffer): HoldfastError {
   const text = `a value of ${bytes.length} bytes is too long for a string: use the commands of \`bytes\`; this value is the error's cause`;
   return new HoldfastError('TOO_LARGE', text, { mayTakeEffect: true, cause: Buffer.from(bytes) });
+}
+
+/**
+ * Converts an exception while reading the replies of another process to `PROTOCOL`, and a bug to `INTERNAL`. A bug is also
+ * logged, because a client that reconnects may never show it.
+ */
+export function replyError(thrown: unknown, peer?: string): HoldfastError {
+  // Deep nesting overflows the stack, and `BigInt` throws a `SyntaxError` for an invalid integer.
+  const isMalformed = isError(thrown) && (thrown.name === 'RangeError' || thrown.name === 'SyntaxError');
+  if (isMalformed || !isBug(thrown)) return tagged(tagOf(thrown), protocolError(messageOf(thrown), peer));
+  logBug(thrown);
+  return internalError(thrown);
 }
 
 /** Returns the error for an error reply. Its text before the first space is the code. */
@@ -153,6 +169,7 @@ class ReplyReader {
     try {
       return this.#resp.toString('utf8', start, start + length);
     } catch {
+      // Catch-all: only the conversion runs here, and each runtime has its own error for it.
       throw tooLong(this.#resp.subarray(start, start + length));
     }
   }

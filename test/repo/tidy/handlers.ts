@@ -21,12 +21,19 @@ const SINKS: ReadonlySet<string> = new Set([
   'fileError',
   'toHoldfastError',
   'failureReplyOf',
+  'replyError',
+  'failure',
+  'throwWithCaller',
   'throwUncaught',
   'reject',
   'fail',
   'failSoon',
   'fault',
 ]);
+/** The functions that return a handler which rethrows any error. */
+const HANDLER_MAKERS: ReadonlySet<string> = new Set(['failureOf', 'failureOfAll']);
+/** Runs in a browser, without `src/base/bugs.ts`. Its `failureOf` shows a bug to the user as `INTERNAL`. */
+const PAGE = 'src/console/page/';
 const REASON = /\/\/ Catch-all: \S/;
 
 function* descendantsOf(value: unknown): Generator<Node> {
@@ -51,6 +58,7 @@ function canBe(node: Node, name: string): boolean {
 
 /** Whether a `catch` clause or a callback rethrows its error, or passes it to one of the {@link SINKS}. */
 function passesOn(handler: Node): boolean {
+  if (handler.type === 'CallExpression') return HANDLER_MAKERS.has(nameOf(handler.callee));
   if (handler.body === undefined) return SINKS.has(nameOf(handler));
   const error = (handler.param ?? handler.params?.[0])?.name;
   return [...descendantsOf(handler.body)].some(
@@ -80,6 +88,7 @@ function hasReason(text: string, { start, end }: Node): boolean {
 /** Finds the handlers that take every error, and do not say why. */
 export function catchAlls({ path, text }: SourceFile): string[] {
   if (!/^src\/.*\.tsx?$/.test(path) || !/catch|\.then\(|allSettled/.test(text)) return [];
+  if (path.startsWith(PAGE)) return [];
   const tree = parseAst(text, { lang: path.endsWith('x') ? 'tsx' : 'ts' });
   return [...descendantsOf(tree)]
     .flatMap((node) => catchAllIn(node) ?? [])

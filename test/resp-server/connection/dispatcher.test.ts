@@ -163,7 +163,7 @@ describe('failures', () => {
     expect(failure(new HoldfastError('CROSSSLOT', 'CROSSSLOT Keys differ'))).toBe(
       '-CROSSSLOT Keys differ\r\n',
     );
-    expect(failure(new RangeError('a\r\nb'))).toBe('-ERR a  b\r\n');
+    expect(failure(new RangeError('a\r\nb'))).toBe('-INTERNAL internal error: a  b\r\n');
   });
 
   test.each([
