@@ -1,9 +1,10 @@
 /** Relates the error of an executor to the call that has failed. */
 
-import { attempt } from '../base/bugs.js';
-import { copyError, HoldfastError } from '../base/errors.js';
+import { isBug } from '../base/bugs.js';
+import { copyError, HoldfastError, internalError } from '../base/errors.js';
 import { native } from '../native/addon.js';
 import type { Request } from './executor.js';
+import { isOversized } from './request-size.js';
 
 /** Longer keys are cut off in errors. */
 const KEY_BYTES_MAX = 200;
@@ -21,18 +22,33 @@ export function subjectOf(call: Request | readonly Request[]): CallSubject {
 }
 
 function firstKey({ argv }: Request): string | undefined {
-  // This fails for a malformed request, whose own error describes the problem.
-  return attempt(() => native.keysOf(argv)?.[0]?.toString('utf8', 0, KEY_BYTES_MAX));
+  try {
+    return native.keysOf(argv)?.[0]?.toString('utf8', 0, KEY_BYTES_MAX);
+  } catch {
+    // Catch-all: the addon refuses a malformed or oversized request, whose own error describes the problem.
+    return undefined;
+  }
 }
 
 /**
  * Returns a rejection handler that throws a copy of the error, with the command and the key. V8 adds the awaiting
  * functions to the stack of an error from such a handler. So calls that succeed capture no stack.
+ *
+ * A bug becomes `INTERNAL`. The reason of `signal` passes unchanged, because the application can choose any value.
  */
-export function failureOf(call: Request | readonly Request[]): (error: unknown) => never {
-  return (error) => {
+export function failureOf(
+  call: Request | readonly Request[],
+  signal?: AbortSignal,
+): (thrown: unknown) => never {
+  return (thrown) => {
+    const requests = [call].flat();
+    const isAbort = signal?.aborted === true && thrown === signal.reason;
+    // Without a log, only the addon refuses an oversized request, with a `RangeError`.
+    const hasHitBug = isBug(thrown) && !isAbort && !isOversized(requests.flatMap(({ argv }) => argv));
+    const error = hasHitBug ? internalError(thrown) : thrown;
     if (!(error instanceof HoldfastError)) throw error;
-    const { code, message, cause, mayTakeEffect } = error;
+    const { code, message, cause } = error;
+    const mayTakeEffect = error.mayTakeEffect || (hasHitBug && requests.some(({ command }) => command.write));
     const { command, key } = subjectOf(call);
     const place = key === undefined ? command : `${command} ${JSON.stringify(key)}`;
     // Programs compare the texts of Redis and of their scripts, so these stay unchanged.

@@ -29,6 +29,7 @@ export function tooManyArguments(
   try {
     check?.(...(args.slice(0, most) as never));
   } catch (error) {
+    // Catch-all: the call is misuse anyway, and the check only improves the message.
     const known = knownOptions.get(error as object);
     if (known !== undefined) {
       const hint = hintFor(args.slice(most - 1), known);

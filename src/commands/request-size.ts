@@ -17,8 +17,11 @@ export function argumentBytes(argv: readonly Argument[]): number {
   return bytes;
 }
 
+/** Whether the arguments of a request or a transaction exceed the limit. */
+export const isOversized = (argv: readonly Argument[]): boolean => argumentBytes(argv) > ARGUMENTS_BYTES_MAX;
+
 /** Throws if the arguments of a request or a transaction are too large. */
 export function checkArgumentBytes(argv: readonly Argument[]): void {
-  if (argumentBytes(argv) <= ARGUMENTS_BYTES_MAX) return;
+  if (!isOversized(argv)) return;
   throw errorOfLine('ERR string exceeds maximum allowed size (proto-max-bulk-len)');
 }

@@ -1,5 +1,6 @@
 /** The client API with promises. */
 
+import { isBug } from '../../base/bugs.js';
 import { stopwatchMs } from '../../base/histogram.js';
 import type { Argument, Bytes, NativeHandle, ReplyValue } from '../../native/addon.js';
 import { timeSlice } from '../../native/time-slice.js';
@@ -7,7 +8,7 @@ import { valueRunner } from '../blocking/blocked-clients.js';
 import { failureOf } from '../call-error.js';
 import { argvOf, encodeRequest, install, RUN, requestOf } from '../client-api.js';
 import type { Definition } from '../definition.js';
-import type { AttemptRunner, Executor } from '../executor.js';
+import type { AttemptRunner, Executor, Request } from '../executor.js';
 import {
   type BlockingCommands,
   type BlockingDefinition,
@@ -195,7 +196,7 @@ export class AsyncCommands<B extends Bulk> {
     const request = encodeRequest(definition, args);
     return this.#executor
       .execute(request)
-      .then((reply) => definition.shape(reply, args, this.#bytes), failureOf(request));
+      .then((reply) => this.#shape(definition, args, request, reply), failureOf(request));
   }
 
   /** @internal */
@@ -203,7 +204,25 @@ export class AsyncCommands<B extends Bulk> {
     const end = definition.waits(...args);
     const request = encodeRequest(definition, args);
     const reply = this.#executor.blockedClients.wait(request, this.#runner, end);
-    return reply.then((value) => definition.shape(value, args, this.#bytes), failureOf(request));
+    return reply.then(
+      (value) => this.#shape(definition, args, request, value),
+      failureOf(request, end.signal),
+    );
+  }
+
+  /** A `catch` after `then` would cost each call another promise. */
+  #shape<A extends readonly unknown[], R>(
+    definition: Definition<A, R>,
+    args: A,
+    request: Request,
+    reply: ReplyValue,
+  ): R {
+    try {
+      return definition.shape(reply, args, this.#bytes);
+    } catch (error) {
+      if (!isBug(error)) throw error;
+      return failureOf(request)(error);
+    }
   }
 
   async #execute(argv: readonly Argument[]): Promise<ReplyValue> {

@@ -196,6 +196,7 @@ export class Meter {
     this.pending++;
     const { resolved, rejected } =
       weight === 0 ? this.#untimed(counts) : this.#handlers(counts, startedAtMs, weight);
+    // Catch-all: this only counts, and the caller receives `reply`.
     reply.then(resolved, rejected);
     return reply;
   }

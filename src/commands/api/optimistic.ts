@@ -1,6 +1,7 @@
 /** Optimistic transactions: a function reads and writes, and runs again if a key that it has read changes. */
 
 import { backOff } from '../../base/backoff.js';
+import { logBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { native, type ReplyValue } from '../../native/addon.js';
 import { keyId, positive } from '../arguments.js';
@@ -71,7 +72,10 @@ class Recording {
 
   /** Drops the writes. Returns false if a key is known to have changed since it was read. */
   discard(): Promise<boolean> {
-    return this.#end([]).catch(() => true);
+    return this.#end([]).catch((error) => {
+      logBug(error);
+      return true;
+    });
   }
 
   async #end(requests: readonly Request[]): Promise<boolean> {
@@ -157,6 +161,7 @@ async function repeat<T>(
   for (let failures = 0; failures < attempts; failures++) {
     if (failures > 0) await backOff(failures);
     const recording = new Recording(runner);
+    // Catch-all: the application's function can throw anything, which is rethrown below.
     const [outcome] = await Promise.allSettled([run(recording)]);
     if (outcome.status === 'fulfilled' && (await recording.commit())) return outcome.value;
     // Reads from different points in time can cause an exception that no single state justifies.

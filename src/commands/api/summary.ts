@@ -10,7 +10,7 @@ export function printAsSummary<T extends object>(
     try {
       return `${this.constructor.name} ${inspect(factsOf(this), options)}`;
     } catch {
-      // A proxy or a copy, such as test runners make for their messages, has no private fields.
+      // Catch-all: a proxy or a copy, such as test runners make for their messages, has no private fields.
       return `${this.constructor.name} {}`;
     }
   }

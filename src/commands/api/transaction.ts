@@ -1,6 +1,7 @@
 /** Transactions: methods queue commands, and `exec` runs them atomically. */
 
 import { HoldfastError } from '../../base/errors.js';
+import { isMisuse } from '../../base/kinds.js';
 import type { Argument, Bytes, ReplyValue } from '../../native/addon.js';
 import { type CallSubject, subjectOf } from '../call-error.js';
 import { argvOf, encodeRequest, install, RUN, requestOf } from '../client-api.js';
@@ -109,15 +110,15 @@ export class Transaction<B extends Bulk, D extends Delivery, Results extends rea
     this.#checkPending();
     this.#executed = true;
     const requests = this.#queued.map(({ request }) => request);
-    const failed = failureOfAll(requests);
     let replies: ReplyValue[] | Promise<ReplyValue[]>;
     try {
       replies = this.#run(requests);
     } catch (error) {
-      return failed(error);
+      if (isMisuse(error)) throw error;
+      return failureOfAll(requests)(error);
     }
     if (!(replies instanceof Promise)) return this.#shape(replies, requests);
-    return replies.then((all) => this.#shape(all, requests), failed);
+    return replies.then((all) => this.#shape(all, requests), failureOfAll(requests));
   }
 
   /** @internal */

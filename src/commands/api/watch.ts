@@ -1,6 +1,7 @@
 /** Watched keys. The watches themselves are replicated state: see `native/src/keyspace/changes/watch.rs`. */
 
 import { randomBytes } from 'node:crypto';
+import { logBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { limits } from '../../base/limits.js';
 import type { Argument, ReplyValue } from '../../native/addon.js';
@@ -41,7 +42,8 @@ export class Watcher {
 
   /** Ends the watches without a transaction. Errors are ignored, because watches also end by time. */
   release(execute: (request: Request) => unknown): void {
-    void Promise.allSettled(this.#unwatches().map(async (request) => execute(request)));
+    const unwatch = async (request: Request) => execute(request);
+    for (const request of this.#unwatches()) unwatch(request).catch(logBug);
   }
 
   #unwatches(): Request[] {

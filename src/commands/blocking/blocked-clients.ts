@@ -12,6 +12,7 @@
  * element, whichever attempt finds it: the two clients exchange their attempts.
  */
 
+import { isBug, logBug } from '../../base/bugs.js';
 import { copyError, HoldfastError } from '../../base/errors.js';
 import { setImmediate, setTimeout } from '../../base/timers.js';
 import { unwatchAbort, watchAbort } from '../../base/wait.js';
@@ -202,6 +203,7 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
       if (reply instanceof Promise) {
         reply.then(
           (value) => attempt.client.#replied(value, afterPush),
+          // Catch-all: a bug rejects the client's promise.
           (error) => attempt.client.#attemptFailed(error, afterPush),
         );
       } else this.#replied(reply, afterPush);
@@ -240,7 +242,8 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
     try {
       this.#runner.valueOf(reply);
       return false;
-    } catch {
+    } catch (error) {
+      logBug(error);
       return true;
     }
   }
@@ -274,7 +277,8 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
 
   #attemptFailed(error: unknown, afterPush: boolean): void {
     this.#attempt = undefined;
-    if (afterPush && error instanceof HoldfastError && !error.mayTakeEffect) this.#foundNothing();
+    const isRefusal = error instanceof HoldfastError && !error.mayTakeEffect && !isBug(error);
+    if (afterPush && isRefusal) this.#foundNothing();
     else if (!(error instanceof HoldfastError && error.code === 'WITHDRAWN'))
       this.#settle(() => this.#reject(error));
     else if (this.#end !== undefined) this.#settle(this.#end);

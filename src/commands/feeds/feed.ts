@@ -1,4 +1,7 @@
 /** The iterators over messages and changed keys. */
+
+import { isBug } from '../../base/bugs.js';
+import { internalError } from '../../base/errors.js';
 import type { Bulk } from '../variants.js';
 
 /** A published message. */
@@ -101,7 +104,7 @@ export class Feed<T> implements AsyncIterableIterator<T>, Disposable {
       this.#items = await this.#source.read();
       this.#next = 0;
     } catch (error) {
-      this.fail(error);
+      this.fail(isBug(error) ? internalError(error) : error);
     }
     this.#reading = undefined;
   }

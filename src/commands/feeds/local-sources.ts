@@ -1,5 +1,6 @@
 /** Messages and changes from the memory of this process. */
 
+import { rethrowBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { nextTurn } from '../../base/timers.js';
 import { Waiters } from '../../base/wait.js';
@@ -40,6 +41,7 @@ export class Reader {
     try {
       return this.subscriber.readChanges(pattern, after);
     } catch (error) {
+      rethrowBug(error);
       const { code, message } = error as HoldfastError;
       // The addon reports a slow pattern like `KEYS`. A feed ends with the same code as a subscription.
       if (code === 'ERR') throw new HoldfastError('OVERFLOW', message.replace(/^ERR /, ''));

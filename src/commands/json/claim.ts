@@ -8,6 +8,7 @@
  */
 
 import { randomUUID } from 'node:crypto';
+import { logBug } from '../../base/bugs.js';
 import type { Bytes } from '../../native/addon.js';
 import type { ExpiryOptions } from '../families/strings.js';
 import type { Commands } from '../families/table.js';
@@ -77,7 +78,7 @@ export class Claim {
 
   /** Shows that the owner still computes. Never rejects: after failures, another process merely computes, too. */
   async renew(): Promise<void> {
-    await this.#commands.compareAndSet(this.#key, this.#text, this.#text, EXPIRY).catch(() => {});
+    await this.#commands.compareAndSet(this.#key, this.#text, this.#text, EXPIRY).catch(logBug);
   }
 
   /**
@@ -94,6 +95,6 @@ export class Claim {
   async release(): Promise<void> {
     if (!this.#mayBeStored) return;
     this.#mayBeStored = false;
-    await this.#commands.compareAndDelete(this.#key, this.#text).catch(() => {});
+    await this.#commands.compareAndDelete(this.#key, this.#text).catch(logBug);
   }
 }

@@ -128,6 +128,7 @@ export class Computations {
       forget(attempt.claim.id);
     };
     this.#attempts.set(nameOf(job, claimIdOf(seen)), attempt).set(nameOf(job, attempt.claim.id), attempt);
+    // Catch-all: the callers that have joined the attempt receive its error.
     attempt.result.then(end, end);
     return attempt;
   }

@@ -104,7 +104,7 @@ export function parse(key: Bytes, text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (cause) {
-    // The message of the cause quotes the value, which must not reach a log.
+    // Catch-all: only the parser runs here. Its message quotes the value, which must not reach a log.
     throw invalidValue(key, 'is not valid JSON', cause);
   }
 }
