@@ -1,4 +1,5 @@
 import { detached } from '../base/async-context.js';
+import { logBug } from '../base/bugs.js';
 import { limits } from '../base/limits.js';
 import { clearInterval, setInterval } from '../base/timers.js';
 import { ENTRIES_SKIPPED } from '../commands/feeds/sources.js';
@@ -130,7 +131,7 @@ export class ClientLimits {
     if (nowMs - this.#reports.sinceMs >= 1_000) this.#reports = { count: 0, sinceMs: nowMs };
     if (++this.#reports.count > REPORTS_PER_SECOND_MAX) return;
     // The call fails if the store is closed, or if the application has been busy for a very long time.
-    this.#server.store.reportDropped({ client, code, message }).catch(() => {});
+    this.#server.store.reportDropped({ client, code, message }).catch(logBug);
   }
 
   #drop(

@@ -91,6 +91,7 @@ export async function poll<T>(
     const progress = await measure(pollMs === 1);
     const remainingMs = startMs + (timeoutMs || Number.POSITIVE_INFINITY) - nowMs();
     if (isEnough(progress) || remainingMs <= 0 || signal?.aborted !== false) return progress;
+    // Catch-all: only the signal rejects.
     await sleep(Math.min(pollMs, remainingMs), { signal }).catch(() => {});
   }
 }

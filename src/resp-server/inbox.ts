@@ -6,6 +6,7 @@
  * invalidation of that write. The client would then react to it with the old value in its cache.
  */
 
+import { logBug } from '../base/bugs.js';
 import { clearImmediate, setImmediate } from '../base/timers.js';
 import { native } from '../native/addon.js';
 import type { NativeSubscriber } from '../native/addon-subscriber.js';
@@ -32,7 +33,7 @@ const setLimits = onEveryThread('setInboxLimits', (server) => {
 
 /** Applies a change of `client-output-buffer-limit` to the open inboxes. Does not wait for a busy application. */
 export function updateInboxLimits(server: ServerContext): void {
-  setLimits(server).catch(() => {});
+  setLimits(server).catch(logBug);
 }
 
 /** A panic wakes all inboxes. Their clients would otherwise wait for messages and invalidations that cannot come. */
@@ -40,7 +41,8 @@ function isFaulted({ keyspaces }: ServerContext): boolean {
   try {
     for (const id of keyspaces) native.checkNotFaulted(id);
     return false;
-  } catch {
+  } catch (error) {
+    logBug(error);
     return true;
   }
 }

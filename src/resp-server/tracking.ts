@@ -4,6 +4,7 @@
  * would otherwise cache a value that is no longer tracked. It precedes the others, which may already reflect the change.
  */
 
+import { logBug } from '../base/bugs.js';
 import { keyId } from '../commands/arguments.js';
 import { factOf } from '../commands/facts.js';
 import { RUNS_SCRIPT } from '../commands/script-caller.js';
@@ -249,7 +250,10 @@ export class Tracking {
       if (exists || protocol !== 3) return;
       connection.push(encode.push([encode.bulk('tracking-redir-broken'), encode.integer(id)], protocol));
     };
-    redirect(this.#server, id, invalidations).then(sent, () => connection.destroy());
+    redirect(this.#server, id, invalidations).then(sent, (error) => {
+      logBug(error);
+      connection.destroy();
+    });
   }
 }
 

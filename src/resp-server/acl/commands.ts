@@ -3,6 +3,7 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
+import { logBug } from '../../base/bugs.js';
 import { REDACTED } from '../../base/errors.js';
 import { rename } from '../../platform/files.js';
 import { writePrivate } from '../../platform/private-files.js';
@@ -135,7 +136,7 @@ async function save(_: readonly Buffer[], __: Client, server: ServerContext): Pr
   const text = `${sorted(server).map(describeUser).join('\n')}\n`;
   // A process that was killed during a save has left a file with the hashes of passwords.
   const isTemporary = (name: string) => name.replace(/\.[\da-f-]{36}\.tmp$/, '/') === `${basename(file)}/`;
-  await removeLeftFiles(dirname(file), isTemporary).catch(() => {});
+  await removeLeftFiles(dirname(file), isTemporary).catch(logBug);
   try {
     await writePrivate(temporary, Buffer.from(text, 'latin1'));
     await rename(temporary, file);

@@ -1,6 +1,7 @@
 /** `COMMAND`, which returns the catalog in the formats of Redis. */
 import { native, type ReplyEncoding } from '../../native/addon.js';
 import { array, bulk, error, integer, map, nil, record, set, status } from '../../resp/codec/encode.js';
+import { errorOfLine } from '../../resp/codec/reply.js';
 import type { Client } from '../client.js';
 import { excerpt, type Family, family, fitsArity, nameOf, SYNTAX_ERROR } from '../command.js';
 import { CATALOG, COMMAND_LIST, type Description } from '../reference/catalog.js';
@@ -88,7 +89,7 @@ function docsReply(commands: readonly Description[], protocol: ReplyEncoding): s
 
 /** Returns the commands that a request names, or all if it names none. */
 function named([, , ...names]: readonly Buffer[]): readonly (Description | undefined)[] {
-  if (names.length > NAMES_MAX) throw new RangeError(`COMMAND accepts at most ${NAMES_MAX} names`);
+  if (names.length > NAMES_MAX) throw errorOfLine(`ERR COMMAND accepts at most ${NAMES_MAX} names`);
   return names.length === 0 ? COMMAND_LIST : names.map((name) => CATALOG.get(nameOf(name)));
 }
 

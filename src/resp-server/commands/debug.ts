@@ -44,6 +44,7 @@ export function lolwut(_: readonly Buffer[], { protocol }: Client): string {
 const delay: Run = async (argv, _, __, signal) => {
   const seconds = Math.min(Number(excerpt(argv[2])), SLEEP_SECONDS_MAX);
   // A timer can end up to a millisecond early.
+  // Catch-all: only the signal rejects.
   if (signal && seconds > 0) await sleep(seconds * 1000 + 1, { signal }).catch(() => {});
   return encode.OK;
 };

@@ -1,5 +1,6 @@
 /** `MONITOR`, which shows the requests of all Redis clients of this process. */
 import { threadId } from 'node:worker_threads';
+import { logBug } from '../../base/bugs.js';
 import { limits } from '../../base/limits.js';
 import { queueMicrotask } from '../../base/timers.js';
 import { native } from '../../native/addon.js';
@@ -104,5 +105,5 @@ function flush(server: ServerContext, monitors: Monitors): void {
   const received = () => {
     monitors.forwardedBytes -= lines.length;
   };
-  forward(server, threadId, lines).then(received, received);
+  void forward(server, threadId, lines).catch(logBug).then(received);
 }

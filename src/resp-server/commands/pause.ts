@@ -1,5 +1,6 @@
 /** `CLIENT PAUSE`. It delays the Redis clients of this process, but not the methods of the store or other peers. */
 
+import { logBug } from '../../base/bugs.js';
 import { clearTimeout, setTimeout } from '../../base/timers.js';
 import * as encode from '../../resp/codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
@@ -37,7 +38,7 @@ export function endPause(server: ServerContext): void {
   server.counters.set('allPausedUntilMs', 0);
   server.counters.set('writesPausedUntilMs', 0);
   // If the other thread is too busy, the timers of its clients resume them.
-  resumeClients(server).catch(() => {});
+  resumeClients(server).catch(logBug);
 }
 
 /** Delays the requests of one client during a pause. */

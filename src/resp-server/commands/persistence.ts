@@ -1,6 +1,7 @@
 /** `SAVE`, `SHUTDOWN` and related commands, and the section `Persistence` of `INFO`. */
 
 import { join } from 'node:path';
+import { logBug } from '../../base/bugs.js';
 import { native } from '../../native/addon.js';
 import * as encode from '../../resp/codec/encode.js';
 import { errorOfLine } from '../../resp/codec/reply.js';
@@ -46,7 +47,7 @@ async function writeDump(server: ServerContext, path: string): Promise<void> {
 function saveInBackground(argv: readonly Buffer[], _: Client, server: ServerContext): string {
   if (argv.length > 2 || (argv.length === 2 && nameOf(argv[1]) !== 'SCHEDULE')) return SYNTAX_ERROR;
   // INFO reports a failure.
-  startSave(server).catch(() => {});
+  startSave(server).catch(logBug);
   return encode.status('Background saving started');
 }
 
@@ -73,6 +74,7 @@ async function shutdown(argv: readonly Buffer[], client: Client, server: ServerC
     if (options.has('SAVE')) await startSave(server);
   } catch (error) {
     if (!options.has('FORCE')) throw error;
+    logBug(error);
   }
   if (!(await server.store.requestShutdown(client.info.address))) {
     return encode.error(

@@ -7,6 +7,7 @@
  * `SUBSCRIBE` does not wait. Some clients do not wait for its confirmation, and would miss the first messages. `PING`
  * does not wait either, because clients take a late reply for a dead connection.
  */
+import { logBug } from '../../base/bugs.js';
 import type { Client, ServerContext } from '../client.js';
 import { CATALOG } from '../reference/catalog.js';
 import { passesBarrier } from '../topology/view.js';
@@ -38,7 +39,7 @@ export class MessageBarrier {
     this.#isPending = true;
     this.#request = request;
     // The command also runs after a failed barrier, so that a client can leave a peer without a majority.
-    void barrier.then((hasPassed) => {
+    void barrier.catch(logBug).then((hasPassed) => {
       // Otherwise each command that arrived meanwhile would wait for its own barrier to fail, one after the other.
       if (!hasPassed) this.#coveredInputAtMs = this.#client.lastCommandAtMs;
       this.#isPending = false;

@@ -4,6 +4,7 @@
  * The dispatcher runs all other requests one by one.
  */
 
+import { logBug } from '../../base/bugs.js';
 import { stopwatchMs } from '../../base/histogram.js';
 import { mayBlock } from '../../commands/blocking/blocking-request.js';
 import type { EncodedExecutor, PipelineReader } from '../../commands/executor.js';
@@ -69,7 +70,7 @@ interface Reads extends Pick<Client, 'database' | 'protocol'> {
   readonly label: string;
 }
 
-const failures = (count: number, error: unknown): Encoded[] => new Array(count).fill(encode.failure(error));
+const repeated = (reply: Encoded, count: number): Encoded[] => new Array(count).fill(reply);
 
 /** Returns the replies to all reads. One native call ends after a limited size of replies. */
 function runReads(
@@ -79,7 +80,7 @@ function runReads(
   const state = WITH_PUSHES;
   const replies: Encoded[] = [];
   let left = count;
-  const fail = (error: unknown) => [...replies, ...failures(left, error)];
+  const fail = (error: unknown) => [...replies, ...repeated(encode.failure(error), left)];
   state[PipelineState.end] = 0;
   state[PipelineState.database] = database;
   state[PipelineState.protocol] = protocol;
@@ -164,7 +165,7 @@ export class Pipelines {
     const reads = { requests, count, database, protocol, label: info.label };
     return this.executor
       .afterBarrier?.(shard, (reader) => runReads(reader, reads))
-      .catch((error) => failures(count, error));
+      .catch((error) => repeated(encode.failure(error), count));
   }
 
   /** Called before a batch goes to the log of a shard. */
@@ -205,8 +206,9 @@ export class Pipelines {
           native.boottimeMs() - startedAtMs,
           errors,
         );
-      } catch {
-        // The store is closed, so it has no statistics any more.
+      } catch (error) {
+        // A closed store has no statistics any more.
+        logBug(error);
       }
       return replies;
     });

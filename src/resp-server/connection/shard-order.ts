@@ -1,4 +1,6 @@
 /** Keeps the order of the requests of one connection if they belong to different shards. */
+
+import { rethrowBug } from '../../base/bugs.js';
 import type { Request } from '../../commands/executor.js';
 import { routeOfAll, type ShardId } from '../../engine/router.js';
 import type { Client } from '../client.js';
@@ -48,7 +50,8 @@ export class ShardOrder {
   #shardOf(requests: ShardId | readonly Request[]): ShardId | 'several' {
     try {
       return typeof requests === 'number' ? requests : routeOfAll(requests, this.#shards);
-    } catch {
+    } catch (error) {
+      rethrowBug(error);
       // The requests use all shards, or the executor will refuse them with `CROSSSLOT`.
       return 'several';
     }

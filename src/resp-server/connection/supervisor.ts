@@ -1,5 +1,6 @@
 /** What applies to every request of a client: statistics, the slow log, monitors, pauses and `CLIENT REPLY`. */
 
+import { logBug } from '../../base/bugs.js';
 import { factOf } from '../../commands/facts.js';
 import { RUNS_SCRIPT } from '../../commands/script-caller.js';
 import { type Encoded, native } from '../../native/addon.js';
@@ -217,7 +218,8 @@ function errorOf(reply: Encoded): string | undefined {
 function itemsOf(reply: Encoded): Buffer[] {
   try {
     return splitArray(typeof reply === 'string' ? Buffer.from(reply, 'latin1') : reply);
-  } catch {
+  } catch (error) {
+    if ((error as Error).name !== 'RangeError') logBug(error);
     return [];
   }
 }

@@ -6,7 +6,8 @@
 import { randomInt } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import type { Worker } from 'node:worker_threads';
-import { HoldfastError, storeClosed } from '../../base/errors.js';
+import { isBug, logBug, rethrowBug } from '../../base/bugs.js';
+import { HoldfastError, internalError, storeClosed } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { clearTimeout, setTimeout } from '../../base/timers.js';
 import type { Attachment, Cluster, LocalData } from '../../engine/engine.js';
@@ -83,6 +84,7 @@ export class Endpoint {
   #isClosed = false;
   #mustLoadUsers = false;
   #retry: NodeJS.Timeout | undefined;
+  #onFault: ((error: HoldfastError) => void) | undefined;
 
   constructor(data: LocalData, cluster: Cluster | undefined, store: StoreServices, shared: SharedSetup) {
     this.#cluster = cluster;
@@ -111,7 +113,10 @@ export class Endpoint {
       );
   }
 
-  /** Starts the worker, which has no address until {@link listen}. `onFault` is called if the worker fails. */
+  /**
+   * Starts the worker, which has no address until {@link listen}.
+   * `onFault` is called if the worker fails, or a retry of `listen` hits a bug.
+   */
   async start(
     addresses: CheckedRespOptions,
     limits: OpenLimits,
@@ -148,9 +153,10 @@ export class Endpoint {
     worker.on('exit', () => link.refuse(storeClosed()));
     this.#worker = worker;
     this.#link = link;
+    this.#onFault = onFault;
     const { tls } = addresses;
     // The call fails if the worker has ended, which `onFault` reports.
-    if (tls !== undefined) tls.onChange = (material) => void link.call('setTls', material).catch(() => {});
+    if (tls !== undefined) tls.onChange = (material) => void link.call('setTls', material).catch(logBug);
     await Promise.all([link.call('loaded'), this.sharedUsers?.join(limits)]);
   }
 
@@ -175,7 +181,12 @@ export class Endpoint {
 
   #openLater(addresses: CheckedRespOptions): void {
     if (this.#isClosed) return;
-    const retry = () => this.#openAddresses(addresses, false).catch(() => this.#openLater(addresses));
+    const retry = () =>
+      this.#openAddresses(addresses, false).catch((cause) => {
+        if (!isBug(cause)) this.#openLater(addresses);
+        else if (this.#isClosed) logBug(cause);
+        else this.#onFault?.(new HoldfastError('FAULTED', internalError(cause).message, { cause }));
+      });
     this.#retry = setTimeout(retry, LISTEN_RETRY_MS);
   }
 
@@ -186,6 +197,7 @@ export class Endpoint {
    */
   async #loadUsers(): Promise<void> {
     await this.sharedUsers?.loadEdits().catch((cause) => {
+      rethrowBug(cause);
       const text = `the RESP server cannot start until resp.aclFile is fixed: ${messageOf(cause)}`;
       throw new HoldfastError('IO', text, { cause });
     });
@@ -213,7 +225,7 @@ export class Endpoint {
 
   /** Makes the RESP server's clients fail over to another peer, because this peer has lost the majority. */
   endPortClients(): void {
-    this.#link?.call('endPortClients').catch(() => {});
+    this.#link?.call('endPortClients').catch(logBug);
   }
 
   /** Opens an in-process connection, and returns the end of the client. */
@@ -240,7 +252,8 @@ export class Endpoint {
     // This peer can lead for a while longer, and no client may be sent to its closed port.
     if (this.address !== undefined) this.#cluster?.announceResp(undefined);
     const closeServer = () => this.#server.close();
-    await Promise.allSettled([drained?.then(closeServer) ?? closeServer(), this.#link?.call('close')]);
+    const closing = [drained?.then(closeServer) ?? closeServer(), this.#link?.call('close')];
+    await Promise.all(closing.map((step) => step?.catch(logBug)));
     await this.#worker?.terminate();
   }
 }

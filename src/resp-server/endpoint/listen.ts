@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { closeSync, lstatSync, rmSync, statSync } from 'node:fs';
 import { connect, createServer, type ListenOptions, type Server } from 'node:net';
 import { dirname } from 'node:path';
-import { attempt } from '../../base/bugs.js';
+import { attempt, rethrowBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { sleep } from '../../base/timers.js';
@@ -50,6 +50,7 @@ async function listen(options: ListenOptions, label: string): Promise<Server> {
   try {
     await once(server, 'listening');
   } catch (cause) {
+    rethrowBug(cause);
     throw unusable(label, messageOf(cause), cause);
   }
   return server;
@@ -94,6 +95,7 @@ async function refuseUsed(path: string): Promise<void> {
   try {
     await once(probe, 'connect');
   } catch (cause) {
+    rethrowBug(cause);
     if (!['ECONNREFUSED', 'ENOENT'].includes(codeOf(cause) ?? ''))
       throw unusable(path, messageOf(cause), cause);
     return;

@@ -1,6 +1,7 @@
 import type { EventEmitter } from 'node:events';
 import type { Duplex } from 'node:stream';
 import { detached } from '../../base/async-context.js';
+import { logBug } from '../../base/bugs.js';
 import { HoldfastError, storeClosed } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { sleep } from '../../base/timers.js';
@@ -68,10 +69,11 @@ export class RedisClients {
     const onUnusable = ({ code, message }: HoldfastError) =>
       events.emit('directoryFailed', { code, message });
     const onPromotionFailed = (error: unknown): void => {
-      if (store.isClosed || isFaulted()) return;
-      onFault(error instanceof HoldfastError ? error : new HoldfastError('FAULTED', messageOf(error)));
+      if (store.isClosed || isFaulted()) logBug(error);
+      else onFault(error instanceof HoldfastError ? error : new HoldfastError('FAULTED', messageOf(error)));
     };
     events.prependListener('directory', ({ hasLock }) => {
+      // Catch-all: any error faults the store.
       if (hasLock) start(onUnusable).catch(onPromotionFailed);
       // A process that hands the lock over has no port, and keeps its in-process clients.
       else if (isFaulted()) void this.endpoint?.close();

@@ -1,5 +1,6 @@
 /** The requests of a connection to a process that lacks some shards. A read that a leader runs counts as one that waits for a barrier. */
 
+import { rethrowBug } from '../../base/bugs.js';
 import { limits } from '../../base/limits.js';
 import type { EncodedExecutor, Request } from '../../commands/executor.js';
 import { routeOf } from '../../engine/router.js';
@@ -90,7 +91,8 @@ export class PartialModeDispatcher extends Dispatcher {
       return routes.flatMap((route) =>
         route === 'all' ? [...keyspaces.keys()] : route === 'any' ? 0 : route,
       );
-    } catch {
+    } catch (error) {
+      rethrowBug(error);
       // The executor refuses these requests with the same error.
       return [];
     }

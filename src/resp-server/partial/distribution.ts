@@ -1,6 +1,7 @@
 /** The steps of commands on a process that lacks some shards. Their leaders take its place. */
 import { createReadStream, openSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { logBug } from '../../base/bugs.js';
 import { LeaderPages, PartialModeReader } from '../../cluster/partial/app/leader-pages.js';
 import type { PartialModeSaveServices } from '../../cluster/partial/app/partial-saves.js';
 import type { LeaderReads } from '../../commands/partial-reads.js';
@@ -124,7 +125,7 @@ async function saveAllShardsToFile(
 ): Promise<SnapshotFile> {
   const path = temporaryRdbPath(settings.get('dir') || tmpdir());
   const saves = store as StoreServices & PartialModeSaveServices;
-  const abort = (): void => void saves.abortSave(path).catch(() => {});
+  const abort = (): void => void saves.abortSave(path).catch(logBug);
   signal.addEventListener('abort', abort);
   try {
     const options = {

@@ -1,7 +1,8 @@
 /** The link to a Redis replica: a snapshot, and then the command stream of `native/src/keyspace/changes/backlog.rs`. */
 
 import { randomBytes } from 'node:crypto';
-import { HoldfastError } from '../../base/errors.js';
+import { logBug } from '../../base/bugs.js';
+import { ioError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
 import { clearInterval, nextTurn, setInterval } from '../../base/timers.js';
@@ -51,7 +52,7 @@ export async function prepareSnapshot(
 
 /** Returns the error for `holdfast rdb save`. It has the real code, so that the user need not wait for retries. */
 function saveRefusal(error: unknown): string {
-  const code = error instanceof HoldfastError ? error.code : 'IO';
+  const { code } = ioError(error, 'the snapshot');
   const reason = messageOf(error).replace(`${code} `, '');
   return `${code} ${reason}${NEXT_STEPS[code] ?? ''}`;
 }
@@ -218,6 +219,7 @@ export class RedisReplicaLink {
 
   /** A replica tries again after `NOMASTERLINK`. After other errors, it would fall back to `SYNC`. */
   #fail(error: unknown): void {
+    logBug(error);
     const { connection } = this.#client;
     if (this.#phase === 'preparing') {
       const forReplicas = `NOMASTERLINK this peer cannot send its data: ${messageOf(error)}`;

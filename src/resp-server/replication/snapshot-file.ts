@@ -9,7 +9,7 @@ import { type NativeSnapshot, native } from '../../native/addon.js';
 import { inspect } from '../../native/inspection.js';
 import { openPrivateSync } from '../../platform/private-files.js';
 import { temporaryRdbPath } from '../../platform/temporary-files.js';
-import { saveSnapshot, takeSnapshot } from '../../rdb/save.js';
+import { mayNeedNewerVersion, saveSnapshot, takeSnapshot } from '../../rdb/save.js';
 import type { ServerContext } from '../client.js';
 import type { SnapshotFile, SnapshotOptions } from '../distribution.js';
 
@@ -20,7 +20,8 @@ function takeForSave(keyspaces: readonly number[], version: number | undefined):
   if (version !== undefined) return takeSnapshot(keyspaces, { version });
   try {
     return takeSnapshot(keyspaces, {});
-  } catch {
+  } catch (error) {
+    if (!mayNeedNewerVersion(error)) throw error;
     return takeSnapshot(keyspaces, { version: 12 });
   }
 }

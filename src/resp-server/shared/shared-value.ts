@@ -63,9 +63,9 @@ export class SharedValue<T> {
       const value = change(this.get());
       const text = Buffer.from(JSON.stringify(value));
       if (text.length > shared.maxByteLength) {
-        throw new RangeError(
-          `the change needs ${text.length} bytes, and the limit is ${shared.maxByteLength}`,
-        );
+        const reason = `the change needs ${text.length} bytes, and the limit is ${shared.maxByteLength}`;
+        // A client can cause this, and without a code it would count as a bug.
+        throw Object.assign(new RangeError(reason), { code: 'ERR_BUFFER_TOO_LARGE' });
       }
       isStored = this.#locked(() => {
         if (Atomics.load(this.#header, VERSION) !== this.#version) return false;

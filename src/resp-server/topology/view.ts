@@ -2,6 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
+import { rethrowBug } from '../../base/bugs.js';
 import { within } from '../../base/wait.js';
 import { requestOf } from '../../commands/client-api.js';
 import type { ReadStrategy } from '../../commands/executor.js';
@@ -145,7 +146,7 @@ export function confirms(
 
 /** Resolves to the result of a read, or to `undefined` if it fails or takes longer than {@link CONFIRM_MS}. */
 export function confirmedInTime<T>(read: Promise<T>): Promise<T | undefined> {
-  return within(read, CONFIRM_MS).catch(() => undefined);
+  return within(read, CONFIRM_MS).catch(rethrowBug);
 }
 
 /** Returns whether the read `command` succeeds within {@link CONFIRM_MS}. Returns no promise if it needs no barrier. */
@@ -159,7 +160,8 @@ export function passesBarrier(
     const reply = executor.execute(requestOf([command]), 2, strategy);
     if (!(reply instanceof Promise)) return isSuccess(reply);
     return confirmedInTime(reply).then((value) => value !== undefined && isSuccess(value));
-  } catch {
+  } catch (error) {
+    rethrowBug(error);
     return false;
   }
 }

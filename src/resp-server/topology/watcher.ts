@@ -1,3 +1,4 @@
+import { rethrowBug } from '../../base/bugs.js';
 import { native } from '../../native/addon.js';
 import { formatAddress } from '../../net/address.js';
 import * as encode from '../../resp/codec/encode.js';
@@ -28,10 +29,10 @@ export class TopologyWatcher {
     this.#context = context;
   }
 
-  /** Reads the status again. Never rejects. */
+  /** Reads the status again. Rejects only for a bug. */
   async refresh(): Promise<void> {
     const server = this.#context();
-    const status = await server.status().catch(() => undefined);
+    const status = await server.status().catch(rethrowBug);
     this.update(status && topologyOf(server, status), server);
   }
 

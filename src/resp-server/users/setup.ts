@@ -1,4 +1,6 @@
 /** Creates the users from the options of a store and from an ACL file. */
+
+import { rethrowBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { native } from '../../native/addon.js';
@@ -33,15 +35,20 @@ export interface AclSetup {
 
 const bytesOf = (text: string): string => Buffer.from(text).toString('latin1');
 
+/** Misuse in `open()`. It has a code, because `ACL LOAD` and a promotion read the file later, and expect mistakes in it. */
+class InvalidUserError extends TypeError {
+  readonly code = 'ERR_INVALID_ARG_VALUE';
+}
+
 /** `place` names the option or the line in errors. */
 function parseUser(place: string, name: string, words: readonly string[]): User {
   if (name === '' || SEPARATOR.test(name))
-    throw new TypeError(`${place}: a user needs a name without spaces`);
+    throw new InvalidUserError(`${place}: a user needs a name without spaces`);
   try {
     return withRules(newUser(name), words);
   } catch (error) {
     throw error instanceof RuleError
-      ? new TypeError(`${place}, rule ${error.at + 1}: ${error.message}`)
+      ? new InvalidUserError(`${place}, rule ${error.at + 1}: ${error.message}`)
       : error;
   }
 }
@@ -61,6 +68,7 @@ function withDefault(users: readonly User[], passwordHash: string | undefined): 
  */
 export async function readUsers(file: string, passwordHash: string | undefined): Promise<User[]> {
   const text = await readConfigFile(file, 'latin1').catch((cause) => {
+    rethrowBug(cause);
     throw new HoldfastError('IO', `cannot read the ACL file: ${messageOf(cause)}`, { cause });
   });
   const users = new Map<string, User>();
@@ -68,8 +76,8 @@ export async function readUsers(file: string, passwordHash: string | undefined):
     const [keyword = '#', name = '', ...words] = wordsOf(line);
     const place = `${file}:${at + 1}`;
     if (keyword.startsWith('#')) return;
-    if (keyword !== 'user') throw new TypeError(`${place}: a line must start with "user"`);
-    if (users.has(name)) throw new TypeError(`${place}: an earlier line has the same user`);
+    if (keyword !== 'user') throw new InvalidUserError(`${place}: a line must start with "user"`);
+    if (users.has(name)) throw new InvalidUserError(`${place}: an earlier line has the same user`);
     users.set(name, parseUser(place, name, words));
   });
   return withDefault([...users.values()], passwordHash);
