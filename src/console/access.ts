@@ -1,6 +1,8 @@
 /** The way of the console to the data of its store, as its ACL user. */
 import { randomUUID } from 'node:crypto';
+import { logBug } from '../base/bugs.js';
 import { HoldfastError, storeClosed } from '../base/errors.js';
+import { codeOf, messageOf } from '../base/kinds.js';
 import { type Grant, Permissions } from '../resp-server/users/permissions.js';
 import { TRUSTED } from '../resp-server/users/users.js';
 import type { Health } from '../status/health.js';
@@ -53,7 +55,8 @@ export class Access {
   opened(): Inside {
     const { isOpen, fault } = this.#health.watched;
     const inside = insideOf(this.#health);
-    if (fault !== undefined) throw fault;
+    // `open()` can also fail for misuse or with the reason of a signal, which must not be logged as a bug of the console.
+    if (fault !== undefined) throw new HoldfastError(codeOf(fault) ?? 'INTERNAL', messageOf(fault));
     if (!isOpen || inside === undefined)
       throw new HoldfastError('NOT_READY', 'the store is not open yet; the cluster screen shows why');
     if (inside.store.isClosed) throw storeClosed();
@@ -73,7 +76,7 @@ export class Access {
   /** Whether the user may see the path of the data directory. False if its permissions cannot be checked right now. */
   async maySeeDir(): Promise<boolean> {
     if (this.#user === undefined) return true;
-    const permissions = await this.permissions().catch(() => undefined);
+    const permissions = await this.permissions().catch(logBug);
     const request = ['CONFIG', 'GET', 'dir'].map((word) => Buffer.from(word));
     return permissions !== undefined && permissions.grantsOf(request).length > 0;
   }

@@ -1,7 +1,7 @@
 /** Checks the body of a request. Its types in `protocol.ts` are only what the page promises. */
 
 import { HoldfastError } from '../base/errors.js';
-import { messageOf } from '../base/kinds.js';
+import { isMisuse } from '../base/kinds.js';
 import { object, oneOf, whole } from '../base/option-checks.js';
 import { REQUEST_BYTES_MAX } from './protocol.js';
 
@@ -14,7 +14,8 @@ function checked<T>(check: () => T): T {
   try {
     return check();
   } catch (error) {
-    throw badRequest(messageOf(error));
+    if (!isMisuse(error)) throw error;
+    throw badRequest(error.message);
   }
 }
 

@@ -5,6 +5,7 @@
  */
 import { closeSync } from 'node:fs';
 import { join } from 'node:path';
+import { rethrowBug } from '../base/bugs.js';
 import { digestOf } from '../base/digest.js';
 import { lockUnlessTaken } from '../native/file-lock.js';
 import type { Address } from '../net/address.js';
@@ -24,7 +25,8 @@ export class SharedPort {
   tryAcquire(): boolean {
     try {
       this.#fd ??= openPrivateSync(this.#path, OPEN_OR_CREATE);
-    } catch {
+    } catch (error) {
+      rethrowBug(error);
       // A full disk must not prevent the console that would report it. Only one process can bind the port anyway.
       return true;
     }

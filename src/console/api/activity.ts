@@ -131,6 +131,7 @@ class Collector<Item> {
       }
     };
     readAll().catch((error) => {
+      // Catch-all: `lines` throws it.
       this.#failure = error;
     });
   }

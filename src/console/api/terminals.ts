@@ -9,6 +9,7 @@ import type { ReplyValue } from '../../native/addon.js';
 import { inspectWhenUnlocked } from '../../native/inspection.js';
 import { nameOf } from '../../resp/codec/arguments.js';
 import { splitInline } from '../../resp/codec/inline.js';
+import { ProtocolError } from '../../resp/codec/protocol-error.js';
 import { errorOfLine } from '../../resp/codec/reply.js';
 import { withoutPasswords } from '../../resp-server/acl/redact.js';
 import { descriptionOf } from '../../resp-server/reference/requests.js';
@@ -157,6 +158,7 @@ export class Terminals {
     signal.addEventListener('abort', close);
     try {
       signal.throwIfAborted();
+      // Catch-all: `tooLargeAsReply` rethrows any other error.
       const reply = await terminal.run(argv, db).catch(tooLargeAsReply);
       if (STREAMS.includes(nameOf(argv[0])) && !(reply instanceof HoldfastError)) {
         yield lineOf(reply, terminal, true);
@@ -266,7 +268,8 @@ function wordsOf(line: Buffer): Buffer[] | HoldfastError {
     const argv = splitInline(line);
     return argv.length === 0 ? errorOfLine('ERR the line has no command') : argv;
   } catch (error) {
-    return errorOfLine(`ERR ${messageOf(error)}`);
+    if (!(error instanceof ProtocolError)) throw error;
+    return errorOfLine(`ERR ${error.message}`);
   }
 }
 

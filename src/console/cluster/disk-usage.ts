@@ -12,8 +12,11 @@ const MEASURE_EVERY_MS = 10_000;
 const ENTRIES_MAX = 10_000;
 
 /** Compaction deletes files during the walk, and only root can read a volume's `lost+found`. */
-function skipInaccessible(error: unknown): undefined {
-  if (!['ENOENT', 'EACCES', 'EPERM'].includes(codeOf(error) ?? '')) throw error;
+function unlessInaccessible<T>(reading: Promise<T>): Promise<T | undefined> {
+  return reading.catch((error) => {
+    if (!['ENOENT', 'EACCES', 'EPERM'].includes(codeOf(error) ?? '')) throw error;
+    return undefined;
+  });
 }
 
 /**
@@ -25,12 +28,12 @@ export async function usedBytesOf(root: string, entriesMax = ENTRIES_MAX): Promi
   let bytes = 0;
   let count = 0;
   for (const dir of dirs) {
-    const entries = await opendir(dir).catch(dir === root ? undefined : skipInaccessible);
+    const entries = await (dir === root ? opendir(dir) : unlessInaccessible(opendir(dir)));
     for await (const entry of entries ?? []) {
       if (++count > entriesMax) return undefined;
       const path = join(dir, entry.name);
       if (entry.isDirectory()) dirs.push(path);
-      else if (entry.isFile()) bytes += (await lstat(path).catch(skipInaccessible))?.size ?? 0;
+      else if (entry.isFile()) bytes += (await unlessInaccessible(lstat(path)))?.size ?? 0;
     }
   }
   return bytes;

@@ -1,3 +1,5 @@
+import { logBug } from '../../base/bugs.js';
+
 /** The newest result of a question that is repeated, and that may take long. */
 export class Latest<T> {
   /** `undefined` before the first reply, and after a failure. */
@@ -16,6 +18,7 @@ export class Latest<T> {
       this.value = await ask();
       this.failure = undefined;
     } catch (error) {
+      logBug(error);
       this.value = undefined;
       this.failure = error;
     } finally {

@@ -1,6 +1,7 @@
 /** The stream `state`. All pages share one survey, and without a page the console asks no other peer. */
 
 import { detached } from '../../base/async-context.js';
+import { logBug } from '../../base/bugs.js';
 import { stopwatchMs } from '../../base/histogram.js';
 import { clearInterval, setInterval, sleep } from '../../base/timers.js';
 import { within } from '../../base/wait.js';
@@ -50,7 +51,7 @@ export class Watcher {
     this.#health = health;
     this.#access = access;
     // A missing sample must not end the application as an unhandled rejection.
-    const sample = () => void this.#sampleWhileIdle().catch(() => {});
+    const sample = () => void this.#sampleWhileIdle().catch(logBug);
     this.#idleTimer = setInterval(sample, idleSampleMs).unref();
     sample();
   }

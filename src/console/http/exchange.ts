@@ -1,7 +1,9 @@
 /** One request and its response, with limits on size and time. */
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { HoldfastError } from '../../base/errors.js';
+import { isBug, logBug } from '../../base/bugs.js';
+import { HoldfastError, internalError } from '../../base/errors.js';
+import { parseJson } from '../../base/json-shape.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { clearTimeout, setTimeout } from '../../base/timers.js';
 import { badRequest } from '../input.js';
@@ -61,11 +63,9 @@ export class Exchange {
     if (Number(this.#request.headers['content-length']) > REQUEST_BYTES_MAX) throw tooLarge();
     const body = this.#request.readableEnded ? parsed : await this.#unlessStalled(this.#read());
     if (typeof body !== 'string' && !Buffer.isBuffer(body)) return body;
-    try {
-      return JSON.parse(body.toString());
-    } catch {
-      throw badRequest('the body is not valid JSON');
-    }
+    const value = parseJson(body.toString());
+    if (value === undefined) throw badRequest('the body is not valid JSON');
+    return value;
   }
 
   async #read(): Promise<Buffer> {
@@ -104,8 +104,10 @@ export class Exchange {
     await this.#end('');
   }
 
-  /** Ends the response with an error, unless it has already ended. */
-  fail(error: unknown): Promise<void> {
+  /** Ends the response with an error, unless it has already ended. A bug is also logged, because the page may be gone. */
+  fail(thrown: unknown): Promise<void> {
+    logBug(thrown);
+    const error = isBug(thrown) ? internalError(thrown) : thrown;
     const failure: Failure = { code: codeOf(error) ?? 'INTERNAL', message: messageOf(error) };
     if (this.#isStreaming)
       return this.#end(`${JSON.stringify({ type: 'failed', ...failure } satisfies FailedLine)}\n`);

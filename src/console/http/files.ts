@@ -35,6 +35,7 @@ export async function fileAt(path: string): Promise<{ type: string; content: str
   const file = FILES.get(path);
   if (file === undefined) throw new HoldfastError('NOT_FOUND', 'the console has no such file');
   const content = await readFile(new URL(file.path, import.meta.url), 'utf8').catch((cause) => {
+    // Catch-all: only `readFile` runs here, with a URL that a bundler may have rewritten.
     const advice = 'if a bundler builds the application, keep the package holdfast external';
     throw new HoldfastError('IO', `a file of the console cannot be read; ${advice}`, { cause });
   });

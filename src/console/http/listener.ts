@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { logBug, rethrowBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { sleep } from '../../base/timers.js';
@@ -36,6 +37,7 @@ export async function listen(router: Router, address: Address, exclusive: boolea
   server.on('error', () => {});
   await once(server.listen({ ...address, exclusive }), 'listening').catch(async (cause) => {
     await router.close();
+    rethrowBug(cause);
     const reason = `cannot listen for the console on ${formatAddress(address)}: ${messageOf(cause)}`;
     throw new HoldfastError('IO', reason, { cause });
   });
@@ -92,10 +94,13 @@ export async function listenInTurn({ newRouter, address, shared, hasEnded }: Tur
         await release();
       }
       await sleep(hasYielded ? ENDED_STANDBY_MS : STANDBY_MS, { signal: closing.signal });
-      listener ??= await tryListen().catch(failed);
+      listener ??= await tryListen().catch((error) => {
+        rethrowBug(error);
+        return failed(error);
+      });
     }
   };
-  const standing = standBy().catch(() => {});
+  const standing = standBy().catch(logBug);
   const close = async (): Promise<void> => {
     closing.abort();
     await standing;

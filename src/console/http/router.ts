@@ -2,6 +2,7 @@
 
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { logBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { queueMicrotask, sleep } from '../../base/timers.js';
 import { within } from '../../base/wait.js';
@@ -84,9 +85,7 @@ export class Router {
       const exchange = new Exchange(raw, rawResponse, this.#times.stallMs);
       // Each connection to the store listens to the signal.
       setMaxListeners(0, exchange.signal);
-      this.#serve(request, raw, path, exchange)
-        .catch((error) => exchange.fail(error))
-        .catch(() => exchange.destroy());
+      failWith(exchange, this.#serve(request, raw, path, exchange));
     });
   }
 
@@ -140,7 +139,7 @@ export class Router {
     try {
       if (authorize === undefined || (await authorize(request as never)) === true) return;
     } catch {
-      // The error belongs to the application, and could show a stranger how its login works.
+      // Catch-all: the error belongs to the application, and could show a stranger how its login works.
       throw new HoldfastError('UNAUTHORIZED', "the application's authorize function failed");
     }
     throw new HoldfastError('UNAUTHORIZED', 'the application does not allow this request; log in first');
@@ -161,9 +160,7 @@ export class Router {
     const onLate = (): never => {
       throw new HoldfastError('TIMEOUT', 'the application has to reauthorize this stream; start it again');
     };
-    within(ask(), this.#times.streamMs, { signal, onLate })
-      .catch((error) => exchange.fail(error))
-      .catch(() => exchange.destroy());
+    failWith(exchange, within(ask(), this.#times.streamMs, { signal, onLate }));
   }
 
   async #call(path: string, request: AnyRequest, exchange: Exchange): Promise<void> {
@@ -182,9 +179,20 @@ export class Router {
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const exchange of this.#running.keys()) exchange.destroy();
+    // Catch-all: `#serve` awaits the same promises.
     await Promise.allSettled(this.#running.values());
     this.#api.close();
   }
+}
+
+/** If `work` rejects, sends its error. If that fails too, closes the connection. */
+function failWith(exchange: Exchange, work: Promise<unknown>): void {
+  work
+    .catch((error) => exchange.fail(error))
+    .catch((error) => {
+      logBug(error);
+      exchange.destroy();
+    });
 }
 
 /** `requested` is the whole path. The URLs in the page are relative, so the path of the page must end with a slash. */

@@ -22,9 +22,17 @@ export class FailureError extends Error implements Failure {
 /** The failure of a request that has received no complete reply. */
 export const OFFLINE: Failure = { code: 'OFFLINE', message: 'The console process is not responding.' };
 
-/** Returns the failure for anything that a request has thrown. */
+/** Returns the failure for anything that a request has thrown. A bug of the page is `INTERNAL`. */
 export function failureOf(error: unknown): Failure {
-  return error instanceof FailureError ? error : OFFLINE;
+  if (error instanceof FailureError) return error;
+  // The request was aborted, or a proxy has replied with something other than JSON.
+  if (error instanceof DOMException || error instanceof SyntaxError) return OFFLINE;
+  return { code: 'INTERNAL', message: `internal error of the page: ${error}` };
+}
+
+/** A browser reports a network failure as a `TypeError`, which would look like a bug. */
+function offline(): never {
+  throw new FailureError(OFFLINE);
 }
 
 async function post(name: string, request: unknown, signal: AbortSignal | undefined): Promise<Response> {
@@ -33,7 +41,7 @@ async function post(name: string, request: unknown, signal: AbortSignal | undefi
     headers: { 'content-type': 'application/json', [TOKEN_HEADER]: token.value },
     body: JSON.stringify(request),
     signal: signal ?? null,
-  });
+  }).catch(offline);
   if (response.ok) return response;
   // A proxy replies with a page of its own if the process is gone.
   const body: Partial<Failure> | null = await response.json().catch(() => null);
@@ -49,7 +57,7 @@ export async function call<Name extends keyof Calls>(
   request: Calls[Name]['request'],
   signal?: AbortSignal,
 ): Promise<Calls[Name]['reply']> {
-  return (await post(name, request, signal)).json();
+  return (await post(name, request, signal)).json().catch(offline);
 }
 
 /** Sends a request, and yields the lines of its reply. Leaving the loop or aborting `signal` ends the request. */
@@ -61,9 +69,10 @@ export async function* stream<Name extends keyof Streams>(
   const { body } = await post(name, request, signal);
   if (body === null) throw new FailureError(OFFLINE);
   const reader = body.pipeThrough(new TextDecoderStream()).getReader();
+  const read = () => reader.read().catch(offline);
   try {
     let rest = '';
-    for (let part = await reader.read(); !part.done; part = await reader.read()) {
+    for (let part = await read(); !part.done; part = await read()) {
       const texts = (rest + part.value).split('\n');
       rest = texts.pop() ?? '';
       for (const text of texts.filter((one) => one !== '')) {

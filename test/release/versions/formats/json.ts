@@ -44,7 +44,7 @@ export const OTHER_PARSERS: Readonly<Record<string, string>> = {
   'raft/configuration.ts': 'the format `configuration`',
   'engine/light-client/engine.ts': 'the format `status`',
   'commands/json/schema.ts': "the application's values",
-  'console/http/exchange.ts': "requests of the console's own page",
+  'base/json-shape.ts': 'texts for the callers of `parseJson`',
   'options/value-kinds.ts': "the user's list of secrets",
   'rdb/tools/tools.ts': 'results of the addon',
   'resp-server/shared/shared-value.ts': 'memory that the threads of one process share',
